@@ -1,0 +1,70 @@
+"""A node for the time of one measurement, and the calls that the scripts beside this file make to it."""
+
+import http.client, json, subprocess, sys, threading, time
+
+
+class Node:
+    """Runs on loopback while a `with` lasts. Its files and its log are in `work`."""
+
+    def __init__(self, rapport, port, work, *flags):
+        self.rapport, self.port, self.work, self.flags = rapport, port, work, flags
+        self.server, self.own = f"http://127.0.0.1:{port}", threading.local()
+
+    def __enter__(self):
+        log = open(f"{self.work}/log-{self.port}", "a")
+        words = ["node", "--http", f"127.0.0.1:{self.port}", "--data-dir", f"{self.work}/data-{self.port}", *self.flags]
+        self.process = subprocess.Popen([self.rapport, *words], stdout=log, stderr=log)
+        for _ in range(1_200):
+            try:
+                if self.send("GET", "/readyz")[0] == 200:
+                    return self
+            except OSError:
+                pass
+            if self.process.poll() is not None:
+                break
+            time.sleep(0.1)
+        self.__exit__()
+        sys.exit(f"the node does not get ready:\n{open(log.name).read()[-2_000:]}")
+
+    def __exit__(self, *_):
+        self.process.terminate()
+        self.process.wait()
+
+    def send(self, method, path, body=None):
+        """Status and bytes of the answer. A thread keeps its connection while it is busy."""
+        if time.monotonic() - getattr(self.own, "used", -1) > 1:
+            self.own.connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
+        self.own.used = -1
+        self.own.connection.request(method, path, None if body is None else json.dumps(body), {"content-type": "application/json"})
+        answer = self.own.connection.getresponse()
+        text = answer.read()
+        self.own.used = time.monotonic()
+        return answer.status, text
+
+    def call(self, method, path, body=None):
+        status, text = self.send(method, path, body)
+        if status >= 300:
+            raise RuntimeError(f"{method} {path}: {status} {text[:300]}")
+        return json.loads(text)
+
+    def command(self, *words):
+        return run(self.rapport, *words, "--server", self.server)
+
+    def load(self, *words):
+        """What `rapport bench run` measures of 70 % events and 30 % decisions, by operation."""
+        report = json.loads(self.command("bench", "run", "--json", "--mix", "event=70,inbound=30", *words))
+        return {row["operation"]: row for row in report["operations"]}
+
+    def half_load(self, *words):
+        """Half of the calls that it answers in a second."""
+        rate = int(sum(row["a_second"] for row in self.load("--seconds", 15, *words).values()) / 2)
+        print(f"half load: {rate} calls a second, 30 % of them decisions", flush=True)
+        return rate
+
+
+def run(*words):
+    return subprocess.run(list(map(str, words)), check=True, stdout=subprocess.PIPE).stdout
+
+
+def percentile(values, share):
+    return sorted(values)[min(len(values) - 1, int(len(values) * share))]
