@@ -11,20 +11,27 @@
 //! node that decides all day.
 //! "Whole, just read" checks every byte of the customer as well, as after reading it from the store.
 //! "Whole, after others" follows another way's walk for each customer and finds them cold: a node that hardly ever decides.
+//! `-- rungs` measures only what learning adds to the first rung. Budget: 300 us.
 
 #[path = "decision/catalogue.rs"]
 mod catalogue;
 #[path = "decision/plain.rs"]
 mod plain;
+#[path = "decision/rungs.rs"]
+mod rungs;
 
+use actors::base::question::Direction;
 use actors::customer::Customer;
 use actors::decision::full_scan::Walk;
 use actors::decision::kernel::{Kernel, SumForm};
 use actors::decision::{Moment, decide, decide_by};
+use actors::learning::rungs::Scorer;
+use actors::playbook::{Learning, ModelChoice, STRENGTH_DEFAULT};
 use benches as _;
 use catalogue::{Catalogue, RuleWidth, TagLaw};
 use criterion::{BenchmarkId, Criterion};
 use std::hint::black_box;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 const WORKLOADS: [(&str, TagLaw, RuleWidth); 4] = [
@@ -37,6 +44,10 @@ const WORKLOADS: [(&str, TagLaw, RuleWidth); 4] = [
 fn main() {
     let quick = std::env::args().any(|argument| argument == "--test");
     let offers = if quick { 400 } else { 20_000 };
+    ladder(offers, quick);
+    if std::env::args().any(|argument| argument == "rungs") {
+        return;
+    }
     let mut criterion = Criterion::default()
         .sample_size(20)
         .warm_up_time(Duration::from_millis(500))
@@ -47,6 +58,36 @@ fn main() {
     }
     curve(if quick { &[100, 400] } else { &[1_000, 5_000, 20_000, 40_000, 100_000] }, quick);
     criterion.final_summary();
+}
+
+/// Outbound decisions by all rungs, beside those by the first alone.
+fn ladder(offers: usize, quick: bool) {
+    let mut catalogue = Catalogue::of(offers, TagLaw::Zipf, RuleWidth::Wide);
+    catalogue.request.direction = Direction::Outbound;
+    let playbook = Arc::get_mut(&mut catalogue.playbook).expect("nobody else has it");
+    playbook.learning = Learning::Smoothed { strength: STRENGTH_DEFAULT, model: ModelChoice::Central };
+    let [weights, trees] = rungs::moments(&catalogue, [Scorer::Touchpoint, Scorer::Trees], quick);
+    let Catalogue { playbook, request, moment, .. } = &catalogue;
+    let customers = &catalogue.customers();
+    let [first, weights, trees] = [moment, &weights, &trees].map(|moment| {
+        assert!(
+            customers.iter().any(|one| !decide(one, playbook, request, moment).decision.items.is_empty())
+        );
+        move |who: usize| drop(black_box(decide(&customers[who], playbook, request, moment)))
+    });
+    let medians = interleaved(
+        &[&first, &weights, &trees],
+        customers.len(),
+        customers.len(),
+        if quick { 1 } else { 10 },
+    );
+    for (way, median) in ["first rung", "touchpoint and central", "trees and central"].iter().zip(&medians) {
+        println!(
+            "{way:<24} {:>9.1} us  {:.2} x",
+            median.as_secs_f64() * 1e6,
+            median.div_duration_f64(medians[0])
+        );
+    }
 }
 
 /// As a turn does it: what is in memory was checked when it was read.

@@ -269,8 +269,8 @@ impl Customer {
     #[must_use]
     pub fn apply(&mut self, command: &Command, turn: Turn<'_>) -> Outcome {
         match command {
-            // An event refreshes what it reads, and leaves alone what it does not.
-            Command::Events(_) => {
+            // An event refreshes what it reads, and leaves alone what it does not. A model may read anything.
+            Command::Events(_) if turn.active.playbook.models.is_empty() => {
                 self.sweep_once_a_day(&turn.active.playbook, turn.now);
                 if self.may_know_places(&turn.active.playbook) {
                     self.forget_places(turn.now);

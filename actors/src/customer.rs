@@ -5,6 +5,7 @@
 
 pub mod tags;
 pub mod derived_tags;
+mod scores;
 pub mod tag_quality;
 pub mod life;
 pub mod consent;
@@ -140,6 +141,13 @@ impl Customer {
         }
         self.forget_places(now);
         self.forget_unlawful(playbook, now);
+        self.refresh_moving(playbook, now);
+        for model in &playbook.models {
+            self.score(model, playbook, now);
+        }
+    }
+
+    fn refresh_moving(&mut self, playbook: &Playbook, now: Timestamp) {
         let moving = self.derivations.moving_tags();
         if moving.is_empty() {
             return;

@@ -26,6 +26,7 @@ pub mod windows;
 pub mod propensity;
 pub mod arbitration;
 mod exploration;
+pub mod central;
 pub mod best_hour;
 pub mod withheld;
 pub mod full_scan;
@@ -71,6 +72,7 @@ use crate::decision::offer_checks::Case;
 use crate::decision::reserve::reserve;
 use crate::playbook::arms;
 use arbitration::{Lead, RankedList, ScoredOffer};
+use central::Steering;
 use exploration::Draw;
 use kernel::Kernel;
 use std::sync::Arc;
@@ -180,10 +182,12 @@ pub fn decide_by(
     let case = Case::new(customer, playbook, request, moment);
     let question = question(&case);
     let leading = LeadingOffer::of(&case, &question);
-    let selection = way.select(&case, leading.lead);
+    let mut selection = way.select(&case, leading.lead);
+    let steering = central::steer(&case, &mut selection, moment);
     let ghost = selection.ghost.filter(|ix| case.is_ghost(&playbook.offers[*ix]));
-    let choice = try_any(&case, &leading, &selection, ghost, moment, way)
+    let mut choice = try_any(&case, &leading, &selection, ghost, moment, way)
         .unwrap_or_else(|| choose(&case, &leading, &selection, ghost, moment));
+    choice.follow(steering, &mut selection.withheld);
     let pinned = leading.pinned.filter(|_| selection.lead.is_some());
     // What was told with the top recommendation stays as it was told.
     let told = leading.repeated.filter(|_| choice.lineage.is_some()).and_then(|one| one.plan.as_ref());
@@ -246,7 +250,8 @@ pub fn decide_by(
     let stands_until =
         first.and_then(|first| told_until(&case, first, &decision)).unwrap_or(decision.expires_at);
     let standing = choice.new_standing.then(|| stand(&question, &decision, stands_until)).flatten();
-    let waits = decision.items.is_empty() && request.delivery.leaves();
+    let is_silent = matches!(steering, Steering::Silent(_));
+    let waits = decision.items.is_empty() && request.delivery.leaves() && !is_silent;
     let rest = match waits_until {
         Some(until) => Some(QuietHold::for_best_hour(until, moment.now)),
         None => waits.then(|| case.rest()).flatten(),
@@ -301,6 +306,19 @@ struct Choice {
     new_standing: bool,
 }
 
+impl Choice {
+    fn follow(&mut self, steering: Steering, withheld: &mut Withholding) {
+        match steering {
+            Steering::Speaks(chance) => self.list.iter_mut().for_each(|one| one.shown_probability *= chance),
+            Steering::Silent(reason) => {
+                withheld.note_lasting(reason, self.list.len());
+                self.list.clear();
+                self.lineage = None;
+            }
+        }
+    }
+}
+
 /// The list of a decision that tries an offer which is not among the best; `None`: this one does not.
 fn try_any(
     case: &Case<'_>,
@@ -320,7 +338,10 @@ fn try_any(
     if best.iter().any(|one| one.ix == any) {
         return None;
     }
-    let again = way.select(case, Some(Lead::Chosen(&case.facts.playbook.offers[any].id)));
+    let mut again = way.select(case, Some(Lead::Chosen(&case.facts.playbook.offers[any].id)));
+    if central::is_asked(case) {
+        again.list.sort_by_key(|one| best.first().is_none_or(|first| first.ix != one.ix));
+    }
     let first = ListedOffer { scored: again.lead?, shown_probability: draw.beyond() };
     let others = again.list.iter().zip(1..).map(|(scored, shown)| {
         let place = best.iter().position(|one| one.ix == scored.ix);

@@ -6,7 +6,9 @@
 //!
 //! The rungs above learn from single outcomes ([`lesson`]). Which customers ([`traits`]) like which offers is told by weights ([`fit`],
 //! [`interactions`]) and by boosted trees ([`boosting`], [`forest`]), and scores the best of the first rung ([`offer_model`]). [`rungs`]
-//! says which of them decides, as long as it is no worse ([`gate`]) and quick enough ([`pace`]). Leaves out where counts are kept and when a table is published ([`crate::serving::evidence`]).
+//! says which of them decides, as long as it is no worse ([`gate`]) and quick enough ([`pace`]). What a message leads to later is weighed
+//! by one policy ([`fitted_q`], [`central`]). For people: whether what is told comes true ([`calibration`]), and who is like whom
+//! ([`alike`]). Leaves out where counts are kept and when a table is published ([`crate::serving::evidence`]).
 
 pub mod audience;
 pub mod counts;
@@ -21,6 +23,10 @@ pub mod interactions;
 pub mod offer_model;
 pub mod boosting;
 pub mod forest;
+pub mod fitted_q;
+pub mod central;
+pub mod calibration;
+pub mod alike;
 pub mod upper;
 pub mod rungs;
 pub mod pace;

@@ -27,6 +27,7 @@ pub mod use_cases;
 pub mod outcomes;
 pub mod alias_kinds;
 pub mod affinity;
+pub mod models;
 pub mod governance;
 pub mod lawful;
 pub mod contents;
@@ -114,6 +115,8 @@ pub struct Playbook {
     pub explore: Explore,
     /// Whether evidence from responses moves the priors.
     pub learning: Learning,
+    /// Models that were trained elsewhere, sorted by the id of their tag.
+    pub models: Vec<models::ImportedModel>,
     /// At most this many offers of one family in a decision.
     pub family_max: usize,
     /// How many people besides its author have to approve the playbook that follows this one.
@@ -193,6 +196,8 @@ pub struct Tag {
     pub kind: TagKind,
     /// Never named in a reason or a script.
     pub private: bool,
+    /// False: no model reads it.
+    pub learn: bool,
     /// An amount in the tenant's currency: told with all decimals of that.
     pub money: bool,
     /// Older values count as missing.
@@ -214,6 +219,18 @@ pub struct Tag {
 }
 
 impl Tag {
+    /// Whether learning may read it. What is learned serves offers of every purpose, and moments in time repeat for nobody.
+    #[must_use]
+    pub fn teaches(&self) -> bool {
+        self.learn && !self.private && self.kind != TagKind::Time && self.purposes().is_empty()
+    }
+
+    /// The purposes that alone may read it; empty: all may.
+    #[must_use]
+    pub fn purposes(&self) -> &[Name] {
+        self.basis.as_ref().map_or(&[], |basis| &basis.purposes)
+    }
+
     /// Which values it may have; `None`: all of its type.
     #[must_use]
     pub fn range(&self) -> Option<ValueRange> {
@@ -256,17 +273,20 @@ pub enum ModelChoice {
     Interactions,
     /// The same with weights and draws of each channel's own.
     Touchpoint,
+    /// The highest that is well, and above it one policy that weighs what a message leads to later.
+    Central,
     /// Boosted trees.
     Trees,
 }
 
 impl ModelChoice {
     /// All of them, in the order they are listed to authors.
-    pub const ALL: [ModelChoice; 5] = [
+    pub const ALL: [ModelChoice; 6] = [
         ModelChoice::Auto,
         ModelChoice::Bayes,
         ModelChoice::Interactions,
         ModelChoice::Touchpoint,
+        ModelChoice::Central,
         ModelChoice::Trees,
     ];
 
@@ -278,6 +298,7 @@ impl ModelChoice {
             ModelChoice::Bayes => "bayes",
             ModelChoice::Interactions => "interactions",
             ModelChoice::Touchpoint => "touchpoint",
+            ModelChoice::Central => "central",
             ModelChoice::Trees => "trees",
         }
     }
@@ -338,6 +359,12 @@ impl Playbook {
     pub fn adapters(&self) -> impl Iterator<Item = (&str, &Adapter)> {
         let names = self.channels.keys().map(|name| &**name).filter(|name| *name != channels::BILLING);
         names.chain([channels::BILLING]).filter_map(|name| Some((name, self.adapter(name)?)))
+    }
+
+    /// Whether learning may read a tag.
+    #[must_use]
+    pub fn teaches(&self, tag: TagNumber) -> bool {
+        self.tags.get(&tag).is_some_and(Tag::teaches)
     }
 
     /// A declared tag by its id.

@@ -72,6 +72,7 @@ pub mod cluster;
 pub mod playbooks;
 pub mod preflights;
 pub mod impact;
+mod sample;
 pub mod proposals;
 pub mod learning;
 pub mod access;

@@ -1,34 +1,37 @@
 //! Learns who likes what: reads outcomes from the log of facts, and has all nodes decide by what they teach.
 //!
 //! One node learns at a time, the owner of the shard that the note's name falls into. It waits until an outcome is ripe (`awaited`), reads
-//! the decision with the tags as they were then, keeps the latest outcomes (`lessons`), judges the rungs (`rungs`) and freezes
+//! the decision with the tags as they were then, keeps the latest outcomes (`lessons`) and some customers' histories
+//! (`histories`), judges the rungs (`rungs`) and freezes
 //! tables of them ([`shared`]). All nodes read the table that the note names. When the learner's node is gone the next one reads on from the
 //! stored position, and until then everybody decides by the last table. Leaves out what is learned ([`actors::learning`]).
 
+pub mod news;
 mod awaited;
 mod lessons;
+mod histories;
 mod rungs;
 pub mod shared;
 pub mod old_tables;
+pub mod model_files;
 
 use crate::base::metrics;
 use crate::facts::feed_state;
 use crate::routing::NodeState;
-use actors::base::customer_id::CustomerId;
-use actors::decision::log::LoggedDecision;
+use actors::Timestamp;
 use actors::learning::active::Active;
 use actors::learning::rungs::RungFault;
 use actors::learning::{InteractionTable, OfferModel};
-use actors::playbook::Playbook;
+use actors::playbook::{ModelChoice, Playbook};
 use actors::serving::options::Clock;
 use awaited::{Awaited, Showing};
+use histories::{Histories, apart};
 use lessons::Lessons;
 use rungs::Gates;
 use shared::{LEARNER, LearnerNote};
 use std::sync::Arc;
 use std::time::Duration;
-use storage::{CustomerKey, FactPlace, Store, StoreError};
-use tokio::task::spawn_blocking;
+use storage::{FactPlace, Store, StoreError};
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
@@ -144,8 +147,7 @@ impl Learner {
     /// Laying out the weights of a large catalogue takes milliseconds: not on a thread that serves others.
     async fn teach(&self, table: Arc<InteractionTable>) -> Result<(), StoreError> {
         let node = Arc::clone(&self.node);
-        let taught = spawn_blocking(move || node.teach(&table)).await;
-        taught.map_err(|error| StoreError::Unavailable(error.to_string()))
+        apart(move || node.teach(&table)).await
     }
 
     /// The playbook in force, when this node is to learn by it.
@@ -165,7 +167,7 @@ impl Learner {
         while let Some(active) = self.its_turn() {
             let has_more = learning.read_on(&active).await?;
             learning.take_ripe(&active).await?;
-            if !has_more && learning.is_due() && !learning.publish().await? {
+            if !has_more && learning.is_due() && !learning.publish(&active).await? {
                 return Ok(());
             }
             if !has_more {
@@ -184,7 +186,10 @@ struct Learning<'a> {
     stored: Option<String>,
     note: LearnerNote,
     read: Option<FactPlace>,
+    /// Up to when all facts are heard.
+    heard_until: Timestamp,
     awaited: Awaited,
+    histories: Histories,
     lessons: Lessons,
     gates: Gates,
     /// The table that outcomes are judged by: the last one.
@@ -207,7 +212,9 @@ impl<'a> Learning<'a> {
             learner,
             stored,
             read: note.place(),
-            awaited: Awaited::from(note.place().unwrap_or_default()),
+            heard_until: Timestamp::MIN,
+            awaited: Awaited::default(),
+            histories: Histories::default(),
             lessons: Lessons::default(),
             gates: Gates::new(table.as_deref()),
             table: None,
@@ -222,20 +229,31 @@ impl<'a> Learning<'a> {
 
     /// Hears the next facts; whether there are others that happened a while ago.
     async fn read_on(&mut self, active: &Active) -> Result<bool, StoreError> {
+        let now = (self.learner.clock)();
         let page = self.learner.store.facts(self.read, TURNS_AT_ONCE).await?;
+        let mut after = self.read.unwrap_or_default();
+        // By the clock, a showing of last week would be ripe before the page with its yes is read.
+        self.heard_until = if page.next > after { Timestamp::from_ms(page.next.at_us / 1_000) } else { now };
+        let is_central = active.playbook.learning.model() == ModelChoice::Central;
         for turn in &page.turns {
-            self.awaited.hear(turn, &active.playbook);
+            let Some(customer) = &turn.customer else { continue };
+            for news in news::news_of(turn, &active.playbook) {
+                self.awaited.hear(customer, &news, after);
+                if is_central {
+                    self.histories.hear(customer, &news, after);
+                }
+            }
+            after = turn.place;
         }
         if page.next > FactPlace::default() {
             self.read = Some(page.next);
         }
-        let behind_us = (self.learner.clock)().ms().saturating_sub(BEHIND_MS).saturating_mul(1_000);
+        let behind_us = now.ms().saturating_sub(BEHIND_MS).saturating_mul(1_000);
         Ok(page.turns.last().is_some_and(|last| last.place.at_us < behind_us))
     }
 
     /// Learns from the showings whose time to answer is over.
     async fn take_ripe(&mut self, active: &Active) -> Result<(), StoreError> {
-        let now = (self.learner.clock)();
         let is_laid_out = match (&self.table, &active.interactions) {
             (Some(ours), Some(table)) => Arc::ptr_eq(ours, table),
             (None, None) => true,
@@ -243,27 +261,25 @@ impl<'a> Learning<'a> {
         };
         // Offers stand elsewhere in another playbook.
         let is_same = self.playbook.as_ref().is_some_and(|ours| Arc::ptr_eq(ours, &active.playbook));
+        if !is_same {
+            self.lessons.forget_closed_tags(&active.playbook);
+        }
         if !is_laid_out || !is_same {
             self.playbook = Some(Arc::clone(&active.playbook));
             self.table.clone_from(&active.interactions);
             self.models =
                 self.table.as_ref().map_or_else(Vec::new, |table| rungs::lay_out(&active.playbook, table));
         }
-        while let Some(showing) = self.awaited.next_ripe(now) {
+        while let Some(showing) = self.awaited.next_ripe(self.heard_until) {
             self.learn_from(showing, active).await?;
         }
         Ok(())
     }
 
     async fn learn_from(&mut self, showing: Showing, active: &Active) -> Result<(), StoreError> {
-        let Some(customer) = CustomerId::new(&showing.customer) else { return Ok(()) };
-        let key =
-            CustomerKey { hash: CustomerId::hash_of(&showing.customer), id: Arc::clone(&showing.customer) };
-        // A customer who was erased meanwhile has none.
-        let Some(row) = self.learner.store.decision(&key, &showing.decision_id).await? else { return Ok(()) };
-        let told = LoggedDecision::decode(&row.body)
-            .and_then(|logged| logged.lesson(&customer, active, &self.models, showing.accepted));
-        let told = match told {
+        let row = news::logged(&*self.learner.store, &showing.customer, &showing.decision_id).await?;
+        let Some((customer, logged)) = row else { return Ok(()) };
+        let told = match logged.lesson(&customer, active, &self.models, showing.accepted) {
             Ok(Some(told)) => told,
             Ok(None) => return Ok(()),
             Err(error) => {
@@ -289,7 +305,7 @@ impl<'a> Learning<'a> {
     }
 
     /// Freezes a table and has it used; false: somebody else has learned, and this has to begin anew.
-    async fn publish(&mut self) -> Result<bool, StoreError> {
+    async fn publish(&mut self, active: &Active) -> Result<bool, StoreError> {
         let began = Instant::now();
         let (now, standings) = ((self.learner.clock)(), self.gates.standing());
         let standing = &standings.0;
@@ -303,14 +319,19 @@ impl<'a> Learning<'a> {
                 ),
             }
         }
+        let (before, playbook) = (self.table.clone(), Arc::clone(&active.playbook));
+        let central = self.histories.learn(&*self.learner.store, active, self.heard_until).await?;
+        let central = central.or_else(|| before.as_ref()?.upper.central.clone());
         let lessons = std::mem::take(&mut self.lessons);
-        let before = self.table.clone();
-        let learned =
-            spawn_blocking(move || (lessons.learn(before.as_deref(), now, standings), lessons)).await;
         let table;
-        (table, self.lessons) = learned.map_err(|error| StoreError::Unavailable(error.to_string()))?;
+        (table, self.lessons) =
+            apart(move || (lessons.learn(before.as_deref(), &playbook, central, now, standings), lessons))
+                .await?;
         shared::store_table(&*self.learner.store, &table, now).await?;
-        let oldest = [self.lessons.oldest(), self.awaited.oldest()].into_iter().flatten().min();
+        let oldest = [self.lessons.oldest(), self.awaited.oldest(), self.histories.oldest()]
+            .into_iter()
+            .flatten()
+            .min();
         let note = LearnerNote::new(&table, oldest.or(self.read));
         let Some(stored) = note.replace(&*self.learner.store, self.stored.as_deref()).await? else {
             return Ok(false);

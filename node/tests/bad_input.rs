@@ -34,6 +34,8 @@ const ALLOWED: &[(&str, &str, Kind, &str)] = &[
         Kind::Absent,
         "a step of the sender's choice: that there is none is told of steps",
     ),
+    ("importModel", "map", Kind::EmptyMap, "every feature is named like its tag"),
+    ("importModel", "model", Kind::Control, "what stands behind the trees is not read"),
     ("postReply", "text", Kind::Control, "a person writes several lines"),
     ("postReply", "text", Kind::Empty, "a person may send nothing"),
     ("postResponse", "reason", Kind::Empty, "no words are no reason"),

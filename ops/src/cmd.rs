@@ -68,7 +68,7 @@ pub enum Command {
     /// How many customers have each tag
     #[command(subcommand)]
     Tags(tags::TagsCommand),
-    /// See how responses moved the priors of offers
+    /// See what was learned, import models, find people like these
     #[command(subcommand)]
     Learning(learning::LearningCommand),
     /// Compare the arms of an experiment

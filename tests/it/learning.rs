@@ -1,7 +1,10 @@
 //! Customers who like different things, played through the API: a node learns who likes what, and the next one goes on from there.
 
+mod central;
+mod models;
+
 use crate::harness::wait::until;
-use crate::harness::{Client, Home};
+use crate::harness::{Client, Home, rapport};
 use serde_json::{Value as Json, json};
 
 /// Two offers that look alike: nothing but answers tells who likes which.
@@ -45,6 +48,18 @@ impl Crowd<'_> {
     }
 }
 
+fn home_of(playbook: &str) -> Home {
+    let home = Home::new();
+    let dir = home.path().join("alike");
+    std::fs::create_dir_all(&dir).expect("a directory");
+    std::fs::write(dir.join("playbook.yaml"), playbook).expect("written");
+    home.playing(dir)
+}
+
+fn lines(text: &str) -> Vec<Json> {
+    text.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
+}
+
 fn learned(client: &Client, outcomes: u64) -> Json {
     until("a table of these outcomes", || {
         let model = client.get("/v1/learning").ok()["model"].clone();
@@ -54,11 +69,7 @@ fn learned(client: &Client, outcomes: u64) -> Json {
 
 #[test]
 fn a_node_learns_who_likes_what_and_the_next_one_goes_on() {
-    let home = Home::new();
-    let dir = home.path().join("alike");
-    std::fs::create_dir_all(&dir).expect("a directory");
-    std::fs::write(dir.join("playbook.yaml"), PLAYBOOK).expect("written");
-    let home = home.playing(dir);
+    let home = home_of(PLAYBOOK);
     let node = home.start();
     let mut crowd = Crowd { client: node.client(), count: 0 };
     crowd.come(160);
@@ -81,4 +92,45 @@ fn a_node_learns_who_likes_what_and_the_next_one_goes_on() {
     let model = learned(node.client(), 220);
     assert_eq!(model["decides"], "interactions", "nothing is forgotten: {model}");
     assert!(crowd.come(40) >= 30);
+}
+
+#[test]
+fn a_training_set_has_the_tags_of_then_and_nobody_who_was_erased() {
+    let home = home_of(PLAYBOOK);
+    let node = home.start();
+    let client = node.client();
+    Crowd { client, count: 0 }.come(20);
+    client.tag("play-2", &json!({"plan": "postpaid"})).ok();
+    client.send("DELETE", "/v1/customers/play-1", &[], b"").ok();
+    let outcomes = until("all outcomes to be ripe", || {
+        let said = rapport(&["export", "outcomes", "--server", node.server()]).done();
+        said.stderr.contains("; 0 more").then(|| lines(&said.stdout))
+    });
+    assert_eq!(outcomes.len(), 19);
+    for (line, number) in outcomes.iter().zip(2..) {
+        let (plan, likes) = [("prepaid", "top-up"), ("postpaid", "roaming")][number % 2];
+        assert_eq!(line["features"], json!({"plan": plan}), "{line}");
+        assert_eq!(line["accepted"], line["offer"] == likes, "{line}");
+    }
+}
+
+/// The next learner reads the log again, long after the time to answer: a yes counts although it stands pages behind its decision.
+#[test]
+fn a_late_yes_is_not_lost_with_the_learner() {
+    let home = home_of(&format!("{}learning: {{enabled: false}}", PLAYBOOK.replace("1s", "1h")));
+    let node = home.start();
+    let client = node.client();
+    client.grant("ann");
+    let decision = client.decide("ann", &json!({"channel": "app"})).ok();
+    let began = tokio::time::Instant::now();
+    (0..520).for_each(|number| client.grant(&format!("c{number}")));
+    let yes = json!({"decision_id": decision["decision_id"], "offer": decision["items"][0]["offer"], "response": "accepted"});
+    client.respond("ann", &yes).ok();
+    let within_s = began.elapsed().as_secs() + 2;
+    until("the time to answer to be over", || (began.elapsed().as_secs() >= within_s).then_some(()));
+    let file = json!({"name": "p.yaml", "text": PLAYBOOK.replace("1s", &format!("{within_s}s"))});
+    client.json("POST", "/v1/playbooks", &json!({"files": [file], "activate": true})).ok();
+    learned(client, 1);
+    let card = client.get("/v1/learning/models/interactions").ok();
+    assert_eq!(card["calibration"][0]["seen"], 1.0, "{card}");
 }

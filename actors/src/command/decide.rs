@@ -14,7 +14,7 @@ use crate::customer::snapshot::logged::read_by_decision;
 use crate::decision::log::LoggedDecision;
 use crate::decision::open_experiment::stopped;
 use crate::decision::totals::{CONTACT_ROOM, UnitMoves, UnitsLeft};
-use crate::decision::{DecisionEffects, Moment, best_hour, decide};
+use crate::decision::{DecisionEffects, Moment, best_hour, central, decide};
 use crate::learning::rungs::Fallback;
 use crate::playbook::Playbook;
 use crate::playbook::channels::PREFERRED;
@@ -156,7 +156,8 @@ impl Customer {
                 may_switch = false;
             }
             let waits = decided.decision.withheld.iter().any(|one| &*one.code == best_hour::CODE);
-            if waits || !decided.decision.items.is_empty() {
+            if waits || central::silence_of(&decided.decision).is_some() || !decided.decision.items.is_empty()
+            {
                 return (request, decided);
             }
             first.get_or_insert((request, decided));

@@ -8,6 +8,8 @@ use crate::playbook::{Move, TagValue};
 impl Customer {
     /// Moves on, after an event of this type or, without one, after tags were loaded.
     pub(super) fn move_on(&mut self, event: Option<&str>, heard: &AppliedEvent<'_>) {
+        // Moves may go by what models answer, and models by the stage.
+        self.score_again(heard.playbook, heard.present.now);
         let Some(cycle) = &heard.playbook.life_cycle else { return };
         let before = self.life.stage();
         if before.is_none() {
@@ -37,6 +39,7 @@ impl Customer {
             }
         }
         self.show_stage(cycle, heard.playbook);
+        self.score_again(heard.playbook, heard.present.now);
     }
 
     /// Somebody outside says which stage it was.

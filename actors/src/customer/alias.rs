@@ -19,7 +19,8 @@ pub(crate) const WHAT: &str = "alias";
 /// A pointer to the customer whose id it also is.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Alias {
-    pub(crate) customer: CustomerId,
+    /// Whose id it is.
+    pub customer: CustomerId,
     pub(crate) line: Option<Name>,
     pub(crate) proof: u64,
     pub(crate) since: Timestamp,

@@ -15,7 +15,7 @@ use crate::base::value::Name;
 use crate::base::word::Word;
 use crate::learning::Outcomes;
 pub use crate::playbook::fields::{EXTERNAL, MESSAGE};
-pub use findings::{CapFinding, ContactFindings};
+pub use findings::{CapFinding, ContactFindings, ContactPressure};
 pub use history::ContactHistory;
 pub(in crate::customer) use history::PlainContacts;
 pub use older::ContactEntry;

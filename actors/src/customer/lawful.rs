@@ -53,6 +53,7 @@ impl Customer {
             self.derivations.forget(*number);
             self.tags.remove(*number, Timestamp::from_ms(i64::MAX));
             self.note_change(*number, playbook);
+            self.score_again(playbook, now);
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::decision::voice::Voice;
 use crate::decision::why::why;
 use crate::decision::withheld::Withholding;
 use crate::decision::{
-    CapUse, Decision, LeadingOffer, Moment, Selection, best_hour, choose, price_plan, question,
+    CapUse, Decision, LeadingOffer, Moment, Selection, best_hour, central, choose, price_plan, question,
 };
 use crate::playbook::offer::Offer;
 use crate::playbook::rules::explain::PRIVATE_IS_OTHERWISE;
@@ -162,7 +162,7 @@ pub(crate) fn explain(
     let waits_until = waits_until.and_then(|one| one.next_free_at);
     let why_not_shown = |ix: usize| match waits_until {
         Some(until) if choice.list.iter().any(|one| one.scored.ix == ix) => ExclusionReason::BestHour(until),
-        _ => ExclusionReason::Outranked,
+        _ => central::silence_of(&decision).unwrap_or(ExclusionReason::Outranked),
     };
     let leads = |ix: usize| leading.told.is_some() && ranking.lead.is_some_and(|lead| lead.ix == ix);
     let place = |ix: usize| decision.items.iter().find(|item| item.offer == playbook.offers[ix].id);
@@ -197,7 +197,8 @@ pub(crate) fn explain(
 fn models(case: &Case<'_>, moment: &Moment) -> Vec<String> {
     let evidence = moment.priors.evidence().map(|id| format!("evidence:{id}"));
     let learned = moment.priors.learned_name().map(|name| format!("interactions:{name}"));
-    std::iter::once(case.model().id()).chain(evidence).chain(learned).collect()
+    let policy = moment.priors.central().filter(|_| central::is_asked(case)).map(|_| "central-1".to_owned());
+    std::iter::once(case.model().id()).chain(evidence).chain(learned).chain(policy).collect()
 }
 
 fn grounds(case: &Case<'_>) -> Vec<TagGround> {

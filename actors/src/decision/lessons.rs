@@ -2,16 +2,19 @@
 
 use crate::base::customer_id::CustomerId;
 use crate::base::question::Delivery;
+use crate::base::timestamp::Timestamp;
 use crate::base::unreadable::Unreadable;
 use crate::base::value::Name;
+use crate::customer::Customer;
 use crate::customer::tags::TagEntry;
 use crate::decision::context::CaseFacts;
 use crate::decision::log::LoggedDecision;
 use crate::decision::propensity::{LearnedModel, OfferAtMoment, PropensityModel, affinities, probability};
+use crate::decision::{Basis, Item};
 use crate::learning::active::Active;
 use crate::learning::{Lesson, OfferModel};
 use crate::playbook::affinity::logit;
-use crate::playbook::{Facts, Tag, TagKind, TagNumber, TagValue};
+use crate::playbook::{Facts, Playbook, TagNumber, TagValue};
 use std::sync::Arc;
 
 /// Longer texts are no choice that many customers share.
@@ -42,14 +45,12 @@ impl LoggedDecision {
         accepted: bool,
     ) -> Result<Option<ToldLesson>, Unreadable> {
         let (decision, playbook) = (&self.decision, &active.playbook);
-        // What may be shown later is no evidence of having been shown.
-        let is_showing = decision.lineage.is_none() && self.request.delivery != Delivery::Later;
-        let shown = decision.items.first().filter(|_| is_showing);
-        let Some((shown, offer_ix)) = shown.and_then(|item| Some((item, playbook.offer_ix(&item.offer)?)))
+        let Some((shown, offer_ix)) =
+            self.showing().and_then(|item| Some((item, playbook.offer_ix(&item.offer)?)))
         else {
             return Ok(None);
         };
-        let (customer, _) = self.before(customer, playbook, &active.priors)?;
+        let customer = self.customer(customer, playbook)?;
         let (offer, now) = (&playbook.offers[offer_ix], decision.at);
         let (request, basis) = (&self.request, decision.basis);
         let facts = CaseFacts { customer: &customer, playbook, request, basis, now, offer: Some(offer) };
@@ -57,7 +58,7 @@ impl LoggedDecision {
         affinities(&playbook.index.affinity, offer_ix, &facts, |_, part| lean += part);
         let channel = &*decision.channel;
         let learned = models.iter().map(|model| {
-            let held = model.held(channel, |tag| facts.tag(tag));
+            let held = model.held(channel, |tag| facts.teaching_tag(tag));
             let learned = LearnedModel { model, held: &held, affinity: &playbook.index.affinity };
             let seen = OfferAtMoment { offer, offer_ix, channel, facts: &facts, seed: "" };
             learned.propensity(&seen)
@@ -69,7 +70,8 @@ impl LoggedDecision {
             group: Name::clone(&offer.group),
             channel: Name::clone(&decision.channel),
             foretold: logit(offer.prior_in(channel)) + lean,
-            tags: teaching_tags(&facts),
+            tags: self.tags_seen(&customer, playbook),
+            told: shown.propensity,
             shown_probability: shown.shown_probability,
             value: shown.value,
             accepted,
@@ -77,20 +79,48 @@ impl LoggedDecision {
         let first = probability(active.priors.prior_logit(offer_ix, channel) + lean);
         Ok(Some(ToldLesson { lesson, first, learned }))
     }
+
+    /// What it showed first; `None`: nothing, what had been shown before, or what may be shown later, which is no evidence.
+    #[must_use]
+    pub fn showing(&self) -> Option<&Item> {
+        let is_showing = self.decision.lineage.is_none() && self.request.delivery != Delivery::Later;
+        self.decision.items.first().filter(|_| is_showing)
+    }
+
+    /// The tags that may be learned from, as the decision saw them.
+    ///
+    /// # Errors
+    /// [`Unreadable`] when the remembered customer can't be read.
+    pub fn features(
+        &self,
+        id: &CustomerId,
+        playbook: &Playbook,
+    ) -> Result<Vec<(TagNumber, TagValue)>, Unreadable> {
+        Ok(self.tags_seen(&self.customer(id, playbook)?, playbook))
+    }
+
+    pub(super) fn tags_seen(&self, customer: &Customer, playbook: &Playbook) -> Vec<(TagNumber, TagValue)> {
+        match self.decision.basis {
+            Basis::Full => teaching_tags(customer, playbook, self.decision.at),
+            Basis::ContextOnly => Vec::new(),
+        }
+    }
 }
 
-/// The tags that may be learned from, as they are known.
-fn teaching_tags(facts: &CaseFacts<'_>) -> Vec<(TagNumber, TagValue)> {
+/// The tags that may be learned from, of a customer who has consented to profiling; sorted by number.
+#[must_use]
+pub fn teaching_tags(customer: &Customer, playbook: &Playbook, now: Timestamp) -> Vec<(TagNumber, TagValue)> {
     let tag = |entry: &TagEntry| {
-        facts.playbook.tags.get(&entry.number).filter(|tag| may_teach(tag))?;
-        let value = facts.tag(entry.number)?;
+        let value = customer.fresh_tag(entry.number, playbook, now)?;
         let is_long = matches!(value, TagValue::Text(text) if text.len() > TEXT_BYTES_MAX);
-        (!is_long).then(|| (entry.number, value.clone()))
+        (playbook.teaches(entry.number) && !is_long).then(|| (entry.number, value.clone()))
     };
-    facts.customer.tags.iter().filter_map(tag).collect()
+    customer.tags.iter().filter_map(tag).collect()
 }
 
-/// Whether the model may look at a tag: not at private ones, and moments in time repeat for nobody.
-fn may_teach(tag: &Tag) -> bool {
-    !tag.private && tag.kind != TagKind::Time
+impl CaseFacts<'_> {
+    /// A tag as learned models see it: one that they were taught with may have been closed to them since.
+    pub(super) fn teaching_tag(&self, tag: TagNumber) -> Option<&TagValue> {
+        self.tag(tag).filter(|_| self.playbook.teaches(tag))
+    }
 }

@@ -13,7 +13,7 @@ use crate::decision::answer::Lineage;
 use crate::decision::explanation::{Explanation, explain};
 use crate::decision::offer_checks::Case;
 use crate::decision::totals::{UnitsLeft, is_total};
-use crate::decision::{CapUse, Decision, Moment, decide};
+use crate::decision::{CapUse, Decision, Moment, central, decide};
 use crate::learning::PriorTable;
 use crate::learning::active::Active;
 use crate::playbook::Playbook;
@@ -125,11 +125,6 @@ impl LoggedDecision {
         playbook: &Playbook,
         priors: &Arc<PriorTable>,
     ) -> Result<(Customer, Moment), Unreadable> {
-        let mut customer = match self.snapshot.is_empty() {
-            true => Customer::new(id),
-            false => Customer::decode(id, &self.snapshot)?,
-        };
-        customer.refresh(playbook, self.decision.at);
         let moment = Moment {
             now: self.decision.at,
             decision_id: self.decision.decision_id.clone(),
@@ -138,7 +133,16 @@ impl LoggedDecision {
             priors: Arc::clone(priors),
             holds: Arc::new(Holds::of(self.decision.held.clone())),
         };
-        Ok((customer, moment))
+        Ok((self.customer(id, playbook)?, moment))
+    }
+
+    pub(super) fn customer(&self, id: &CustomerId, playbook: &Playbook) -> Result<Customer, Unreadable> {
+        let mut customer = match self.snapshot.is_empty() {
+            true => Customer::new(id),
+            false => Customer::decode(id, &self.snapshot)?,
+        };
+        customer.refresh(playbook, self.decision.at);
+        Ok(customer)
     }
 }
 
@@ -159,5 +163,6 @@ pub(crate) fn found_in_contacts(case: &Case<'_>, lineage: Option<&Lineage>) -> O
         off_limits: case.off_limits,
         told: lineage.and_then(|lineage| lineage.told.clone()),
         accepted: contacts.accepted_offers().into_iter().cloned().collect(),
+        pressure: central::is_asked(case).then(|| central::pressure(case)),
     })
 }

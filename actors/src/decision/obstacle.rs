@@ -17,7 +17,7 @@ pub const PROFILING: &str = "profiling";
 pub const NO_OFFER: &str = "no_offer";
 
 /// One reason of each code that a decision tells beside others.
-const REASONS: [ExclusionReason; 42] = [
+const REASONS: [ExclusionReason; 44] = [
     ExclusionReason::Channel,
     ExclusionReason::Purpose,
     ExclusionReason::InboundOnly,
@@ -60,6 +60,8 @@ const REASONS: [ExclusionReason; 42] = [
     ExclusionReason::NoValue,
     ExclusionReason::NotFinite,
     ExclusionReason::BestHour(Timestamp::MIN),
+    ExclusionReason::BetterLater,
+    ExclusionReason::SilenceTried,
 ];
 
 /// The reason that is told of a customer who gets nothing. Offers that were not asked for tell nothing.

@@ -31,7 +31,7 @@ use crate::playbook::contact_rules::{CalendarEntry, Cap, CountedContacts, QuietH
 use crate::playbook::experiments::{ArmLever, Holdout};
 use crate::playbook::layers::Layer;
 use crate::playbook::offer::Offer;
-use crate::playbook::{Facts, LawfulBasis, Pause, Playbook, Rule, TagNumber};
+use crate::playbook::{LawfulBasis, Pause, Playbook, Rule, TagNumber};
 use jiff::tz::TimeZone;
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -156,7 +156,7 @@ impl<'a> Case<'a> {
             quiet,
             consents: RefCell::default(),
             held_answers: moment.priors.model().map_or_else(HeldAnswers::default, |model| {
-                model.held(&request.channel, |tag| facts.tag(tag))
+                model.held(&request.channel, |tag| facts.teaching_tag(tag))
             }),
             priors: Arc::clone(&moment.priors),
             decision_id: moment.decision_id.clone(),

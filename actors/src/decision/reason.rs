@@ -116,6 +116,10 @@ pub enum ExclusionReason {
     Outranked,
     /// It was chosen, and is sent at a better hour, which begins then.
     BestHour(Timestamp),
+    /// By the central policy it costs more later than it brings now.
+    BetterLater,
+    /// This decision was drawn to learn what silence brings.
+    SilenceTried,
     /// Better ones in the same list take the last room in a cap on what is shown.
     ShownBefore,
 }
@@ -188,6 +192,8 @@ impl ExclusionReason {
             ExclusionReason::Silence => (DecisionStage::Top, "silence"),
             ExclusionReason::Outranked => (DecisionStage::Top, "outranked"),
             ExclusionReason::BestHour(_) => (DecisionStage::Top, best_hour::CODE),
+            ExclusionReason::BetterLater => (DecisionStage::Top, "better_later"),
+            ExclusionReason::SilenceTried => (DecisionStage::Top, "silence_tried"),
             ExclusionReason::ShownBefore => (DecisionStage::Top, "cap_in_list"),
         }
     }

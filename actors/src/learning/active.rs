@@ -101,7 +101,7 @@ impl Active {
 
     /// On the highest rung that is well.
     fn climbed(self) -> Self {
-        let table = self.interactions.as_ref();
+        let table = self.interactions.as_ref().filter(|_| self.fault.is_none());
         let choice = self.playbook.learning.model();
         let (scorer, fallback) = Scorer::choose(choice, table.map(|table| &**table), self.fault);
         let learned = table.map(|table| LearnedRungs::new(&self.playbook, table, scorer)).unwrap_or_default();

@@ -11,7 +11,7 @@ pub const QUESTIONS_MAX: usize = 512;
 const WORD: usize = u64::BITS as usize;
 
 /// The questions that are answered with yes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Answers([u64; QUESTIONS_MAX / WORD]);
 
 impl Answers {
@@ -27,7 +27,7 @@ impl Answers {
     }
 
     /// Calls `each` with every question that is answered with yes.
-    fn each(&self, mut each: impl FnMut(usize)) {
+    pub(super) fn each(&self, mut each: impl FnMut(usize)) {
         for (word, bits) in self.0.iter().enumerate() {
             let mut bits = *bits;
             while bits != 0 {

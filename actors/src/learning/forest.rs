@@ -7,7 +7,7 @@
 use crate::base::value::Name;
 use crate::learning::Lesson;
 use crate::learning::boosting::{Answers, Growth, QUESTIONS_MAX, Rest, Tree};
-use crate::learning::traits::{TRAITS_MAX, Trait, held, traits_of};
+use crate::learning::traits::{TRAITS_MAX, Trait, held_of, traits_of};
 use crate::playbook::offer::Offer;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
@@ -61,8 +61,7 @@ impl Forest {
         let mut forest = Forest { traits, offers, trees: Vec::new(), learned_from: lessons.len() as u64 };
         let mut of_offer: BTreeMap<Name, OfferAnswers> = BTreeMap::new();
         let row = |lesson: &&Lesson| {
-            let tag = |tag| Some(&lesson.tags[lesson.tags.binary_search_by_key(&tag, |one| one.0).ok()?].1);
-            let held = held(&forest.traits, &lesson.channel, tag).into_iter();
+            let held = held_of(&forest.traits, &lesson.channel, &lesson.tags).into_iter();
             let of_offer = of_offer.entry(Name::clone(&lesson.offer));
             let of_offer =
                 of_offer.or_insert_with(|| forest.ask(&lesson.offer, &lesson.family, &lesson.group));
@@ -139,6 +138,7 @@ fn questions_of(offer: &Name, family: &Name, group: &Name) -> [OfferQuestion; 3]
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::learning::traits::held;
     use crate::playbook::{TagNumber, TagValue};
 
     /// Who is young and pays before takes offer `a`, the others `b`: neither tag alone tells.

@@ -10,7 +10,7 @@ use crate::learning::Lesson;
 use crate::learning::fit::{FitRow, Weights, fit};
 use crate::learning::gate::Standing;
 use crate::learning::table::content_id;
-use crate::learning::traits::{TRAITS_MAX, Trait, held, traits_of};
+use crate::learning::traits::{TRAITS_MAX, Trait, held_of, traits_of};
 use crate::learning::upper::{Touchpoint, UpperRungs};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -73,8 +73,7 @@ impl InteractionTable {
         most.truncate(OFFERS_MAX);
         let numbers: BTreeMap<&Name, u32> = most.iter().map(|(offer, _)| *offer).zip(0..).collect();
         let row = |lesson: &&Lesson| {
-            let tag = |tag| Some(&lesson.tags[lesson.tags.binary_search_by_key(&tag, |one| one.0).ok()?].1);
-            let traits = held(&traits, &lesson.channel, tag).into_iter().collect();
+            let traits = held_of(&traits, &lesson.channel, &lesson.tags).into_iter().collect();
             let offer = *numbers.get(&lesson.offer)?;
             Some(FitRow { offer, foretold: lesson.foretold, traits, accepted: lesson.accepted })
         };

@@ -20,6 +20,8 @@ pub struct Lesson {
     pub foretold: f64,
     /// What may be learned from, sorted by number.
     pub tags: Vec<(TagNumber, TagValue)>,
+    /// The probability of a yes that the decision told.
+    pub told: f64,
     /// With which probability it was shown first.
     pub shown_probability: f64,
     /// What a yes was worth.

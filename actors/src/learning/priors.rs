@@ -4,11 +4,12 @@
 //! channel, by the offer's place in the playbook, so that a decision picks its column once.
 
 use crate::base::value::Name;
+use crate::learning::central::CentralPolicy;
 use crate::learning::rungs::{Fallback, Scorer};
 use crate::learning::smoothing::learned_logit;
 use crate::learning::{EvidenceTable, InteractionTable, OfferModel};
-use crate::playbook::Playbook;
 use crate::playbook::affinity::logit;
+use crate::playbook::{ModelChoice, Playbook};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -27,6 +28,8 @@ pub struct PriorTable {
 pub struct LearnedRungs {
     /// Scores the best again; `None`: the first rung decides.
     model: Option<Arc<OfferModel>>,
+    /// The table whose central policy has a say.
+    central: Option<Arc<InteractionTable>>,
     /// How decisions name them.
     name: Option<Name>,
     /// The first rung that would decide, were it well.
@@ -38,9 +41,12 @@ impl LearnedRungs {
     #[must_use]
     pub fn new(playbook: &Playbook, table: &Arc<InteractionTable>, scorer: Scorer) -> LearnedRungs {
         let is_learned = scorer != Scorer::Bayes;
+        let steers = playbook.learning.model() == ModelChoice::Central
+            && table.upper.central.as_ref().is_some_and(|policy| policy.leads);
         LearnedRungs {
             model: is_learned.then(|| Arc::new(OfferModel::new(playbook, Arc::clone(table), scorer))),
-            name: scorer.name(table.id()),
+            central: steers.then(|| Arc::clone(table)),
+            name: (is_learned || steers).then(|| scorer.name(table.id())),
             fallback: None,
         }
     }
@@ -100,6 +106,21 @@ impl PriorTable {
     #[must_use]
     pub fn model(&self) -> Option<&Arc<OfferModel>> {
         self.learned.model.as_ref()
+    }
+
+    /// Whether a rung decides: one of them scores, and the central policy may stand above it.
+    #[must_use]
+    pub fn decides_by(&self, rung: ModelChoice) -> bool {
+        match rung {
+            ModelChoice::Central => self.central().is_some(),
+            _ => rung == self.model().map_or(ModelChoice::Bayes, |model| model.scorer().rung()),
+        }
+    }
+
+    /// The central policy, if it has a say.
+    #[must_use]
+    pub fn central(&self) -> Option<&CentralPolicy> {
+        self.learned.central.as_ref()?.upper.central.as_ref()
     }
 
     /// How decisions name the learned rungs; `None`: the first rung alone decides.

@@ -107,6 +107,13 @@ impl Scorer {
             false => (Scorer::Interactions, Some(Fallback { rung: choice, fault: RungFault::Missing })),
         };
         match choice {
+            ModelChoice::Central => {
+                let (scorer, below) = Scorer::choose(ModelChoice::Auto, Some(table), None);
+                let fault = upper.central.as_ref().map_or(Some(RungFault::Missing), |policy| {
+                    (!policy.leads).then_some(RungFault::Drifting)
+                });
+                (scorer, below.or(fault.map(|fault| Fallback { rung: choice, fault })))
+            }
             ModelChoice::Touchpoint => or_below(has_touchpoints, Scorer::Touchpoint),
             ModelChoice::Trees => or_below(has_trees, Scorer::Trees),
             ModelChoice::Interactions | ModelChoice::Bayes => (Scorer::Interactions, None),
@@ -119,14 +126,12 @@ impl Scorer {
         }
     }
 
-    /// How decisions name a table and the rung of it that they were taken by; `None`: nothing of it. The table's id alone stands for
-    /// `interactions`.
+    /// How decisions name a table and the rung of it that they were scored by. The table's id alone stands for `interactions`.
     #[must_use]
-    pub fn name(self, table: &str) -> Option<Name> {
+    pub fn name(self, table: &str) -> Name {
         match self {
-            Scorer::Bayes => None,
-            Scorer::Interactions => Some(table.into()),
-            Scorer::Touchpoint | Scorer::Trees => Some(format!("{table}/{}", self.rung().word()).into()),
+            Scorer::Interactions => table.into(),
+            _ => format!("{table}/{}", self.rung().word()).into(),
         }
     }
 
@@ -145,10 +150,9 @@ mod tests {
 
     #[test]
     fn what_decides_is_read_from_its_name() {
-        for scorer in [Scorer::Interactions, Scorer::Touchpoint, Scorer::Trees] {
-            assert_eq!(scorer.name("ab").map(|name| Scorer::read(&name) == ("ab", scorer)), Some(true));
+        for scorer in Scorer::ALL {
+            assert_eq!(Scorer::read(&scorer.name("ab")), ("ab", scorer));
         }
-        assert_eq!(Scorer::Bayes.name("ab"), None);
-        assert_eq!(Scorer::Interactions.name("ab").as_deref(), Some("ab"), "as earlier releases wrote it");
+        assert_eq!(&*Scorer::Interactions.name("ab"), "ab");
     }
 }

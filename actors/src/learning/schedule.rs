@@ -1,6 +1,6 @@
 //! When the priors move: soon while little is known, more rarely once a few outcomes more change nothing.
 //!
-//! Every table is stored for good, because decisions name it, so tables are made only as often as they teach something.
+//! Every table is stored as long as decisions name it, so tables are made only as often as they teach something.
 
 /// Between two tables at least, in milliseconds: 2 s.
 pub const BETWEEN_TABLES_MS: u64 = 2_000;

@@ -81,6 +81,12 @@ pub fn held<'a>(
     held
 }
 
+/// The same of tags that are sorted by number.
+#[must_use]
+pub fn held_of(traits: &[Trait], channel: &str, tags: &[(TagNumber, TagValue)]) -> HeldTraits {
+    held(traits, channel, |tag| Some(&tags[tags.binary_search_by_key(&tag, |one| one.0).ok()?].1))
+}
+
 /// What was known of a customer: the channel, where it matters, and tags.
 pub type Known<'a> = (Option<&'a Name>, &'a [(TagNumber, TagValue)]);
 
@@ -112,10 +118,11 @@ pub fn traits_of(customers: &[Known<'_>], traits_max: usize) -> Vec<Trait> {
     }
     let side = |count: usize| count.min(all - count);
     found.retain(|(count, _)| side(*count) >= SIDE_MIN.max(all / SIDE_PART));
-    let mut sides: Vec<usize> = found.iter().map(|(count, _)| side(*count)).collect();
-    sides.sort_unstable_by(|a, b| b.cmp(a));
-    let least = sides.get(traits_max).map_or(0, |least| least + 1);
-    found.into_iter().filter(|(count, _)| side(*count) >= least).map(|(_, one)| one).collect()
+    let mut kept: Vec<usize> = (0..found.len()).collect();
+    kept.sort_by_key(|ix| std::cmp::Reverse(side(found[*ix].0)));
+    kept.truncate(traits_max);
+    kept.sort_unstable();
+    kept.into_iter().map(|ix| found[ix].1.clone()).collect()
 }
 
 /// Values that are no numbers, and how many customers have each.
@@ -189,5 +196,13 @@ mod tests {
         let value = TagValue::Number(35.0);
         let held = held(&traits, "app", |tag| (tag == TagNumber(2)).then_some(&value));
         assert_eq!(held.len(), 3, "10, 20 and 30 are reached");
+    }
+
+    #[test]
+    fn of_too_many_equally_good_questions_the_first_are_asked() {
+        let tags = |n: i64| (0..5).map(|tag| (TagNumber(tag), TagValue::Int(n % 2))).collect::<Vec<_>>();
+        let customers: Vec<_> = (0..10).map(tags).collect();
+        let known: Vec<Known<'_>> = customers.iter().map(|tags| (None, &tags[..])).collect();
+        assert_eq!(traits_of(&known, 2), [0, 1].map(|tag| Trait::Tag(TagNumber(tag), TagTest::AtLeast(1.0))));
     }
 }

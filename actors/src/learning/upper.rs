@@ -1,6 +1,8 @@
 //! The rungs above the table of interactions, as they are stored with it.
 
 use crate::base::value::Name;
+use crate::learning::calibration::Calibration;
+use crate::learning::central::CentralPolicy;
 use crate::learning::forest::Forest;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -14,6 +16,12 @@ pub struct UpperRungs {
     pub forest: Option<Forest>,
     /// Which of them are well.
     pub standings: UpperStandings,
+    /// What messages lead to later.
+    pub central: Option<CentralPolicy>,
+    /// Whether what decisions told came true.
+    pub calibration: Calibration,
+    /// The same for each offer that has an imported model.
+    pub calibration_of: BTreeMap<Name, Calibration>,
 }
 
 /// What a channel adds to log-odds, in thousandths.
@@ -28,12 +36,16 @@ pub struct Touchpoint {
 }
 
 /// Which rungs foretell outcomes no worse than the one below.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct UpperStandings {
     /// Touchpoints, beside the weights that all share.
     pub touchpoint: bool,
     /// Trees, beside priors and affinities.
     pub trees: bool,
+    /// Later outcomes that touchpoints were judged on, and by how much better they foretold each.
+    pub touchpoint_gain: (f64, f64),
+    /// The same of trees.
+    pub trees_gain: (f64, f64),
 }
 
 impl UpperRungs {
@@ -42,5 +54,6 @@ impl UpperRungs {
     pub fn is_sound(&self, questions: usize) -> bool {
         self.touchpoints.values().all(|touchpoint| touchpoint.weights.len() == questions)
             && self.forest.as_ref().is_none_or(Forest::is_sound)
+            && self.central.as_ref().is_none_or(CentralPolicy::is_sound)
     }
 }

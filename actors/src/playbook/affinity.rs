@@ -23,6 +23,15 @@ pub enum Affinity {
         /// logit of the mean affinity, 0 for a mean of one half.
         mean_logit: f64,
     },
+    /// `weight * (logit x - mean_logit)` of a tag that is a probability.
+    Odds {
+        /// Which tag.
+        tag: TagNumber,
+        /// Log-odds per unit.
+        weight: f64,
+        /// Where the term is zero.
+        mean_logit: f64,
+    },
     /// `weight` when the tag equals the value, else 0.
     Equals {
         /// Which tag.

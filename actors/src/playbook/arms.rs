@@ -19,6 +19,7 @@ mod seed {
     pub const RAMP: u64 = 5;
     pub const FOR_ANY: u64 = 6;
     pub const ANY: u64 = 7;
+    pub const CONTRARY: u64 = 8;
 }
 
 /// The customer's bucket under a salt, 0 to 9,999: `hash(salt, customer) mod 10000`.
@@ -112,6 +113,12 @@ pub fn explored(decision_id: &str, share: f64, pool: usize) -> Option<usize> {
 #[must_use]
 pub fn explores(decision_id: &str, share: f64) -> bool {
     unit(decision_id, seed::EXPLORE) < share
+}
+
+/// Whether a decision is among the share that does the opposite of what the central policy says.
+#[must_use]
+pub fn is_contrary(decision_id: &str, share: f64) -> bool {
+    unit(decision_id, seed::CONTRARY) < share
 }
 
 /// In [0, 1): which of the best an exploring decision tries.

@@ -9,6 +9,7 @@ mod tags;
 mod alias_kinds;
 mod events;
 mod offers;
+mod models;
 mod texts;
 mod shared_texts;
 mod text_advice;
@@ -253,7 +254,9 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
         channels: &channels,
         orders: &orders,
     };
-    let (offers, affinities) = offers::offers(source, &around, &mut look_up);
+    let (mut offers, mut affinities) = offers::offers(source, &around, &mut look_up);
+    let models = models::models(source, &mut look_up);
+    models::give_to_offers(&models, &mut offers, &mut affinities);
     let languages = languages::languages(source, &mut look_up);
     let replies = replies::replies(source, &mut look_up);
     let best_hour = times::best_hour(source, &mut look_up);
@@ -313,6 +316,7 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
         aliases,
         explore,
         learning,
+        models,
         family_max,
         approvals,
         channels,

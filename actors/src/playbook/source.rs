@@ -114,6 +114,8 @@ pub struct Source {
     pub segments: Vec<Segment>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approvals: Option<Located<i64>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub models: Vec<Model>,
 }
 
 impl Source {
@@ -147,6 +149,7 @@ impl Source {
         self.sources.sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.outcomes.sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.segments.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.models.sort_by(|a, b| a.id.value.cmp(&b.id.value));
     }
 }
 
@@ -182,6 +185,13 @@ sections! {
         group: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         owner_team: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        learn: Option<Located<bool>>,
+    }
+    /// One of `models`
+    Model {
+        id: Text, offer: Option<Text>, since: Option<Text>, inputs: Vec<Text>, base: Option<Located<f64>>,
+        sigmoid: Option<Located<f64>>, bits: Option<Located<i64>>, trees: Vec<Text>,
     }
     /// A tag's words in another language
     TagWords { text: Option<Text>, reason: Option<Text>, }

@@ -66,8 +66,10 @@ fn weights(draw: &mut Draw, playbook: &Playbook) -> InteractionTable {
     let weights = (0..traits.len()).map(|_| (draw.below(400) as i16) - 200).collect();
     let touchpoint = Touchpoint { start: 70, weights, outcomes: 50 };
     let lessons: Vec<Lesson> = (0..200).map(|_| lesson(draw, playbook)).collect();
-    let (leads, standings) =
-        (draw.below(3) > 0, UpperStandings { touchpoint: draw.below(2) > 0, trees: true });
+    let (leads, standings) = (
+        draw.below(3) > 0,
+        UpperStandings { touchpoint: draw.below(2) > 0, trees: true, ..UpperStandings::default() },
+    );
     let body = InteractionBody {
         start,
         shared,
@@ -82,6 +84,7 @@ fn weights(draw: &mut Draw, playbook: &Playbook) -> InteractionTable {
         touchpoints: [("app".into(), touchpoint)].into(),
         forest: Some(Forest::learn(&lessons.iter().collect::<Vec<_>>())),
         standings,
+        ..UpperRungs::default()
     };
     InteractionTable::freeze(body, upper)
 }

@@ -50,6 +50,8 @@ mod identities;
 mod merges;
 mod retired_ids;
 mod rungs;
+mod central;
+mod models;
 mod caps;
 mod caps_against_model;
 mod caps_model;

@@ -38,7 +38,7 @@ fn world(offers: usize, learning: &str, explore: f64) -> Arc<Playbook> {
 }
 
 /// In [0, 1), the same for the same words.
-fn draw(what: &str, n: usize) -> f64 {
+pub fn draw(what: &str, n: usize) -> f64 {
     (tie_break(what, &n.to_string()) >> 11) as f64 / (1_u64 << 53) as f64
 }
 
@@ -221,4 +221,24 @@ fn the_playbook_chooses_a_rung_by_hand() {
     check("touchpoint", &table, Scorer::Touchpoint, None);
     check("trees", &table, Scorer::Trees, None);
     check("trees", &bare, Scorer::Interactions, Some(RungFault::Missing));
+}
+
+#[test]
+fn closed_tags_teach_nothing() {
+    let playbook = crate::fixture::playbook_of(
+        "
+tags: [{id: open, type: int}, {id: a, type: int, learn: false}, {id: b, type: int, private: true},
+  {id: c, type: int, basis: contract, purposes: [service]}]
+offers: [{id: o, value: {clv: 1}}]",
+    );
+    let mut subject = Subject::consenting(Arc::clone(&playbook));
+    for tag in ["open", "a", "b", "c"] {
+        subject.tag(tag, Value::Int(1));
+    }
+    subject.decide("app", Direction::Inbound);
+    let told = subject.logged[0]
+        .lesson(&subject.id, &subject.active, &[], true)
+        .expect("readable")
+        .expect("a lesson");
+    assert_eq!(told.lesson.tags, [(playbook.tag_numbers["open"], TagValue::Int(1))]);
 }

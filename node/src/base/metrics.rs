@@ -272,9 +272,8 @@ pub(crate) fn set_learned_model(decides: bool) {
 
 /// Which rung of learning decides on this node, and what is wrong with a higher one.
 pub(crate) fn set_learning_rungs(priors: &PriorTable) {
-    let scorer = priors.model().map_or(ModelChoice::Bayes, |model| model.scorer().rung());
     for rung in ModelChoice::ALL.into_iter().filter(|rung| *rung != ModelChoice::Auto) {
-        gauge!(LEARNING_RUNG, "rung" => rung.word()).set(f64::from(u8::from(rung == scorer)));
+        gauge!(LEARNING_RUNG, "rung" => rung.word()).set(f64::from(u8::from(priors.decides_by(rung))));
     }
     for fault in RungFault::ALL {
         let is_on = priors.fallback().is_some_and(|fallback| fallback.fault == fault);

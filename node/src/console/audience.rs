@@ -3,6 +3,7 @@
 mod rule;
 mod reach;
 mod exact;
+mod alike;
 mod start;
 
 use crate::access::rights::Right;
@@ -22,6 +23,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
     pages
         .route("/audience", web::get().to(show))
         .route("/audience/exact", web::get().to(exact::show))
+        .route("/audience/alike", web::get().to(alike::show))
         .route("/audience/start", web::post().to(start::start));
 }
 

@@ -1,25 +1,16 @@
 //! Whom a changed playbook would touch, by as many customers as can be looked at while its author waits.
 
-use crate::campaigns::batch::open_customer;
 use crate::http::error::Problem;
-use crate::http::{Services, reply, request};
+use crate::http::{Services, reply, request, sample};
 use crate::playbooks::difference::changed_items;
 use crate::playbooks::drafts::document_of;
 use crate::wire::impact::{ImpactAnswer, ImpactQuestion, OfferImpactAnswer, StepImpactAnswer};
 use actix_web::{HttpRequest, HttpResponse, web};
 use actors::Name;
 use actors::decision::impact::Impact;
-use actors::playbook::Playbook;
 use serde_json::Value as Json;
 use std::sync::Arc;
-use std::time::Duration;
-use storage::{WalkPage, WalkPlace};
-use tokio::time::Instant;
 
-/// How long customers are looked at.
-const LOOK_MAX: Duration = Duration::from_millis(600);
-/// Customers looked at between two looks at the clock.
-const PAGE: usize = 200;
 /// Changed offers that are counted, and changed steps: more are no edit but another playbook.
 const COUNTED_MAX: usize = 100;
 
@@ -42,7 +33,10 @@ pub async fn show(
     let offers = offers.into_iter().take(COUNTED_MAX).map(Name::from).collect();
     let steps = changed_steps(&before["journeys"], &after["journeys"]);
     let impact = Impact::new([Arc::clone(&in_force), changed.playbook], offers, steps);
-    let (impact, share) = look(&services, impact, &in_force).await?;
+    let (impact, share) = match impact.offers.is_empty() && impact.steps.is_empty() {
+        true => (impact, Some(0.0)),
+        false => sample::look(&services, &in_force, impact, Impact::count).await?,
+    };
     Ok(reply::json(&answer(impact, share)))
 }
 
@@ -61,36 +55,6 @@ fn changed_steps(before: &Json, after: &Json) -> Vec<(Name, Name)> {
     }
     steps.truncate(COUNTED_MAX);
     steps
-}
-
-/// Looks at customer after customer until the time is over. Gives the part of everybody that was looked at, where the store can tell.
-async fn look(
-    services: &Services,
-    mut impact: Impact,
-    in_force: &Arc<Playbook>,
-) -> Result<(Impact, Option<f64>), Problem> {
-    let (begun, now) = (Instant::now(), (services.clock)());
-    let mut after: Option<WalkPlace> = None;
-    if impact.offers.is_empty() && impact.steps.is_empty() {
-        return Ok((impact, Some(0.0)));
-    }
-    while begun.elapsed() < LOOK_MAX {
-        let WalkPage { customers, next } = services.store.walk(after, PAGE).await?;
-        let playbook = Arc::clone(in_force);
-        let count = move || {
-            for mut customer in customers.iter().filter_map(|(id, stored)| open_customer(id, stored)) {
-                customer.refresh(&playbook, now);
-                impact.count(&customer, now);
-            }
-            impact
-        };
-        impact = services.long_work.run(count).await?;
-        if next.is_none() {
-            return Ok((impact, Some(1.0)));
-        }
-        after = next;
-    }
-    Ok((impact, after.and_then(|place| place.share())))
 }
 
 fn answer(impact: Impact, share: Option<f64>) -> ImpactAnswer {

@@ -1,5 +1,10 @@
 //! What was learned from responses, shown.
 
+pub mod cards;
+pub mod import;
+pub mod showings;
+pub mod alike;
+
 use crate::http::error::Problem;
 use crate::http::{Services, reply};
 use crate::wire::learning::{
@@ -12,7 +17,6 @@ use actors::decision::propensity::probability;
 use actors::learning::Outcomes;
 use actors::learning::active::Active;
 use actors::learning::rungs::{Fallback, RungFault};
-use actors::learning::traits::Trait;
 use actors::playbook::{Learning, ModelChoice, Playbook};
 
 /// Pairs shown when the query does not say.
@@ -64,6 +68,9 @@ fn learned_model(active: &Active) -> LearnedModelAnswer {
         (_, Some(RungFault::Broken), _) => "what was learned can't be read",
         (_, Some(RungFault::Slow), _) => "the learned model takes too long",
         (.., None) => "no outcome is known in full yet",
+        (_, Some(RungFault::Drifting), _) if fallback.is_some_and(|one| one.rung == ModelChoice::Central) => {
+            "the central policy has not shown that it brings more"
+        }
         (_, Some(RungFault::Drifting), _) if decides == ModelChoice::Trees => {
             "it stands in for the model of weights, which is worse than priors and affinities, or than one offer for all"
         }
@@ -81,18 +88,12 @@ fn learned_model(active: &Active) -> LearnedModelAnswer {
     };
     let Some(table) = &active.interactions else { return answer };
     let (body, standing) = (&table.body, &table.body.standing);
-    let tag = |one: &Trait| match one {
-        Trait::Tag(tag, _) => Some(Name::clone(&active.playbook.tags.get(tag)?.id)),
-        Trait::Channel(_) => None,
-    };
-    let mut reads: Vec<Name> = body.traits.iter().filter_map(tag).collect();
-    reads.dedup();
     LearnedModelAnswer {
         table: Some(table.id().clone()),
         learned_at: Some(Time(body.learned_at)),
         outcomes: body.outcomes,
         learned_from: body.learned_from,
-        reads,
+        reads: cards::tags_asked(&active.playbook, &body.traits),
         judged: standing.judged as u64,
         gain: standing.gain,
         reward: standing.reward,

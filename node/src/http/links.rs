@@ -5,6 +5,7 @@
 
 mod page;
 mod words;
+mod scanners;
 
 use crate::gateway::links::PATH;
 use crate::gateway::links::token::{LinkPurpose, SignedLink};
@@ -22,13 +23,19 @@ use actors::base::response::ResponseKind;
 use actors::command::Command;
 use actors::command::respond::Response;
 use page::Preferences;
+use scanners::{OpenedLinks, SCANNED_WITHIN_MS};
 use serde::Deserialize;
+use std::sync::LazyLock;
+use tokio::time::Instant;
 use words::Words;
 
 /// What one link can say at most: a form of a few fields.
 const FORM_BYTES_MAX: usize = 4_096;
 /// Nothing is loaded, no script runs, and the form leads back here.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+
+/// Shared by all threads that answer.
+static OPENED: LazyLock<OpenedLinks> = LazyLock::new(OpenedLinks::default);
 
 /// Registers the address that links begin with.
 pub fn configure(app: &mut web::ServiceConfig) {
@@ -57,16 +64,14 @@ async fn open(
     path: web::Path<String>,
 ) -> Result<HttpResponse, Problem> {
     let link = read(&services, &path).await?;
+    let opened_at = OPENED.note(&link);
     let LinkPurpose::Click { to } = link.purpose else {
         return show(&request, &services, &link, false).await;
     };
     let Some(target) = services.links.target(to).await? else { return Err(no_link()) };
     // Nobody waits for us to count. The same click comes to nothing the second time.
-    let click = Response::to_contact(&link.contact_id(), ResponseKind::Clicked, (services.clock)());
-    let services = services.clone();
     rt::spawn(async move {
-        let told = services.router.call(&link.customer, Command::Respond(click), Priority::Event).await;
-        if let Err(error) = told {
+        if let Err(error) = count_click(&services, &link, opened_at).await {
             tracing::warn!(%error, customer = link.customer.pseudonym(), "a click was not counted");
         }
     });
@@ -75,6 +80,20 @@ async fn open(
         .insert_header((CACHE_CONTROL, "no-store"))
         .insert_header((REFERRER_POLICY, "no-referrer"))
         .finish())
+}
+
+/// Counts a click, unless it is a scanner's.
+async fn count_click(services: &Services, link: &SignedLink, opened_at: Instant) -> Result<(), Problem> {
+    let (id, now) = (link.contact_id(), (services.clock)());
+    let (_, view) = load_view(services, &link.customer).await?;
+    let contact = view.contacts.iter().find(|contact| contact.contact_id == id);
+    let is_new =
+        contact.is_some_and(|one| one.sent_at.is_none_or(|at| now.since_ms(at) <= SCANNED_WITHIN_MS));
+    if !(is_new && OPENED.is_scan(link, opened_at).await) {
+        let click = Response::to_contact(&id, ResponseKind::Clicked, now);
+        services.router.call(&link.customer, Command::Respond(click), Priority::Event).await?;
+    }
+    Ok(())
 }
 
 async fn change(

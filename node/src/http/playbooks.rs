@@ -53,11 +53,7 @@ pub async fn post(
         return Ok(reply::json(&playbook_answer(&accepted, false, false)));
     }
     let sent = SentFiles { files, began_from: upload.began_from };
-    let accepted = services.playbooks.accept(sent).await?;
-    info!(playbook = %accepted.playbook.id, "stored a playbook");
-    if let Some(token) = caller.token() {
-        services.playbooks.note_author(&accepted.playbook.id, &person(token)).await?;
-    }
+    let accepted = hand_in(&services, &caller, sent).await?;
     let before = services.node.playbook().map(|active| active.playbook.id.to_string());
     note_change(&request, before.filter(|_| upload.activate), Some(accepted.playbook.id.to_string()));
     let later = later(&services, &accepted.playbook, upload.at.as_deref())?;
@@ -70,6 +66,20 @@ pub async fn post(
     let answer = playbook_answer(&accepted, true, false);
     let approvals_missing = approvals(&services).await?.missing(&accepted.playbook.id);
     Ok(reply::json(&PlaybookAnswer { scheduled_at: later.map(Time), approvals_missing, ..answer }))
+}
+
+/// Stores a playbook, and who handed it in.
+pub(super) async fn hand_in(
+    services: &Services,
+    caller: &Caller,
+    sent: SentFiles,
+) -> Result<AcceptedPlaybook, Problem> {
+    let accepted = services.playbooks.accept(sent).await?;
+    info!(playbook = %accepted.playbook.id, "stored a playbook");
+    if let Some(token) = caller.token() {
+        services.playbooks.note_author(&accepted.playbook.id, &person(token)).await?;
+    }
+    Ok(accepted)
 }
 
 /// Refuses a draft that names no playbook as the one it began from: nobody could tell what it would undo.
@@ -127,7 +137,7 @@ pub async fn activate(
 
 /// Puts a stored playbook in force. Runs as a task of its own: a caller that hangs up midway must not stop it
 /// between two steps.
-async fn put_in_force(services: &web::Data<Services>, id: &str) -> Result<(), Problem> {
+pub(super) async fn put_in_force(services: &web::Data<Services>, id: &str) -> Result<(), Problem> {
     let (services, id) = (services.clone(), id.to_string());
     let change = rt::spawn(async move {
         services.playbooks.activate(&id, &services.node).await?;

@@ -142,6 +142,8 @@ pub const DECISION: Remedies = &[
         "no_alias_kinds",
         "Declare under `aliases` in the playbook which ids are e-mail addresses or phone numbers.",
     ),
+    ("bad_model", "Save, train or map the model as `detail` says."),
+    ("unknown_model", "Name a model that `rapport learning show` lists."),
     ("bad_campaign", "Correct the field that `detail` names."),
     ("unknown_use_case", "Name a use case of the playbook in force."),
     ("unknown_run", "Name a run that `rapport campaign list` shows."),

@@ -13,6 +13,7 @@ use crate::http::{
     tag_quality, vouchers,
 };
 use crate::wire::access::{DoorAnswer, MadeTokenAnswer, TokenAnswer, TokenBody, TokensAnswer};
+use crate::wire::alike::{AlikeAnswer, AlikeQuestion};
 use crate::wire::audit::{AuditPage, AuditQuery};
 use crate::wire::backtest::{BacktestAnswer, BacktestQuestion};
 use crate::wire::campaign::{
@@ -41,6 +42,7 @@ use crate::wire::journey::{JourneyMoveBody, JourneyPositionsPage, JourneyPositio
 use crate::wire::learning::{LearningAnswer, LearningQuery};
 use crate::wire::look::LookQuestion;
 use crate::wire::message_test::{MessageTest, MessageTestAnswer};
+use crate::wire::model::{ImportedModelAnswer, ModelCard, ModelUpload, ModelsAnswer};
 use crate::wire::node_status::{ClusterAnswer, StatusAnswer};
 use crate::wire::order::{OrderResult, OrderResultAnswer};
 use crate::wire::outbound::ResendAnswer;
@@ -59,6 +61,7 @@ use crate::wire::report::{KpisAnswer, KpisQuery, LeadLedgerAnswer, LeadsQuery, R
 use crate::wire::response::{ClearanceAnswer, ResponseAnswer, ResponseReport};
 use crate::wire::scan::{EngagedPage, EngagedQuery, SegmentPage, SegmentQuery, SpellingsPage, UnsentPage};
 use crate::wire::segment::SegmentAnswer;
+use crate::wire::showing::{ShowingsPage, ShowingsQuery};
 use crate::wire::tag_quality::{RefusedValuesBody, TagQualityPage};
 use crate::wire::text_reply::{ReplyAnswer, ReplyReport};
 use crate::wire::trace::TraceAnswer;
@@ -1169,6 +1172,61 @@ pub const ROUTES: &[Route] = &[
         gives: gives::<LearningAnswer>(),
         errors: &[400, 404, 422],
         handler: || web::get().to(learning::show),
+        ..PLAIN
+    },
+    Route {
+        path: "/v1/learning/models",
+        operation: "listModels",
+        right: Right::Report,
+        summary: "The card of each model: what it reads, since when, how good it is, and whether it decides.",
+        gives: gives::<ModelsAnswer>(),
+        errors: &[503],
+        handler: || web::get().to(learning::cards::list),
+        ..PLAIN
+    },
+    Route {
+        method: Method::Post,
+        path: "/v1/learning/models",
+        operation: "importModel",
+        right: Right::Draft,
+        summary: "Add a model of LightGBM or XGBoost to the playbook in force, as a tag or as the propensity of an offer. Unless it is a dry run, that takes the right to publish.",
+        takes: &[(JSON, shape::<ModelUpload>)],
+        gives: gives::<ImportedModelAnswer>(),
+        errors: &[400, 404, 409, 413, 422, 503],
+        handler: || web::post().to(learning::import::import),
+        ..PLAIN
+    },
+    Route {
+        path: "/v1/learning/models/{id}",
+        operation: "getModel",
+        right: Right::Report,
+        summary: "The card of one model.",
+        gives: gives::<ModelCard>(),
+        errors: &[400, 404, 503],
+        handler: || web::get().to(learning::cards::show),
+        ..PLAIN
+    },
+    Route {
+        path: "/v1/learning/showings",
+        operation: "listShowings",
+        right: Right::Facts,
+        summary: "What decisions showed first, with the tags as they saw them, page by page.",
+        query: Some(shape::<ShowingsQuery>),
+        gives: gives::<ShowingsPage>(),
+        errors: &[400, 410, 503],
+        handler: || web::get().to(learning::showings::list),
+        ..PLAIN
+    },
+    Route {
+        method: Method::Post,
+        path: "/v1/learning/alike",
+        operation: "findAlike",
+        right: Right::Count,
+        summary: "People like those of a segment or a list: a rule, its size and its overlap with them. By a sample of a second.",
+        takes: &[(JSON, shape::<AlikeQuestion>)],
+        gives: gives::<AlikeAnswer>(),
+        errors: &[400, 413, 422, 503],
+        handler: || web::post().to(learning::alike::find),
         ..PLAIN
     },
     Route {

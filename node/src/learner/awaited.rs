@@ -3,15 +3,12 @@
 //! A yes and a silence teach at the same moment, when the time to answer is over: else the first hours would know of acceptances
 //! alone. What we send counts once it was sent.
 
+use super::news::{DecidedFact, OfferNews};
 use actors::base::question::Direction;
-use actors::customer::fact::{ToldFact, decode};
-use actors::playbook::Playbook;
 use actors::{Name, Timestamp};
-use serde::Deserialize;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use storage::{FactPlace, StoredFacts};
-use tracing::debug;
+use storage::FactPlace;
 
 /// Showings awaited at most, some 200 bytes each.
 const AWAITED_MAX: usize = 200_000;
@@ -47,97 +44,38 @@ pub struct Awaited {
     count: u64,
     /// The latest second, and how many showings of it were taken.
     second: (i64, u32),
-    /// Where the turn before stands.
-    read: FactPlace,
-}
-
-/// What facts say of a showing.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct ShowingFact {
-    decision_id: Option<String>,
-    channel: Option<Name>,
-    direction: Option<String>,
-    offers: Vec<ShownOffer>,
-    offer: Option<Name>,
-    response: Option<String>,
-    applied: Option<bool>,
-    state: Option<String>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct ShownOffer {
-    offer: Name,
 }
 
 impl Awaited {
-    /// Nobody yet, before the fact that follows this place.
-    pub fn from(read: FactPlace) -> Awaited {
-        Awaited { read, ..Awaited::default() }
-    }
-
-    /// Hears what a turn told.
-    pub fn hear(&mut self, turn: &StoredFacts, playbook: &Playbook) {
-        let after = std::mem::replace(&mut self.read, turn.place);
-        let Some(customer) = &turn.customer else { return };
-        let Ok(facts) = decode::<ShowingFact>(&turn.body, &turn.personal) else {
-            debug!("a turn's facts can't be learned from");
-            return;
-        };
-        for fact in facts {
-            match &*fact.kind {
-                "decision" => self.hear_decision(customer, fact, after, playbook),
-                "contact" => {
-                    let is_out = |state: &str| matches!(state, "sent" | "delivered" | "seen" | "clicked");
-                    if let Some(showing) = self.showing(customer, fact.body.offer) {
-                        showing.is_out |= fact.body.state.as_deref().is_some_and(is_out);
-                    }
+    /// Hears a fact, which stands behind this place.
+    pub fn hear(&mut self, customer: &Arc<str>, news: &OfferNews, after: FactPlace) {
+        match news {
+            OfferNews::Decided(decided) => self.hear_decision(customer, decided, after),
+            OfferNews::Reached { offer, is_yes } => {
+                if let Some(showing) = self.showings.get_mut(&(Arc::clone(customer), Name::clone(offer))) {
+                    (showing.accepted, showing.is_out) = (showing.accepted || *is_yes, true);
                 }
-                "response" if fact.body.applied != Some(false) => {
-                    if let Some(showing) = self.showing(customer, fact.body.offer) {
-                        let is_yes = fact.body.response.as_deref() == Some("accepted");
-                        (showing.accepted, showing.is_out) = (showing.accepted || is_yes, true);
-                    }
-                }
-                _ => {}
             }
         }
     }
 
-    fn showing(&mut self, customer: &Arc<str>, offer: Option<Name>) -> Option<&mut Showing> {
-        self.showings.get_mut(&(Arc::clone(customer), offer?))
-    }
-
-    fn hear_decision(
-        &mut self,
-        customer: &Arc<str>,
-        fact: ToldFact<ShowingFact>,
-        after: FactPlace,
-        playbook: &Playbook,
-    ) {
-        let decision_id = fact.personal.and_then(|personal| personal.decision_id);
-        let first = fact.body.offers.into_iter().next().map(|shown| shown.offer);
-        let (Some(decision_id), Some(id), Some(channel)) = (decision_id, first, fact.body.channel) else {
-            return;
-        };
-        let Some(offer) = playbook.offer(&id) else { return };
-        let is_inbound = fact.body.direction.as_deref() == Some(Direction::Inbound.word());
-        let direction = if is_inbound { Direction::Inbound } else { Direction::Outbound };
-        let within_ms = offer.answer_within_ms(&channel).unwrap_or(direction.answer_within_ms());
-        let asked = (Arc::clone(customer), id);
+    fn hear_decision(&mut self, customer: &Arc<str>, decided: &DecidedFact, after: FactPlace) {
+        let Some(offer) = &decided.offer else { return };
+        let asked = (Arc::clone(customer), Name::clone(offer));
         // What is shown again while an answer is awaited is one showing.
-        if self.showings.len() >= AWAITED_MAX || self.showings.contains_key(&asked) || !self.has_room(fact.at)
+        if self.showings.len() >= AWAITED_MAX
+            || self.showings.contains_key(&asked)
+            || !self.has_room(decided.at)
         {
             return;
         }
         let showing = Showing {
             customer: Arc::clone(customer),
-            decision_id,
-            ripe_at: fact.at.plus_ms(within_ms),
+            decision_id: decided.decision_id.clone(),
+            ripe_at: decided.ripe_at,
             after,
             accepted: false,
-            is_out: is_inbound,
+            is_out: decided.direction == Direction::Inbound,
         };
         self.count += 1;
         self.by_end.insert((showing.ripe_at, self.count), asked.clone());

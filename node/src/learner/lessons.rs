@@ -4,9 +4,12 @@ use super::awaited::Showing;
 use super::rungs::learn_upper;
 use actors::Timestamp;
 use actors::base::customer_id::CustomerId;
+use actors::learning::calibration::Calibration;
+use actors::learning::central::CentralPolicy;
 use actors::learning::gate::Standing;
-use actors::learning::upper::UpperStandings;
+use actors::learning::upper::{UpperRungs, UpperStandings};
 use actors::learning::{InteractionTable, Lesson};
+use actors::playbook::Playbook;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use storage::{CustomerKey, FactPlace, Store, StoreError};
@@ -14,7 +17,7 @@ use storage::{CustomerKey, FactPlace, Store, StoreError};
 /// Outcomes to learn from at most.
 const LESSONS_MAX: usize = 50_000;
 /// Tags in them at most: some 100 MB.
-const TAGS_MAX: usize = 4_000_000;
+pub const TAGS_MAX: usize = 4_000_000;
 /// Customers asked about at each look, whether they are still there: all within the hour.
 const ASKED_AT_ONCE: usize = 10;
 
@@ -54,13 +57,30 @@ impl Lessons {
     pub fn learn(
         &self,
         before: Option<&InteractionTable>,
+        playbook: &Playbook,
+        central: Option<CentralPolicy>,
         now: Timestamp,
         (standing, upper): (Standing, UpperStandings),
     ) -> InteractionTable {
         let lessons: Vec<&Lesson> = self.kept.iter().map(|(lesson, _)| lesson).collect();
         let outcomes = before.map_or(0, |table| table.body.outcomes).max(self.heard);
-        let upper = learn_upper(&lessons, before, upper);
+        let all = || lessons.iter().copied();
+        let modelled = playbook.models.iter().filter_map(|model| model.offer.as_ref());
+        let upper = UpperRungs {
+            central,
+            calibration: Calibration::of(all()),
+            calibration_of: modelled
+                .map(|offer| (offer.clone(), Calibration::of(all().filter(|one| one.offer == *offer))))
+                .collect(),
+            ..learn_upper(&lessons, before, upper)
+        };
         InteractionTable::learn(&lessons, outcomes, now, standing, upper)
+    }
+
+    /// Lets go the tags that this playbook keeps from learning.
+    pub fn forget_closed_tags(&mut self, playbook: &Playbook) {
+        self.kept.iter_mut().for_each(|(lesson, _)| lesson.tags.retain(|(tag, _)| playbook.teaches(*tag)));
+        self.tags = self.kept.iter().map(|(lesson, _)| lesson.tags.len()).sum();
     }
 
     /// Lets go what came of customers who were erased since, some at a time.

@@ -48,9 +48,12 @@ impl Gates {
 
     /// How they stand.
     pub fn standing(&self) -> (Standing, UpperStandings) {
+        let (touchpoint, trees) = (self.touchpoint.standing(), self.trees.standing());
         let upper = UpperStandings {
-            touchpoint: self.touchpoint.standing().leads,
-            trees: self.trees.standing().leads,
+            touchpoint: touchpoint.leads,
+            trees: trees.leads,
+            touchpoint_gain: (touchpoint.judged, touchpoint.gain),
+            trees_gain: (trees.judged, trees.gain),
         };
         (self.interactions.standing(), upper)
     }

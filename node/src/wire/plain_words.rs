@@ -66,6 +66,8 @@ pub fn reason(code: &str) -> String {
         "cap_in_list" => "better ones in the list take the last room of a cap",
         "reserve_price" => "the last contact of a cap is kept for something worth more",
         "silence" => "to say nothing is worth more",
+        "better_later" => "a message now would cost more later than it brings",
+        "silence_tried" => "nothing is sent this time, to learn what silence brings",
         "outranked" => "better ones fill the list",
         "fallback" => "not looked at: there was no time for a decision",
         "profiling" => "no consent to profiling, and the rules ask for more",

@@ -59,6 +59,7 @@ mod tests {
             check(&format!("/properties/{section}"), &map(section));
         }
         for section in [
+            "models",
             "tags",
             "aliases",
             "events",

@@ -315,6 +315,21 @@ pub fn all(client: &Client) -> Vec<Body> {
                    "decision_us_max": 1_000_000}),
             &["customers_max", "customers_per_second", "reach_min", "starved_max", "decision_us_max"],
         ),
+        object(
+            "importModel",
+            "POST",
+            "/v1/learning/models".into(),
+            json!({"model": "tree\nobjective=cross_entropy\nfeature_names=age\nTree=0\nnum_cat=0\nleaf_value=1\nend of trees",
+                   "tag": "risk", "for": "data-xl", "map": {"age": "old"}, "dry_run": true}),
+            &["tag", "for", "map", "map.age", "dry_run"],
+        ),
+        object(
+            "findAlike",
+            "POST",
+            "/v1/learning/alike".into(),
+            json!({"segment": "t.age < 30", "customers": ["ann"]}),
+            &["segment", "customers"],
+        ),
         object("showPlaybookImpact", "POST", "/v1/playbooks/impact".into(), json!({"files": [file]}), &[]),
         object(
             "beginCampaign",

@@ -2,6 +2,7 @@
 
 mod decisions;
 mod facts;
+mod outcomes;
 
 use crate::client::percent_encoded;
 use crate::cmd::flags::CallArgs;
@@ -25,6 +26,8 @@ pub enum ExportCommand {
     /// What happened, in order from a position on: decisions, contacts, responses, consents, journeys. One line of JSON each
     #[command(after_help = FACTS_HELP)]
     Facts(ExportFactsArgs),
+    /// A training set: each decision whose time to answer is over, with the tags as it saw them and what came of it. One line of JSON each
+    Outcomes(outcomes::ExportOutcomesArgs),
 }
 
 /// Runs one verb.
@@ -32,6 +35,7 @@ pub fn run(command: &ExportCommand) -> Result<(), Failure> {
     match command {
         ExportCommand::Decisions(args) => decisions::run(args),
         ExportCommand::Facts(args) => facts::run(args),
+        ExportCommand::Outcomes(args) => outcomes::run(args),
         ExportCommand::Engaged { call } => {
             let (client, _) = call.open();
             let mut cursor: Option<String> = None;

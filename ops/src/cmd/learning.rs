@@ -1,5 +1,10 @@
 //! `rapport learning`: what decisions know from responses.
 
+mod cards;
+mod import;
+mod alike;
+mod train;
+
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, Table, field, print, print_json};
@@ -9,7 +14,7 @@ use serde_json::Value;
 /// `rapport learning`.
 #[derive(Debug, Subcommand)]
 pub enum LearningCommand {
-    /// Show for each offer and channel the prior as written, the responses, and the prior that decisions use
+    /// Show the models, and for each offer and channel the prior as written, the responses, and the prior that decisions use
     Show {
         /// Only this offer
         #[arg(long, value_name = "ID")]
@@ -20,11 +25,26 @@ pub enum LearningCommand {
         #[command(flatten)]
         call: CallArgs,
     },
+    /// Add a model of LightGBM or XGBoost to the playbook in force, as a tag or as the propensity of an offer
+    Import(import::ImportModelArgs),
+    /// Find people like those of a segment or a list
+    Alike(alike::AlikeArgs),
+    /// Learn from a log of steps what to do in each state, as the central policy does; needs no node
+    #[command(after_help = train::TRAIN_HELP)]
+    Train(train::TrainArgs),
 }
 
 /// Runs one verb.
 pub fn run(command: &LearningCommand) -> Result<(), Failure> {
-    let LearningCommand::Show { offer, limit, call } = command;
+    match command {
+        LearningCommand::Show { offer, limit, call } => show(offer.as_deref(), *limit, call),
+        LearningCommand::Import(args) => import::run(args),
+        LearningCommand::Alike(args) => alike::run(args),
+        LearningCommand::Train(args) => train::run(args),
+    }
+}
+
+fn show(offer: Option<&str>, limit: u16, call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = call.open();
     let mut path = format!("/v1/learning?limit={limit}");
     if let Some(offer) = offer {
@@ -33,7 +53,10 @@ pub fn run(command: &LearningCommand) -> Result<(), Failure> {
     let learned = client.get(&path)?;
     match shape {
         Shape::Json => print_json(&learned),
-        Shape::Text => print(&render(&learned)),
+        Shape::Text => {
+            print(&render(&learned));
+            print(&cards::render(&client.get("/v1/learning/models")?));
+        }
     }
     Ok(())
 }

@@ -24,6 +24,13 @@ pub fn finds_an_audience_and_starts_a_campaign(browser: &Browser, demo: &Demo) {
     browser.until_says("The campaign is started");
     let run = demo.client.get("/v1/campaigns/loyal-1").ok();
     assert_eq!(run["segment"], "t.tenure_months > 24", "{run}");
+
+    browser.open("/console/audience?rule=t.tenure_months%3E24");
+    browser.click("a[href*='/audience/alike']");
+    browser.until_says("What they have in common");
+    browser.look("audience-alike");
+    browser.click("a.button.main");
+    browser.until_says("would get a message now");
 }
 
 /// Figures, a report, and what was learned.

@@ -18,6 +18,22 @@ pub struct ContactFindings {
     pub told: Option<(Name, Timestamp)>,
     /// Offers to which the customer said yes.
     pub accepted: Vec<Name>,
+    /// What the central policy asked; `None`: it had no say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pressure: Option<ContactPressure>,
+}
+
+/// How much marketing a customer has had of late.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct ContactPressure {
+    /// Messages in 7 days.
+    pub week: i64,
+    /// In 30 days.
+    pub month: i64,
+    /// Of those, accepted.
+    pub accepted: i64,
+    /// Whole days since the last one, 30 at most.
+    pub days_since: i64,
 }
 
 /// How far one cap was used.

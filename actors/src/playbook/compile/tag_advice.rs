@@ -26,7 +26,7 @@ pub fn advise_use_cases(
         let tags = read.entry(&use_case.id).or_default();
         add_tags_of(offer, playbook, tags);
         tags.extend(affinity.iter().map(|term| match term {
-            Affinity::Number { tag, .. } | Affinity::Equals { tag, .. } => *tag,
+            Affinity::Number { tag, .. } | Affinity::Odds { tag, .. } | Affinity::Equals { tag, .. } => *tag,
         }));
     }
     for use_case in &playbook.use_cases {

@@ -88,6 +88,7 @@ pub fn declared(
             kind,
             private,
             money: money.is_some(),
+            learn: written.learn.as_ref().is_none_or(|learn| learn.value),
             age_max_ms,
             basis,
             governance,

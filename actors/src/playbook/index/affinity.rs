@@ -94,6 +94,7 @@ pub struct Feature {
 #[derive(Clone, Debug, PartialEq)]
 enum FeatureLookup {
     Curve { center: f64, scale: f64, mean_logit: f64 },
+    Odds { mean_logit: f64 },
     Equals(TagValue),
 }
 
@@ -101,6 +102,7 @@ enum FeatureLookup {
 #[derive(PartialEq, Eq, Hash)]
 enum FeatureKey<'a> {
     Curve(TagNumber, [u64; 3]),
+    Odds(TagNumber, u64),
     Number(TagNumber, u8, u64),
     Text(TagNumber, &'a str),
 }
@@ -111,6 +113,9 @@ impl Feature {
             Affinity::Number { tag, weight, center, scale, mean_logit } => {
                 let look = FeatureLookup::Curve { center: *center, scale: *scale, mean_logit: *mean_logit };
                 (Feature { tag: *tag, look }, *weight)
+            }
+            Affinity::Odds { tag, weight, mean_logit } => {
+                (Feature { tag: *tag, look: FeatureLookup::Odds { mean_logit: *mean_logit } }, *weight)
             }
             Affinity::Equals { tag, weight, value } => {
                 (Feature { tag: *tag, look: FeatureLookup::Equals(value.clone()) }, *weight)
@@ -127,7 +132,8 @@ impl Feature {
             (Some(_), FeatureLookup::Curve { center, scale, mean_logit }) => {
                 strength(value, *center, *scale, *mean_logit)
             }
-            (None, FeatureLookup::Curve { .. }) => None,
+            (Some(chance), FeatureLookup::Odds { mean_logit }) => Some(logit(chance) - mean_logit),
+            (None, FeatureLookup::Curve { .. } | FeatureLookup::Odds { .. }) => None,
             (_, FeatureLookup::Equals(wanted)) => (value == wanted).then_some(1.0),
         }
     }
@@ -135,6 +141,7 @@ impl Feature {
     fn strength_max(&self) -> f64 {
         match &self.look {
             FeatureLookup::Curve { mean_logit, .. } => 4.0 + mean_logit.abs(),
+            FeatureLookup::Odds { mean_logit } => logit(1.0) + mean_logit.abs(),
             FeatureLookup::Equals(_) => 1.0,
         }
     }
@@ -146,6 +153,7 @@ impl<'a> FeatureKey<'a> {
             Affinity::Number { tag, center, scale, mean_logit, .. } => {
                 FeatureKey::Curve(*tag, [center, scale, mean_logit].map(|number| number.to_bits()))
             }
+            Affinity::Odds { tag, mean_logit, .. } => FeatureKey::Odds(*tag, mean_logit.to_bits()),
             Affinity::Equals { tag, value, .. } => match value {
                 TagValue::Int(int) => FeatureKey::Number(*tag, 0, *int as u64),
                 TagValue::Number(number) => FeatureKey::Number(*tag, 1, number.to_bits()),
@@ -174,7 +182,9 @@ impl AffinityIndex {
                     features.len() as u32 - 1
                 });
                 let weight = match affinity {
-                    Affinity::Number { weight, .. } | Affinity::Equals { weight, .. } => *weight,
+                    Affinity::Number { weight, .. }
+                    | Affinity::Odds { weight, .. }
+                    | Affinity::Equals { weight, .. } => *weight,
                 };
                 terms.push((number, weight));
             }
@@ -208,6 +218,7 @@ impl AffinityIndex {
                 FeatureLookup::Curve { center, scale, mean_logit } => {
                     Affinity::Number { tag, weight, center, scale, mean_logit }
                 }
+                FeatureLookup::Odds { mean_logit } => Affinity::Odds { tag, weight, mean_logit },
                 FeatureLookup::Equals(value) => Affinity::Equals { tag, weight, value },
             }
         })

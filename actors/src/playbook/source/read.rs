@@ -2,8 +2,8 @@
 
 use super::fields::Fields;
 use super::{
-    Affinity, Event, Located, Offer, Order, SharedText, Source, Tag, TagWords, Tenant, Text, Update, Voucher,
-    channels, extras, read_policy,
+    Affinity, Event, Located, Model, Offer, Order, SharedText, Source, Tag, TagWords, Tenant, Text, Update,
+    Voucher, channels, extras, read_policy,
 };
 use crate::playbook::parallel::in_halves;
 use crate::playbook::text::{FilePosition, Findings, Node, NodeKind, nearest};
@@ -11,7 +11,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 /// The sections of a playbook; lists may be spread over files, the others stand in one place.
-pub(crate) const SECTIONS: [&str; 39] = [
+pub(crate) const SECTIONS: [&str; 40] = [
     "tenant",
     "kpi",
     "tags",
@@ -51,6 +51,7 @@ pub(crate) const SECTIONS: [&str; 39] = [
     "outcomes",
     "segments",
     "approvals",
+    "models",
 ];
 const ONCE: [&str; 14] = [
     "tenant",
@@ -166,6 +167,7 @@ fn section(name: &str, node: &Node, source: &mut Source, findings: &RefCell<Find
         "sources" => source.sources.extend(list("source").read(channels::event_source)),
         "outcomes" => source.outcomes.extend(list("outcome").read(read_policy::outcome)),
         "segments" => source.segments.extend(list("segment").read(read_policy::segment)),
+        "models" => source.models.extend(list("model").read(model)),
         "texts" => source.texts.extend(list("text").read(shared_text)),
         "fit" => source.fit.extend(list("a fit rule").read(extras::fit)),
         "price_plans" => source.price_plans.extend(list("price plan").read(extras::price_plan)),
@@ -246,7 +248,7 @@ fn tag(fields: &mut Fields<'_>) -> Option<Tag> {
     let values = fields.texts("values");
     let max_age = fields.text("max_age");
     let private = fields.flag("private").is_some_and(|flag| flag.value);
-    let money = fields.flag("money");
+    let (money, learn) = (fields.flag("money"), fields.flag("learn"));
     let (range, group, owner_team) = (fields.range("range"), fields.text("group"), fields.text("owner_team"));
     let (basis, consent, purposes) = (fields.text("basis"), fields.text("consent"), fields.texts("purposes"));
     let (text, reason) = (fields.text("text"), fields.text("reason"));
@@ -270,7 +272,19 @@ fn tag(fields: &mut Fields<'_>) -> Option<Tag> {
         range,
         group,
         owner_team,
+        learn,
     })
+}
+
+fn model(fields: &mut Fields<'_>) -> Option<Model> {
+    let id = fields.needed_text("id");
+    if let Some(id) = &id {
+        fields.rename(format!("model {}", id.value));
+    }
+    let (offer, since) = (fields.text("for"), fields.text("since"));
+    let (base, sigmoid, bits) = (fields.number("base"), fields.number("sigmoid"), fields.int("bits"));
+    let (inputs, trees) = (fields.texts("inputs"), fields.texts("trees"));
+    Some(Model { id: id?, offer, since, inputs, base, sigmoid, bits, trees })
 }
 
 fn tag_words(mut fields: Fields<'_>) -> TagWords {

@@ -103,6 +103,7 @@ pub(super) async fn section(visit: &Visit, wish: &Wish, rule: &str) -> Markup {
             }
             @if !sample.is_all() { div data-then=(exact) { p { a.button href=(exact) { "Count them exactly" } } } }
             p.quiet { "The rule: " code dir="ltr" { (rule) } }
+            p { a.button href={ (PAGES) "/audience/alike?" (wish.query(rule)) } { "Find people like these" } }
         }
         div.columns {
             section.card {

@@ -2,6 +2,7 @@
 //!
 //! `data used in 30 days (MB)`, `more than`, `10000` becomes `t.usage_mb_30d > 10000`. Who knows the language of rules writes one.
 
+use crate::console::own_api::segment;
 use crate::console::telling::{plain, sentence};
 use actors::playbook::{Playbook, Tag, TagKind};
 use maud::{Markup, html};
@@ -41,6 +42,11 @@ struct FilledCondition {
 }
 
 impl Wish {
+    /// The query of a page that asks the same of another rule.
+    pub(super) fn query(&self, rule: &str) -> String {
+        format!("rule={}&channel={}&about={}", segment(rule), segment(&self.channel), segment(&self.about))
+    }
+
     /// What a form says.
     pub(super) fn read(fields: &[(String, String)], playbook: &Playbook) -> Wish {
         let all = |name: &str| {

@@ -16,6 +16,7 @@ const ROWS_MAX: usize = 50;
 /// `GET /console/results/learned`
 pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let learning = visit.api.get("/v1/learning").await?;
+    let models = visit.api.get("/v1/learning/models").await?;
     let mut items: Vec<&Json> = list(&learning, "items").iter().collect();
     items.sort_by_key(|one| std::cmp::Reverse(count(one, "shown")));
     let text = html! {
@@ -24,6 +25,10 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         div.columns {
             (shares_card(&learning))
             (likes_card(&visit, &learning["model"]))
+            @for card in list(&models, "models") {
+                @if card["imported"] == true || card["id"] == "central" { (model_card(&visit, card)) }
+                @else if !list(card, "calibration").is_empty() { section.card { h2 { "Does it come true?" } (calibration(card)) } }
+            }
         }
         section.card {
             h2 { "Offer by offer" }
@@ -67,8 +72,7 @@ fn shares_card(learning: &Json) -> Markup {
 
 /// The model card of what is learned about customers.
 fn likes_card(visit: &Visit, model: &Json) -> Markup {
-    let (decides, reads) =
-        (model["decides"].as_str().is_some_and(|rung| rung != "bayes"), list(model, "reads"));
+    let decides = model["decides"].as_str().is_some_and(|rung| rung != "bayes");
     let judged = count(model, "judged");
     html! {
         section.card {
@@ -86,14 +90,52 @@ fn likes_card(visit: &Visit, model: &Json) -> Markup {
                         div { dt { "One offer for everybody" } dd { (visit.teller.money(number(model, "best_for_all_reward"))) " with " bdi { (visit.teller.offer(&json!({"offer": model["best_for_all"]}))) } } }
                     }
                 }
-                @if !reads.is_empty() {
-                    details {
-                        summary { "It reads " (many(reads.len() as u64, "tag")) }
-                        p { @for (at, tag) in reads.iter().enumerate() { @if at > 0 { ", " } (visit.teller.tag(tag.as_str().unwrap_or_default())) } }
-                    }
-                }
+                (reads(visit, model))
             }
             p.quiet { "It never reads private tags, nor those that need a consent which the customer has not given. When it foretells worse than the shares alone, or one offer for everybody would have brought more, it steps back by itself." }
+        }
+    }
+}
+
+/// The card of the central policy, or of a model that was trained elsewhere.
+fn model_card(visit: &Visit, card: &Json) -> Markup {
+    let gate = &card["gate"];
+    html! {
+        section.card {
+            h2 { @if card["imported"] == true { bdi { (sentence(&visit.teller.tag(text(card, "id")))) } } @else { "Now, later or never" } }
+            p { (text(card, "does")) " " strong { (if card["decides"] == true { "It is in use." } else { "It is not in use." }) } }
+            dl {
+                @if card["since"].is_string() { div { dt { "Since" } dd { (visit.teller.moment(&card["since"])) } } }
+                @if gate.is_object() {
+                    div { dt { "Tested on" } dd { (many(count(gate, "judged"), "later decision")) } }
+                    div { dt { "Gained at each" } dd { (visit.teller.money(number(gate, "gain"))) } }
+                }
+            }
+            (reads(visit, card))
+            @if !list(card, "calibration").is_empty() { (calibration(card)) }
+        }
+    }
+}
+
+fn reads(visit: &Visit, model: &Json) -> Markup {
+    let reads = list(model, "reads");
+    html! {
+        @if !reads.is_empty() {
+            details {
+                summary { "It reads " (many(reads.len() as u64, "tag")) }
+                p { @for (at, tag) in reads.iter().enumerate() { @if at > 0 { ", " } (visit.teller.tag(tag.as_str().unwrap_or_default())) } }
+            }
+        }
+    }
+}
+
+fn calibration(card: &Json) -> Markup {
+    html! {
+        table {
+            thead { tr { th.number { "Expected to say yes" } th.number { "Said yes" } th.number { "Of" } } }
+            tbody { @for band in list(card, "calibration") {
+                tr { td.number { (percent(number(band, "told"))) } td.number { (percent(number(band, "seen"))) } td.number { (grouped(count(band, "outcomes"))) } }
+            } }
         }
     }
 }

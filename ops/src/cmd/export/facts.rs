@@ -83,7 +83,7 @@ pub fn run(args: &ExportFactsArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-fn page(client: &Client, after: Option<&str>, types: Option<&str>) -> Result<Lines, Failure> {
+pub fn page(client: &Client, after: Option<&str>, types: Option<&str>) -> Result<Lines, Failure> {
     let mut path = "/v1/facts?limit=10000".to_owned();
     for (name, value) in [("after", after), ("types", types)] {
         if let Some(value) = value {

@@ -1,0 +1,112 @@
+//! The central policy over customers who are asked every four days.
+
+use crate::fixture::{Subject, playbook_of};
+use crate::rungs::draw;
+use actors::Timestamp;
+use actors::base::question::Direction;
+use actors::base::response::ResponseKind;
+use actors::base::timestamp::DAY_MS;
+use actors::learning::InteractionTable;
+use actors::learning::active::Active;
+use actors::learning::central::{CentralPolicy, Occasion};
+use actors::learning::gate::Standing;
+use actors::learning::rungs::RungFault;
+use actors::learning::upper::UpperRungs;
+use std::sync::Arc;
+
+const BEGINNING: Timestamp = Timestamp::MIN;
+
+fn world(model: &str, purpose: &str, explore: f64) -> Active {
+    let text = format!(
+        "tags: [{{id: age, type: int}}]\nlearning: {{model: {model}}}\nexplore: {{start: {explore}, steady: {explore}, ramp: 1d}}\n\
+         offers: [{{id: pack, purpose: {purpose}, value: {{clv: 10}}, prior: {{default: 0.2}}, answer_within: 1d}}]"
+    );
+    Active::new(playbook_of(&text), BEGINNING)
+}
+
+fn somebody(n: usize, active: &Active) -> Subject {
+    let mut subject = Subject::named(&format!("c{n}"), Arc::clone(&active.playbook));
+    subject.active = active.clone();
+    subject.consent_all();
+    subject
+}
+
+/// Histories of customers who take an offer with the first chance, and with the second when they got one the time before.
+fn play(active: &Active, customers: usize, chances: [f64; 2]) -> Vec<Vec<Occasion>> {
+    let history = |n| {
+        let (mut subject, mut is_tired) = (somebody(n, active), false);
+        let step = |step: usize| {
+            subject.wait(4 * DAY_MS);
+            let sent = subject.decide("sms", Direction::Outbound).items.pop();
+            let accepted =
+                sent.iter().filter(|_| draw("takes", n * 100 + step) < chances[usize::from(is_tired)]);
+            let accepted: Vec<_> = accepted.map(|item| item.offer.clone()).collect();
+            is_tired = sent.is_some();
+            if let Some(contact) = sent.and_then(|item| item.contact_id) {
+                subject.receipt(
+                    &contact,
+                    if accepted.is_empty() { ResponseKind::Delivered } else { ResponseKind::Accepted },
+                );
+            }
+            subject.logged[step]
+                .occasion(&subject.id, active, &accepted)
+                .expect("readable")
+                .expect("an occasion")
+        };
+        (0..20).map(step).collect()
+    };
+    (0..customers).map(history).collect()
+}
+
+fn taught(chances: [f64; 2]) -> Active {
+    let histories = play(&world("central", "marketing", 0.6), 200, chances);
+    let pairs = histories.iter().flat_map(|own| own.windows(2)).map(|two| (&two[0], Some(&two[1])));
+    let upper =
+        UpperRungs { central: CentralPolicy::learn(pairs.collect(), BEGINNING), ..UpperRungs::default() };
+    let table = InteractionTable::learn(&[], 0, BEGINNING, Standing::default(), upper);
+    world("central", "marketing", 0.0).taught(Arc::new(table))
+}
+
+#[test]
+fn who_tires_is_left_in_peace_and_buys_more() {
+    let (chances, greedy) = ([0.6, 0.03], world("auto", "marketing", 0.0));
+    let central = taught(chances);
+    let brought =
+        |active: &Active| play(active, 20, chances).iter().flatten().map(|one| one.reward).sum::<f64>();
+    let (ours, without) = (brought(&central), brought(&central.clone().failing(RungFault::Broken)));
+    assert!(ours > 3.0 * without, "{ours} beside {without}");
+
+    // So many contacts that the log keeps only what was found in them.
+    let mut subject = somebody(0, &greedy);
+    for _ in 0..20 {
+        subject.decide("sms", Direction::Outbound);
+    }
+    subject.wait(4 * DAY_MS);
+    subject.active = central.clone();
+    subject.decide("sms", Direction::Outbound);
+    let explained =
+        subject.logged[20].explain(&subject.id, &central.playbook, &central.priors).expect("readable");
+    assert_eq!((explained.replay_matches, explained.fates[0].code), (true, "better_later"));
+}
+
+#[test]
+fn where_nobody_tires_the_policy_gets_no_say() {
+    let priors = taught([0.2, 0.2]).priors;
+    assert!(priors.central().is_none());
+    assert_eq!(priors.fallback().map(|one| one.text()).as_deref(), Some("central is drifting"));
+}
+
+#[test]
+fn silence_is_tried_as_often_as_is_told_and_only_with_marketing_that_we_begin() {
+    let check = |model: &str, purpose: &str, direction: Direction, expected: f64| {
+        let active = world(model, purpose, 0.5);
+        let items: Vec<_> =
+            (0..300).flat_map(|n| somebody(n, &active).decide("sms", direction).items).collect();
+        assert!(items.iter().all(|item| item.shown_probability == expected));
+        assert!((items.len() as f64 / 300.0 - expected).abs() <= (1.0 - expected) / 3.0, "{}", items.len());
+    };
+    check("central", "marketing", Direction::Outbound, 0.75);
+    check("central", "marketing", Direction::Inbound, 1.0);
+    check("central", "service", Direction::Outbound, 1.0);
+    check("auto", "marketing", Direction::Outbound, 1.0);
+}

@@ -1,0 +1,69 @@
+//! Models that were trained elsewhere: their tag follows what they read, and tells nothing that it may not.
+
+use crate::fixture::{Subject, playbook_of};
+use actors::base::question::Direction;
+use actors::base::timestamp::DAY_MS;
+use actors::base::value::Value;
+use actors::decision::propensity::probability;
+use actors::playbook::Dictionary;
+use actors::playbook::compile::compile;
+
+const PLAYBOOK: &str = "
+tags: [{id: complaints, type: int}, {id: risk, type: number}]
+events: [{type: complained, updates: [{tag: complaints, count: true, window: 7d}]}]
+offers:
+  - {id: stay, value: {clv: 1}, prior: {default: 0.1, app: 0.5}}
+  - {id: more, value: {clv: 1}, prior: {default: 0.3}}
+explore: {start: 0, steady: 0, ramp: 1d}
+models: [{id: risk, for: stay, sigmoid: 1, inputs: [complaints], trees: ['0<=1:l -6 2']}]
+journeys: [{id: care, entry: {when: 't.risk > 0.5'}, steps: [{id: wait, wait: {for: 30d}, then: end}]}]
+";
+
+#[test]
+fn a_propensity_follows_events_and_time_and_replays() {
+    let mut subject = Subject::consenting(playbook_of(PLAYBOOK));
+    let check = |subject: &mut Subject, place: usize, expected: f64| {
+        let item = &subject.decide("app", Direction::Inbound).items[place];
+        assert!(*item.offer == *"stay" && (item.propensity - expected).abs() < 1e-12, "{item:?}");
+        let (logged, active) = (subject.logged.last().expect("logged"), &subject.active);
+        assert!(
+            logged.explain(&subject.id, &active.playbook, &active.priors).expect("readable").replay_matches
+        );
+    };
+    check(&mut subject, 1, 0.1);
+    subject.event("complained", &[]);
+    check(&mut subject, 1, probability(-6.0));
+    subject.wait(5 * DAY_MS);
+    check(&mut subject, 1, probability(-6.0));
+    subject.event("complained", &[]);
+    check(&mut subject, 0, probability(2.0));
+    subject.wait(4 * DAY_MS);
+    subject.tag("risk", Value::Number(0.9));
+    check(&mut subject, 1, probability(-6.0));
+}
+
+#[test]
+fn a_journey_begins_when_a_model_changes_its_mind() {
+    let mut subject = Subject::consenting(playbook_of(PLAYBOOK));
+    for expected in [0, 1] {
+        subject.event("complained", &[]);
+        assert_eq!(subject.customer().journeys.under_way().count(), expected);
+    }
+}
+
+#[test]
+fn a_model_that_may_not_or_cannot_answer_is_refused() {
+    let check = |from: &str, to: &str, expected: &str| {
+        let files = [("p.yaml".to_owned(), PLAYBOOK.replace(from, to))];
+        let mistakes = compile(&files, &Dictionary::default()).map(drop).expect_err(expected);
+        assert!(mistakes.iter().any(|one| one.to_string().contains(expected)), "{mistakes:?}");
+    };
+    check("type: int", "type: int, learn: false", "learn: false");
+    check("type: int", "type: int, private: true", "private");
+    check("type: int", "type: int, basis: contract, purposes: [service]", "bound to purposes");
+    check("[complaints]", "[risk]", "a model's answer");
+    check("[complaints]", "[complaints=many]", "no value of the tag");
+    check("for: stay", "for: go", "is not there");
+    check("sigmoid: 1,", "", "no probability");
+    check("-6 2", &format!("{}2", "1 0<=1:l ".repeat(50_000) + "1 "), "too slow");
+}

@@ -1,0 +1,56 @@
+//! All rungs of learning over a catalogue, taught by made-up outcomes: what they say is noise, and takes as long as anything.
+
+use crate::catalogue::Catalogue;
+use actors::decision::Moment;
+use actors::decision::lessons::teaching_tags;
+use actors::learning::central::{CentralPolicy, Occasion, STEPS_MIN, Sendable};
+use actors::learning::forest::Forest;
+use actors::learning::gate::Standing;
+use actors::learning::priors::LearnedRungs;
+use actors::learning::rungs::Scorer;
+use actors::learning::upper::UpperRungs;
+use actors::learning::{InteractionTable, Lesson, PriorTable};
+use std::sync::Arc;
+
+/// The catalogue's moment with each of these scorers, below the central policy.
+pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quick: bool) -> [Moment; N] {
+    let (playbook, now, customers) = (&catalogue.playbook, catalogue.moment.now, catalogue.customers());
+    let lesson = |n: usize| {
+        let offer = &playbook.offers[n % 397];
+        Lesson {
+            offer: offer.id.clone(),
+            family: offer.family.clone(),
+            channel: catalogue.request.channel.clone(),
+            tags: teaching_tags(&customers[n % customers.len()], playbook, now),
+            accepted: n * n % 101 < 30,
+            ..Lesson::default()
+        }
+    };
+    let lessons: Vec<Lesson> = (0..if quick { 20 } else { 5 * STEPS_MIN }).map(lesson).collect();
+    let occasion = |one: &Lesson| {
+        let sent =
+            Sendable { offer: one.offer.clone(), family: one.family.clone(), expected: 1.0, priority: 1.0 };
+        let (channel, known, reward) = (one.channel.clone(), one.tags.clone(), f64::from(one.accepted));
+        Occasion {
+            at: now,
+            channel,
+            known,
+            options: vec![sent.clone()],
+            sent: Some(sent),
+            probability: 1.0,
+            reward,
+        }
+    };
+    let occasions: Vec<Occasion> = lessons.iter().map(occasion).collect();
+    let mut central =
+        CentralPolicy::learn(occasions.windows(2).map(|two| (&two[0], Some(&two[1]))).collect(), now);
+    central.iter_mut().for_each(|policy| policy.leads = true);
+    let lessons: Vec<&Lesson> = lessons.iter().collect();
+    let upper = UpperRungs { central, forest: Some(Forest::learn(&lessons)), ..UpperRungs::default() };
+    let table =
+        Arc::new(InteractionTable::learn(&lessons, lessons.len() as u64, now, Standing::default(), upper));
+    scorers.map(|scorer| {
+        let priors = PriorTable::written(playbook).with_learned(LearnedRungs::new(playbook, &table, scorer));
+        Moment { priors: Arc::new(priors), ..catalogue.moment.clone() }
+    })
+}

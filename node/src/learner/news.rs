@@ -1,0 +1,120 @@
+//! What learning reads of the log: facts about offers, and the rows of decisions.
+
+use actors::base::customer_id::CustomerId;
+use actors::base::question::Direction;
+use actors::customer::fact::{ToldFact, decode};
+use actors::decision::log::LoggedDecision;
+use actors::playbook::Playbook;
+use actors::playbook::offer::Offer;
+use actors::{Name, Timestamp};
+use serde::Deserialize;
+use storage::{CustomerKey, Store, StoreError, StoredFacts};
+use tracing::{debug, warn};
+
+/// A fact about an offer.
+#[derive(Debug)]
+pub enum OfferNews {
+    /// A question was answered.
+    Decided(DecidedFact),
+    /// An offer has reached its customer.
+    Reached {
+        /// Which.
+        offer: Name,
+        /// Whether the customer took it.
+        is_yes: bool,
+    },
+}
+
+/// A decision, as its fact tells it.
+#[derive(Clone, Debug)]
+pub struct DecidedFact {
+    /// Its id.
+    pub decision_id: String,
+    /// When.
+    pub at: Timestamp,
+    /// Who began.
+    pub direction: Direction,
+    /// What it put first; `None`: nothing that the playbook has.
+    pub offer: Option<Name>,
+    /// When the time to answer is over.
+    pub ripe_at: Timestamp,
+}
+
+/// What facts say of a showing.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct ShowingFact {
+    decision_id: Option<String>,
+    channel: Option<Name>,
+    direction: Option<String>,
+    offers: Vec<ShownOffer>,
+    offer: Option<Name>,
+    response: Option<String>,
+    applied: Option<bool>,
+    state: Option<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ShownOffer {
+    offer: Name,
+}
+
+impl ShowingFact {
+    /// Of a contact or a response: that the offer has reached its customer, if it says so.
+    #[must_use]
+    pub fn reached(self) -> Option<OfferNews> {
+        let is_out = matches!(self.state.as_deref(), Some("sent" | "delivered" | "seen" | "clicked"));
+        let is_yes = self.response.as_deref() == Some("accepted");
+        (is_out || self.applied == Some(true)).then_some(OfferNews::Reached { offer: self.offer?, is_yes })
+    }
+}
+
+/// What a turn told of offers.
+#[must_use]
+pub fn news_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<OfferNews> {
+    let facts = decode::<ShowingFact>(&turn.body, &turn.personal);
+    let facts = facts.inspect_err(|_| debug!("a turn's facts can't be learned from")).unwrap_or_default();
+    let news = |fact: ToldFact<ShowingFact>| match &*fact.kind {
+        "decision" => decided(fact, playbook).map(OfferNews::Decided),
+        "contact" | "response" => fact.body.reached(),
+        _ => None,
+    };
+    facts.into_iter().filter_map(news).collect()
+}
+
+/// When the time to answer an offer is over.
+#[must_use]
+pub fn ripe_at(offer: &Offer, channel: &str, direction: Direction, shown_at: Timestamp) -> Timestamp {
+    shown_at.plus_ms(offer.answer_within_ms(channel).unwrap_or(direction.answer_within_ms()))
+}
+
+/// A decision's row; `None`: it has expired, its customer was erased, or nobody can read it, which must not end all learning.
+///
+/// # Errors
+/// Those of the store.
+pub async fn logged(
+    store: &dyn Store,
+    customer: &str,
+    decision_id: &str,
+) -> Result<Option<(CustomerId, LoggedDecision)>, StoreError> {
+    let key = CustomerKey { hash: CustomerId::hash_of(customer), id: customer.into() };
+    let Some(row) = store.decision(&key, decision_id).await? else { return Ok(None) };
+    let logged = LoggedDecision::decode(&row.body)
+        .inspect_err(|error| warn!(%error, "a decision can't be learned from"));
+    Ok(CustomerId::new(customer).zip(logged.ok()))
+}
+
+fn decided(fact: ToldFact<ShowingFact>, playbook: &Playbook) -> Option<DecidedFact> {
+    let is_inbound = fact.body.direction.as_deref() == Some(Direction::Inbound.word());
+    let direction = if is_inbound { Direction::Inbound } else { Direction::Outbound };
+    let offer = fact.body.offers.first().and_then(|shown| playbook.offer(&shown.offer));
+    let (at, channel) = (fact.at, fact.body.channel?);
+    Some(DecidedFact {
+        decision_id: fact.personal?.decision_id?,
+        at,
+        direction,
+        offer: offer.map(|offer| Name::clone(&offer.id)),
+        ripe_at: offer.map_or(at, |offer| ripe_at(offer, &channel, direction, at)),
+    })
+}

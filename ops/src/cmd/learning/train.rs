@@ -1,0 +1,183 @@
+//! `rapport learning train`: the method of the central policy, over a log from anywhere.
+//!
+//! Leaves out the method ([`actors::learning::fitted_q`]).
+
+use crate::error::{Failure, file_failure};
+use crate::output::{format_count, say};
+use actors::learning::boosting::{Answers, QUESTIONS_MAX};
+use actors::learning::fitted_q::{ACTIONS_MAX, Experience, Transition, best};
+use actors::learning::traits::{held_of, traits_of};
+use actors::playbook::{TagNumber, TagValue};
+use clap::Args;
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+use std::collections::{BTreeMap, HashMap};
+use std::fs::File;
+use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
+
+pub const TRAIN_HELP: &str = "Each line of the log is JSON: {\"episode\": 7, \"step\": 0, \"state\": {\"tired\": 2}, \"action\": \"wait\", \"reward\": 1.5}. \
+An episode ends with its last step; the longest ones count as cut off there. \"done\": true or false on a last step says which it is. \
+The result has a line for each state of the log: {\"state\": {..}, \"action\": .., \"value\": ..}.";
+
+/// `rapport learning train`.
+#[derive(Debug, Args)]
+pub struct TrainArgs {
+    /// The steps, in any order
+    #[arg(long, value_name = "FILE")]
+    log: PathBuf,
+    /// What the next step counts beside this one: from 0 to below 1
+    #[arg(long, value_name = "D", value_parser = discount)]
+    discount: f64,
+    /// Where to write the best action of each state
+    #[arg(long, value_name = "FILE")]
+    out: PathBuf,
+}
+
+#[derive(Deserialize)]
+struct StepLine {
+    episode: Value,
+    step: i64,
+    state: Map<String, Value>,
+    action: Value,
+    reward: f64,
+    done: Option<bool>,
+}
+
+struct LoggedStep {
+    state: usize,
+    action: usize,
+    reward: f64,
+    done: Option<bool>,
+}
+
+#[derive(Default)]
+struct StepLog {
+    states: Numbering,
+    actions: Numbering,
+    episodes: BTreeMap<String, BTreeMap<i64, LoggedStep>>,
+}
+
+/// Numbers for values, in the order in which they come.
+#[derive(Default)]
+struct Numbering {
+    values: Vec<Value>,
+    numbers: HashMap<String, usize>,
+}
+
+pub fn run(args: &TrainArgs) -> Result<(), Failure> {
+    if args.out.canonicalize().is_ok_and(|out| args.log.canonicalize().is_ok_and(|log| log == out)) {
+        return Err(Failure::Usage("--out is the log itself; name another file".to_owned()));
+    }
+    let log = StepLog::read(&args.log)?;
+    let (states, questions) = log.ask_states();
+    let steps = log.transitions(&states);
+    if steps.is_empty() {
+        return Err(Failure::Usage(format!(
+            "{} has no step of which it is known where it led",
+            args.log.display()
+        )));
+    }
+    let values = Experience::of(&steps, questions, log.actions.values.len()).iterate(args.discount);
+    let line = |(state, answers): (&Value, &Answers)| {
+        let (action, value) = best(&values.of(answers), u64::MAX);
+        json!({"state": state, "action": log.actions.values[action], "value": value}).to_string() + "\n"
+    };
+    let lines: String = log.states.values.iter().zip(&states).map(line).collect();
+    std::fs::write(&args.out, lines).map_err(|error| file_failure("write", &args.out, &error))?;
+    let [steps, states] = [steps.len(), states.len()].map(|count| format_count(count as u64));
+    say(&format_args!("learned from {steps} steps what to do in {states} states: {}", args.out.display()));
+    Ok(())
+}
+
+impl StepLog {
+    fn read(path: &Path) -> Result<StepLog, Failure> {
+        let unread = |error| file_failure("read", path, &error);
+        let mut log = StepLog::default();
+        for (line, number) in BufReader::new(File::open(path).map_err(unread)?).lines().zip(1..) {
+            log.add(line.map_err(unread)?.trim_start_matches('\u{feff}').trim()).map_err(|why| {
+                Failure::Usage(format!("{}, line {number}: {why}; --help shows a line", path.display()))
+            })?;
+        }
+        Ok(log)
+    }
+
+    fn add(&mut self, line: &str) -> Result<(), String> {
+        if line.is_empty() {
+            return Ok(());
+        }
+        let StepLine { episode, step, state, action, reward, done } =
+            serde_json::from_str(line).map_err(|error| error.to_string().replace("line 1 ", ""))?;
+        let (state, action) = (self.states.number(state.into()), self.actions.number(action));
+        if action >= ACTIONS_MAX {
+            return Err(format!("there are more than {ACTIONS_MAX} actions"));
+        }
+        match self
+            .episodes
+            .entry(episode.to_string())
+            .or_default()
+            .insert(step, LoggedStep { state, action, reward, done })
+        {
+            Some(_) => Err(format!("episode {episode} has step {step} twice")),
+            None => Ok(()),
+        }
+    }
+
+    /// What each state answers, and to how many questions.
+    fn ask_states(&self) -> (Vec<Answers>, usize) {
+        let mut names = Numbering::default();
+        let as_tags = |state: &Value| {
+            let known = state.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
+            let tags = known.map(|(name, value)| {
+                let value =
+                    value.as_f64().map_or_else(|| TagValue::Text(value.to_string().into()), TagValue::Number);
+                (TagNumber(names.number(name.as_str().into()) as u32), value)
+            });
+            Vec::from_iter(BTreeMap::from_iter(tags))
+        };
+        let states: Vec<_> = self.states.values.iter().map(as_tags).collect();
+        let mut visits: Vec<usize> =
+            self.episodes.values().flat_map(BTreeMap::values).map(|step| step.state).collect();
+        // Of many, every so-manieth is looked at: that must not be the first step of each episode.
+        visits.sort_unstable();
+        let traits =
+            traits_of(&Vec::from_iter(visits.iter().map(|state| (None, &states[*state][..]))), QUESTIONS_MAX);
+        (states.iter().map(|tags| held_of(&traits, "", tags).into_iter().collect()).collect(), traits.len())
+    }
+
+    fn transitions(&self, states: &[Answers]) -> Vec<Transition> {
+        let longest = self.episodes.values().map(BTreeMap::len).max().filter(|longest| *longest > 1);
+        let mut transitions = Vec::new();
+        for episode in self.episodes.values() {
+            let following =
+                episode.values().skip(1).map(|next| Some((states[next.state], u64::MAX))).chain([None]);
+            for (step, next) in episode.values().zip(following) {
+                if next.is_some() || step.done.unwrap_or(Some(episode.len()) != longest) {
+                    transitions.push(Transition {
+                        state: states[step.state],
+                        action: step.action,
+                        reward: step.reward,
+                        next,
+                    });
+                }
+            }
+        }
+        transitions
+    }
+}
+
+impl Numbering {
+    fn number(&mut self, value: Value) -> usize {
+        *self.numbers.entry(value.to_string()).or_insert_with(|| {
+            self.values.push(value);
+            self.values.len() - 1
+        })
+    }
+}
+
+fn discount(text: &str) -> Result<f64, &'static str> {
+    text.parse()
+        .ok()
+        .filter(|number| (0.0..1.0).contains(number))
+        .ok_or("expected a number from 0 to below 1, such as 0.95")
+}

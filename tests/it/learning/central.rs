@@ -1,0 +1,85 @@
+//! Customers who buy only when they were left in peace the time before: a node finds that out, and so does the command line from a log.
+
+use super::{home_of, lines};
+use crate::harness::{Client, rapport, until};
+use serde_json::{Value as Json, json};
+
+const PLAYBOOK: &str = "
+tags: [{id: tired, type: bool}]
+offers: [{id: pack, value: {clv: 10}, prior: {default: 0.3}, answer_within: 2s}]
+explore: {start: 0.8, steady: 0.8, ramp: 1d}
+learning: {model: central}
+";
+
+fn ask(client: &Client, customer: &str, is_tired: bool) -> Json {
+    client.tag(customer, &json!({"tired": is_tired})).ok();
+    let decision = client.decide(customer, &json!({"channel": "sms", "direction": "outbound"})).ok();
+    if let Some(contact) = decision["items"][0].get("contact_id") {
+        let response = if is_tired { "delivered" } else { "accepted" };
+        client.respond(customer, &json!({"contact_id": contact, "response": response})).ok();
+    }
+    decision
+}
+
+#[test]
+fn a_node_learns_when_to_say_nothing() {
+    let home = home_of(PLAYBOOK);
+    let node = home.start();
+    let client = node.client();
+    for customer in (0..130).map(|number| format!("c{number}")) {
+        client.grant(&customer);
+        (0..12).fold(false, |is_tired, _| ask(client, &customer, is_tired)["items"][0].is_object());
+    }
+    let path = until("a decision that waits", || {
+        let decision = ask(client, "c0", true);
+        let path = format!("/v1/customers/c0/decisions/{}", decision["decision_id"].as_str()?);
+        (decision["withheld"][0]["code"] == "better_later").then_some(path)
+    });
+    node.kill();
+    let node = home.start();
+    assert_eq!(node.client().get(&path).ok()["replay_matches"], true);
+    until("the policy to be in force again", || {
+        let cards = node.client().get("/v1/learning/models").ok();
+        cards["models"]
+            .as_array()?
+            .iter()
+            .any(|card| card["id"] == "central" && card["decides"] == true)
+            .then_some(())
+    });
+}
+
+#[test]
+fn a_log_teaches_to_wait_only_where_the_future_counts() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let [log, out] = ["log", "out"].map(|name| dir.path().join(name).display().to_string());
+    let step = |n: usize| {
+        let sends = |step: usize| (n / 8) >> step & 1 == 1;
+        let (is_sent, is_tired) = (sends(n % 8), (n % 8).checked_sub(1).is_some_and(sends));
+        let reward = i32::from(is_sent) * if is_tired { 1 } else { 10 };
+        let action = if is_sent { "send" } else { "wait" };
+        format!(
+            "{}\n",
+            json!({"episode": n / 8, "step": n % 8, "state": {"tired": is_tired}, "action": action, "reward": reward})
+        )
+    };
+    let text: String = (0..2_048).rev().map(step).collect();
+    let train = |text: &str, discount: &str| {
+        std::fs::write(&log, text).expect("written");
+        rapport(&["learning", "train", "--log", &log, "--discount", discount, "--out", &out])
+    };
+    for (discount, when_tired) in [("0", "send"), ("0.9", "wait")] {
+        train(&text, discount).done();
+        let policy = lines(&std::fs::read_to_string(&out).expect("a policy"));
+        let told: Vec<Json> =
+            policy.iter().map(|line| json!([line["state"]["tired"], line["action"]])).collect();
+        assert_eq!(told, [json!([true, when_tired]), json!([false, "send"])]);
+    }
+    for (text, expected) in [
+        (&*step(0).repeat(2), "line 2: episode 0 has step 0 twice"),
+        ("{}", "missing field"),
+        ("", "has no step"),
+    ] {
+        let said = train(text, "0.9");
+        assert!(said.exit_code == 2 && said.stderr.contains(expected), "{said:?}");
+    }
+}
