@@ -10,8 +10,9 @@ use std::collections::HashMap;
 
 /// Actions that can be told apart.
 pub const ACTIONS_MAX: usize = u64::BITS as usize;
-/// Trees for all actions together, and for each.
-const TREES: usize = 10;
+/// Trees for all actions together, and for each: the more often states repeat, the finer they can be told apart.
+const TREES_MIN: usize = 10;
+const TREES_MAX: usize = 50;
 const GROWTH: Growth = Growth { depth: 4, rate: 0.6, ridge: 10.0, side_min: 20.0 };
 /// Rounds go on until what lies further ahead weighs less than this.
 const BEYOND: f64 = 0.02;
@@ -108,7 +109,9 @@ impl<'a> Experience<'a> {
             rows.iter().zip(&mut rest).for_each(|(row, rest)| rest.slope -= rest.curvature * tree.value(row));
             tree
         };
-        (0..TREES).map(grow).collect()
+        (0..(self.steps.len() / self.states.len().max(1) / TREES_MIN).clamp(TREES_MIN, TREES_MAX))
+            .map(grow)
+            .collect()
     }
 }
 

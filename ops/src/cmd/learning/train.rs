@@ -128,10 +128,13 @@ impl StepLog {
         let mut names = Numbering::default();
         let as_tags = |state: &Value| {
             let known = state.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
-            let tags = known.map(|(name, value)| {
-                let value =
-                    value.as_f64().map_or_else(|| TagValue::Text(value.to_string().into()), TagValue::Number);
-                (TagNumber(names.number(name.as_str().into()) as u32), value)
+            // A whole number may be an amount or the name of a kind, and is asked about as both.
+            let tags = known.flat_map(|(name, value)| {
+                let first = 2 * names.number(name.as_str().into()) as u32;
+                let amount = value.as_f64().map(|number| (TagNumber(first), TagValue::Number(number)));
+                let kind = (!value.is_f64())
+                    .then(|| (TagNumber(first + 1), TagValue::Text(value.to_string().into())));
+                amount.into_iter().chain(kind)
             });
             Vec::from_iter(BTreeMap::from_iter(tags))
         };
