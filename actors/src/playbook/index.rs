@@ -44,6 +44,8 @@ pub struct OfferIndex {
     pub worth: OfferWorth,
     /// Offers with texts that may have placeholders.
     pub templates: Bits,
+    /// All others, alike in where and for whom they have a text to send.
+    pub plain_texts: Classes,
     /// Offers that make a plan for each customer.
     pub with_plans: Bits,
     /// Offers that stand for saying nothing.
@@ -69,6 +71,7 @@ impl OfferIndex {
         let rules = RuleIndex::of(offers, &mut slots);
         let affinity = AffinityIndex::of(affinities, &mut slots);
         slots.learn_ages(&playbook.tags);
+        let templates = those(offers, may_have_placeholders);
         OfferIndex {
             offers: offers.len(),
             frames: Classes::by(offers, &rules.walked, frame),
@@ -78,7 +81,8 @@ impl OfferIndex {
             rules,
             worth: OfferWorth::of(offers, &affinity.slack),
             affinity,
-            templates: those(offers, may_have_placeholders),
+            plain_texts: Classes::by(offers, &templates, text_shape),
+            templates,
             with_plans: those(offers, |offer| offer.price_plan().is_some()),
             silences: those(offers, |offer| offer.kind == OfferKind::Nothing),
             families: ByName::of(offers, |offer| &offer.family),
@@ -97,6 +101,7 @@ impl OfferIndex {
             + self.rules.bytes()
             + self.affinity.bytes()
             + size_of_val(self.templates.words())
+            + self.plain_texts.bytes()
             + self.worth.bytes()
             + [&self.families, &self.groups, &self.owners].map(ByName::bytes).iter().sum::<usize>()
     }
@@ -114,6 +119,21 @@ fn those(offers: &[Offer], are_meant: impl Fn(&Offer) -> bool) -> Bits {
     let meant = offers.iter().enumerate().filter(|(_, offer)| are_meant(offer));
     meant.for_each(|(ix, _)| found.insert(ix as u32));
     found
+}
+
+/// Everything that decides whether an offer without placeholders has a text to send.
+fn text_shape(offer: &Offer) -> impl std::hash::Hash + Eq + use<> {
+    let blanks = |contents: &Contents| -> Vec<(String, Option<bool>)> {
+        contents
+            .keys()
+            .map(|key| (key.to_owned(), contents.get(key).map(|it| it.value().is_blank())))
+            .collect()
+    };
+    let variants = offer.extras.iter().flat_map(|extras| &extras.variants).map(|one| {
+        let is_untitled = one.title.as_ref().map(|title| *title == offer.id);
+        (one.language.clone(), one.tone.clone(), is_untitled, blanks(&one.content))
+    });
+    (offer.title == offer.id, blanks(&offer.content), variants.collect::<Vec<_>>())
 }
 
 /// Everything that the stages before the rules read of an offer.

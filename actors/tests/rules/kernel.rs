@@ -1,9 +1,10 @@
 //! The fast kernel decides exactly what the plain walk decides: the same bytes for every random playbook, customer and question.
 
 use crate::catalogue::{Draw, compiled, customer, live_on, playbook_text, question};
-use crate::fixture::Subject;
+use crate::fixture::{Subject, playbook_of, request};
 use actors::Timestamp;
-use actors::base::question::DecisionRequest;
+use actors::base::question::{DecisionRequest, Delivery, Direction};
+use actors::base::value::Value;
 use actors::decision::full_scan::Walk;
 use actors::decision::kernel::{Kernel, SumForm};
 use actors::decision::{DecisionEffects, Moment, Ranker, Withheld, decide_by};
@@ -252,4 +253,41 @@ fn a_broken_kernel_is_seen() {
     check("c.family == 'f1'", "c.purpose == 'f1'");
     check("match: \"c.group == 'g1'\"", "match: \"c.group == 'g2'\"");
     check(", price_plan: own", "");
+}
+
+/// Texts are asked about once for all offers that are alike in them: whatever tells two apart is here.
+#[test]
+fn both_ways_know_which_offers_have_a_text_to_send() {
+    let contents =
+        ["{}", "{sms: {text: Hi}}", "{sms: {text: ' '}}", "{app: {text: Hi}}", "{default: {text: Hi}}"];
+    let says = contents
+        .iter()
+        .flat_map(|content| ["", "title: T, "].map(|title| format!("{title}content: {content}")));
+    let variants = says
+        .clone()
+        .skip(1)
+        .flat_map(|says| ["de", "fr"].map(|language| format!("{{language: {language}, {says}}}")));
+    let offers =
+        variants.flat_map(|variant| says.clone().map(move |says| format!("{says}, variants: [{variant}]")));
+    let offers: String = offers
+        .enumerate()
+        .map(|(n, says)| format!("  - {{id: o{n}, value: {{clv: 1}}, {says}}}\n"))
+        .collect();
+    let playbook = playbook_of(&format!(
+        "tags: [{{id: speaks, type: string}}]\nlanguages: {{tag: speaks}}\noffers:\n{offers}"
+    ));
+    for (language, channel) in [("de", "sms"), ("fr", "app"), ("en", "sms")] {
+        let mut subject = Subject::consenting(Arc::clone(&playbook));
+        subject.tag("speaks", Value::Text(language.into()));
+        let question =
+            DecisionRequest { delivery: Delivery::Outbox, ..request(channel, Direction::Outbound) };
+        let (customer, moment) =
+            (subject.customer(), crate::rungs::moment(&subject.active, subject.now, "d".into()));
+        let walked = decide_by(&mut Walk, &customer, &playbook, &question, &moment).decision;
+        assert_eq!(&*walked.withheld[0].code, "no_text");
+        assert_eq!(
+            decide_by(&mut Kernel::in_this_thread(), &customer, &playbook, &question, &moment).decision,
+            walked
+        );
+    }
 }

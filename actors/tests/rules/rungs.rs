@@ -152,7 +152,7 @@ fn every_offer_is_shown_as_often_as_is_told() {
     }
 }
 
-fn moment(active: &Active, now: Timestamp, decision_id: String) -> Moment {
+pub fn moment(active: &Active, now: Timestamp, decision_id: String) -> Moment {
     Moment {
         now,
         decision_id,

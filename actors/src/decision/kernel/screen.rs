@@ -38,10 +38,14 @@ pub fn screen(case: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch, withhe
             Err(reason) => withheld.note(case, offer, reason, 1),
         }
     }
-    match case.facts.request.delivery.leaves() {
-        true => scratch.marked.fill(index.offers),
-        false => scratch.marked.copy_from(&index.templates),
+    if case.facts.request.delivery.leaves() {
+        for class in index.plain_texts.iter() {
+            if let Err(reason) = case.passes_text(&offers[class.example as usize]) {
+                withheld.note_lasting(reason, class.members.take_from(&mut scratch.survivors));
+            }
+        }
     }
+    scratch.marked.copy_from(&index.templates);
     one_by_one(case, scratch, withheld, |offer| case.passes_text(offer).err());
     mark_refused(case, index, scratch);
     one_by_one(case, scratch, withheld, |offer| case.refused(offer));
