@@ -75,7 +75,7 @@ use std::sync::Arc;
 /// One version of all configuration, compiled.
 #[derive(Debug)]
 pub struct Playbook {
-    /// SHA-256 of the canonical form, hexadecimal.
+    /// SHA-256 of the canonical form, hexadecimal. With added offers, a point and the number of their edition follow.
     pub id: Name,
     /// Whose customers, in which zone and money.
     pub tenant: Tenant,
@@ -91,6 +91,8 @@ pub struct Playbook {
     pub events: HashMap<Name, EventType>,
     /// All offers, sorted by id.
     pub offers: Vec<Offer>,
+    /// Which of them another system has added.
+    pub added: AddedOffers,
     /// Context weights (C), in the order of the files.
     pub context_weights: Vec<ContextWeight>,
     /// Frequency caps.
@@ -170,6 +172,15 @@ pub struct Playbook {
     pub misspelt: Vec<Diagnostic>,
     /// The offers turned around, for deciding fast.
     pub index: OfferIndex,
+}
+
+/// What became of the offers that another system wants added ([`compile::added_offers`]).
+#[derive(Debug, Default)]
+pub struct AddedOffers {
+    /// These are among the offers.
+    pub taken: HashSet<Name>,
+    /// These are not, and why.
+    pub left_out: BTreeMap<Name, String>,
 }
 
 /// Whose playbook it is.
@@ -329,6 +340,12 @@ impl Playbook {
     #[must_use]
     pub fn offer(&self, id: &str) -> Option<&Offer> {
         self.offer_ix(id).map(|ix| &self.offers[ix])
+    }
+
+    /// Whether its author wrote an offer with this id.
+    #[must_use]
+    pub fn writes_offer(&self, id: &str) -> bool {
+        self.offer(id).is_some() && !self.added.taken.contains(id)
     }
 
     /// The place of the offer with this id among all offers.

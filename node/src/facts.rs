@@ -10,6 +10,7 @@ pub mod feed_state;
 pub mod hubs;
 pub mod delivery;
 pub mod feed_sender;
+pub mod notices;
 
 use crate::base::metrics;
 use crate::gateway::transport::{Transport, TransportSettings};
@@ -104,7 +105,18 @@ impl Feeds {
             transport: Arc::new(Transport::new(Arc::clone(&self.settings))),
             waiting_since: Arc::clone(&waiting_since),
         };
-        RunningFeed { feed, hub, epoch, waiting_since, task: rt::spawn(sender.run()) }
+        RunningFeed { feed, hub, epoch, waiting_since, task: rt::spawn(send(sender)) }
+    }
+}
+
+/// A hub may be told of facts, of what is none, or of both.
+async fn send(sender: FeedSender) {
+    match &sender.hub {
+        Some(hub) if sender.feed.types.is_empty() => notices::send(&sender, hub).await,
+        Some(hub) if hub.gets_notices() => {
+            tokio::join!(sender.run(), notices::send(&sender, hub));
+        }
+        _ => sender.run().await,
     }
 }
 

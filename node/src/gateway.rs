@@ -10,7 +10,7 @@
 //! operators hear of it ([`health`]), one attempt
 //! ([`message_headers`], [`secret`], [`signature`]), the three ways out ([`webhook`] with its [`connection`],
 //! [`proxy`] and [`authorities`], [`kafka`], [`mod@file`]) and what is kept for them between attempts ([`transport`]), messages that find no room ([`queue_full`]), and those
-//! that somebody tries out ([`trial`]).
+//! that somebody tries out ([`trial`]). Files come in by the same way ([`download`]).
 
 pub mod holds;
 pub mod links;
@@ -31,6 +31,7 @@ pub mod file;
 pub mod queue_full;
 pub mod trial;
 pub mod transport;
+pub mod download;
 
 use crate::base::metrics;
 use crate::routing::Router;

@@ -11,16 +11,17 @@
 //! 6. [`routing`]: one call from its caller to the owner of its customer; the state of this node.
 //! 7. [`vouchers`]: pools of codes, each given once.
 //! 8. [`gateway`]: outbound messages to the gateways of their channels.
-//! 9. [`playbooks`]: stored, put in force, tried with the stored customers.
-//! 10. [`sources`]: events from Kafka.
-//! 11. [`facts`]: what happened, read from a position on and sent to the playbook's feeds.
-//! 12. [`access`]: who may do what, and who did what.
-//! 13. [`campaigns`]: who is asked by itself, how fast and when.
-//! 14. [`results`]: what decisions brought, counted from facts.
-//! 15. [`learner`]: learns from outcomes who likes what.
-//! 16. [`http`]: the table of routes and a file for each group of them.
-//! 17. [`console`]: pages for people, made of what the routes answer.
-//! 18. [`process`]: starts all of this in order, and stops it.
+//! 9. [`catalogue`]: offers that another system owns.
+//! 10. [`playbooks`]: stored, put in force, tried with the stored customers.
+//! 11. [`sources`]: events from Kafka.
+//! 12. [`facts`]: what happened, read from a position on and sent to the playbook's feeds.
+//! 13. [`access`]: who may do what, and who did what.
+//! 14. [`campaigns`]: who is asked by itself, how fast and when.
+//! 15. [`results`]: what decisions brought, counted from facts.
+//! 16. [`learner`]: learns from outcomes who likes what.
+//! 17. [`http`]: the table of routes and a file for each group of them.
+//! 18. [`console`]: pages for people, made of what the routes answer.
+//! 19. [`process`]: starts all of this in order, and stops it.
 //!
 //! Leaves out what a customer does with a call (the crate `actors`), who owns a shard (`cluster`) and how
 //! rows are stored (`storage`).
@@ -33,6 +34,7 @@ pub mod peer;
 pub mod routing;
 pub mod vouchers;
 pub mod gateway;
+pub mod catalogue;
 pub mod playbooks;
 pub mod sources;
 pub mod facts;

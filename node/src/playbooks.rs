@@ -4,7 +4,8 @@
 //! (`activation`) and when (`schedule`), what may follow it (`succession`), who has seen it ([`approvals`]), journeys of earlier
 //! playbooks (`former_journeys`), trying a playbook with the stored customers ([`preflight`]), ids in other spellings
 //! ([`spelling_links`]), files as their author wrote them ([`sent_files`]), what two playbooks differ in ([`difference`], [`patch`]),
-//! what was made of what ([`drafts`]). Leaves out what makes a playbook valid (the compiler) and how turns change over to another
+//! what was made of what ([`drafts`]), the catalogue's offers beside its own ([`editions`]).
+//! Leaves out what makes a playbook valid (the compiler) and how turns change over to another
 //! playbook ([`crate::routing::node_state`]).
 
 pub mod directory;
@@ -21,7 +22,9 @@ pub mod sent_files;
 pub mod difference;
 pub mod patch;
 pub mod drafts;
+pub mod editions;
 
+use crate::catalogue::Catalogue;
 use crate::gateway::kafka;
 use actors::Name;
 use actors::learning::active::Active;
@@ -31,6 +34,7 @@ use actors::playbook::{Diagnostic, Dictionary, Playbook};
 use actors::serving::options::Clock;
 use cluster::state::Refusal;
 use compiling::{compile_files, run_blocking};
+use editions::{edition_in, written_id};
 use former_journeys::FormerJourneys;
 pub use schedule::ScheduledPlaybook;
 use sent_files::SentFiles;
@@ -137,6 +141,7 @@ pub struct AcceptedPlaybook {
 pub struct Playbooks {
     store: Arc<dyn Store>,
     clock: Clock,
+    catalogue: Catalogue,
     /// One change at a time.
     changing: tokio::sync::Mutex<()>,
     /// The most recently used first.
@@ -149,6 +154,7 @@ impl Playbooks {
     #[must_use]
     pub fn new(store: Arc<dyn Store>, clock: Clock) -> Self {
         Playbooks {
+            catalogue: Catalogue::new(Arc::clone(&store)),
             store,
             clock,
             changing: tokio::sync::Mutex::default(),
@@ -169,7 +175,7 @@ impl Playbooks {
 
     /// A stored playbook, beside the journeys of those that were noted before.
     async fn with_former_journeys(&self, id: &str, noted: &[Activation]) -> Result<Active, PlaybookError> {
-        let playbook = self.by_id(id).await?;
+        let playbook = self.with_catalogue(id).await?;
         let dictionary = Arc::new(self.dictionary().await?.1);
         let mut former = self.former_journeys.lock().await;
         let former = former.read(&*self.store, dictionary, &playbook, noted).await?;
@@ -225,7 +231,7 @@ impl Playbooks {
         Ok(accepted)
     }
 
-    /// A stored playbook, compiled.
+    /// A stored playbook, compiled; with the edition of the catalogue that its id names.
     ///
     /// # Errors
     /// [`PlaybookError::Unknown`], [`PlaybookError::Store`], [`PlaybookError::Unreadable`].
@@ -233,7 +239,13 @@ impl Playbooks {
         if let Some(kept) = self.recently_used(id) {
             return Ok(kept);
         }
-        let row = self.store.playbook(id).await?.ok_or_else(|| PlaybookError::Unknown(id.to_string()))?;
+        if let Some(number) = edition_in(id) {
+            let edition = self.catalogue.selling_as(number).await?;
+            return self
+                .with_edition(id, edition.ok_or_else(|| PlaybookError::Unknown(id.to_string()))?)
+                .await;
+        }
+        let row = self.row(id).await?;
         let (_, dictionary) = self.dictionary().await?;
         let playbook = run_blocking(move || from_canonical(&row.body, &dictionary)).await?;
         let playbook =
@@ -252,7 +264,7 @@ impl Playbooks {
         id: &str,
         tell: impl FnOnce(Source) -> T + Send + 'static,
     ) -> Result<T, PlaybookError> {
-        let row = self.store.playbook(id).await?.ok_or_else(|| PlaybookError::Unknown(id.to_string()))?;
+        let row = self.row(id).await?;
         let told = run_blocking(move || Source::from_canonical(&row.body).map(tell)).await?;
         told.map_err(|error| PlaybookError::Unreadable(error.to_string()))
     }
@@ -279,6 +291,10 @@ impl Playbooks {
                 Err(error) => return Err(error.into()),
             }
         }
+    }
+
+    async fn row(&self, id: &str) -> Result<PlaybookRow, PlaybookError> {
+        self.store.playbook(written_id(id)).await?.ok_or_else(|| PlaybookError::Unknown(id.to_string()))
     }
 
     async fn dictionary(&self) -> Result<(u64, Dictionary), PlaybookError> {

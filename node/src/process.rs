@@ -293,7 +293,9 @@ impl Node {
         };
         let learning = [rt::spawn(learner.clone().run()), rt::spawn(learner.follow())];
         let waking = rt::spawn(wake_customers(Arc::clone(&services)));
-        let scheduling = rt::spawn(activate_playbooks(Arc::clone(&services)));
+        let scheduling =
+            join(activate_playbooks(Arc::clone(&services)), follow_catalogue(Arc::clone(&services)));
+        let scheduling = rt::spawn(scheduling.map(drop));
         let sources = read_sources(&services);
         let purging = retention::purge_rows(
             Arc::clone(&services.store),
@@ -629,6 +631,10 @@ fn show_once(token: &str) {
     if let Err(error) = std::io::stdout().lock().write_all(text.as_bytes()) {
         warn!(%error, "the admin's token could not be shown: write one of your own into a file, name it as admin_token_file, and start again");
     }
+}
+
+async fn follow_catalogue(services: Arc<Services>) {
+    services.playbooks.follow_catalogue(&services.node).await;
 }
 
 async fn link_spellings(services: Arc<Services>) {

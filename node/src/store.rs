@@ -5,12 +5,13 @@
 //!
 //! Reading order: the store itself (here), who owns its shards ([`claim`]), the data directory beside a
 //! shared store (`data_dir`), what is removed by age ([`retention`]), whether the disk takes writes
-//! ([`writable`]), and what an operator does while no node runs ([`offline`]).
+//! ([`writable`]), lists in notes ([`note_list`]), and what an operator does while no node runs ([`offline`]).
 
 pub(crate) mod claim;
 mod data_dir;
 pub(crate) mod retention;
 pub(crate) mod writable;
+pub(crate) mod note_list;
 pub mod offline;
 
 use crate::base::error::NodeError;

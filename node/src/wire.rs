@@ -18,6 +18,7 @@
 pub mod strict;
 pub mod time;
 pub mod value;
+pub mod merge_patch;
 pub mod limits;
 pub mod cursor;
 pub mod understood;

@@ -3,7 +3,9 @@
 //! Each language has a folder in tests/clients: the walk, and a script that makes the client, builds both and walks. It ends with
 //! [`NO_TOOLS`] where the machine lacks its tools; `tests/run` tells of it at its end.
 
-use crate::harness::Home;
+use crate::console::browser::Browser;
+use crate::harness::site::serve_files;
+use crate::harness::{Home, until};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -42,16 +44,47 @@ offers: [{id: more, title: More, value: {clv: 1}}]
 
 #[test]
 fn calls_of_segments_sdk_for_node_arrive() {
-    walk_on("segment-node", &home_for_segment());
+    walk_on("segment-node", &home_for_segment(&[]));
 }
 
 #[test]
 fn calls_of_segments_sdk_for_python_arrive() {
-    walk_on("segment-python", &home_for_segment());
+    walk_on("segment-python", &home_for_segment(&[]));
 }
 
-fn home_for_segment() -> Home {
-    let home = Home::new();
+/// A shop's page, on another site than the node.
+const SHOP: &str = r#"<!doctype html><script src="index.js"></script><script type="module">
+const analytics = AnalyticsNext.AnalyticsBrowser.load({ writeKey: "a-key", cdnURL: "NODE/segment" });
+await analytics.track("Order Completed", { total: 12.5 });
+await analytics.identify("ann", { plan: "gold" });
+await analytics.page("Thank you");
+</script>"#;
+
+#[test]
+fn calls_of_segments_sdk_for_web_pages_arrive() {
+    let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let work = tests.join("../target/clients/segment-web");
+    let fetched =
+        Command::new(tests.join("clients/segment-web/fetch")).arg(&work).status().expect("the script runs");
+    if fetched.code() == Some(NO_TOOLS) && std::env::var_os("RAPPORT_TEST_BROWSER").is_none() {
+        return println!("SKIPPED: Segment's SDK for web pages can't be had");
+    }
+    assert!(fetched.success(), "{fetched}");
+    let pages = work.join("package/dist/umd");
+    let site = serve_files(&pages);
+    let Some(browser) = Browser::start(&site) else { return };
+    let home = home_for_segment(&[("RAPPORT_WEB_ORIGINS", &site)]);
+    let node = home.start();
+    fs::write(pages.join("shop.html"), SHOP.replace("NODE", node.server())).expect("written");
+    browser.open("/shop.html");
+    until("all three calls to arrive", || {
+        let value = |tag| node.client().value("ann", tag);
+        (value("spent") == 12.5 && value("plan") == "gold" && value("last_page") == "Thank you").then_some(())
+    });
+}
+
+fn home_for_segment(settings: &[(&'static str, &str)]) -> Home {
+    let home = Home::with(settings);
     let dir = home.path().join("playbook");
     fs::create_dir_all(&dir).expect("a directory");
     fs::write(dir.join("all.yaml"), TO_SEGMENT).expect("written");

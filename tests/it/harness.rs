@@ -7,6 +7,7 @@ pub mod binary;
 pub mod client;
 pub mod gateway;
 pub mod raw;
+pub mod site;
 pub mod wait;
 
 pub use binary::{Said, command, rapport};

@@ -264,7 +264,8 @@ pub fn active(client: &Client) -> String {
     client.get("/v1/playbooks/active").ok()["id"].as_str().expect("an id").to_owned()
 }
 
-fn upload(dir: &Path) -> Json {
+/// The files of a directory, as they are posted.
+pub fn upload(dir: &Path) -> Json {
     let file = |entry: std::io::Result<fs::DirEntry>| {
         let path = entry.expect("an entry").path();
         let name = path.file_name().and_then(|name| name.to_str()).expect("a name");

@@ -1,6 +1,10 @@
 //! The TM Forum's APIs, as inventories, campaign tools and the official conformance kits ask: what is posted can be found by its address,
 //! by its attributes and in pages, and counts with the customer.
 
+mod kits;
+mod catalogue;
+mod hubs;
+
 use crate::harness::{Client, Gateway, Home, Node, Reply, playbook_dir, until};
 use serde_json::{Value as Json, json};
 use std::fs;
@@ -11,7 +15,8 @@ const PROFILES: &str = "/tmf-api/privacyManagement/v4/partyPrivacyProfile";
 const SPECIFICATIONS: &str = "/tmf-api/privacyManagement/v4/partyPrivacyProfileSpecification";
 const CUSTOMERS: &str = "/tmf-api/customerManagement/v4/customer";
 const PRODUCTS: &str = "/tmf-api/productInventory/v4/product";
-const OFFERINGS: &str = "/tmf-api/productCatalogManagement/v4/productOffering";
+const CATALOGUE: &str = "/tmf-api/productCatalogManagement/v4";
+pub const OFFERINGS: &str = "/tmf-api/productCatalogManagement/v4/productOffering";
 
 /// The playbook of the tests, which here hears of products.
 fn start() -> (Home, Node) {
@@ -50,6 +55,13 @@ fn create(client: &Client, collection: &str, body: &Json) -> Json {
     let listed = client.get(&format!("{collection}?id={id}&fields=id")).ok();
     assert_eq!(listed, json!([{"id": id, "href": made["href"]}]));
     made
+}
+
+/// Sends an event, with its id and day, to the listener of a collection.
+fn notify(client: &Client, collection: &str, what: &str, (id, day): (&str, &str), resource: &Json) -> Reply {
+    let (api, kind) = collection.rsplit_once('/').unwrap();
+    let event = json!({"eventId": id, "eventTime": format!("{day}T00:00:00Z"), "event": {(kind): resource}});
+    client.json("POST", &format!("{api}/listener/{kind}{what}Event"), &event)
 }
 
 fn refused(reply: &Reply, status: u16, code: &str) {
@@ -353,17 +365,29 @@ fn an_inventory_moves_what_customers_own_and_their_tags() {
 }
 
 #[test]
-fn the_catalogue_is_the_playbooks() {
+fn no_event_of_a_consent_platform_undoes_a_later_word() {
     let (_home, node) = start();
     let client = node.client();
-    let offerings = client.get(&format!("{OFFERINGS}?sort=id&lifecycleStatus=Active")).ok();
-    assert_eq!(ids(&offerings), ["coupon", "data-s", "data-xl", "echo", "senior"]);
-    for name in ["href", "name", "lifecycleStatus", "lastUpdate"] {
-        assert!(offerings[0][name].is_string(), "{name} in {}", offerings[0]);
-    }
-    assert!(offerings[0]["productSpecification"]["id"].is_string());
-    assert_eq!(client.get(&format!("{OFFERINGS}/data-s")).ok(), offerings[1]);
-    refused(&client.get(&format!("{OFFERINGS}/none")), 404, "unknown_resource");
+    let check = |what: &str, day: &str, (value, since): (&str, &str), expected: &str| {
+        let said = json!({
+            "agreedByParty": {"id": "ann"},
+            "validFor": {"startDateTime": format!("{since}T00:00:00Z")},
+            "partyPrivacyProfileCharacteristic": [{"name": "SMS", "value": value}],
+        });
+        assert_eq!(notify(client, PROFILES, what, (day, day), &said).status, 201);
+        assert_eq!(
+            client.get("/v1/customers/ann/consents").ok()["consents"][0]["state"],
+            expected,
+            "{what} {day}"
+        );
+    };
+    check("Create", "2026-01-01", ("Yes", "2026-01-01"), "granted");
+    check("AttributeValueChange", "2026-01-02", ("No", "2026-01-01"), "denied");
+    check("AttributeValueChange", "2026-01-03", ("Yes", "2026-01-01"), "denied");
+    check("AttributeValueChange", "2026-01-05", ("Yes", "2026-01-05"), "granted");
+    check("AttributeValueChange", "2026-01-02", ("No", "2026-01-01"), "granted");
+    check("Delete", "2026-01-04", ("Yes", "2026-01-01"), "granted");
+    check("Delete", "2026-01-06", ("Yes", "2026-01-05"), "withdrawn");
 }
 
 #[test]
@@ -388,6 +412,10 @@ fn a_hub_is_told_of_what_happens_until_it_is_deleted() {
     assert_eq!(client.send("DELETE", &path, &[], b"").status, 204);
     refused(&client.send("DELETE", &path, &[], b""), 404, "unknown_resource");
     refused(&client.json("POST", hub, &json!({"callback": "events"})), 400, "bad_request");
-    let other = "/tmf-api/productInventory/v4/hub";
-    refused(&client.json("POST", other, &json!({"callback": gateway.url("events")})), 501, "not_implemented");
+    let other = "/tmf-api/troubleTicket/v4/hub";
+    refused(
+        &client.json("POST", other, &json!({"callback": gateway.url("events")})),
+        404,
+        "unknown_resource",
+    );
 }

@@ -174,7 +174,10 @@ impl Customer {
 
 /// Neither so far ahead that clocks can't explain it, nor so old that a unit must have been mistaken. The refusal names
 /// `field`.
-pub(super) fn plausible_time(field: &str, at: Timestamp, now: Timestamp) -> Result<(), CommandError> {
+///
+/// # Errors
+/// `time_in_future`, `time_too_old`.
+pub fn plausible_time(field: &str, at: Timestamp, now: Timestamp) -> Result<(), CommandError> {
     if at.since_ms(now) > FUTURE_MAX_MS {
         return Err(CommandError {
             code: "time_in_future",

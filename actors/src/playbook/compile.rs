@@ -21,6 +21,7 @@ mod vouchers;
 mod partners;
 mod price_plans;
 pub mod proposal;
+pub mod added_offers;
 mod languages;
 mod replies;
 mod policy;
@@ -304,6 +305,7 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
         tag_numbers,
         events,
         offers,
+        added: super::AddedOffers::default(),
         context_weights,
         caps,
         suppress,

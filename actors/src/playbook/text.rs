@@ -88,6 +88,8 @@ pub struct Findings {
     /// What was said of such words where they are no error.
     pub tolerated: Vec<Diagnostic>,
     error_count: usize,
+    /// Whether every error counts, and no advice.
+    is_sifting: bool,
     /// What would make a sound playbook better: told when there is no error.
     pub advice: Vec<Diagnostic>,
 }
@@ -100,6 +102,18 @@ impl Findings {
     #[must_use]
     pub fn of_stored() -> Findings {
         Findings { unknown_words: Severity::Warning, ..Findings::default() }
+    }
+
+    /// For whoever leaves out what is wrong in these files: all errors are listed, and no time is spent on advice.
+    #[must_use]
+    pub fn sifting(self, files: &[&str]) -> Findings {
+        Findings { files: files.iter().map(|name| (*name).to_owned()).collect(), is_sifting: true, ..self }
+    }
+
+    /// Whether only errors are of interest.
+    #[must_use]
+    pub fn is_sifting(&self) -> bool {
+        self.is_sifting
     }
 
     /// Names the next file; nodes read from it carry the index given back.
@@ -147,7 +161,7 @@ impl Findings {
     /// Nothing found yet in the same files: for somebody who looks at a part of them.
     #[must_use]
     pub fn apart(&self) -> Findings {
-        Findings { files: self.files.clone(), ..Findings::default() }
+        Findings { files: self.files.clone(), is_sifting: self.is_sifting, ..Findings::default() }
     }
 
     /// Adds what was found apart.
@@ -164,13 +178,13 @@ impl Findings {
     /// Whether no more errors are listed: the playbook is refused, and what costs time to find can be left.
     #[must_use]
     pub fn is_full(&self) -> bool {
-        self.error_count >= MISTAKES_MAX
+        self.error_count >= MISTAKES_MAX && !self.is_sifting
     }
 
     /// Whether no more advice is listed, or none is told.
     #[must_use]
     pub fn has_advised_enough(&self) -> bool {
-        self.has_errors() || self.advice.len() >= MISTAKES_MAX
+        self.is_sifting || self.has_errors() || self.advice.len() >= MISTAKES_MAX
     }
 
     fn push(&mut self, severity: Severity, at: FilePosition, what: String, fix: String) {
@@ -187,7 +201,7 @@ impl Findings {
     fn keep(&mut self, mistake: Diagnostic) {
         let is_error = mistake.severity == Severity::Error;
         let count = if is_error { self.error_count } else { self.mistakes.len() - self.error_count };
-        let has_room = count < MISTAKES_MAX;
+        let has_room = count < MISTAKES_MAX || is_error && self.is_sifting;
         if has_room {
             self.error_count += usize::from(is_error);
             self.mistakes.push(mistake);

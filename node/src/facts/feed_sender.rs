@@ -78,7 +78,7 @@ impl From<StoreError> for Interruption {
 
 impl FeedSender {
     /// Sends until it is dropped.
-    pub async fn run(self) {
+    pub async fn run(&self) {
         let mut pause = self.pause();
         loop {
             let Err(why) = self.send_from_stored(&mut pause).await;
@@ -119,7 +119,28 @@ impl FeedSender {
         FactReader::new(Arc::clone(&self.store), position, WantedFacts::of(&self.feed.types))
     }
 
-    fn pause(&self) -> GrowingPause {
+    /// One attempt. On a thread of its own: a node that stops need not wait for a receiver that hangs.
+    pub(super) async fn deliver(
+        &self,
+        mut facts: Vec<FactLine>,
+        number: u32,
+    ) -> Result<(Vec<FactLine>, Delivery), String> {
+        let (feed, transport) = (Arc::clone(&self.feed), Arc::clone(&self.transport));
+        let form = if self.hub.is_some() { PostForm::Notifications } else { PostForm::Lines };
+        let (epoch, now) = (self.epoch, (self.clock)());
+        let (tell, told) = oneshot::channel();
+        let send = move || {
+            let attempt = FeedAttempt { feed: &feed, form, epoch, number, now };
+            let delivery = attempt.deliver(&transport, &mut facts);
+            // Nobody listens any more when the feed has gone to another node.
+            let _ = tell.send((facts, delivery));
+        };
+        let thread = std::thread::Builder::new().name("feed".to_owned()).spawn(send);
+        thread.map_err(|error| format!("no thread to send with: {error}"))?;
+        told.await.map_err(|_| "the thread that sends has ended".to_owned())
+    }
+
+    pub(super) fn pause(&self) -> GrowingPause {
         GrowingPause::new(self.feed.retry_first_ms, self.feed.retry_most_ms)
     }
 }
@@ -234,26 +255,13 @@ impl FeedRun<'_> {
         Ok(())
     }
 
-    /// Tries the first facts of the batch. On a thread of its own: a node that stops need not wait for a receiver that hangs.
+    /// Tries the first facts of the batch.
     async fn deliver(&mut self) -> Result<Delivery, Interruption> {
         self.attempts += 1;
         let rest = self.batch.split_off(self.batch.len().min(self.facts_max));
-        let mut facts = std::mem::take(&mut self.batch);
-        let (feed, transport) = (Arc::clone(&self.sender.feed), Arc::clone(&self.sender.transport));
-        let form = if self.sender.hub.is_some() { PostForm::Notifications } else { PostForm::Lines };
-        let (epoch, number, now) = (self.sender.epoch, self.attempts, (self.sender.clock)());
-        let (tell, told) = oneshot::channel();
-        let send = move || {
-            let attempt = FeedAttempt { feed: &feed, form, epoch, number, now };
-            let delivery = attempt.deliver(&transport, &mut facts);
-            // Nobody listens any more when the feed has gone to another node.
-            let _ = tell.send((facts, delivery));
-        };
-        let thread = std::thread::Builder::new().name("feed".to_owned()).spawn(send);
-        thread.map_err(|error| Interruption::Troubled(format!("no thread to send with: {error}")))?;
-        let ended = told.await;
+        let facts = std::mem::take(&mut self.batch);
         let (facts, delivery) =
-            ended.map_err(|_| Interruption::Troubled("the thread that sends has ended".to_owned()))?;
+            self.sender.deliver(facts, self.attempts).await.map_err(Interruption::Troubled)?;
         self.batch = facts;
         self.batch.extend(rest);
         Ok(delivery)
@@ -351,7 +359,7 @@ impl FeedRun<'_> {
 }
 
 /// Pauses that double up to a bound.
-struct GrowingPause {
+pub(super) struct GrowingPause {
     next_ms: u64,
     most_ms: u64,
 }
@@ -362,7 +370,7 @@ impl GrowingPause {
         GrowingPause { next_ms, most_ms }
     }
 
-    fn next(&mut self) -> Duration {
+    pub(super) fn next(&mut self) -> Duration {
         let pause = Duration::from_millis(self.next_ms);
         self.next_ms = (self.next_ms * 2).min(self.most_ms);
         pause

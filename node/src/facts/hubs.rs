@@ -5,7 +5,10 @@
 
 use crate::facts::delivery::FactLine;
 use crate::facts::feed_state::replay;
+use crate::facts::notices;
+use crate::store::note_list;
 use crate::wire::fact::{FactAnswer, FactPosition};
+use crate::wire::time::Time;
 use actors::base::timestamp::Timestamp;
 use actors::playbook::{Destination, Feed};
 use serde::{Deserialize, Serialize};
@@ -22,14 +25,27 @@ const TIMEOUT_MS: i64 = 5_000;
 const RETRY_FIRST_MS: i64 = 1_000;
 const RETRY_MOST_MS: i64 = 60_000;
 
-/// What can be told: the API, the kind of fact behind it, and what it may be called. The first name is taken when a client names none.
-const TOLD: [(&str, &str, &[&str]); 2] = [
-    (
-        "recommendationManagement",
-        "decision",
-        &["QueryProductRecommendationCreateEvent", "QueryProductRecommendationStateChangeEvent"],
-    ),
-    ("privacyManagement", "consent", &["PartyPrivacyProfileAttributeValueChangeEvent"]),
+/// What may become of a resource.
+pub const CHANGES: [&str; 4] = ["Create", "AttributeValueChange", "StateChange", "Delete"];
+/// What can be told: the API, a resource, and what becomes of it.
+const TOLD: [(&str, &str, &[&str]); 10] = [
+    ("recommendationManagement", "QueryProductRecommendation", &["Create", "StateChange"]),
+    ("privacyManagement", "PartyPrivacyProfile", &["AttributeValueChange"]),
+    ("communicationManagement", "CommunicationMessage", &CHANGES),
+    ("customerManagement", "Customer", &CHANGES),
+    ("productInventory", "Product", &CHANGES),
+    ("productCatalogManagement", "ProductOffering", &CHANGES),
+    ("productCatalogManagement", "ProductOfferingPrice", &CHANGES),
+    ("productCatalogManagement", "ProductSpecification", &CHANGES),
+    ("productCatalogManagement", "Category", &CHANGES),
+    ("productCatalogManagement", "Catalog", &["Batch"]),
+];
+/// Events that tell a kind of fact. A hub is told a fact once, as the first of these that it wants.
+const OF_FACTS: [(&str, &str); 4] = [
+    ("QueryProductRecommendationCreateEvent", "decision"),
+    ("QueryProductRecommendationStateChangeEvent", "decision"),
+    ("PartyPrivacyProfileAttributeValueChangeEvent", "consent"),
+    ("CommunicationMessageStateChangeEvent", "contact"),
 ];
 
 /// An address that wants to be told.
@@ -41,18 +57,20 @@ pub struct Hub {
     pub slot: usize,
     /// Of which API it is told.
     pub api: String,
-    /// What the events are called.
-    pub event_type: String,
+    /// The events that it wants.
+    pub event_types: Vec<String>,
     /// Where notifications are posted.
     pub callback: String,
     /// Scheme and host under which its client knows the node.
     pub origin: String,
 }
 
-/// The names of the events that an API tells; none: it tells nothing.
+/// The names of the events that an API tells; none: there is no such API.
 #[must_use]
-pub fn event_types(api: &str) -> &'static [&'static str] {
-    TOLD.iter().find(|(known, ..)| *known == api).map_or(&[], |(.., names)| names)
+pub fn event_types(api: &str) -> Vec<String> {
+    let told = TOLD.iter().filter(|(known, ..)| *known == api);
+    told.flat_map(|(_, resource, changes)| changes.iter().map(move |what| format!("{resource}{what}Event")))
+        .collect()
 }
 
 /// All hubs.
@@ -90,19 +108,11 @@ pub async fn add(store: &dyn Store, hub: Hub, now: Timestamp) -> Result<Option<H
 /// # Errors
 /// Those of the store.
 pub async fn remove(store: &dyn Store, api: &str, id: &str) -> Result<bool, StoreError> {
-    for _ in 0..TRIES {
-        let text = store.note(NOTE).await?;
-        let mut hubs = read(text.as_deref());
-        let count = hubs.len();
-        hubs.retain(|hub| hub.id != id || hub.api != api);
-        if hubs.len() == count {
-            return Ok(false);
-        }
-        if replace(store, text.as_deref(), &hubs).await? {
-            return Ok(true);
-        }
-    }
-    Ok(false)
+    let take = |hubs: &mut Vec<Hub>| {
+        hubs.iter().position(|hub| hub.id == id && hub.api == api).map(|place| hubs.remove(place))
+    };
+    let Some(hub) = note_list::change(store, NOTE, take).await? else { return Ok(false) };
+    notices::remove(store, &hub, |notice| notice.hub == id).await.map(|()| true)
 }
 
 fn read(text: Option<&str>) -> Vec<Hub> {
@@ -117,7 +127,7 @@ impl Hub {
     /// The same to the sender of facts.
     #[must_use]
     pub fn feed(&self) -> Feed {
-        let kind = TOLD.iter().find(|(api, ..)| *api == self.api).map(|(_, kind, _)| (*kind).into());
+        let kind = self.facts().map(|(_, kind)| kind.into());
         Feed {
             id: format!("tmf-hub-{}", self.slot).into(),
             types: kind.into_iter().collect(),
@@ -140,21 +150,53 @@ impl Hub {
         })
     }
 
+    /// Whether it is also told of what is no fact ([`notices`]).
+    #[must_use]
+    pub fn gets_notices(&self) -> bool {
+        !matches!(self.facts(), Some((_, "decision" | "consent")))
+    }
+
+    /// As which event it is told which kind of fact.
+    fn facts(&self) -> Option<(&'static str, &'static str)> {
+        OF_FACTS.into_iter().find(|(name, _)| self.event_types.iter().any(|wanted| wanted == name))
+    }
+
     fn notification(&self, fact: &FactAnswer) -> Option<Json> {
-        let customer = fact.subject.as_deref()?;
-        let (resource, name, state) = match self.api.as_str() {
-            "privacyManagement" => ("partyPrivacyProfile", "consent", ("status", "agreed")),
-            _ => ("queryProductRecommendation", fact.data.get("decision_id")?.as_str()?, ("state", "done")),
+        let (customer, (event_type, kind)) = (fact.subject.as_deref()?, self.facts()?);
+        let text = |name: &str| fact.data.get(name)?.as_str();
+        let (resource, name, state) = match kind {
+            "consent" => ("partyPrivacyProfile", "consent", ("status", "agreed")),
+            "decision" => ("queryProductRecommendation", text("decision_id")?, ("state", "done")),
+            _ if text("direction")? == "inbound" => return None,
+            _ => ("communicationMessage", text("contact_id")?, ("state", message_state(text("state")?))),
         };
         let id = format!("{customer}.{name}");
         let href = format!("{}/tmf-api/{}/v4/{resource}/{}", self.origin, self.api, percent_encoded(&id));
-        Some(json!({
-            "eventId": fact.id,
-            "eventTime": fact.time,
-            "eventType": self.event_type,
-            "correlationId": id,
-            "event": {(resource): {"id": id, "href": href, (state.0): state.1}},
-        }))
+        let told = json!({"id": id, "href": href, (state.0): state.1});
+        Some(notification((&fact.id, fact.time.0), event_type, (resource, &told)))
+    }
+}
+
+/// What is posted to a hub: an event with its id and time, about a resource of a kind.
+#[must_use]
+pub fn notification((id, at): (&str, Timestamp), event_type: &str, (kind, resource): (&str, &Json)) -> Json {
+    json!({
+        "eventId": id,
+        "eventTime": Time(at),
+        "eventType": event_type,
+        "correlationId": resource["id"],
+        "event": {(kind): resource},
+    })
+}
+
+/// The state of a contact as that of a message.
+#[must_use]
+pub fn message_state(state: &str) -> &'static str {
+    match state {
+        "reserved" => "inProgress",
+        "failed" => "failed",
+        "expired" | "cancelled" => "cancelled",
+        _ => "completed",
     }
 }
 

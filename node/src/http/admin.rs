@@ -7,6 +7,7 @@ use crate::http::error::Problem;
 use crate::http::{Services, openapi, reply};
 use crate::peer::Peers;
 use crate::peer::renewal::{days_until, words_for};
+use crate::playbooks::editions::written_id;
 use crate::sources::health::SourceStatus;
 use crate::wire::cluster::{AgreedAnswer, Clocks};
 use crate::wire::hold::HoldsAnswer;
@@ -106,7 +107,7 @@ pub async fn cluster(services: web::Data<Services>) -> HttpResponse {
             calls: residency.calls,
         },
         calls_in_hand: services.router.calls_in_hand(),
-        playbook: playbook.as_ref().map(|playbook| playbook.id.to_string()),
+        playbook: playbook.as_ref().map(|playbook| written_id(&playbook.id).to_owned()),
         misspelt_rules: misspelt.map(|found| format!("{}; {}", found.what, found.fix)).collect(),
         holds: HoldsAnswer::of(&node.holds()).holds,
         gateways,

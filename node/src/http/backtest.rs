@@ -44,7 +44,7 @@ pub async fn begin(
     }
     let span = DecisionSpan { from, to, decisions_max: usize::try_from(decisions_max).unwrap_or(usize::MAX) };
     let files = question.files.into_iter().map(|file| (file.name, file.text)).collect();
-    let accepted = services.playbooks.check(files).await?;
+    let accepted = services.playbooks.try_out(files).await?;
     let learning = services.node.learning();
     let since = learning.as_ref().map_or(now, |(active, _)| active.learning_since);
     let active = Active::new(accepted.playbook, since);

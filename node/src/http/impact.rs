@@ -26,7 +26,7 @@ pub async fn show(
     let question: ImpactQuestion = request::read_question(&request, &services, payload).await?;
     let files = question.files.into_iter().map(|file| (file.name, file.text)).collect();
     let in_force = services.node.require_playbook()?.playbook;
-    let changed = services.playbooks.check(files).await?;
+    let changed = services.playbooks.try_out(files).await?;
     let before = services.playbooks.document(&in_force.id).await?;
     let after = document_of(changed.canonical).await?;
     let offers = changed_items(&before["offers"], &after["offers"]);

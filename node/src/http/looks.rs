@@ -129,7 +129,7 @@ async fn look_by_draft(
         let overloaded = TurnError::Overloaded { what: "drafts", retry_after_ms: RETRY_AFTER_MS };
         return Err(CallError::from(overloaded).into());
     };
-    let draft = services.playbooks.check(files).await?.playbook;
+    let draft = services.playbooks.try_out(files).await?.playbook;
     let (origin, view) = load_view(services, asked).await?;
     let link = view.links.iter().find(|link| link.alias == *asked);
     let line = question.line.clone().or_else(|| link?.pointer.line.clone());

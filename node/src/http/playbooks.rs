@@ -8,6 +8,7 @@ use crate::http::error::Problem;
 use crate::http::{Services, reply, request};
 use crate::playbooks::approvals::{Approval, Approvals, Person};
 use crate::playbooks::drafts::Changes;
+use crate::playbooks::editions::written_id;
 use crate::playbooks::sent_files::SentFiles;
 use crate::playbooks::{AcceptedPlaybook, PlaybookError, PlaybookFiles, ScheduledPlaybook};
 use crate::wire::playbook::{
@@ -54,7 +55,7 @@ pub async fn post(
     }
     let sent = SentFiles { files, began_from: upload.began_from };
     let accepted = hand_in(&services, &caller, sent).await?;
-    let before = services.node.playbook().map(|active| active.playbook.id.to_string());
+    let before = active_id(&services);
     note_change(&request, before.filter(|_| upload.activate), Some(accepted.playbook.id.to_string()));
     let later = later(&services, &accepted.playbook, upload.at.as_deref())?;
     if let Some(at) = later {
@@ -84,7 +85,7 @@ pub(super) async fn hand_in(
 
 /// Refuses a draft that names no playbook as the one it began from: nobody could tell what it would undo.
 async fn check_base(services: &Services, began_from: &str) -> Result<(), Problem> {
-    match services.playbooks.by_id(began_from).await {
+    match services.playbooks.by_id(written_id(began_from)).await {
         Err(PlaybookError::Unknown(_)) => {
             let detail = "began_from names no stored playbook; `rapport playbook list` shows their ids";
             Err(Problem::bad("bad_request", detail))
@@ -127,7 +128,7 @@ pub async fn activate(
     match later {
         Some(at) => services.playbooks.schedule(&id, at).await?,
         None => {
-            let before = services.node.playbook().map(|active| active.playbook.id.to_string());
+            let before = active_id(&services);
             put_in_force(&services, &id).await?;
             note_change(&request, before, Some(id.clone()));
         }
@@ -166,6 +167,10 @@ pub async fn approve(
     list(services).await
 }
 
+fn active_id(services: &Services) -> Option<String> {
+    services.node.playbook().map(|active| written_id(&active.playbook.id).to_owned())
+}
+
 fn person(token: &KnownToken) -> Person {
     Person { name: token.stored.name.clone(), token: token.stored.id.clone() }
 }
@@ -175,8 +180,8 @@ fn approval_entry(approval: &Approval) -> ApprovalEntry {
 }
 
 /// What has to be approved now, and what was.
-async fn approvals(services: &Services) -> Result<Approvals, PlaybookError> {
-    let active = services.node.playbook().map(|active| active.playbook.id.to_string());
+pub(super) async fn approvals(services: &Services) -> Result<Approvals, PlaybookError> {
+    let active = active_id(services);
     services.playbooks.approvals(active.as_deref(), &services.store.activations().await?).await
 }
 
@@ -186,7 +191,7 @@ async fn approvals(services: &Services) -> Result<Approvals, PlaybookError> {
 /// Those of the store.
 pub async fn list(services: web::Data<Services>) -> Result<HttpResponse, Problem> {
     let activations = services.store.activations().await?;
-    let active = services.node.playbook().map(|active| active.playbook.id.to_string());
+    let active = active_id(&services);
     let approvals = services.playbooks.approvals(active.as_deref(), &activations).await?;
     let entry = |(id, stored_at_ms): (String, i64)| {
         let people = approvals.people(&id);
@@ -250,7 +255,7 @@ pub async fn active(services: web::Data<Services>) -> Result<HttpResponse, Probl
     let Some(active) = services.node.playbook() else {
         return Err(Problem::missing("no_playbook", "no playbook is in force; post one to /v1/playbooks"));
     };
-    playbook_summary(&services, &active.playbook.id).await
+    playbook_summary(&services, written_id(&active.playbook.id)).await
 }
 
 /// `GET /v1/playbooks/schema`: JSON Schema of a playbook's files.
@@ -297,7 +302,7 @@ pub async fn files(request: HttpRequest, services: web::Data<Services>) -> Resul
 
 async fn playbook_summary(services: &Services, id: &str) -> Result<HttpResponse, Problem> {
     let playbook = services.playbooks.by_id(id).await?;
-    let in_force = services.node.playbook().is_some_and(|active| active.playbook.id == playbook.id);
+    let in_force = active_id(services).is_some_and(|active| active == written_id(id));
     let summary = move |written| serde_json::to_vec(&PlaybookSummary::of(&playbook, written, in_force));
     Ok(reply::json_bytes(services.playbooks.with_source(id, summary).await?))
 }

@@ -37,7 +37,7 @@ pub async fn begin(
         decision_us_max: question.decision_us_max,
     };
     let files = question.files.into_iter().map(|file| (file.name, file.text)).collect();
-    let accepted = services.playbooks.check(files).await?;
+    let accepted = services.playbooks.try_out(files).await?;
     let now = (services.clock)();
     let learning_since = services.node.playbook().map_or(now, |active| active.learning_since);
     let active = Active::new(accepted.playbook, learning_since);

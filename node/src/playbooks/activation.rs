@@ -5,6 +5,7 @@
 //! refused is noted nowhere, and nothing can bring it into force later.
 
 use super::compiling::check_build;
+use super::editions::written_id;
 use super::{PlaybookError, Playbooks};
 use crate::routing::NodeState;
 use crate::routing::cluster_change::change_cluster;
@@ -30,8 +31,10 @@ impl Playbooks {
     /// others: it is not, and never will be because of this call.
     pub async fn activate(&self, id: &str, node: &NodeState) -> Result<(), PlaybookError> {
         let _one_at_a_time = self.changing.lock().await;
+        let id = written_id(id);
         let next = self.by_id(id).await?;
         check_build(&next)?;
+        let whole = self.with_catalogue(id).await?;
         if node.ownership().decides_alone() {
             if !node.holds_lease() {
                 let detail = "it has not confirmed for too long that the customers are this node's";
@@ -42,7 +45,7 @@ impl Playbooks {
                 self.check_succession(last, &next, noted).await.map(|()| Some(id.to_owned()))
             };
             let noted = self.note(checked).await?;
-            node.put_in_force(Active::new(next, self.learning_since(&noted)));
+            node.put_in_force(Active::new(whole, self.learning_since(&noted)));
             return Ok(());
         }
         self.agree(&next, node.ownership()).await?;
@@ -145,7 +148,7 @@ impl Playbooks {
 
     async fn go_by_agreed(&self, node: &NodeState) -> Result<(), PlaybookError> {
         let Some(agreed) = node.ownership().view().state.playbook.clone() else { return Ok(()) };
-        let playbook = self.by_id(&agreed).await?;
+        let playbook = self.with_catalogue(&agreed).await?;
         let mut noted = self.store.activations().await?;
         if noted.is_empty() {
             // All nodes count what they have learned from the same moment.

@@ -3,6 +3,7 @@
 //! Where the playbook in force asks for approvals, none follows it that only its author has seen. The list is a note in the store,
 //! so every node goes by the same one.
 
+use super::editions::written_id;
 use super::{PlaybookError, Playbooks};
 use actors::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -93,6 +94,7 @@ impl Playbooks {
         in_force: Option<&str>,
         noted: &[Activation],
     ) -> Result<Approvals, PlaybookError> {
+        let in_force = in_force.map(written_id);
         let mut was_in_force: HashSet<String> = noted.iter().map(|one| one.playbook_id.clone()).collect();
         was_in_force.extend(in_force.map(str::to_owned));
         let handed_in = read(self.store.note(NOTE).await?.as_deref())?;
@@ -126,6 +128,7 @@ impl Playbooks {
     /// # Errors
     /// [`PlaybookError::Unknown`], [`PlaybookError::OwnPlaybook`], those of the store.
     pub async fn approve(&self, id: &str, person: &Person) -> Result<(), PlaybookError> {
+        let id = written_id(id);
         self.by_id(id).await?;
         let at = (self.clock)();
         self.change_handed_in(id, |playbook| {

@@ -2,6 +2,7 @@
 
 use super::PlaybookError;
 use super::compiling::run_blocking;
+use super::editions::written_id;
 use actors::Name;
 use actors::playbook::compile::journeys_from_canonical;
 use actors::playbook::{Dictionary, Journey, Playbook};
@@ -32,7 +33,7 @@ impl FormerJourneys {
         playbook: &Playbook,
         activations: &[Activation],
     ) -> Result<Vec<Arc<Journey>>, PlaybookError> {
-        let mut ids: Vec<&str> = vec![&playbook.id];
+        let mut ids: Vec<&str> = vec![written_id(&playbook.id)];
         for activation in activations.iter().rev() {
             if !ids.contains(&activation.playbook_id.as_str()) {
                 ids.push(&activation.playbook_id);

@@ -4,6 +4,7 @@
 //! some minutes before, so that they go by it at the same moment. One that can't be activated stays in the list and says why.
 
 use super::compiling::check_build;
+use super::editions::written_id;
 use super::{PlaybookError, Playbooks};
 use crate::routing::NodeState;
 use actors::Timestamp;
@@ -47,6 +48,7 @@ impl Playbooks {
     /// # Errors
     /// [`PlaybookError::Unknown`], [`PlaybookError::NotBuilt`], [`PlaybookError::TooManyScheduled`], those of the store.
     pub async fn schedule(&self, id: &str, at: Timestamp) -> Result<(), PlaybookError> {
+        let id = written_id(id);
         check_build(&*self.by_id(id).await?)?;
         let change = |list: &mut Vec<ScheduledPlaybook>| {
             list.retain(|one| one.id != id);
@@ -83,7 +85,7 @@ impl Playbooks {
         for due in self.scheduled().await?.into_iter().filter(|one| one.at <= soon && one.error.is_none()) {
             if due.at > now {
                 // Whether it can be compiled is told when it is due.
-                let _kept = self.by_id(&due.id).await;
+                let _kept = self.with_catalogue(&due.id).await;
                 continue;
             }
             if !node.ownership().works_for_all() {

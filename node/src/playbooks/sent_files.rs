@@ -2,6 +2,7 @@
 //!
 //! They are for people who go on writing. What is in force is always the canonical form, which has the same id.
 
+use super::editions::written_id;
 use super::{PlaybookError, PlaybookFiles, Playbooks, compiling::run_blocking};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use flate2::Compression;
@@ -36,6 +37,7 @@ impl Playbooks {
     /// # Errors
     /// [`PlaybookError::Store`], [`PlaybookError::Unreadable`].
     pub async fn sent_files(&self, id: &str) -> Result<Option<SentFiles>, PlaybookError> {
+        let id = written_id(id);
         let Some(note) = self.store.note(&format!("{NOTE}{id}")).await? else { return Ok(None) };
         let read = run_blocking(move || unpack(&note)).await?;
         read.map(Some).map_err(PlaybookError::Unreadable)
@@ -46,6 +48,7 @@ impl Playbooks {
     /// # Errors
     /// [`PlaybookError::Store`].
     pub(super) async fn keep_sent_files(&self, id: &str, sent: SentFiles) -> Result<(), PlaybookError> {
+        let sent = SentFiles { began_from: sent.began_from.map(|id| written_id(&id).to_owned()), ..sent };
         let packed = run_blocking(move || pack(&sent)).await?;
         let packed = packed.map_err(|error| PlaybookError::Unreadable(error.to_string()))?;
         if packed.len() > NOTE_BYTES_MAX {

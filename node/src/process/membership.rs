@@ -14,6 +14,7 @@ use crate::peer::handshake::Handshake;
 use crate::peer::renewal::follow_peer_files;
 use crate::peer::tls::{Tls, TlsFiles};
 use crate::peer::{PeerBounds, PeerHandler, Peers};
+use crate::playbooks::editions::written_id;
 use crate::playbooks::{PlaybookError, Playbooks};
 use crate::process::first_playbook::playbook_error;
 use crate::routing::NodeState;
@@ -302,7 +303,7 @@ async fn follow_playbook(handle: Handle, services: Arc<Services>) {
     loop {
         if let Some(wanted) = handle.view().state.playbook.clone() {
             let in_force = services.node.playbook();
-            if in_force.is_none_or(|active| *active.playbook.id != *wanted) {
+            if in_force.is_none_or(|active| written_id(&active.playbook.id) != wanted) {
                 match services.playbooks.follow_cluster(&services.node).await {
                     Ok(()) => info!(playbook = wanted, "activated the playbook of the cluster"),
                     Err(error) => {

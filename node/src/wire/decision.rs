@@ -157,7 +157,7 @@ pub struct DecisionAnswer {
     pub at: Time,
     /// Until when it stands.
     pub expires_at: Time,
-    /// The playbook it was taken with.
+    /// The playbook it was taken with; behind a point the edition of the catalogue, if that had offers on sale.
     pub playbook: Name,
     /// Where it is shown or sent.
     pub channel: Name,

@@ -5,6 +5,7 @@ use crate::harness::binary::Said;
 use crate::harness::node::free_port;
 use crate::harness::{Client, Home, Node, rapport, until};
 use crate::playbooks::{active, variant};
+use crate::tmf::OFFERINGS;
 use serde_json::{Value as Json, json};
 use std::path::Path;
 
@@ -59,13 +60,23 @@ fn what_the_cluster_refused_never_comes_into_force() {
     let noted = fleet.node(0).client().get("/v1/playbooks").ok()["activations"].clone();
     assert_eq!(ids(&noted), [first.as_str()], "{noted}");
 
+    std::thread::scope(|scope| {
+        for client in fleet.running().map(Node::client) {
+            let offering = json!({"name": "Sent to all nodes at once", "isSellable": true});
+            scope.spawn(move || assert_eq!(client.json("POST", OFFERINGS, &offering).status, 201));
+        }
+    });
+    all_sell_three_offerings(&fleet);
+
     // With a majority it is taken, and a start with another directory does not undo it.
     let second = apply(fleet.node(1).server(), &taken).done().json()["id"].as_str().unwrap().to_owned();
     in_force_everywhere(&fleet, &second);
+    all_sell_three_offerings(&fleet);
     (0..3).for_each(|ix| fleet.take(ix).kill());
     fleet.start_all();
     fleet.settle();
     in_force_everywhere(&fleet, &second);
+    all_sell_three_offerings(&fleet);
     for node in fleet.running() {
         until("the start to tell of the other directory", || {
             node.log().contains("run `rapport playbook apply").then_some(())
@@ -73,6 +84,12 @@ fn what_the_cluster_refused_never_comes_into_force() {
     }
     let noted = fleet.node(0).client().get("/v1/playbooks").ok()["activations"].clone();
     assert_eq!(ids(&noted), [first, second], "{noted}");
+}
+
+fn all_sell_three_offerings(fleet: &Fleet) {
+    let path = format!("{OFFERINGS}?decisioning.source=catalogue&decisioning.state=inForce");
+    let sells = |node: &Node| node.client().get(&path).header("x-total-count") == "3";
+    until("every node to go by the catalogue", || fleet.running().all(sells).then_some(()));
 }
 
 fn apply(server: &str, dir: &Path) -> Said {

@@ -104,6 +104,11 @@ impl<'a> LookUp<'a> {
         self.findings.has_advised_enough()
     }
 
+    /// Whether only errors are of interest.
+    pub fn is_sifting(&self) -> bool {
+        self.findings.is_sifting()
+    }
+
     /// The declared tag whose id is nearly this.
     pub fn nearest_tag(&self, id: &str) -> Option<&'a str> {
         nearest(id, self.tags.keys().copied())

@@ -19,7 +19,9 @@ pub fn link(source: &Source, offers: &mut [Offer], look_up: &mut LookUp<'_>) {
     }
     let known: BTreeSet<&str> = source.offers.iter().map(|offer| offer.id.value.as_str()).collect();
     for (offer, written) in &related {
-        names(offer, written, &known, look_up);
+        if !look_up.is_sifting() {
+            names(offer, written, &known, look_up);
+        }
         contradictions(offer, written, look_up);
     }
     if !circles(&related, look_up) {

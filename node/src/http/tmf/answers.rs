@@ -12,6 +12,7 @@ use actix_web::http::StatusCode;
 use actix_web::http::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderName, HeaderValue, LINK, LOCATION};
 use actix_web::{HttpRequest, HttpResponse};
 use actors::Timestamp;
+use actors::command::tags::plausible_time;
 use bytes::Bytes;
 use serde_json::{Map, Value as Json, json};
 
@@ -58,38 +59,22 @@ pub fn changed(resource: &Json, patch: &Map<String, Json>, may_read: bool) -> Ht
     reply::json(&told)
 }
 
-/// A resource with the changes of a JSON merge patch. Its id and address stay.
-#[must_use]
-pub fn merged(mut resource: Json, patch: &Map<String, Json>) -> Json {
-    for (name, value) in patch.iter().filter(|(name, _)| !matches!(name.as_str(), "id" | "href")) {
-        merge(&mut resource, name, value);
-    }
-    resource
-}
-
-fn merge(target: &mut Json, name: &str, value: &Json) {
-    if !target.is_object() {
-        *target = json!({});
-    }
-    match value {
-        Json::Null => drop(target.as_object_mut().and_then(|attributes| attributes.remove(name))),
-        Json::Object(inner) => inner.iter().for_each(|(below, value)| merge(&mut target[name], below, value)),
-        other => target[name] = other.clone(),
-    }
-}
-
-/// Those of the resources that the query asks for. 206 says that there are more, to a client that asks for pages.
+/// Those of the resources that the query asks for.
 #[must_use]
 pub fn list(request: &HttpRequest, query: &ResourceQuery, resources: Vec<Json>) -> HttpResponse {
-    let found = filter::select(resources, query);
-    let page: Vec<Json> =
-        found.iter().skip(query.offset).take(query.limit).map(|one| filter::told(one, query)).collect();
+    let (told, total) = filter::page(resources, query);
+    page(request, query, &told, total)
+}
+
+/// A page of a list that has so many resources. 206 says that there are more, to a client that asks for pages.
+#[must_use]
+pub fn page(request: &HttpRequest, query: &ResourceQuery, page: &[Json], total: usize) -> HttpResponse {
     let mut response = reply::json(&page);
     let headers = response.headers_mut();
-    headers.insert(TOTAL, found.len().into());
+    headers.insert(TOTAL, total.into());
     headers.insert(OF_PAGE, page.len().into());
-    if query.is_paged && page.len() < found.len() {
-        if let Some(links) = links(request, query, found.len()) {
+    if query.is_paged && page.len() < total {
+        if let Some(links) = links(request, query, total) {
             headers.insert(LINK, links);
         }
         *response.status_mut() = StatusCode::PARTIAL_CONTENT;
@@ -147,6 +132,24 @@ pub fn event_of(heard: &Map<String, Json>) -> Result<(String, Option<Timestamp>)
         })?),
     };
     Ok((id.to_owned(), at))
+}
+
+/// The same of a notification about one resource of a kind, and that resource. Without a time it has happened now.
+///
+/// # Errors
+/// 400 `bad_request`; 422 `time_in_future`, since all that follows would be late.
+pub fn event_about(
+    heard: &Map<String, Json>,
+    kind: &str,
+    now: Timestamp,
+) -> Result<(String, Timestamp, Map<String, Json>), Problem> {
+    let (id, at) = event_of(heard)?;
+    let at = at.unwrap_or(now);
+    plausible_time("eventTime", at.max(now), now)?;
+    match heard.get("event").and_then(|event| event.get(kind)?.as_object()) {
+        Some(resource) => Ok((id, at, resource.clone())),
+        None => Err(Problem::bad("bad_request", format!("event.{kind} is missing: an object"))),
+    }
 }
 
 /// A notification was taken.

@@ -3,6 +3,7 @@
 //! The id is the customer's here too. Name and party stay as their client sent them; tags are the customer's own, and what the playbook
 //! has no tag for is passed over. Leaves out accounts and credit.
 
+use super::news::ResourceNews;
 use super::query::ResourceQuery;
 use super::shelf::{CUSTOMERS, KeptResource};
 use super::{answers, ids};
@@ -15,6 +16,7 @@ use crate::http::masks::TagMask;
 use crate::http::{Services, request};
 use crate::wire::customer::CustomerAnswer;
 use crate::wire::event::EventData;
+use crate::wire::merge_patch::merged;
 use crate::wire::strict;
 use actix_web::{HttpRequest, HttpResponse, web};
 use actors::Value;
@@ -48,9 +50,9 @@ pub async fn create(
     };
     let told = ids::party(Some(&Json::Object(body.clone())), KIND)?.unwrap_or(party);
     let is_same = |kept: &KeptResource| kept.body["name"] == body["name"];
-    let customer = match CUSTOMERS.find(&services, told.as_str()).await? {
-        Some(other) if !is_same(&other) => another(&told)?,
-        _ => told,
+    let (customer, is_known) = match CUSTOMERS.find(&services, told.as_str()).await? {
+        Some(other) if !is_same(&other) => (another(&told)?, false),
+        kept => (told, kept.is_some()),
     };
     note_characteristics(&services, &customer, &body).await?;
     body.insert("id".into(), json!(customer.as_str()));
@@ -58,6 +60,9 @@ pub async fn create(
     body.entry("@type").or_insert_with(|| json!("Customer"));
     let body = Json::Object(body);
     keep(&services, &customer, body.clone()).await?;
+    let news =
+        ResourceNews { collection: COLLECTION, customers: &[customer], before: None, after: Some(&body) };
+    news.tell_as(&services, if is_known { "AttributeValueChange" } else { "Create" }).await;
     Ok(answers::created(&body))
 }
 
@@ -115,8 +120,11 @@ pub async fn update(
     note_characteristics(&services, &customer, &patch).await?;
     let kept =
         CUSTOMERS.find(&services, &id).await?.map_or_else(|| of_nothing(&request, &id), |kept| kept.body);
-    let after = answers::merged(kept, &patch);
+    let after = merged(kept.clone(), &patch);
     keep(&services, &customer, after.clone()).await?;
+    ResourceNews { collection: COLLECTION, customers: &[customer], before: Some(&kept), after: Some(&after) }
+        .tell(&services)
+        .await;
     match caller.may(Right::SeeCustomer) {
         true => {
             let told = find(&request, &services, &caller, &id).await?.unwrap_or(after);
@@ -141,13 +149,16 @@ pub async fn remove(
         return Err(answers::missing(KIND, &id));
     };
     erase_customer(&services, &customer).await?;
+    let gone = of_nothing(&request, &id);
+    ResourceNews { collection: COLLECTION, customers: &[customer], before: Some(&gone), after: None }
+        .tell(&services)
+        .await;
     Ok(HttpResponse::NoContent().finish())
 }
 
 /// The id of another customer of the same party.
 fn another(party: &CustomerId) -> Result<CustomerId, Problem> {
-    let name = crate::access::token::new_id().map_err(|error| Problem::ours("internal", error))?;
-    CustomerId::new(&format!("{}-{}", party.as_str(), name.trim_start_matches("t-"))).ok_or_else(|| {
+    CustomerId::new(&ids::fresh(party.as_str())?).ok_or_else(|| {
         Problem::bad("bad_customer_id", "engagedParty.id is too long for a second customer of this party")
     })
 }

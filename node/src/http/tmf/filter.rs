@@ -5,13 +5,28 @@ use actors::Timestamp;
 use serde_json::{Map, Value as Json};
 use std::cmp::Ordering;
 
-/// Those that are asked for, in the order that is asked for.
+/// The page that is asked for, and how many resources there are on all pages. Of the others no more than needed stay in memory.
 #[must_use]
-pub fn select(mut resources: Vec<Json>, query: &ResourceQuery) -> Vec<Json> {
-    resources.retain(|one| query.conditions.iter().all(|condition| holds(condition, one)));
-    resources
-        .sort_by(|a, b| query.order.iter().fold(Ordering::Equal, |so_far, key| so_far.then(by(key, a, b))));
-    resources
+pub fn page(resources: impl IntoIterator<Item = Json>, query: &ResourceQuery) -> (Vec<Json>, usize) {
+    let end = query.offset.saturating_add(query.limit);
+    let keep_first = |found: &mut Vec<Json>| {
+        found.sort_by(|a, b| {
+            query.order.iter().fold(Ordering::Equal, |so_far, key| so_far.then(by(key, a, b)))
+        });
+        found.truncate(end);
+    };
+    let (mut found, mut total) = (Vec::new(), 0);
+    for one in
+        resources.into_iter().filter(|one| query.conditions.iter().all(|condition| holds(condition, one)))
+    {
+        total += 1;
+        found.push(one);
+        if found.len() / 2 > end {
+            keep_first(&mut found);
+        }
+    }
+    keep_first(&mut found);
+    (found.iter().skip(query.offset).map(|one| told(one, query)).collect(), total)
 }
 
 /// The resource with the attributes that are asked for; id and href are always told.
@@ -119,7 +134,7 @@ mod tests {
     #[test]
     fn a_list_has_what_the_query_asks_for_in_its_order() {
         let check = |query: &str, expected: &str| {
-            let found = select(resources(), &ResourceQuery::read(query).unwrap());
+            let (found, _) = page(resources(), &ResourceQuery::read(query).unwrap());
             let ids: String = found.iter().map(|one| one["id"].as_str().unwrap()).collect();
             assert_eq!(ids, expected, "{query}");
         };

@@ -2,23 +2,21 @@
 //! taken; a decision never waits for that ([`crate::facts::hubs`]).
 
 use super::ids;
-use crate::access::token::new_id;
 use crate::facts::hubs::{self, HUBS_MAX, Hub};
 use crate::http::error::Problem;
 use crate::http::{Services, reply, request};
+use actix_web::http::StatusCode;
 use actix_web::http::header::{HeaderValue, LOCATION};
-use actix_web::http::{StatusCode, Uri};
 use actix_web::{HttpRequest, HttpResponse, web};
 use serde_json::{Map, Value as Json, json};
 
 /// Where the API stands in `/tmf-api/{api}/v4/hub`.
 const PLACE: usize = 2;
-const CALLBACK_BYTES_MAX: usize = 2_000;
 
 /// `POST /tmf-api/{api}/v4/hub`
 ///
 /// # Errors
-/// 400 `bad_request`, 409 `too_many_hubs`, 501 `not_implemented` for an API that tells nothing, those of the request and the store.
+/// 400 `bad_request`, 409 `too_many_hubs`, 404 `unknown_resource` for another API, those of the request and the store.
 pub async fn create(
     request: HttpRequest,
     services: web::Data<Services>,
@@ -27,33 +25,16 @@ pub async fn create(
     let api = request::path_id(&request, PLACE, "the API")?;
     let body: Map<String, Json> = request::read_object(&request, payload, &services).await?;
     let known = hubs::event_types(&api);
-    let Some(first) = known.first() else {
-        let detail = format!(
-            "{api} tells no events here; read facts instead, or subscribe to recommendationManagement or privacyManagement"
-        );
-        return Err(Problem::new(StatusCode::NOT_IMPLEMENTED, "not_implemented", detail));
-    };
-    let callback = body.get("callback").and_then(Json::as_str).filter(|callback| is_address(callback));
-    let Some(callback) = callback else {
-        return Err(Problem::bad(
-            "bad_request",
-            "callback must be an address that begins with http:// or https://",
-        ));
-    };
+    if known.is_empty() {
+        return Err(super::answers::missing("API", &api));
+    }
+    let callback = ids::address_in(&body, "callback")?;
     let query = body.get("query").and_then(Json::as_str).filter(|query| !query.trim().is_empty());
-    let event_type = match query {
-        None => first,
-        Some(query) => known.iter().find(|name| query.contains(**name)).ok_or_else(|| {
-            let detail =
-                format!("query can choose among events by eventType={}", known.join(" or eventType="));
-            Problem::bad("bad_request", detail)
-        })?,
-    };
     let hub = Hub {
-        id: new_id().map_err(|error| Problem::ours("internal", error))?.replacen("t-", "h-", 1),
+        id: ids::fresh("h")?,
         slot: 0,
         api: api.clone(),
-        event_type: (*event_type).to_owned(),
+        event_types: chosen(query, known)?,
         callback: callback.to_owned(),
         origin: ids::origin(&request),
     };
@@ -86,7 +67,14 @@ pub async fn remove(request: HttpRequest, services: web::Data<Services>) -> Resu
     }
 }
 
-fn is_address(text: &str) -> bool {
-    let uri = text.parse::<Uri>().ok().filter(|_| text.len() <= CALLBACK_BYTES_MAX);
-    uri.is_some_and(|uri| matches!(uri.scheme_str(), Some("http" | "https")) && uri.host().is_some())
+/// The events that a query names. Any other condition is refused: it would not be heeded.
+fn chosen(query: Option<&str>, known: Vec<String>) -> Result<Vec<String>, Problem> {
+    let Some(query) = query else { return Ok(known) };
+    let words = query.split(|letter: char| !letter.is_alphanumeric());
+    let named = words.filter(|word| !["", "eventType"].contains(word));
+    let chosen: Option<Vec<String>> =
+        named.map(|word| known.iter().find(|name| name.eq_ignore_ascii_case(word)).cloned()).collect();
+    chosen.filter(|chosen| !chosen.is_empty()).ok_or_else(|| {
+        Problem::bad("bad_request", format!("query must be eventType= and some of {}", known.join(",")))
+    })
 }

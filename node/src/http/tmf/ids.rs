@@ -1,18 +1,22 @@
 //! Names and addresses of resources. An id begins with that of its customer, so that it leads to the customer on every node.
 
+use crate::access::token::new_id;
 use crate::facts::hubs::percent_encoded;
 use crate::http::error::Problem;
 use crate::http::request::{path_id, percent_decoded};
 use actix_web::HttpRequest;
+use actix_web::http::Uri;
 use actors::base::customer_id::CustomerId;
-use serde_json::{Value as Json, json};
+use serde_json::{Map, Value as Json, json};
 
 /// Below this are all routes of this kind.
 pub const ROOT: &str = "/tmf-api/";
 /// The one API whose resources belong to no customer.
-const CATALOGUE: &str = "productCatalogManagement";
+pub const CATALOGUE: &str = "productCatalogManagement";
 /// Where the id stands in `/tmf-api/{api}/v4/{resource}/{id}`.
 const PLACE: usize = 5;
+/// The longest address that a client may name.
+const ADDRESS_BYTES_MAX: usize = 2_000;
 
 /// The id in the path.
 ///
@@ -20,6 +24,29 @@ const PLACE: usize = 5;
 /// 400 `bad_id`.
 pub fn of_path(request: &HttpRequest) -> Result<String, Problem> {
     path_id(request, PLACE, "the id")
+}
+
+/// An id that nothing has yet.
+///
+/// # Errors
+/// 500 `internal` when the system gives no random numbers.
+pub fn fresh(prefix: &str) -> Result<String, Problem> {
+    Ok(new_id().map_err(|error| Problem::ours("internal", error))?.replacen('t', prefix, 1))
+}
+
+/// The address that an attribute names.
+///
+/// # Errors
+/// 400 `bad_request`.
+pub fn address_in<'a>(body: &'a Map<String, Json>, attribute: &str) -> Result<&'a str, Problem> {
+    let is_of_web = |uri: Uri| matches!(uri.scheme_str(), Some("http" | "https")) && uri.host().is_some();
+    let fits = |text: &&str| text.len() <= ADDRESS_BYTES_MAX && text.parse().is_ok_and(is_of_web);
+    body.get(attribute).and_then(Json::as_str).filter(fits).ok_or_else(|| {
+        Problem::bad(
+            "bad_request",
+            format!("{attribute} must be an address that begins with http:// or https://"),
+        )
+    })
 }
 
 /// The id of something that belongs to a customer.

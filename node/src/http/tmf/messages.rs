@@ -3,13 +3,14 @@
 //! A message that another tool posts is a contact of each receiver: it counts in caps and keeps our own marketing away. The resource of a
 //! message of ours is its contact; it moves on by receipts. Leaves out sending: nobody can have a message sent here.
 
+use super::news::ResourceNews;
 use super::query::ResourceQuery;
 use super::reported_message::{note_contacts, receivers, sent_at};
 use super::shelf::{KeptResource, MESSAGES};
 use super::{answers, ids};
-use crate::access;
 use crate::access::caller::Caller;
 use crate::access::rights::Right;
+use crate::facts::hubs::message_state;
 use crate::http::customer_rows::{CustomerRows, first_page};
 use crate::http::customers::load_view;
 use crate::http::decisions::note_response;
@@ -17,6 +18,7 @@ use crate::http::error::Problem;
 use crate::http::history::contact_answer;
 use crate::http::{Services, request};
 use crate::wire::customer::ContactAnswer;
+use crate::wire::merge_patch::merged;
 use crate::wire::response::{ResponseReport, ResponseWord};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
@@ -54,16 +56,23 @@ pub async fn create(
     let has_left = !matches!(message.get("state").and_then(Json::as_str), Some("cancelled" | "failed"));
     let id = match receivers.first().filter(|_| has_left) {
         Some(first) => ids::of_customer(first, &note_contacts(&services, &message, &receivers).await?),
-        None => {
-            access::token::new_id().map_err(|error| Problem::ours("internal", error))?.replacen("t-", "m-", 1)
-        }
+        None => ids::fresh("m")?,
     };
     message.insert("href".into(), json!(ids::href(&request, COLLECTION, &id)));
     message.insert("id".into(), json!(id));
     message.entry("state").or_insert_with(|| json!("completed"));
     message.entry("@type").or_insert_with(|| json!("CommunicationMessage"));
     let message = Json::Object(message);
+    let before = MESSAGES.find(&services, &id).await?.map(|kept| kept.body).filter(|body| !body.is_null());
     MESSAGES.put(&services, &id, &receivers, message.clone()).await?;
+    ResourceNews {
+        collection: COLLECTION,
+        customers: &receivers,
+        before: before.as_ref(),
+        after: Some(&message),
+    }
+    .tell(&services)
+    .await;
     Ok(answers::created(&message))
 }
 
@@ -111,7 +120,9 @@ pub async fn update(
 ) -> Result<HttpResponse, Problem> {
     let id = ids::of_path(&request)?;
     let patch: Map<String, Json> = request::read_object(&request, payload, &services).await?;
-    let Some(before) = find(&request, &services, &id).await? else { return Err(answers::missing(KIND, &id)) };
+    let Some(mut before) = find(&request, &services, &id).await? else {
+        return Err(answers::missing(KIND, &id));
+    };
     let kept = MESSAGES.find(&services, &id).await?;
     if let Some(name) = patch.keys().find(|name| kept.is_none() && *name != "state") {
         let detail =
@@ -122,10 +133,22 @@ pub async fn update(
     if let Some(state) = patch.get("state") {
         report_state(&services, &caller, &id, &customers, state).await?;
     }
-    let after = answers::merged(before, &patch);
+    let after = merged(before.clone(), &patch);
     if kept.is_some() {
         MESSAGES.put(&services, &id, &customers, after.clone()).await?;
     }
+    if ids::owner(&id).is_some() {
+        // The state of a contact is told by its facts.
+        before["state"] = after["state"].clone();
+    }
+    ResourceNews {
+        collection: COLLECTION,
+        customers: &customers,
+        before: Some(&before),
+        after: Some(&after),
+    }
+    .tell(&services)
+    .await;
     Ok(answers::changed(&after, &patch, caller.may(Right::SeeCustomer)))
 }
 
@@ -157,6 +180,9 @@ pub async fn remove(
         // Its contact is there still: nothing in its place says that it is not to be told.
         false => MESSAGES.put(&services, &id, &customers, Json::Null).await?,
     }
+    ResourceNews { collection: COLLECTION, customers: &customers, before: Some(&message), after: None }
+        .tell(&services)
+        .await;
     Ok(HttpResponse::NoContent().finish())
 }
 
@@ -237,12 +263,6 @@ async fn of_customer(
 
 fn of_contact_alone(request: &HttpRequest, customer: &CustomerId, contact: &ContactAnswer) -> Json {
     let id = ids::of_customer(customer, &contact.contact_id);
-    let state = match contact.state {
-        "reserved" => "inProgress",
-        "failed" => "failed",
-        "expired" | "cancelled" => "cancelled",
-        _ => "completed",
-    };
     let is_ours = !contact.contact_id.starts_with("x-");
     let content = contact.text.as_ref().or(contact.title.as_ref()).unwrap_or(&contact.offer);
     let mut characteristics = vec![
@@ -255,7 +275,7 @@ fn of_contact_alone(request: &HttpRequest, customer: &CustomerId, contact: &Cont
         "href": ids::href(request, COLLECTION, &id),
         "content": content,
         "messageType": contact.channel,
-        "state": state,
+        "state": message_state(contact.state),
         "sendTime": contact.sent_at.unwrap_or(contact.at),
         "sender": {"id": if is_ours { "rapport" } else { "other" }},
         "receiver": [{"id": customer.as_str(), "party": ids::reference(customer)}],

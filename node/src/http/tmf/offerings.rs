@@ -1,56 +1,181 @@
-//! TMF620 `productOffering`: the offers of the playbook in force, our own and those of partners, as other systems read a catalogue.
+//! The one catalogue as TMF620 reads it: what clients have sent, and behind it the offers of the playbook with their prices, and their
+//! families and groups as specifications and categories.
 //!
-//! The playbook owns all of them: they change with its activation, and not here. Leaves out specifications and what makes an offer fit.
+//! Leaves out how it is changed ([`super::catalogue`]).
 
 use super::query::ResourceQuery;
-use super::{answers, ids};
+use super::{filter, ids};
+use crate::catalogue::change::DECISIONING;
+use crate::catalogue::edition::{CatalogueEntry, Edition};
+use crate::catalogue::resource::{ResourceKind, type_name};
+use crate::facts::hubs::percent_encoded;
 use crate::http::Services;
 use crate::http::error::Problem;
+use crate::playbooks::editions::{edition_in, written_id};
 use crate::wire::time::Time;
-use actix_web::{HttpRequest, HttpResponse, web};
-use actors::Timestamp;
+use actix_web::HttpRequest;
 use actors::playbook::Playbook;
 use actors::playbook::offer::Offer;
+use actors::{Name, Timestamp};
 use serde_json::{Value as Json, json};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// Where offers are.
 pub const COLLECTION: &str = "productCatalogManagement/v4/productOffering";
-const KIND: &str = "productOffering";
 
-/// `GET /tmf-api/productCatalogManagement/v4/productOffering`
-///
-/// # Errors
-/// Those of the query; 503 `no_playbook`.
-pub async fn list(request: HttpRequest, services: web::Data<Services>) -> Result<HttpResponse, Problem> {
-    let query = ResourceQuery::read(request.query_string())?;
-    let playbook = services.node.require_playbook()?.playbook;
-    let since = since(&services).await?;
-    let offerings =
-        playbook.offers.iter().map(|offer| offering(&request, &services, &playbook, since, offer));
-    Ok(answers::list(&request, &query, offerings.collect()))
+/// The resources of one kind at one moment.
+pub struct CatalogueView {
+    kind: ResourceKind,
+    edition: Arc<Edition>,
+    playbook: Arc<Playbook>,
+    /// How the address of each begins.
+    address: String,
+    /// Since when the playbook is in force.
+    since: Timestamp,
+    now: Timestamp,
 }
 
-/// `GET /tmf-api/productCatalogManagement/v4/productOffering/{id}`
-///
-/// # Errors
-/// 404 `unknown_resource`; 503 `no_playbook`.
-pub async fn show(request: HttpRequest, services: web::Data<Services>) -> Result<HttpResponse, Problem> {
-    let query = ResourceQuery::read(request.query_string())?;
-    let playbook = services.node.require_playbook()?.playbook;
-    let id = ids::of_path(&request)?;
-    match playbook.offer(&id) {
-        Some(offer) => {
-            let since = since(&services).await?;
-            Ok(answers::one(&offering(&request, &services, &playbook, since, offer), &query))
+impl CatalogueView {
+    /// With everything that was acknowledged.
+    ///
+    /// # Errors
+    /// 503 `no_playbook`, those of the store.
+    pub async fn load(
+        request: &HttpRequest,
+        services: &Services,
+        kind: ResourceKind,
+    ) -> Result<Self, Problem> {
+        Ok(CatalogueView {
+            kind,
+            playbook: services.node.require_playbook()?.playbook,
+            edition: services.playbooks.catalogue().latest().await?,
+            address: ids::href(request, &collection(kind), ""),
+            since: Timestamp::from_ms(services.store.activations().await?.pop().map_or(0, |last| last.at_ms)),
+            now: (services.clock)(),
+        })
+    }
+
+    /// The page that a query asks for, and how many there are on all pages.
+    #[must_use]
+    pub fn page(&self, query: &ResourceQuery) -> (Vec<Json>, usize) {
+        let sent =
+            self.edition.entries(self.kind).map(|entry| &entry.id).filter(|id| self.sent(id).is_some());
+        let written: BTreeSet<&Name> = self.written_ids().filter(|id| self.sent(id).is_none()).collect();
+        let wanted = query.wanted("id");
+        let is_wanted = |id: &&Name| wanted.is_empty() || wanted.iter().any(|one| **one == ***id);
+        let all: Vec<&Name> = sent.chain(written).filter(is_wanted).collect();
+        if query.conditions.is_empty() && query.order.is_empty() {
+            let page = all.iter().skip(query.offset).take(query.limit);
+            return (page.map(|id| filter::told(&self.resource(id), query)).collect(), all.len());
         }
-        None => Err(answers::missing(KIND, &id)),
+        filter::page(all.iter().map(|id| self.resource(id)), query)
+    }
+
+    /// One resource.
+    #[must_use]
+    pub fn find(&self, id: &str) -> Option<Json> {
+        (self.sent(id).is_some() || self.written_ids().any(|known| **known == *id)).then(|| self.resource(id))
+    }
+
+    /// A resource with its address.
+    #[must_use]
+    pub fn addressed(&self, mut resource: Json) -> Json {
+        let id = percent_encoded(resource["id"].as_str().unwrap_or_default());
+        resource["href"] = json!(format!("{}{id}", self.address));
+        resource
+    }
+
+    fn sent(&self, id: &str) -> Option<&CatalogueEntry> {
+        let is_taken_over = self.kind == ResourceKind::Offering && self.playbook.writes_offer(id);
+        self.edition.entry(self.kind, id).filter(|entry| entry.body.is_some() && !is_taken_over)
+    }
+
+    fn written_ids(&self) -> impl Iterator<Item = &Name> {
+        let offers =
+            self.playbook.offers.iter().filter(|offer| !self.playbook.added.taken.contains(&offer.id));
+        let ids = offers.flat_map(|offer| match self.kind {
+            ResourceKind::Offering => [Some(&offer.id), None],
+            ResourceKind::Price => [offer.price.map(|_| &offer.id), None],
+            ResourceKind::Specification => [Some(&offer.family), None],
+            ResourceKind::Category => categories(offer),
+        });
+        ids.flatten()
+    }
+
+    /// Of an id that is known.
+    fn resource(&self, id: &str) -> Json {
+        let Some(entry) = self.sent(id) else { return self.addressed(self.written(id)) };
+        let mut resource = entry.resource().unwrap_or_default();
+        if self.kind == ResourceKind::Offering {
+            resource[DECISIONING] = self.decisioning(entry);
+        }
+        self.addressed(resource)
+    }
+
+    /// What this node's decisions make of an offering.
+    fn decisioning(&self, entry: &CatalogueEntry) -> Json {
+        let (added, is_known) = (&self.playbook.added, edition_in(&self.playbook.id) >= Some(entry.edition));
+        let (state, reason) = match added.left_out.get(&entry.id) {
+            _ if !entry.is_on_sale && !added.taken.contains(&entry.id) => ("notOnSale", None),
+            _ if !is_known => ("pending", None),
+            Some(reason) => ("leftOut", Some(reason)),
+            None => ("inForce", None),
+        };
+        let mut told = json!({"source": "catalogue", "state": state});
+        if let Some(reason) = reason {
+            told["reason"] = json!(reason);
+        }
+        told
+    }
+
+    fn written(&self, id: &str) -> Json {
+        let mut resource = match (self.kind, self.playbook.offer(id)) {
+            (ResourceKind::Offering, Some(offer)) => self.offering(offer),
+            (ResourceKind::Price, Some(offer)) => json!({
+                "name": offer.title,
+                "lifecycleStatus": "Active",
+                "priceType": "price",
+                "price": {"unit": self.playbook.tenant.currency, "value": offer.price},
+            }),
+            _ => json!({"name": id, "lifecycleStatus": "Active"}),
+        };
+        resource["id"] = json!(id);
+        resource["lastUpdate"] = json!(Time(self.since));
+        resource["version"] = json!(written_id(&self.playbook.id));
+        resource["@type"] = json!(type_name(self.kind.word()));
+        resource
+    }
+
+    fn offering(&self, offer: &Offer) -> Json {
+        let (from, to) = (offer.valid.from(), offer.valid.to());
+        let status = match (from, to) {
+            (_, Some(to)) if to <= self.now => "Retired",
+            (Some(from), _) if from > self.now => "Launched",
+            _ => "Active",
+        };
+        let reference = |name: &Name| json!({"id": name, "name": name});
+        let times = [("startDateTime", from), ("endDateTime", to)].into_iter();
+        let times: Json = times.filter_map(|(name, at)| Some((name, json!(Time(at?))))).collect();
+        json!({
+            "name": offer.title,
+            "lifecycleStatus": status,
+            "isBundle": false,
+            "isSellable": status == "Active",
+            "category": categories(offer).into_iter().flatten().map(reference).collect::<Json>(),
+            "channel": offer.channels.iter().map(reference).collect::<Json>(),
+            "validFor": times,
+            "productSpecification": reference(&offer.family),
+            "productOfferingPrice": offer.price.iter().map(|_| json!({"id": offer.id})).collect::<Json>(),
+            (DECISIONING): {"source": "playbook", "state": "inForce"},
+        })
     }
 }
 
-/// Since when the offers are as they are: the last activation of a playbook.
-async fn since(services: &Services) -> Result<Time, Problem> {
-    let last = services.store.activations().await?.pop();
-    Ok(Time(Timestamp::from_ms(last.map_or(0, |last| last.at_ms))))
+/// Where the resources of a kind are.
+#[must_use]
+pub fn collection(kind: ResourceKind) -> String {
+    format!("{}/v4/{}", ids::CATALOGUE, kind.word())
 }
 
 /// What a product costs.
@@ -63,42 +188,6 @@ pub fn product_price(price: f64, currency: &str) -> Json {
     })
 }
 
-fn offering(
-    request: &HttpRequest,
-    services: &Services,
-    playbook: &Playbook,
-    since: Time,
-    offer: &Offer,
-) -> Json {
-    let now = (services.clock)();
-    let (from, to) = (offer.valid.from(), offer.valid.to());
-    let status = match (from, to) {
-        (_, Some(to)) if to <= now => "Retired",
-        (Some(from), _) if from > now => "Launched",
-        _ => "Active",
-    };
-    let channels: Vec<Json> =
-        offer.channels.iter().map(|channel| json!({"id": channel, "name": channel})).collect();
-    let mut categories = vec![&offer.family];
-    categories.extend(Some(&offer.group).filter(|group| **group != offer.family));
-    let categories: Vec<Json> = categories.iter().map(|name| json!({"id": name, "name": name})).collect();
-    let mut resource = json!({
-        "id": offer.id,
-        "href": ids::href(request, COLLECTION, &offer.id),
-        "name": offer.title,
-        "lastUpdate": since,
-        "lifecycleStatus": status,
-        "isBundle": false,
-        "isSellable": status == "Active",
-        "version": playbook.id,
-        "category": categories,
-        "channel": channels,
-        "validFor": {"startDateTime": from.map(Time), "endDateTime": to.map(Time)},
-        "productSpecification": {"id": offer.family, "name": offer.family},
-        "@type": "ProductOffering",
-    });
-    if let Some(times) = resource["validFor"].as_object_mut() {
-        times.retain(|_, time| !time.is_null());
-    }
-    resource
+fn categories(offer: &Offer) -> [Option<&Name>; 2] {
+    [Some(&offer.family), Some(&offer.group).filter(|group| !group.is_empty() && **group != offer.family)]
 }

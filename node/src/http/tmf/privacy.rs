@@ -15,14 +15,16 @@ use crate::http::customers::{load_view, note_consents};
 use crate::http::error::Problem;
 use crate::http::{Services, request};
 use crate::routing::Priority;
+use crate::wire::merge_patch::merged;
 use crate::wire::time::Time;
 use actix_web::{HttpRequest, HttpResponse, web};
+use actors::Timestamp;
 use actors::base::consent::{ConsentRecord, ConsentState, MARKETING};
 use actors::base::customer_id::CustomerId;
 use serde_json::{Map, Value as Json, json};
 
 const COLLECTION: &str = "privacyManagement/v4/partyPrivacyProfile";
-const KIND: &str = "partyPrivacyProfile";
+pub(super) const KIND: &str = "partyPrivacyProfile";
 const SPECIFICATIONS: &str = "privacyManagement/v4/partyPrivacyProfileSpecification";
 /// The one specification there is.
 const SPECIFICATION: &str = "marketing-consent";
@@ -48,10 +50,7 @@ pub async fn create(
             return Err(Problem::bad("bad_request", format!("{name} is missing")));
         }
     }
-    let about = said.get("applicableForParty").filter(|party| party.get("id").is_some());
-    let Some(customer) = ids::party(about.or(said.get("agreedByParty")), "agreedByParty")? else {
-        return Err(Problem::bad("bad_request", "agreedByParty.id is missing: whose consents these are"));
-    };
+    let customer = party_of(&said)?;
     let profile = note(&request, &services, &customer, &said, said.clone()).await?;
     Ok(answers::created(&profile))
 }
@@ -78,7 +77,7 @@ pub async fn update(
         let others = kept[CHARACTERISTICS].as_array().into_iter().flatten().filter(|one| !is_named(one));
         said.insert(CHARACTERISTICS.into(), others.chain(changed).cloned().collect());
     }
-    let Json::Object(whole) = answers::merged(kept, &said) else { return Err(answers::missing(KIND, &id)) };
+    let Json::Object(whole) = merged(kept, &said) else { return Err(answers::missing(KIND, &id)) };
     let mut told = note(&request, &services, &customer, &patch, whole).await?;
     if caller.may(Right::SeeCustomer) {
         return Ok(answers::one(
@@ -132,21 +131,31 @@ pub async fn remove(request: HttpRequest, services: web::Data<Services>) -> Resu
     let (Some(customer), Some(_)) = (customer_of(&id), find(&request, &services, &id).await?) else {
         return Err(answers::missing(KIND, &id));
     };
-    let now = (services.clock)();
-    let (_, view) = load_view(&services, &customer).await?;
+    withdraw(&services, &customer, None).await?;
+    Ok(HttpResponse::NoContent().finish())
+}
+
+/// Withdraws what was said up to a time; `None`: all of it.
+pub(super) async fn withdraw(
+    services: &Services,
+    customer: &CustomerId,
+    until: Option<Timestamp>,
+) -> Result<(), Problem> {
+    let at = until.unwrap_or_else(&*services.clock);
+    let (_, view) = load_view(services, customer).await?;
     let withdrawn = |record: ConsentRecord| ConsentRecord {
         state: ConsentState::Withdrawn,
         source: Some(DELETED.to_owned()),
-        at: now.max(record.at.plus_ms(1)),
+        at: at.max(record.at.plus_ms(1)),
         expires_at: None,
         ..record
     };
-    let records: Vec<ConsentRecord> = view.consents.into_iter().filter(is_told).map(withdrawn).collect();
+    let is_meant = |record: &ConsentRecord| is_told(record) && until.is_none_or(|until| record.at <= until);
+    let records: Vec<ConsentRecord> = view.consents.into_iter().filter(is_meant).map(withdrawn).collect();
     if !records.is_empty() {
-        note_consents(&services, &customer, records, Priority::Event).await?;
+        note_consents(services, customer, records, Priority::Event).await?;
     }
-    PRIVACY.remove(&services, &id).await?;
-    Ok(HttpResponse::NoContent().finish())
+    PRIVACY.remove(services, &ids::of_customer(customer, NAME)).await
 }
 
 /// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfileSpecification`
@@ -200,6 +209,14 @@ fn specification(request: &HttpRequest, services: &Services) -> Result<Json, Pro
         "partyPrivacyProfileSpecCharacteristic": channels.chain(uses).collect::<Vec<_>>(),
         "@type": "PartyPrivacyProfileSpecification",
     }))
+}
+
+/// Whose consents a profile holds.
+pub(super) fn party_of(said: &Map<String, Json>) -> Result<CustomerId, Problem> {
+    let about = said.get("applicableForParty").filter(|party| party.get("id").is_some());
+    let party = ids::party(about.or(said.get("agreedByParty")), "agreedByParty")?;
+    let party = party.or_else(|| customer_of(said.get("id")?.as_str()?));
+    party.ok_or_else(|| Problem::bad("bad_request", "agreedByParty.id is missing: whose consents these are"))
 }
 
 fn customer_of(id: &str) -> Option<CustomerId> {

@@ -3,16 +3,17 @@
 //! An inventory tells of products by requests, or by events to the listeners. Each is an event of the playbook, [`EVENT`](super::product_event::EVENT), which says what a
 //! customer then owns and which tags move. The resource stays as the inventory sent it. Leaves out orders.
 
+use super::news::ResourceNews;
 use super::product_event::{customer_of, event, hear};
 use super::query::ResourceQuery;
 use super::shelf::{KeptResource, PRODUCTS};
 use super::{answers, ids, offerings};
 use crate::access::caller::Caller;
 use crate::access::rights::Right;
-use crate::access::token::new_id;
 use crate::http::customers::load_view;
 use crate::http::error::Problem;
 use crate::http::{Services, request};
+use crate::wire::merge_patch::merged;
 use actix_web::{HttpRequest, HttpResponse, web};
 use actors::Timestamp;
 use actors::base::customer_id::CustomerId;
@@ -39,6 +40,7 @@ struct ProductNews {
     event_id: String,
     at: Option<Timestamp>,
     product: Map<String, Json>,
+    is_deletion: bool,
 }
 
 /// `POST /tmf-api/productInventory/v4/product`
@@ -51,8 +53,8 @@ pub async fn create(
     payload: web::Payload,
 ) -> Result<HttpResponse, Problem> {
     let product: Map<String, Json> = request::read_object(&request, payload, &services).await?;
-    let news = ProductNews { event_id: new_event_id()?, at: None, product };
-    let (product, _) = note(&request, &services, news).await?;
+    let news = ProductNews { event_id: ids::fresh("e")?, at: None, product, is_deletion: false };
+    let product = note(&request, &services, news).await?;
     Ok(answers::created(&product))
 }
 
@@ -69,11 +71,11 @@ pub async fn update(
     let id = ids::of_path(&request)?;
     let patch: Map<String, Json> = request::read_object(&request, payload, &services).await?;
     let Some(before) = find(&request, &services, &id).await? else { return Err(answers::missing(KIND, &id)) };
-    let Json::Object(product) = answers::merged(before, &patch) else {
+    let Json::Object(product) = merged(before, &patch) else {
         return Err(answers::missing(KIND, &id));
     };
-    let news = ProductNews { event_id: new_event_id()?, at: None, product };
-    let (product, _) = note(&request, &services, news).await?;
+    let news = ProductNews { event_id: ids::fresh("e")?, at: None, product, is_deletion: false };
+    let product = note(&request, &services, news).await?;
     Ok(answers::changed(&product, &patch, caller.may(Right::SeeCustomer)))
 }
 
@@ -83,12 +85,11 @@ pub async fn update(
 /// 404 `unknown_resource`, and those of [`create`].
 pub async fn remove(request: HttpRequest, services: web::Data<Services>) -> Result<HttpResponse, Problem> {
     let id = ids::of_path(&request)?;
-    let Some(Json::Object(mut product)) = find(&request, &services, &id).await? else {
+    let Some(Json::Object(product)) = find(&request, &services, &id).await? else {
         return Err(answers::missing(KIND, &id));
     };
-    product.insert("status".into(), json!("terminated"));
-    note(&request, &services, ProductNews { event_id: new_event_id()?, at: None, product }).await?;
-    PRODUCTS.remove(&services, &id).await?;
+    let news = ProductNews { event_id: ids::fresh("e")?, at: None, product, is_deletion: true };
+    note(&request, &services, news).await?;
     Ok(HttpResponse::NoContent().finish())
 }
 
@@ -155,35 +156,23 @@ pub async fn listen(
             Some(id) => PRODUCTS.find(&services, id).await?,
             None => None,
         };
-        let Json::Object(mut product) =
-            answers::merged(known.map_or_else(|| json!({}), |kept| kept.body), &told)
+        let Json::Object(mut product) = merged(known.map_or_else(|| json!({}), |kept| kept.body), &told)
         else {
             continue;
         };
         product.extend(told.get("id").map(|id| ("id".to_owned(), id.clone())));
-        if is_deletion {
-            product.insert("status".into(), json!("terminated"));
-        }
-        let news = ProductNews { event_id: format!("{event_id}-{place}"), at, product };
-        let (_, id) = note(&request, &services, news).await?;
-        if is_deletion {
-            PRODUCTS.remove(&services, &id).await?;
-        }
+        let news = ProductNews { event_id: format!("{event_id}-{place}"), at, product, is_deletion };
+        note(&request, &services, news).await?;
     }
     Ok(answers::heard(&event_id))
 }
 
-fn new_event_id() -> Result<String, Problem> {
-    new_id().map_err(|error| Problem::ours("internal", error))
-}
-
-/// Has the customer hear of a product, and keeps it as it was told. Returns it with its id.
-async fn note(
-    request: &HttpRequest,
-    services: &Services,
-    news: ProductNews,
-) -> Result<(Json, String), Problem> {
-    let ProductNews { event_id, at, mut product } = news;
+/// Has the customer hear of a product, and keeps it as it was told.
+async fn note(request: &HttpRequest, services: &Services, news: ProductNews) -> Result<Json, Problem> {
+    let ProductNews { event_id, at, mut product, is_deletion } = news;
+    if is_deletion {
+        product.insert("status".into(), json!("terminated"));
+    }
     let status = product.get("status").and_then(Json::as_str).map(str::trim);
     let Some(status) = status.and_then(|status| STATES.iter().find(|known| **known == status)) else {
         return Err(Problem::bad("bad_request", format!("status must be one of {}", STATES.join(", "))));
@@ -198,7 +187,7 @@ async fn note(
     let id = match (product.get("id").and_then(Json::as_str), &customer) {
         (Some(id), _) => id.to_owned(),
         (None, Some(customer)) => own_id(customer, offering.as_deref().unwrap_or("product")),
-        (None, None) => new_event_id()?.replacen("t-", "p-", 1),
+        (None, None) => ids::fresh("p")?,
     };
     product.insert("href".into(), json!(ids::href(request, COLLECTION, &id)));
     product.insert("id".into(), json!(id));
@@ -215,10 +204,19 @@ async fn note(
     }
     let product = Json::Object(product);
     let customers: Vec<CustomerId> = customer.into_iter().collect();
-    PRODUCTS
-        .put_as_of(at.unwrap_or_else(&*services.clock), services, &id, &customers, product.clone())
-        .await?;
-    Ok((product, id))
+    let (known, at) = (PRODUCTS.find(services, &id).await?, at.unwrap_or_else(&*services.clock));
+    if known.as_ref().is_some_and(|known| known.at_ms > at.ms()) {
+        return Ok(product);
+    }
+    let (before, after) = if is_deletion {
+        PRODUCTS.remove(services, &id).await?;
+        (Some(&product), None)
+    } else {
+        PRODUCTS.put_as_of(at, services, &id, &customers, product.clone()).await?;
+        (known.as_ref().map(|known| &known.body), Some(&product))
+    };
+    ResourceNews { collection: COLLECTION, customers: &customers, before, after }.tell(services).await;
+    Ok(product)
 }
 
 /// The last point parts customer and product, so a product has none.

@@ -1,6 +1,8 @@
 //! The routes of the TM Forum's APIs, as [`crate::http::routes`] has its own. Their shapes are in the official descriptions, and not in ours.
 
-use super::{customers, hubs, messages, offerings, privacy, products, recommendations};
+use super::{
+    catalogue, customers, hubs, import_jobs, messages, privacy, privacy_listener, products, recommendations,
+};
 use crate::access::rights::Right;
 use crate::http::routes::{Method, PLAIN, Route, SchemaWriter, shape};
 use actix_web::web;
@@ -258,23 +260,59 @@ pub const TMF_ROUTES: &[Route] = &[
         ..PLAIN
     },
     Route {
-        method: Method::Get,
-        path: "/tmf-api/productCatalogManagement/v4/productOffering",
-        operation: "listProductOfferings",
-        right: Right::SeePlaybooks,
-        summary: "The offers of the playbook in force, as a list.",
-        query: ANY,
-        handler: || web::get().to(offerings::list),
+        method: Method::Post,
+        path: "/tmf-api/privacyManagement/v4/listener/{id}",
+        operation: "hearOfPartyPrivacyProfile",
+        right: Right::Consents,
+        summary: "Hear a consent platform's event.",
+        handler: || web::post().to(privacy_listener::listen),
+        ..PLAIN
+    },
+    Route {
+        method: Method::Post,
+        path: "/tmf-api/productCatalogManagement/v4/listener/{id}",
+        operation: "hearOfCatalogue",
+        right: Right::Publish,
+        summary: "Hear a catalogue's event.",
+        handler: || web::post().to(catalogue::listen),
+        ..PLAIN
+    },
+    Route {
+        method: Method::Post,
+        path: "/tmf-api/productCatalogManagement/v4/importJob",
+        operation: "createImportJob",
+        right: Right::Publish,
+        summary: "Take a file into the catalogue.",
+        handler: || web::post().to(import_jobs::create),
         ..PLAIN
     },
     Route {
         method: Method::Get,
-        path: "/tmf-api/productCatalogManagement/v4/productOffering/{id}",
-        operation: "retrieveProductOffering",
-        right: Right::SeePlaybooks,
-        summary: "An offer of the playbook in force, by the id.",
+        path: "/tmf-api/productCatalogManagement/v4/importJob",
+        operation: "listImportJobs",
+        right: Right::Publish,
+        summary: "The latest imports, as a list.",
         query: ANY,
-        handler: || web::get().to(offerings::show),
+        handler: || web::get().to(import_jobs::list),
+        ..PLAIN
+    },
+    Route {
+        method: Method::Get,
+        path: "/tmf-api/productCatalogManagement/v4/importJob/{id}",
+        operation: "retrieveImportJob",
+        right: Right::Publish,
+        summary: "How an import is.",
+        query: ANY,
+        handler: || web::get().to(import_jobs::show),
+        ..PLAIN
+    },
+    Route {
+        method: Method::Delete,
+        path: "/tmf-api/productCatalogManagement/v4/importJob/{id}",
+        operation: "deleteImportJob",
+        right: Right::Publish,
+        summary: "List an import no longer.",
+        handler: || web::delete().to(import_jobs::remove),
         ..PLAIN
     },
     Route {
@@ -293,6 +331,54 @@ pub const TMF_ROUTES: &[Route] = &[
         right: Right::Operate,
         summary: "Be told no longer.",
         handler: || web::delete().to(hubs::remove),
+        ..PLAIN
+    },
+    // Last, since `{kind}` would stand for the paths above too.
+    Route {
+        method: Method::Post,
+        path: "/tmf-api/productCatalogManagement/v4/{kind}",
+        operation: "createInCatalogue",
+        right: Right::Publish,
+        summary: "Add an offering, a price, a specification or a category.",
+        handler: || web::post().to(catalogue::create),
+        ..PLAIN
+    },
+    Route {
+        method: Method::Get,
+        path: "/tmf-api/productCatalogManagement/v4/{kind}",
+        operation: "listCatalogue",
+        right: Right::SeePlaybooks,
+        summary: "Those of one kind, the playbook's too, as a list.",
+        query: ANY,
+        handler: || web::get().to(catalogue::list),
+        ..PLAIN
+    },
+    Route {
+        method: Method::Get,
+        path: "/tmf-api/productCatalogManagement/v4/{kind}/{id}",
+        operation: "retrieveFromCatalogue",
+        right: Right::SeePlaybooks,
+        summary: "One of them, by the id.",
+        query: ANY,
+        handler: || web::get().to(catalogue::show),
+        ..PLAIN
+    },
+    Route {
+        method: Method::Patch,
+        path: "/tmf-api/productCatalogManagement/v4/{kind}/{id}",
+        operation: "patchInCatalogue",
+        right: Right::Publish,
+        summary: "Change one of them.",
+        handler: || web::patch().to(catalogue::update),
+        ..PLAIN
+    },
+    Route {
+        method: Method::Delete,
+        path: "/tmf-api/productCatalogManagement/v4/{kind}/{id}",
+        operation: "deleteFromCatalogue",
+        right: Right::Publish,
+        summary: "Take one of them away.",
+        handler: || web::delete().to(catalogue::remove),
         ..PLAIN
     },
 ];

@@ -4,17 +4,16 @@
 //! What counts is never only here: consents, contacts and tags are the customer's own. All nodes share the shelves, which are notes of the
 //! store, each a few resources long. An erasure takes a customer's resources from all of them. Leaves out how a resource looks.
 
+use crate::facts::{hubs, notices};
 use crate::http::Services;
 use crate::http::error::Problem;
+use crate::store::note_list::{change, read};
 use actix_web::http::StatusCode;
 use actors::Timestamp;
 use actors::base::customer_id::CustomerId;
 use futures_util::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
-use std::time::Duration;
-use storage::Store;
-use tokio::time::sleep;
 
 /// Notes of one shelf: so many nodes may write at once without hindering each other much.
 const BOARDS: u64 = 32;
@@ -24,8 +23,6 @@ const RESOURCES_MAX: usize = 32;
 const BOARD_BYTES_MAX: usize = 256 << 10;
 /// Bytes of a resource.
 const RESOURCE_BYTES_MAX: usize = 64 << 10;
-/// How often a note is written anew when others were faster.
-const TRIES: u32 = 30;
 
 /// Latest resources of one kind.
 #[derive(Clone, Copy, Debug)]
@@ -41,6 +38,9 @@ pub const PRIVACY: Shelf = Shelf("privacy");
 pub const CUSTOMERS: Shelf = Shelf("customers");
 /// Products of customers.
 pub const PRODUCTS: Shelf = Shelf("products");
+/// Imports of the catalogue.
+pub const IMPORT_JOBS: Shelf = Shelf("import-jobs");
+/// Those that tell of customers.
 const ALL: [Shelf; 5] = [RECOMMENDATIONS, MESSAGES, PRIVACY, CUSTOMERS, PRODUCTS];
 
 /// A resource on a shelf.
@@ -62,7 +62,7 @@ impl Shelf {
     /// # Errors
     /// Those of the store.
     pub async fn find(self, services: &Services, id: &str) -> Result<Option<KeptResource>, Problem> {
-        let (_, resources) = read(&*services.store, &self.board(id)).await?;
+        let resources: Vec<KeptResource> = read(&*services.store, &self.board(id)).await?;
         Ok(resources.into_iter().find(|one| one.id == id))
     }
 
@@ -73,7 +73,7 @@ impl Shelf {
     pub async fn all(self, services: &Services) -> Result<Vec<KeptResource>, Problem> {
         let names: Vec<String> = (0..BOARDS).map(|number| self.name(number)).collect();
         let boards = try_join_all(names.iter().map(|name| read(&*services.store, name))).await?;
-        let mut all: Vec<KeptResource> = boards.into_iter().flat_map(|(_, resources)| resources).collect();
+        let mut all: Vec<KeptResource> = boards.into_iter().flatten().collect();
         all.sort_by(|a, b| (b.at_ms, &b.id).cmp(&(a.at_ms, &a.id)));
         Ok(all)
     }
@@ -124,7 +124,7 @@ impl Shelf {
                 resources.remove(0);
             }
         };
-        change(&*services.store, &self.board(id), put).await
+        Ok(change(&*services.store, &self.board(id), put).await?)
     }
 
     /// Takes a resource away.
@@ -132,7 +132,8 @@ impl Shelf {
     /// # Errors
     /// As [`Shelf::put`].
     pub async fn remove(self, services: &Services, id: &str) -> Result<(), Problem> {
-        change(&*services.store, &self.board(id), |resources| resources.retain(|one| one.id != id)).await
+        let remove = |resources: &mut Vec<KeptResource>| resources.retain(|one| one.id != id);
+        Ok(change(&*services.store, &self.board(id), remove).await?)
     }
 
     fn board(self, id: &str) -> String {
@@ -150,41 +151,14 @@ impl Shelf {
 /// As [`Shelf::put`].
 pub async fn forget(services: &Services, ids: &[CustomerId]) -> Result<(), Problem> {
     let is_about =
-        |one: &KeptResource| one.customers.iter().any(|told| ids.iter().any(|id| id.as_str() == told));
+        |customers: &[String]| customers.iter().any(|told| ids.iter().any(|id| id.as_str() == told));
+    for hub in hubs::all(&*services.store).await? {
+        notices::remove(&*services.store, &hub, |notice| is_about(&notice.customers)).await?;
+    }
     for shelf in ALL {
         let names: Vec<String> = (0..BOARDS).map(|number| shelf.name(number)).collect();
-        let forget = |resources: &mut Vec<KeptResource>| resources.retain(|one| !is_about(one));
+        let forget = |resources: &mut Vec<KeptResource>| resources.retain(|one| !is_about(&one.customers));
         try_join_all(names.iter().map(|name| change(&*services.store, name, forget))).await?;
     }
     Ok(())
-}
-
-/// A note, and what it holds. One that nobody can read holds nothing.
-async fn read(store: &dyn Store, name: &str) -> Result<(Option<String>, Vec<KeptResource>), Problem> {
-    let text = store.note(name).await?;
-    let resources = text.as_deref().and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
-    Ok((text, resources))
-}
-
-async fn change(
-    store: &dyn Store,
-    name: &str,
-    mut change: impl FnMut(&mut Vec<KeptResource>),
-) -> Result<(), Problem> {
-    for tried in 0..TRIES {
-        let (text, before) = read(store, name).await?;
-        let mut after = before.clone();
-        change(&mut after);
-        if after == before {
-            return Ok(());
-        }
-        let new =
-            serde_json::to_string(&after).map_err(|error| Problem::ours("internal", error.to_string()))?;
-        if store.replace_note(name, text.as_deref(), &new).await? {
-            return Ok(());
-        }
-        sleep(Duration::from_millis(u64::from(tried))).await;
-    }
-    let detail = "many requests change the same few resources at this moment; send this one again";
-    Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", detail))
 }

@@ -1,0 +1,94 @@
+//! The catalogue after so many changes. Resources are kept as text, which takes a fraction of the memory.
+
+use super::resource::ResourceKind;
+use actors::{Name, Timestamp};
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use serde_json::value::RawValue;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// All resources at one time.
+#[derive(Clone, Debug, Default)]
+pub struct Edition {
+    number: u64,
+    sale_number: u64,
+    offerings_on_sale: usize,
+    /// By kind and id.
+    entries: [BTreeMap<Name, Arc<CatalogueEntry>>; ResourceKind::ALL.len()],
+}
+
+/// What was said last of a resource, as the log has it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct CatalogueEntry {
+    /// What it is.
+    pub kind: ResourceKind,
+    /// Its id.
+    pub id: Name,
+    /// The edition that brought it.
+    pub edition: u64,
+    /// An event from before this is late.
+    pub at: Timestamp,
+    /// The ids of the last events about it.
+    pub heard: Vec<String>,
+    /// Whether decisions go by it.
+    pub is_on_sale: bool,
+    /// `None`: it was deleted.
+    pub body: Option<Box<RawValue>>,
+}
+
+impl CatalogueEntry {
+    /// The resource, unless it was deleted.
+    #[must_use]
+    pub fn resource(&self) -> Option<Json> {
+        serde_json::from_str(self.body.as_ref()?.get()).ok()
+    }
+}
+
+impl Edition {
+    /// Counts from 1; 0 is the empty catalogue.
+    #[must_use]
+    pub fn number(&self) -> u64 {
+        self.number
+    }
+
+    /// The last edition up to this one that changed what is on sale.
+    #[must_use]
+    pub fn sale_number(&self) -> u64 {
+        self.sale_number
+    }
+
+    /// How many offerings are on sale.
+    #[must_use]
+    pub fn offerings_on_sale(&self) -> usize {
+        self.offerings_on_sale
+    }
+
+    /// What was said last of a resource, which may be its deletion.
+    #[must_use]
+    pub fn entry(&self, kind: ResourceKind, id: &str) -> Option<&CatalogueEntry> {
+        self.entries[kind as usize].get(id).map(|entry| &**entry)
+    }
+
+    /// The same of all of a kind, in the order of their ids.
+    pub fn entries(&self, kind: ResourceKind) -> impl ExactSizeIterator<Item = &CatalogueEntry> {
+        self.entries[kind as usize].values().map(|entry| &**entry)
+    }
+
+    /// Becomes the next edition.
+    pub(super) fn advance(&mut self, entries: Vec<CatalogueEntry>) {
+        self.number += 1;
+        for entry in entries {
+            let (kind, is_on_sale) = (entry.kind, entry.is_on_sale);
+            let before = self.entries[kind as usize].insert(Name::clone(&entry.id), Arc::new(entry));
+            let was_on_sale = before.is_some_and(|before| before.is_on_sale);
+            if is_on_sale || was_on_sale {
+                self.sale_number = self.number;
+            }
+            if kind == ResourceKind::Offering {
+                self.offerings_on_sale += usize::from(is_on_sale);
+                self.offerings_on_sale -= usize::from(was_on_sale);
+            }
+        }
+    }
+}

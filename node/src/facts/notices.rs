@@ -1,0 +1,127 @@
+//! Notifications of what is no fact, such as a new offering: they wait for their hub in notes of the store, until it has taken them.
+//!
+//! Those of one resource stand in one note, in their order. A hub that is away for long loses the oldest. Leaves out what they say.
+
+use crate::facts::delivery::{Delivery, FactLine};
+use crate::facts::feed_sender::FeedSender;
+use crate::facts::hubs::Hub;
+use crate::store::note_list;
+use actors::Timestamp;
+use actors::base::customer_id::CustomerId;
+use futures_util::future::try_join_all;
+use serde::{Deserialize, Serialize};
+use std::collections::HashSet;
+use std::time::Duration;
+use storage::{Store, StoreError};
+use tokio::time::sleep;
+use tracing::warn;
+
+/// Notes of one hub: so many requests add to them at once without hindering each other.
+const BOARDS: u64 = 8;
+/// Bytes of the notifications in a note: some 400 of customers or products.
+const BOARD_BYTES_MAX: usize = 128 << 10;
+/// How often a hub that has everything is looked after.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+
+/// A notification that waits.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct HubNotice {
+    /// For which hub: a later one has the same notes.
+    pub hub: String,
+    /// The id of the event.
+    pub id: String,
+    /// When it happened.
+    pub at: Timestamp,
+    /// The id of its resource.
+    pub resource: String,
+    /// Whom it tells of.
+    pub customers: Vec<String>,
+    /// What is posted.
+    pub json: String,
+}
+
+/// Has a notification wait for its hub.
+///
+/// # Errors
+/// Those of the store.
+pub async fn add(store: &dyn Store, hub: &Hub, notice: &HubNotice) -> Result<(), StoreError> {
+    let add = |waiting: &mut Vec<HubNotice>| {
+        waiting.retain(|one| one.hub == hub.id);
+        waiting.push(notice.clone());
+        let mut bytes = 0;
+        let last_lost = waiting.iter().rposition(|one| {
+            bytes += one.json.len();
+            bytes > BOARD_BYTES_MAX
+        });
+        last_lost.map(|last| waiting.drain(..=last).count())
+    };
+    let name = board(hub, CustomerId::hash_of(&notice.resource) % BOARDS);
+    if let Some(lost) = note_list::change(store, &name, add).await? {
+        warn!(hub = hub.id, lost, "a hub is too far behind, and loses its oldest notifications");
+    }
+    Ok(())
+}
+
+/// Takes notifications away from a hub.
+///
+/// # Errors
+/// Those of the store.
+pub async fn remove(
+    store: &dyn Store,
+    hub: &Hub,
+    is_meant: impl Fn(&HubNotice) -> bool,
+) -> Result<(), StoreError> {
+    let remove = |waiting: &mut Vec<HubNotice>| waiting.retain(|one| !is_meant(one));
+    try_join_all(boards(hub).iter().map(|name| note_list::change(store, name, remove))).await.map(drop)
+}
+
+/// Sends what waits for a hub, until it is dropped.
+pub async fn send(sender: &FeedSender, hub: &Hub) {
+    let (mut pause, mut attempt) = (sender.pause(), 1);
+    loop {
+        match send_waiting(sender, hub, attempt).await {
+            Ok(()) => (pause, attempt) = (sender.pause(), 1),
+            Err(error) => {
+                if attempt == 1 {
+                    warn!(hub = hub.id, error, "a hub takes no notifications");
+                }
+                attempt += 1;
+                sleep(pause.next()).await;
+            }
+        }
+    }
+}
+
+async fn send_waiting(sender: &FeedSender, hub: &Hub, attempt: u32) -> Result<(), String> {
+    let store = &*sender.store;
+    let read = try_join_all(boards(hub).iter().map(|name| note_list::read::<HubNotice>(store, name))).await;
+    let waiting = read.map_err(|error| error.to_string())?.into_iter().flatten();
+    let line = |HubNotice { id, at, resource, json, .. }| FactLine {
+        customer: resource,
+        position: id,
+        at,
+        json: json.into_bytes(),
+        is_taken: false,
+    };
+    let lines: Vec<FactLine> = waiting.filter(|one| one.hub == hub.id).map(line).collect();
+    if lines.is_empty() {
+        sleep(LOOK_EVERY).await;
+        return Ok(());
+    }
+    let (lines, delivery) = sender.deliver(lines, attempt).await?;
+    let taken: HashSet<String> =
+        lines.into_iter().filter(|line| line.is_taken).map(|line| line.position).collect();
+    remove(store, hub, |one| taken.contains(&one.id)).await.map_err(|error| error.to_string())?;
+    match delivery {
+        Delivery::Taken => Ok(()),
+        Delivery::Later { why, .. } | Delivery::Refused { why, .. } => Err(why),
+    }
+}
+
+fn boards(hub: &Hub) -> Vec<String> {
+    (0..BOARDS).map(|number| board(hub, number)).collect()
+}
+
+fn board(hub: &Hub, number: u64) -> String {
+    format!("tmf-notices-{}-{number}", hub.slot)
+}
