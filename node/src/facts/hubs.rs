@@ -172,7 +172,10 @@ impl Hub {
         };
         let id = format!("{customer}.{name}");
         let href = format!("{}/tmf-api/{}/v4/{resource}/{}", self.origin, self.api, percent_encoded(&id));
-        let told = json!({"id": id, "href": href, (state.0): state.1});
+        let mut told = json!({"id": id, "href": href, (state.0): state.1});
+        if kind == "consent" {
+            told["agreedByParty"] = json!({"id": customer, "@referredType": "Customer"});
+        }
         Some(notification((&fact.id, fact.time.0), event_type, (resource, &told)))
     }
 }

@@ -17,6 +17,10 @@ fn offering(id: &str, characteristics: &Json) -> Json {
 fn decide(client: &Client, customer: &str, age: u32) -> Json {
     client.grant(customer);
     client.tag(customer, &json!({"age": age})).ok();
+    decide_again(client, customer)
+}
+
+fn decide_again(client: &Client, customer: &str) -> Json {
     client.decide(customer, &json!({"channel": "app", "limit": 13})).ok()
 }
 
@@ -61,10 +65,10 @@ fn an_offering_is_decided_on_and_replays_after_changes_an_activation_and_a_kill(
     node.kill();
     let node = home.start();
     let client = node.client();
-    let second = decide(client, "ann", 30);
+    let second = decide_again(client, "ann");
     assert_eq!((offers(&second)[0], &second["items"][0]["price"]), ("pass", &json!(7.5)));
     client.json("PATCH", &format!("{OFFERINGS}/pass"), &json!({"lifecycleStatus": "Retired"})).ok();
-    assert!(!offers(&decide(client, "ann", 30)).contains(&"pass"));
+    assert!(!offers(&decide_again(client, "ann")).contains(&"pass"));
     for decision in [first, second] {
         let path = format!("/v1/customers/ann/decisions/{}", decision["decision_id"].as_str().unwrap());
         assert_eq!(client.get(&path).ok()["replay_matches"], true, "{decision}");
