@@ -7,6 +7,7 @@ use serde_json::Value as Json;
 use std::fs;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::sync::Mutex;
 
 /// How the provider's script ends that can't load its tools.
 const NO_TOOLS: i32 = 77;
@@ -33,6 +34,9 @@ impl Provider {
 
     /// The same for people who sign in to the console of the node at this address.
     fn start_for(port: u16, node: &str) -> Option<Provider> {
+        // One at a time: the second would find the tools that the first has half installed.
+        static STARTING: Mutex<()> = Mutex::new(());
+        let _alone = STARTING.lock();
         let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
         let work = tests.join("../target/sign-on");
         fs::create_dir_all(&work).expect("a directory to work in");
