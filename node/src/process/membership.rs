@@ -362,7 +362,6 @@ async fn watch_store(store: Option<Arc<storage::Scylla>>, handle: Handle, state:
     let node = handle.node().to_string();
     let (mut answered, mut noted) = (true, 0);
     loop {
-        sleep(CHECK_STORE_EVERY).await;
         let epoch = handle.placement().owners().map(|(_, _, epoch)| epoch.0).max().unwrap_or(0);
         let notes = async {
             if epoch > noted {
@@ -388,6 +387,7 @@ async fn watch_store(store: Option<Arc<storage::Scylla>>, handle: Handle, state:
         }
         answered = answers;
         state.note_store(answers);
+        sleep(CHECK_STORE_EVERY).await;
     }
 }
 
