@@ -17,7 +17,11 @@ const STEP_MAX: usize = PLACES_APART - 1;
 /// Looks in vain before the step grows.
 const LOOKS_A_STEP: usize = 32;
 /// A copy may begin so far before the place where it is found.
-const BACK_MAX: usize = PLACES_APART * STEP_MAX;
+const BACK_MAX: usize = 128;
+/// For each new byte so many more of the bytes before are looked at: the search costs what changed, not what there is.
+const REACH_PER_BYTE: usize = 8;
+/// Bytes that are compared at once, while they are the same.
+const STRIDE_BYTES: usize = 256;
 /// A longer result is damage, not a customer: 64 MiB.
 const RESULT_BYTES_MAX: usize = 64 << 20;
 
@@ -31,13 +35,14 @@ pub fn diff(before: &[u8], after: &[u8]) -> Vec<u8> {
 /// shows.
 #[must_use]
 pub fn diff_within(before: &[u8], after: &[u8], bytes_max: usize) -> Option<Vec<u8>> {
-    let places = Places::of(before);
-    let mut change = Vec::with_capacity(64 + after.len() / 8);
+    let mut places = Places::of(before);
+    let mut change = Vec::with_capacity(256);
     put(&mut change, after.len() as u64);
     let mut piece = Piece::default();
     let (mut copied_to, mut at, mut in_vain) = (0, 0, 0);
     while at < after.len() {
         let beside = piece.copy_to + (at - piece.new_from);
+        places.remember(piece.copy_to, (at - piece.new_from) * REACH_PER_BYTE);
         let Some(found) = places.longest(after, at, beside) else {
             in_vain += 1;
             at += (1 + in_vain / LOOKS_A_STEP).min(STEP_MAX);
@@ -103,28 +108,38 @@ impl Piece {
 /// Where runs of [`COPY_BYTES_MIN`] bytes were first seen, by a hash of them; false finds are told by comparing.
 struct Places<'a> {
     before: &'a [u8],
-    first_seen: Vec<u32>,
-    shift: u32,
+    first_seen: [u32; 1 << SLOT_BITS],
+    /// Places before this one were remembered or copied.
+    seen_to: usize,
 }
 
 const NOWHERE: u32 = u32::MAX;
+/// Enough to find the way on after some kilobytes were cut out.
+const SLOT_BITS: u32 = 10;
 
 impl<'a> Places<'a> {
     fn of(before: &'a [u8]) -> Self {
-        let bits = (before.len() / PLACES_APART).next_power_of_two().trailing_zeros().clamp(4, 20) + 1;
-        let mut places = Places { before, first_seen: vec![NOWHERE; 1 << bits], shift: 64 - bits };
-        for at in (0..before.len()).step_by(PLACES_APART).rev() {
-            if let Some(run) = run_at(before, at) {
-                let slot = places.slot(run);
-                places.first_seen[slot] = u32::try_from(at).unwrap_or(NOWHERE);
-            }
-        }
-        places
+        Places { before, first_seen: [NOWHERE; 1 << SLOT_BITS], seen_to: 0 }
     }
 
-    fn slot(&self, run: u64) -> usize {
+    /// Remembers places so far behind the end of the last copy. They stand in for places before it.
+    fn remember(&mut self, copied_to: usize, reach: usize) {
+        self.seen_to = self.seen_to.max(copied_to);
+        while self.seen_to < copied_to + reach
+            && let Some(run) = run_at(self.before, self.seen_to)
+        {
+            let slot = Self::slot(run);
+            let seen = &mut self.first_seen[slot];
+            if *seen == NOWHERE || (*seen as usize) < copied_to {
+                *seen = u32::try_from(self.seen_to).unwrap_or(NOWHERE);
+            }
+            self.seen_to += PLACES_APART;
+        }
+    }
+
+    fn slot(run: u64) -> usize {
         // The golden ratio spreads runs that differ little over the whole table.
-        (run.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> self.shift) as usize
+        (run.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - SLOT_BITS)) as usize
     }
 
     /// The better of two places to copy from: the one in step with what was copied before, and the one in the table. Most places
@@ -132,7 +147,7 @@ impl<'a> Places<'a> {
     fn longest(&self, after: &[u8], at: usize, beside: usize) -> Option<usize> {
         let run = run_at(after, at)?;
         let is_there = |from: usize| run_at(self.before, from) == Some(run);
-        let seen = self.first_seen[self.slot(run)] as usize;
+        let seen = self.first_seen[Self::slot(run)] as usize;
         match (is_there(beside), is_there(seen)) {
             (false, false) => None,
             (true, false) => Some(beside),
@@ -152,8 +167,14 @@ fn run_at(bytes: &[u8], at: usize) -> Option<u64> {
 
 /// How many bytes two texts begin with together.
 fn common(a: &[u8], b: &[u8]) -> usize {
-    let eights = a.chunks_exact(8).zip(b.chunks_exact(8)).take_while(|(a, b)| a == b).count() * 8;
-    eights + a[eights..].iter().zip(&b[eights..]).take_while(|(a, b)| a == b).count()
+    let strides = common_by::<STRIDE_BYTES>(a, b);
+    let words = strides + common_by::<8>(&a[strides..], &b[strides..]);
+    words + common_by::<1>(&a[words..], &b[words..])
+}
+
+fn common_by<const BYTES: usize>(a: &[u8], b: &[u8]) -> usize {
+    let pairs = a.as_chunks::<BYTES>().0.iter().zip(b.as_chunks::<BYTES>().0);
+    pairs.take_while(|(a, b)| a == b).count() * BYTES
 }
 
 /// How many bytes two texts end with together, as far as a copy can have been missed.
@@ -245,6 +266,17 @@ mod tests {
                 prop_assert!(result.len() <= RESULT_BYTES_MAX);
             }
         }
+    }
+
+    #[test]
+    fn the_way_on_is_found_after_much_was_cut_out_or_filled_in() {
+        let noise = |words: std::ops::Range<u64>| -> Vec<u8> {
+            words.flat_map(|word| xxhash_rust::xxh3::xxh3_64(&word.to_le_bytes()).to_le_bytes()).collect()
+        };
+        let before = noise(0..4_000);
+        let length = |edit| diff(&before, &edited(before.clone(), vec![edit])).len();
+        assert!(length((900, 4_000, vec![])) < 600);
+        assert!(length((900, 0, noise(5_000..5_500))) < 4_100);
     }
 
     #[test]
