@@ -107,7 +107,13 @@ fn embedded_options(options: &NodeOptions) -> EmbeddedOptions {
     let defaults = EmbeddedOptions::default();
     let half = usize::try_from(options.resident_bytes_max / 2).unwrap_or(usize::MAX);
     let cache_bytes = half.clamp(CACHE_BYTES_MIN, defaults.cache_bytes);
-    EmbeddedOptions { free_bytes_min: options.free_disk_bytes_min, cache_bytes, ..defaults }
+    let changes_bytes_max = half.min(defaults.changes_bytes_max);
+    EmbeddedOptions {
+        free_bytes_min: options.free_disk_bytes_min,
+        cache_bytes,
+        changes_bytes_max,
+        ..defaults
+    }
 }
 
 /// Warns when this machine's clock and a server's are far apart: one of them is wrong. What is stored does

@@ -2,7 +2,8 @@
 //!
 //! Callers are async and never touch the database: they put calls into bounded queues. One thread writes, in groups
 //! that share a flush (`writer`); a few read (`readers`); one moves the log into the main file
-//! (`checkpoint`). Only one process may have the directory open. Leaves out replication: losing the disk loses
+//! (`checkpoint`). Of busy customers only what changed is written (`changes`, `latest`).
+//! Only one process may have the directory open. Leaves out replication: losing the disk loses
 //! the data.
 //!
 //! SQLite's `secure_delete` zeroes what it deletes, but not the stale copies that rebuilding a page leaves in the
@@ -16,6 +17,8 @@ mod schema;
 mod queue;
 mod writer;
 mod statements;
+mod changes;
+mod latest;
 mod facts;
 mod delete_expired;
 mod erasure_marker;
@@ -29,12 +32,13 @@ use checkpoint::Checkpoints;
 use directory::Directory;
 use disk::Disk;
 use erasure_marker::ErasureMarker;
+use latest::LatestStates;
 use queue::{Queue, Urgency};
 use readers::{QueuedRead, Reader};
 use rusqlite::Connection;
 use statements::WriterStatements;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread::JoinHandle;
 use writer::{QueuedWrite, Write};
 
@@ -100,7 +104,6 @@ impl Embedded {
         let file = directory.file();
         let writer = schema::connect_writer(&file, options.cache_bytes)?;
         sweep(&writer).map_err(|error| schema::not_applied(&error))?;
-        WriterStatements::prepare(&writer).map_err(|error| schema::not_applied(&error))?;
         let readers = (0..options.reader_count).map(|_| reader(&file)).collect::<Result<Vec<_>, _>>()?;
         let checkpointer = schema::connect_checkpointer(&file)?;
         Embedded::start(directory, writer, readers, checkpointer, &options)
@@ -206,7 +209,7 @@ impl Embedded {
             threads: Mutex::new(None),
         };
         // A thread that cannot be started takes those before it along.
-        let threads = store.spawn_all(directory, writer, readers, checkpointer, options.group_max);
+        let threads = store.spawn_all(directory, writer, readers, checkpointer, options);
         let threads = threads.inspect_err(|_| store.end_threads())?;
         *store.threads.lock().unwrap_or_else(PoisonError::into_inner) = Some(threads);
         Ok(store)
@@ -218,20 +221,43 @@ impl Embedded {
         writer: Connection,
         readers: Vec<Connection>,
         checkpointer: Connection,
-        group_max: usize,
+        options: &EmbeddedOptions,
     ) -> Result<StoreThreads, StoreError> {
-        let (writes, checkpoints) = (self.writes.clone(), self.checkpoints.clone());
-        let (marker, disk) = (self.marker.clone(), self.disk.clone());
-        let write = move || writer::run(&writer, &writes, &checkpoints, &marker, &disk, group_max);
-        let writer = spawn("storage-writer", write)?;
+        let latest = Arc::<LatestStates>::default();
+        let writer = self.spawn_writer(writer, latest.clone(), *options)?;
         let checkpoints = self.checkpoints.clone();
         let checkpoint = spawn("storage-checkpoint", move || checkpoint::run(&checkpointer, &checkpoints))?;
         let serve = |conn: Connection| {
-            let reads = self.reads.clone();
-            spawn("storage-reader", move || readers::run(&conn, &reads))
+            let (reads, latest) = (self.reads.clone(), latest.clone());
+            spawn("storage-reader", move || readers::run(&conn, &latest, &reads))
         };
         let readers = readers.into_iter().map(serve).collect::<Result<_, _>>()?;
         Ok(StoreThreads { writer, readers, checkpoint, _directory: directory })
+    }
+
+    /// Returns when the writer has read the changes that a crash left: no reader is there before.
+    fn spawn_writer(
+        &self,
+        conn: Connection,
+        latest: Arc<LatestStates>,
+        options: EmbeddedOptions,
+    ) -> Result<JoinHandle<()>, StoreError> {
+        let (writes, checkpoints) = (self.writes.clone(), self.checkpoints.clone());
+        let (marker, disk) = (self.marker.clone(), self.disk.clone());
+        let (tell, told) = mpsc::sync_channel(1);
+        let writer = spawn("storage-writer", move || {
+            let prepared = WriterStatements::prepare(&conn, &latest, options.changes_bytes_max);
+            match prepared.and_then(|mut statements| statements.changes.make_certain().map(|()| statements)) {
+                Ok(statements) => {
+                    drop(tell.send(Ok(())));
+                    writer::run(&conn, statements, &writes, &checkpoints, &marker, &disk, options.group_max);
+                }
+                Err(error) => drop(tell.send(Err(error))),
+            }
+        })?;
+        let started =
+            told.recv().map_err(|_| StoreError::Unavailable("the writer could not start".into()))?;
+        started.map(|()| writer).map_err(|error| schema::unusable(&self.file, &error))
     }
 
     fn end_threads(&self) {
@@ -277,7 +303,7 @@ fn sweep(conn: &Connection) -> rusqlite::Result<()> {
 
 fn reader(file: &Path) -> Result<Connection, StoreError> {
     let conn = schema::connect_reader(file)?;
-    Reader::prepare(&conn).map_err(|error| schema::not_applied(&error))?;
+    Reader::prepare(&conn, &LatestStates::default()).map_err(|error| schema::not_applied(&error))?;
     Ok(conn)
 }
 

@@ -9,6 +9,9 @@ pub struct EmbeddedOptions {
     /// customers. The operating system caches the rest, and readers' pages. SQLite looks through the whole cache in each commit
     /// that splits a page, as most decisions do, so a larger one makes commits slower.
     pub cache_bytes: usize,
+    /// Bytes of changes that are not folded into rows yet, together with the latest states of their customers, which stay in memory.
+    /// Default 64 MiB: some 20,000 busy customers. With 0 every state is written in place.
+    pub changes_bytes_max: usize,
     /// Most writes that share one commit. Default 512: larger groups gain little throughput and add the time of
     /// the whole group to everyone's wait.
     pub group_max: usize,
@@ -38,6 +41,7 @@ impl Default for EmbeddedOptions {
     fn default() -> Self {
         EmbeddedOptions {
             cache_bytes: 16 << 20,
+            changes_bytes_max: 64 << 20,
             group_max: 512,
             waiting_writes_max: 4096,
             waiting_reads_max: 4096,

@@ -327,6 +327,15 @@ async fn the_log_stays_bounded_under_load_and_empties_when_idle() {
     log_empties(dir.path()).await;
 }
 
+#[tokio::test]
+async fn the_log_is_used_again_long_before_its_bound() {
+    let (dir, store) = scratch(EmbeddedOptions::default()).unwrap();
+    for revision in 1..=4_000 {
+        store.save(save(&customer(0), 1, revision)).await.unwrap();
+    }
+    assert!(log_bytes(dir.path()) < 4_000 * 8_192, "each commit has added a page");
+}
+
 /// A program of somebody else that has begun to read and does not end.
 fn outside_reader(dir: &Path) -> rusqlite::Connection {
     let reader = rusqlite::Connection::open(dir.join("store.db")).unwrap();

@@ -1,6 +1,6 @@
 //! The thread that moves the write-ahead log into the main file, so that commits need not.
 //!
-//! Beside the writer as long as it can; with the writer waiting only when the log would outgrow its bound, after an
+//! Beside the writer as long as it can; with the writer waiting only to use the log from its beginning again, after an
 //! erasure, when nothing else is going on, and at the end. An erasure is answered here, once the log that still held
 //! the erased bytes is empty.
 //!
@@ -28,6 +28,9 @@ const TELL_OF_READER_AFTER: Duration = Duration::from_secs(10);
 /// How often the same trouble is told again.
 const TELL_AGAIN_AFTER: Duration = Duration::from_secs(60);
 
+/// After so many commits the log is used from its beginning again: to flush a file that grows takes more than twice as long.
+const CATCH_UP_AFTER_COMMITS: u64 = 256;
+
 /// How much of the log is used.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct WalUsage {
@@ -42,6 +45,8 @@ struct WalUsage {
 enum Checkpoint {
     /// Copies what it can while the writer goes on.
     Beside,
+    /// Copies the rest while the writer waits, and waits for no reader. Without one the next commit starts the log from its beginning.
+    CatchUp,
     /// Copies everything while the writer waits; the log starts again from its beginning.
     Restart,
     /// As `Restart`, and cuts the log's file to nothing: no old byte is left in it.
@@ -51,7 +56,7 @@ enum Checkpoint {
 impl Checkpoint {
     fn sql(self) -> &'static str {
         match self {
-            Checkpoint::Beside => "pragma wal_checkpoint(passive)",
+            Checkpoint::Beside | Checkpoint::CatchUp => "pragma wal_checkpoint(passive)",
             Checkpoint::Restart => "pragma wal_checkpoint(restart)",
             Checkpoint::Empty => "pragma wal_checkpoint(truncate)",
         }
@@ -85,6 +90,10 @@ struct CheckpointState {
     wanted: Option<Checkpoint>,
     erased: Vec<(oneshot::Sender<WriteResult>, WriteOutcome)>,
     commits: u64,
+    /// Their count when the log began anew, or was last asked to.
+    caught_up_at: u64,
+    /// After the last of them.
+    log: WalUsage,
     /// The writer is in a transaction.
     is_writing: bool,
     /// The checkpoint thread wants the writer to wait.
@@ -143,8 +152,11 @@ pub(super) struct WritersTurn<'a>(&'a Checkpoints);
 
 impl Drop for WritersTurn<'_> {
     fn drop(&mut self) {
-        self.0.state().is_writing = false;
-        self.0.changed.notify_all();
+        let mut state = self.0.state();
+        state.is_writing = false;
+        if state.is_exclusive {
+            self.0.changed.notify_all();
+        }
     }
 }
 
@@ -186,15 +198,27 @@ impl Checkpoints {
             Err(error) => return error!(%error, "the log's size is unknown"),
         };
         metrics::set_wal(log.used_bytes);
-        let wanted = choose_checkpoint(log, self.pending_bytes_max, self.used_bytes_max);
+        let mut wanted = choose_checkpoint(log, self.pending_bytes_max, self.used_bytes_max);
         let mut state = self.state();
         state.commits += 1;
+        if log.used_bytes < state.log.used_bytes {
+            state.caught_up_at = state.commits;
+        } else if wanted.is_some() && state.commits - state.caught_up_at >= CATCH_UP_AFTER_COMMITS {
+            state.caught_up_at = state.commits;
+            wanted = wanted.max(Some(Checkpoint::CatchUp));
+        }
+        state.log = log;
         let is_news = wanted > state.wanted;
         state.wanted = state.wanted.max(wanted);
         drop(state);
         if is_news {
             self.changed.notify_all();
         }
+    }
+
+    /// Bytes of the log after the last commit: the main file grows by no more when it takes them.
+    pub(super) fn log_bytes(&self) -> u64 {
+        self.state().log.used_bytes
     }
 
     /// Answers an erasure, or a rewriting after some, once the log is empty.

@@ -34,9 +34,7 @@ impl Disk {
     /// Errors: [`Unavailable`](StoreError::Unavailable), with the directory and what to do.
     pub fn check_room(&self, growth_bytes: u64) -> Result<(), StoreError> {
         // A system that does not say is found out about by writing.
-        let Ok(found) = statvfs(&self.dir) else { return Ok(()) };
-        let free_bytes = found.f_bavail.saturating_mul(found.f_frsize);
-        metrics::set_free(free_bytes);
+        let Some(free_bytes) = self.free_bytes() else { return Ok(()) };
         let spare = if self.trouble().is_some() { self.free_bytes_min / 4 } else { 0 };
         let needed_bytes = self.free_bytes_min.saturating_add(growth_bytes).saturating_add(spare);
         match free_bytes >= needed_bytes {
@@ -47,6 +45,19 @@ impl Disk {
                 needed_bytes.div_ceil(MB)
             ))),
         }
+    }
+
+    /// Whether all is well even if so many bytes are added, so that nobody has to work out how many will be.
+    pub fn has_room_for(&self, bytes: u64) -> bool {
+        let needed_bytes = self.free_bytes_min.saturating_add(bytes);
+        !self.is_in_trouble() && self.free_bytes().is_some_and(|free_bytes| free_bytes >= needed_bytes)
+    }
+
+    fn free_bytes(&self) -> Option<u64> {
+        let found = statvfs(&self.dir).ok()?;
+        let free_bytes = found.f_bavail.saturating_mul(found.f_frsize);
+        metrics::set_free(free_bytes);
+        Some(free_bytes)
     }
 
     /// The disk did not take a write. What its caller hears, if nothing was applied.

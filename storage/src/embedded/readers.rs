@@ -3,6 +3,7 @@
 //! One statement answers one call, so each answer is of one moment (facts, which are only added, take two). Leaves out every write.
 
 use super::facts::FactReader;
+use super::latest::LatestStates;
 use super::queue::{AbandonAtEnd, Queue};
 use super::schema::slots;
 use super::statements::NOTE;
@@ -18,9 +19,9 @@ use tracing::error;
 pub(super) type QueuedRead = Box<dyn for<'c> FnOnce(&mut Reader<'c>) + Send>;
 
 /// Serves reads until the queue is closed and empty.
-pub(super) fn run(conn: &Connection, queue: &Queue<QueuedRead>) {
+pub(super) fn run(conn: &Connection, latest: &LatestStates, queue: &Queue<QueuedRead>) {
     let _abandon = AbandonAtEnd(queue);
-    let mut reader = match Reader::prepare(conn) {
+    let mut reader = match Reader::prepare(conn, latest) {
         Ok(reader) => reader,
         Err(error) => return error!(%error, "a reader could not start"),
     };
@@ -33,6 +34,7 @@ pub(super) fn run(conn: &Connection, queue: &Queue<QueuedRead>) {
 
 /// Prepared once per connection.
 pub(super) struct Reader<'c> {
+    latest: &'c LatestStates,
     load: Statement<'c>,
     walk: Statement<'c>,
     contacts: Statement<'c>,
@@ -66,12 +68,13 @@ fn page_sql(table: &str) -> String {
 }
 
 impl<'c> Reader<'c> {
-    pub(super) fn prepare(conn: &'c Connection) -> Result<Reader<'c>> {
+    pub(super) fn prepare(conn: &'c Connection, latest: &'c LatestStates) -> Result<Reader<'c>> {
         Ok(Reader {
+            latest,
             load: conn
                 .prepare("select fence, revision, snapshot from customers where key between ?1 and ?2 and id = ?3")?,
             walk: conn.prepare(
-                "select key, id, fence, revision, snapshot from customers where key >= ?1 order by key limit ?2",
+                "select key, id, fence, revision, snapshot from customers where key between ?1 and ?2 order by key limit ?3",
             )?,
             contacts: conn.prepare(&page_sql("contacts"))?,
             decisions: conn.prepare(&page_sql("decisions"))?,
@@ -105,6 +108,10 @@ impl<'c> Reader<'c> {
 
     pub(super) fn load(&mut self, customer: &CustomerKey) -> Result<Option<StoredCustomer>> {
         let (first, last) = slots(customer.hash);
+        let mut latest = self.latest.committed(first..=last, usize::MAX).into_iter();
+        if let Some((_, state)) = latest.find(|(_, state)| state.id == customer.id) {
+            return Ok(Some(state.stored));
+        }
         let row = |row: &Row<'_>| {
             Ok(StoredCustomer {
                 fence: Fence(row.get::<_, i64>(0)? as u64),
@@ -128,10 +135,19 @@ impl<'c> Reader<'c> {
             };
             Ok((row.get::<_, i64>(0)?, Arc::<str>::from(row.get_ref(1)?.as_str()?), stored))
         };
-        let rows = self.walk.query_map(params![from, i64::try_from(rows_max).unwrap_or(i64::MAX)], row)?;
-        let rows: Vec<_> = rows.collect::<Result<_>>()?;
-        let last = rows.last().filter(|_| rows.len() == rows_max);
-        let next = last.map(|(key, ..)| WalkPlace(key.to_string()));
+        let latest = self.latest.committed(from..=i64::MAX, rows_max);
+        // Of rows beyond it is not known whether they are behind.
+        let known_to = latest.last().filter(|_| latest.len() == rows_max).map(|(key, _)| *key);
+        let limit = i64::try_from(rows_max).unwrap_or(i64::MAX);
+        let rows = self.walk.query_map([from, known_to.unwrap_or(i64::MAX), limit], row)?;
+        let mut rows: Vec<_> = rows.collect::<Result<_>>()?;
+        for (key, state) in latest {
+            if let Ok(place) = rows.binary_search_by_key(&key, |(key, ..)| *key) {
+                rows[place] = (key, state.id, state.stored);
+            }
+        }
+        let last = rows.last().filter(|_| rows.len() == rows_max).map(|(key, ..)| *key);
+        let next = last.or(known_to).map(|key| WalkPlace(key.to_string()));
         Ok(WalkPage { customers: rows.into_iter().map(|(_, id, stored)| (id, stored)).collect(), next })
     }
 

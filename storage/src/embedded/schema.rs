@@ -30,7 +30,7 @@ pub(super) const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 const READER_PATIENCE: Duration = Duration::from_millis(20);
 
 /// From nothing to layout 1, from 1 to 2, and so on. A step is never changed once files have taken it.
-const STEPS: [&str; 4] = [CUSTOMERS_AND_PLAYBOOKS, EVIDENCE_TOTALS_AND_TIMERS, PLANS, FACTS];
+const STEPS: [&str; 5] = [CUSTOMERS_AND_PLAYBOOKS, EVIDENCE_TOTALS_AND_TIMERS, PLANS, FACTS, CHANGES];
 
 const CUSTOMERS_AND_PLAYBOOKS: &str = "
 create table customers(
@@ -73,6 +73,12 @@ create table facts_expired(one integer primary key check(one = 1), last integer 
 create table notes(name text primary key, text text not null) strict, without rowid;
 ";
 
+const CHANGES: &str = "
+create table changes(
+    number integer primary key, customer integer not null, fence integer not null, revision integer not null,
+    body blob not null) strict;
+";
+
 /// What older programs can do without, and so no step: a file that has it stays theirs as well. Made at every opening.
 const ADDED: &str = "
 create table if not exists holds(
@@ -80,7 +86,7 @@ create table if not exists holds(
 ";
 
 /// Writes a page of the file as it is: the version of the layout again. A test compares the two numbers.
-pub(super) const PROBE: &str = "pragma user_version = 4";
+pub(super) const PROBE: &str = "pragma user_version = 5";
 
 /// How many customers can share a hash (all but its low three bits). Even two are not expected in a lifetime.
 const SLOTS: i64 = 8;
@@ -170,7 +176,7 @@ fn take_steps(conn: &Connection, from: i64) -> rusqlite::Result<()> {
 }
 
 /// Why a file cannot be opened, with the file's name.
-fn unusable(file: &Path, error: &rusqlite::Error) -> StoreError {
+pub(super) fn unusable(file: &Path, error: &rusqlite::Error) -> StoreError {
     match not_applied(error) {
         StoreError::Corrupt(text) => StoreError::Corrupt(format!("{}: {text}", file.display())),
         other => StoreError::Unavailable(format!("{}: {other}", file.display())),

@@ -3,8 +3,10 @@
 //! Every check comes before the first change, so a refused write leaves nothing to undo inside the transaction it
 //! shares with others. Leaves out transactions.
 
+use super::changes::Changes;
 use super::delete_expired::Purge;
 use super::facts::FactStatements;
+use super::latest::{LatestState, LatestStates};
 use super::schema::{PROBE, slots};
 use super::writer::{Write, WriteOutcome};
 use crate::compare_and_set::{
@@ -24,7 +26,9 @@ pub(super) struct WriterStatements<'c> {
     find: Statement<'c>,
     find_tombstone: Statement<'c>,
     insert: Statement<'c>,
-    update: Statement<'c>,
+    pub changes: Changes<'c>,
+    pub begin: Statement<'c>,
+    pub commit: Statement<'c>,
     put_contact: Statement<'c>,
     put_decision: Statement<'c>,
     put_plan: Statement<'c>,
@@ -65,10 +69,23 @@ struct CustomerSlot {
     /// `None` when nobody is there and every key of the hash is taken.
     key: Option<i64>,
     stored: StoredVersion,
+    /// Where the row is behind.
+    latest: Option<LatestState>,
+}
+
+impl CustomerSlot {
+    fn behind(key: i64, state: LatestState) -> CustomerSlot {
+        let stored = StoredVersion::Customer { fence: state.stored.fence, revision: state.stored.revision };
+        CustomerSlot { key: Some(key), stored, latest: Some(state) }
+    }
 }
 
 impl<'c> WriterStatements<'c> {
-    pub(super) fn prepare(conn: &'c Connection) -> Result<WriterStatements<'c>> {
+    pub(super) fn prepare(
+        conn: &'c Connection,
+        latest: &'c LatestStates,
+        changes_bytes_max: usize,
+    ) -> Result<WriterStatements<'c>> {
         Ok(WriterStatements {
             find: conn
                 .prepare("select key, id, fence, revision from customers where key between ?1 and ?2")?,
@@ -76,8 +93,9 @@ impl<'c> WriterStatements<'c> {
             insert: conn.prepare(
                 "insert into customers(key, id, fence, revision, snapshot) values(?1,?2,?3,?4,?5)",
             )?,
-            update: conn
-                .prepare("update customers set fence = ?2, revision = ?3, snapshot = ?4 where key = ?1")?,
+            changes: Changes::prepare(conn, latest, changes_bytes_max)?,
+            begin: conn.prepare("begin immediate")?,
+            commit: conn.prepare("commit")?,
             put_contact: conn
                 .prepare("insert or replace into contacts(customer, at_ms, id, body) values(?1,?2,?3,?4)")?,
             put_decision: conn
@@ -162,6 +180,7 @@ impl<'c> WriterStatements<'c> {
                 self.delete_evidence_table.execute([id])?;
                 Ok(Ok(WriteOutcome::Written))
             }
+            Write::Fold { rows_max } => self.changes.fold(*rows_max).map(|()| Ok(WriteOutcome::Written)),
             Write::Probe => self.probe.execute([]).map(|_| Ok(WriteOutcome::Written)),
             Write::Forget(before) => Ok(Ok(WriteOutcome::Forgotten(self.purge.step(*before)?))),
             Write::Rewrite => Ok(Err(StoreError::Unavailable("the file is written anew by itself".into()))),
@@ -184,12 +203,12 @@ impl<'c> WriterStatements<'c> {
         let (fence, revision) = (save.fence.0 as i64, save.revision as i64);
         match place.stored {
             StoredVersion::Customer { .. } => {
-                self.update.execute(params![key, fence, revision, &save.snapshot[..]])?
+                self.changes.save(key, place.latest, save)?;
             }
             StoredVersion::Nothing | StoredVersion::Erased(_) => {
-                self.insert.execute(params![key, &*save.customer.id, fence, revision, &save.snapshot[..]])?
+                self.insert.execute(params![key, &*save.customer.id, fence, revision, &save.snapshot[..]])?;
             }
-        };
+        }
         for row in &save.contacts {
             self.put_contact.execute(params![key, row.at_ms, row.contact_id, &row.body[..]])?;
         }
@@ -221,6 +240,7 @@ impl<'c> WriterStatements<'c> {
         let (StoredVersion::Customer { .. }, Some(key)) = (place.stored, place.key) else {
             return Ok(Ok(WriteOutcome::Erased(Erasure::default())));
         };
+        self.changes.erase(key)?;
         Ok(Ok(WriteOutcome::Erased(Erasure {
             contacts: self.delete_contacts.execute([key])? as u64,
             decisions: self.delete_decisions.execute([key])? as u64,
@@ -233,16 +253,23 @@ impl<'c> WriterStatements<'c> {
     /// so their fences grow together.
     fn find(&mut self, customer: &CustomerKey) -> Result<CustomerSlot> {
         let (first, last) = slots(customer.hash);
+        if let Some(state) = self.changes.latest(first).filter(|state| state.id == customer.id) {
+            return Ok(CustomerSlot::behind(first, state));
+        }
         let mut free = first;
         let mut rows = self.find.query([first, last])?;
         while let Some(row) = rows.next()? {
             let key: i64 = row.get(0)?;
             if row.get_ref(1)?.as_bytes()? == customer.id.as_bytes() {
+                if let Some(state) = self.changes.latest(key) {
+                    return Ok(CustomerSlot::behind(key, state));
+                }
                 let fence = Fence(row.get::<_, i64>(2)? as u64);
                 let revision = row.get::<_, i64>(3)? as u64;
                 return Ok(CustomerSlot {
                     key: Some(key),
                     stored: StoredVersion::Customer { fence, revision },
+                    latest: None,
                 });
             }
             free += i64::from(key == free);
@@ -252,7 +279,7 @@ impl<'c> WriterStatements<'c> {
             self.find_tombstone.query_row([customer.hash as i64], |row| row.get::<_, i64>(0)).optional()?;
         let stored =
             erased.map_or(StoredVersion::Nothing, |fence| StoredVersion::Erased(Fence(fence as u64)));
-        Ok(CustomerSlot { key: (free <= last).then_some(free), stored })
+        Ok(CustomerSlot { key: (free <= last).then_some(free), stored, latest: None })
     }
 
     fn put_playbook(&mut self, row: &PlaybookRow) -> Result<Result<WriteOutcome, StoreError>> {

@@ -19,6 +19,11 @@ use std::sync::Arc;
 use tokio::sync::oneshot;
 use tracing::error;
 
+/// Rows that a step of folding may write, if the group before it was smaller: other writes wait for about a millisecond.
+const FOLDED_ROWS_MIN: usize = 24;
+/// The same when nobody waits.
+const FOLDED_ROWS_AT_END: usize = 4_096;
+
 /// One thing to make durable.
 pub(super) enum Write {
     Save(Save),
@@ -55,6 +60,10 @@ pub(super) enum Write {
     },
     DeleteEvidenceTable(String),
     Forget(RowsBefore),
+    /// Moves the oldest changes into their customers' rows.
+    Fold {
+        rows_max: usize,
+    },
     /// Changes nothing, and shows whether the disk takes a write.
     Probe,
     /// The whole file anew, without the space of what was deleted: by itself, outside every group.
@@ -81,6 +90,7 @@ impl Write {
             | Write::PutEvidenceTable { .. }
             | Write::DeleteEvidenceTable(_)
             | Write::Forget(_)
+            | Write::Fold { .. }
             | Write::Probe
             | Write::Rewrite => i64::MIN,
         }
@@ -121,6 +131,7 @@ pub(super) struct QueuedWrite {
 /// Runs until the queue is closed and empty. If it ends early, nobody is left waiting.
 pub(super) fn run(
     conn: &Connection,
+    mut statements: WriterStatements<'_>,
     queue: &Queue<QueuedWrite>,
     checkpoints: &Checkpoints,
     marker: &ErasureMarker,
@@ -128,21 +139,43 @@ pub(super) fn run(
     group_max: usize,
 ) {
     let _abandon = AbandonAtEnd(queue);
-    let mut statements = match WriterStatements::prepare(conn) {
-        Ok(statements) => statements,
-        Err(error) => return error!(%error, "the writer could not start"),
-    };
     while let Some((group, left)) = queue.take(group_max) {
         metrics::set_waiting(left);
         let is_rewrite = |waiting: &QueuedWrite| matches!(waiting.write, Write::Rewrite);
         let (rewrites, group): (Vec<_>, Vec<_>) = group.into_iter().partition(is_rewrite);
         if !group.is_empty() {
+            let rows_max = group.len().max(FOLDED_ROWS_MIN);
             commit_and_answer(conn, &mut statements, group, checkpoints, marker, disk);
+            if statements.changes.is_full() {
+                fold(conn, &mut statements, rows_max, checkpoints, disk);
+            }
         }
         if !rewrites.is_empty() {
             rewrite(conn, rewrites, checkpoints, marker, disk);
         }
     }
+    // In a closed store the rows say it all.
+    while !statements.changes.is_empty() && fold(conn, &mut statements, FOLDED_ROWS_AT_END, checkpoints, disk)
+    {
+    }
+}
+
+/// Whether a step of folding was made. It has a transaction of its own: its failure is no caller's, and loses nothing.
+fn fold(
+    conn: &Connection,
+    statements: &mut WriterStatements<'_>,
+    rows_max: usize,
+    checkpoints: &Checkpoints,
+    disk: &Disk,
+) -> bool {
+    if disk.is_in_trouble() {
+        return false;
+    }
+    let turn = checkpoints.begin_writing();
+    let answers = commit_group(conn, statements, &[&Write::Fold { rows_max }], disk);
+    drop(turn);
+    checkpoints.note_commit(conn);
+    answers.iter().all(Result::is_ok)
 }
 
 /// Writes the file anew; answered when the log that held the old pages is empty. Erasures are committed by this thread, so
@@ -184,7 +217,10 @@ fn commit_and_answer(
     disk: &Disk,
 ) {
     group.retain(|waiting| !waiting.answer.is_closed());
-    let room = disk.check_room(growth_bytes(conn, statements));
+    let room = match disk.has_room_for(checkpoints.log_bytes()) {
+        true => Ok(()),
+        false => disk.check_room(growth_bytes(conn, statements)),
+    };
     if let Err(error) = &room {
         let (within_reserve, refused) =
             group.into_iter().partition(|waiting| waiting.write.may_use_reserve());
@@ -257,9 +293,15 @@ fn commit_group(
     group: &[&Write],
     disk: &Disk,
 ) -> Vec<WriteResult> {
-    match try_commit(conn, statements, group) {
+    let committed = try_commit(conn, statements, group);
+    match committed {
+        Ok(_) => statements.changes.note_committed(),
+        Err(_) => statements.changes.note_rolled_back(),
+    }
+    match committed {
         Ok(answers) => answers,
         Err(CommitError::AtCommit(error)) => {
+            statements.changes.note_doubt();
             let why = disk.note_trouble(&error.to_string());
             let unknown = StoreError::MaybeApplied(format!("the commit failed: {why}"));
             group.iter().map(|_| Err(unknown.clone())).collect()
@@ -293,13 +335,14 @@ fn try_commit(
     group: &[&Write],
 ) -> Result<Vec<WriteResult>, CommitError> {
     let _rollback = RollbackUnlessCommitted(conn);
-    conn.execute_batch("begin immediate").map_err(CommitError::Before)?;
+    statements.begin.execute([]).map_err(CommitError::Before)?;
+    statements.changes.make_certain().map_err(CommitError::Before)?;
     let answers = group
         .iter()
         .map(|write| statements.apply(write))
         .collect::<Result<_, _>>()
         .map_err(CommitError::Before)?;
-    conn.execute_batch("commit").map_err(|error| match is_cut_short(&error) {
+    statements.commit.execute([]).map_err(|error| match is_cut_short(&error) {
         true => CommitError::Before(error),
         false => CommitError::AtCommit(error),
     })?;
@@ -338,6 +381,7 @@ impl Drop for RollbackUnlessCommitted<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::embedded::latest::LatestStates;
     use crate::embedded::schema::connect_writer;
 
     fn save(id: &str, revision: u64, bytes: usize) -> Write {
@@ -359,7 +403,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let conn = connect_writer(&dir.path().join("store.db"), 1 << 20).unwrap();
         conn.execute_batch(spoil).unwrap();
-        let mut statements = WriterStatements::prepare(&conn).unwrap();
+        let latest = LatestStates::default();
+        let mut statements = WriterStatements::prepare(&conn, &latest, 1 << 20).unwrap();
         let group: Vec<&Write> = group.iter().collect();
         let answers = commit_group(&conn, &mut statements, &group, &Disk::of(dir.path(), 0));
         drop(statements);
