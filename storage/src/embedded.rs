@@ -37,6 +37,7 @@ use queue::{Queue, Urgency};
 use readers::{QueuedRead, Reader};
 use rusqlite::Connection;
 use statements::WriterStatements;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread::JoinHandle;
@@ -88,6 +89,8 @@ struct StoreThreads {
     writer: JoinHandle<()>,
     readers: Vec<JoinHandle<()>>,
     checkpoint: JoinHandle<Result<(), StoreError>>,
+    /// Outlives the connections: to close a file ends all locks that the process has on it.
+    _main_file: Arc<File>,
     /// Let go of last.
     _directory: Directory,
 }
@@ -223,16 +226,19 @@ impl Embedded {
         checkpointer: Connection,
         options: &EmbeddedOptions,
     ) -> Result<StoreThreads, StoreError> {
+        let unopened = |error| StoreError::Unavailable(format!("{}: {error}", self.file.display()));
+        let main_file = Arc::new(File::open(&self.file).map_err(unopened)?);
         let latest = Arc::<LatestStates>::default();
         let writer = self.spawn_writer(writer, latest.clone(), *options)?;
-        let checkpoints = self.checkpoints.clone();
-        let checkpoint = spawn("storage-checkpoint", move || checkpoint::run(&checkpointer, &checkpoints))?;
+        let (checkpoints, flushed) = (self.checkpoints.clone(), main_file.clone());
+        let checkpoint =
+            spawn("storage-checkpoint", move || checkpoint::run(&checkpointer, &flushed, &checkpoints))?;
         let serve = |conn: Connection| {
             let (reads, latest) = (self.reads.clone(), latest.clone());
             spawn("storage-reader", move || readers::run(&conn, &latest, &reads))
         };
         let readers = readers.into_iter().map(serve).collect::<Result<_, _>>()?;
-        Ok(StoreThreads { writer, readers, checkpoint, _directory: directory })
+        Ok(StoreThreads { writer, readers, checkpoint, _main_file: main_file, _directory: directory })
     }
 
     /// Returns when the writer has read the changes that a crash left: no reader is there before.

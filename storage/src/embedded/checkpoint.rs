@@ -12,6 +12,7 @@ use super::writer::{WriteOutcome, WriteResult};
 use crate::metrics::{self, Stopwatch};
 use crate::{EmbeddedOptions, StoreError};
 use rusqlite::{Connection, Row};
+use std::fs::File;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -295,7 +296,7 @@ impl Checkpoints {
 }
 
 /// Runs until closed. The answer is that of the last checkpoint: was the log emptied at the end?
-pub(super) fn run(conn: &Connection, checkpoints: &Checkpoints) -> Result<(), StoreError> {
+pub(super) fn run(conn: &Connection, main_file: &File, checkpoints: &Checkpoints) -> Result<(), StoreError> {
     let _answer_all = AnswerAllAtEnd(checkpoints);
     let (mut emptied_at, mut setbacks) = (0, SetbackRow::default());
     loop {
@@ -305,7 +306,7 @@ pub(super) fn run(conn: &Connection, checkpoints: &Checkpoints) -> Result<(), St
             true => conn.busy_timeout(BUSY_TIMEOUT).map_err(|error| failed(&error)),
             false => Ok(()),
         };
-        let outcome = outcome.and_then(|()| checkpoint(conn, checkpoints, round.checkpoint));
+        let outcome = outcome.and_then(|()| checkpoint(conn, main_file, checkpoints, round.checkpoint));
         match &outcome {
             Ok(()) => {
                 setbacks = SetbackRow::default();
@@ -350,9 +351,14 @@ fn tell(conn: &Connection, setback: &Setback, lasted: Duration) {
 }
 
 /// First beside the writer, so that it waits for little: what was committed in the meantime.
-fn checkpoint(conn: &Connection, checkpoints: &Checkpoints, kind: Checkpoint) -> Result<(), Setback> {
+fn checkpoint(
+    conn: &Connection,
+    main_file: &File,
+    checkpoints: &Checkpoints,
+    kind: Checkpoint,
+) -> Result<(), Setback> {
     let watch = Stopwatch::start();
-    let outcome = run_checkpoint(conn, Checkpoint::Beside).and_then(|beside| {
+    let outcome = copy_beside(conn, main_file).and_then(|beside| {
         // Who reads an older state than what is to be copied now would only keep the writer waiting.
         if beside.pending_bytes >= checkpoints.pending_bytes_max {
             return Err(Setback::Reader);
@@ -360,6 +366,8 @@ fn checkpoint(conn: &Connection, checkpoints: &Checkpoints, kind: Checkpoint) ->
         if kind == Checkpoint::Beside {
             return Ok(());
         }
+        // What came meanwhile is less, and less again comes during this.
+        copy_beside(conn, main_file)?;
         let _writer_waits = checkpoints.pause_writer();
         match run_checkpoint(conn, kind)?.is_complete {
             true => Ok(()),
@@ -368,6 +376,14 @@ fn checkpoint(conn: &Connection, checkpoints: &Checkpoints, kind: Checkpoint) ->
     });
     metrics::record_checkpoint(watch.elapsed());
     outcome
+}
+
+/// SQLite flushes the main file only when a checkpoint reaches the end of the log. Under load that is when the writer waits: it would
+/// wait for the pages of all checkpoints before.
+fn copy_beside(conn: &Connection, main_file: &File) -> Result<CheckpointProgress, Setback> {
+    let progress = run_checkpoint(conn, Checkpoint::Beside)?;
+    main_file.sync_data().map_err(|error| Setback::Failed(error.to_string()))?;
+    Ok(progress)
 }
 
 /// How far a checkpoint came.
