@@ -8,11 +8,14 @@ use crate::base::unreadable::Unreadable;
 use crate::customer::packed::{SectionReader, put_unsigned};
 use crate::customer::section::{Section, SectionBytes, SectionFormat};
 use serde::{Deserialize, Serialize, Serializer};
+use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet};
-use xxhash_rust::xxh3::Xxh3;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// Hashes that one call leaves among those of responses at most: its id, what came under it, and what it answers.
 const HASHES_PER_CALL: usize = 3;
+/// Room for the hashes of one turn, so that a ring is not moved to take them.
+const SPARE_BYTES: usize = 64;
 
 /// Recent ids as 64-bit hashes, oldest first: two of 4,096 ids share one once in 10^12 customers.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -44,7 +47,8 @@ impl Serialize for RecentHashes {
 impl RecentHashes {
     fn knows(&self, hash: u64) -> bool {
         let bytes = hash.to_le_bytes();
-        self.hashes.chunks_exact(8).any(|known| known == bytes)
+        // Most ids are new: without a way out, many are compared at once.
+        self.hashes.as_chunks::<8>().0.iter().fold(false, |is_known, known| is_known | (*known == bytes))
     }
 
     fn record(&mut self, hash: u64, now: Timestamp, ids_max: usize) {
@@ -127,7 +131,9 @@ impl RecentHashes {
             ring.hours.push((hour, count));
         }
         let bytes = hash_count.checked_mul(8).ok_or_else(|| input.wrong("a count is too large"))?;
-        ring.hashes = input.take(bytes)?.to_vec();
+        let hashes = input.take(bytes)?;
+        ring.hashes.reserve_exact(bytes + bytes.min(SPARE_BYTES));
+        ring.hashes.extend_from_slice(hashes);
         Ok(ring)
     }
 }
@@ -227,12 +233,12 @@ const CONTENTS_OF: u64 = !(u32::MAX as u64);
 
 /// Each part with its length, so that no two lists of parts read the same.
 fn hash_of(parts: &[&str]) -> u64 {
-    let mut hasher = Xxh3::new();
+    let mut bytes = SmallVec::<[u8; 256]>::new();
     for part in parts {
-        hasher.update(&(part.len() as u64).to_le_bytes());
-        hasher.update(part.as_bytes());
+        bytes.extend_from_slice(&(part.len() as u64).to_le_bytes());
+        bytes.extend_from_slice(part.as_bytes());
     }
-    hasher.digest()
+    xxh3_64(&bytes)
 }
 
 /// What came under an id, as far as it is remembered: 32 bits tell a repeat from another call under the same id.
@@ -341,6 +347,17 @@ impl RecentIds {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Stored rings hold hashes that were taken piece by piece.
+    #[test]
+    fn an_id_of_any_length_has_the_hash_that_is_stored() {
+        for length in 0..600_usize {
+            let (id, mut hasher) = ("e".repeat(length), xxhash_rust::xxh3::Xxh3::new());
+            hasher.update(&(length as u64).to_le_bytes());
+            hasher.update(id.as_bytes());
+            assert_eq!(hash_of(&[&id]), hasher.digest());
+        }
+    }
 
     #[test]
     fn an_event_is_known_for_48_hours_or_4096_newer_ones() {

@@ -76,7 +76,8 @@ pub async fn call<E: Entries>(
                 ask.customer = via.alias;
             }
             Reply::Elsewhere(Elsewhere::Unfinished(unfinished)) => {
-                merge::settle(entries, unfinished.clone()).await?;
+                // Boxed: every call would carry room for it.
+                Box::pin(merge::settle(entries, unfinished.clone())).await?;
                 (ask.customer, ask.via) = (customer.clone(), None);
             }
             _ => return Ok(answer),

@@ -119,7 +119,7 @@ pub async fn admit(services: &Services, request: &mut ServiceRequest) -> Result<
 pub async fn identify(services: &Services, secret: &str) -> Result<Arc<KnownToken>, NotGood> {
     let is_signed = || secret.matches('.').count() == 2;
     match (services.access.check(secret), &services.sign_on) {
-        (Err(NotGood::Unknown), Some(sign_on)) if is_signed() => sign_on.check(secret).await,
+        (Err(NotGood::Unknown), Some(sign_on)) if is_signed() => Box::pin(sign_on.check(secret)).await,
         (known, _) => known,
     }
 }
@@ -159,7 +159,7 @@ pub async fn pass_right(
     };
     if let (Some(entry), Some(services)) = (entry, services) {
         let entry = end_entry(entry, &response, Time((services.clock)()));
-        services.audit.keep(entry).await;
+        Box::pin(services.audit.keep(entry)).await;
     }
     Ok(response)
 }

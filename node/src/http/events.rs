@@ -59,13 +59,14 @@ pub async fn post(
     if mode == ContentMode::Stream {
         let mut lines = LineReader::new(payload, &services.options, &services.waiting_bytes);
         while let Some(batch) = lines.next_batch().await? {
-            apply_events(&services, batch, &mut tally, None).await?;
+            // Boxed, as all that a single event does without: it would carry room for them, and be moved with it.
+            Box::pin(apply_events(&services, batch, &mut tally, None)).await?;
         }
         return tally.answer();
     }
     let body = request::read_body(&request, &services, payload, services.options.body_bytes_max).await?;
     match mode {
-        ContentMode::Batch => apply_batch(&services, body, &mut tally).await?,
+        ContentMode::Batch => Box::pin(apply_batch(&services, body, &mut tally)).await?,
         ContentMode::Binary => {
             let event = read_binary(&services, request.headers(), body).await?;
             apply_event(&services, BodyEvent::from_event(0, event), &mut tally).await;
@@ -237,7 +238,7 @@ async fn apply_event(services: &Services, BodyEvent { index, event }: BodyEvent,
         Ok((customer, event)) => {
             let mut results = EventResults::of_one(index, &event);
             if event.kind == RETIRED_EVENT {
-                results.add_reply(retire(services, &customer, &event).await);
+                results.add_reply(Box::pin(retire(services, &customer, &event)).await);
                 return tally.add(results);
             }
             let command = Command::Events(vec![event]);

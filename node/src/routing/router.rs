@@ -199,7 +199,7 @@ impl Entries for AdmittedCall<'_> {
         loop {
             let attempt = match owner.node == *self.router.node.ownership().node() {
                 true => self.ask_this_node(call.clone(), owner.epoch).await,
-                false => self.ask_other_node(call.clone(), &owner).await,
+                false => Box::pin(self.ask_other_node(call.clone(), &owner)).await,
             };
             let (error, hint) = match attempt {
                 Ok(answer) => return Ok(answer),

@@ -66,7 +66,7 @@ impl<'de> Deserialize<'de> for CloudEvent {
             fn visit_map<A: MapAccess<'de>>(self, mut access: A) -> Result<CloudEvent, A::Error> {
                 let mut event = CloudEvent::default();
                 let (mut seen, mut extensions) = ([false; 9], BTreeSet::new());
-                while let Some(name) = access.next_key::<Cow<str>>()? {
+                while let Some(AttributeName(name)) = access.next_key()? {
                     let twice = || A::Error::custom("the attribute is given twice; keep one of them");
                     let (place, attribute) = match &*name {
                         "specversion" => (0, &mut event.specversion),
@@ -112,6 +112,10 @@ impl<'de> Deserialize<'de> for CloudEvent {
         deserializer.deserialize_map(EventVisitor)
     }
 }
+
+/// Not copied out of the body, unless it is written with escapes.
+#[derive(Deserialize)]
+struct AttributeName<'a>(#[serde(borrow)] Cow<'a, str>);
 
 /// The data of an event.
 #[derive(Debug, Deserialize)]

@@ -99,10 +99,10 @@ impl Scylla {
         }
         let base = match self.known_base(save) {
             Some(base) => base,
-            None => self.read_base(save).await?,
+            None => Box::pin(self.read_base(save)).await?,
         };
         let Some(row) = &save.facts else { return self.write_turn(save, base, None).await };
-        let facts = self.announce(save, row).await?;
+        let facts = Box::pin(self.announce(save, row)).await?;
         let place = FactPlace { at_us: facts.at_us, log: facts.log };
         let written = self.write_turn(save, base, Some(place)).await;
         match &written {

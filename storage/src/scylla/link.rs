@@ -171,7 +171,7 @@ impl Link {
                 for statement in statements {
                     batch.append_statement((*statement).clone());
                 }
-                self.session.batch(&batch, values).await
+                Box::pin(self.session.batch(&batch, values)).await
             }
         };
         result.map(drop).map_err(|error| outcome::of_write(&error))
