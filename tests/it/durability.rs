@@ -7,6 +7,8 @@
 mod ledger;
 mod channel;
 mod facts;
+#[cfg(target_os = "linux")]
+mod power;
 
 pub use channel::question;
 
@@ -34,6 +36,10 @@ fn twenty_kills_lose_nothing_that_was_acknowledged() {
 
 /// Kills the nodes of a home so many times while channels talk to them, and compares.
 pub fn kills_lose_nothing(home: &Home, kills: usize) {
+    crashes_lose_nothing(home, kills, || ());
+}
+
+fn crashes_lose_nothing(home: &Home, kills: usize, after_kill: impl Fn()) {
     let mut chance = Chance::of_this_run("durability");
     let desk = Desk::new();
     let ledgers = talk_while(&desk, || {
@@ -42,6 +48,7 @@ pub fn kills_lose_nothing(home: &Home, kills: usize) {
             desk.move_to(node.client());
             answers(&desk, 1 + chance.below(ANSWERS_PER_LIFE_MAX));
             node.kill();
+            after_kill();
         }
     });
     let node = home.start();
