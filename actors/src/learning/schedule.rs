@@ -6,8 +6,8 @@
 pub const BETWEEN_TABLES_MS: u64 = 2_000;
 /// What was counted is in a table after this long at most, however little it is, in milliseconds: 60 s.
 pub const TABLE_WAITS_MS_MAX: u64 = 60_000;
-/// The same once much has been counted, in milliseconds: a quarter of an hour. Tables of a year take half a gigabyte then.
-const LATE_TABLE_WAITS_MS_MAX: u64 = 900_000;
+/// The same once much has been counted, in milliseconds: half an hour. The tables of a year stay below a gigabyte then.
+const LATE_TABLE_WAITS_MS_MAX: u64 = 1_800_000;
 /// So many changes are much.
 const MUCH: u64 = 10_000;
 /// Less than this share of new outcomes moves a prior by less than anybody would notice.
@@ -37,7 +37,7 @@ mod tests {
         check(2_000, 10, 1_000, true);
         check(60_000, 1, 9_999, true);
         check(60_000, 1, 1_000_000, false);
-        check(900_000, 1, 1_000_000, true);
+        check(1_800_000, 1, 1_000_000, true);
         check(u64::MAX, 0, 1_000, false);
     }
 }
