@@ -6,6 +6,9 @@
 //! same turns without writing their facts. Budget: 15 % more CPU. `--only with` and `--only without` take `--turns N` on
 //! one side, for tools that count instructions; `--test` takes a few turns and judges nothing.
 
+#[path = "facts/sample.rs"]
+mod sample;
+
 use actors::base::consent::{ConsentRecord, ConsentState};
 use actors::base::customer_id::CustomerId;
 use actors::base::question::{DecisionRequest, Direction};
@@ -18,11 +21,10 @@ use actors::customer::fact;
 use actors::customer::snapshot::Snapshot;
 use actors::customer::trace::row_with_steps;
 use actors::learning::active::Active;
-use actors::playbook::Dictionary;
-use actors::playbook::compile::compile;
 use actors::{Name, Timestamp};
 use benches::cpu_seconds;
 use futures_util::future::join_all;
+use sample::playbook;
 use std::process::ExitCode;
 use std::sync::Arc;
 use storage::{
@@ -70,21 +72,6 @@ fn main() -> ExitCode {
 
 fn start() -> Timestamp {
     Timestamp::parse("2026-11-10T12:00:00Z").expect("a time")
-}
-
-fn playbook() -> Arc<actors::playbook::Playbook> {
-    let dir = concat!(env!("CARGO_MANIFEST_DIR"), "/../playbooks/telco");
-    let mut files: Vec<(String, String)> = std::fs::read_dir(dir)
-        .expect("the sample playbook")
-        .map(|entry| entry.expect("a file").path())
-        .filter(|path| path.extension().is_some_and(|ending| ending == "yaml"))
-        .map(|path| (path.display().to_string(), std::fs::read_to_string(&path).expect("text")))
-        .collect();
-    files.sort();
-    match compile(&files, &Dictionary::default()) {
-        Ok(compiled) => Arc::new(compiled.playbook),
-        Err(mistakes) => panic!("{}", mistakes[0]),
-    }
 }
 
 /// A customer as its shard keeps it between two turns.

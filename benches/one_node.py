@@ -56,7 +56,8 @@ class Node:
         return {row["operation"]: row for row in report["operations"]}
 
     def half_load(self, *words):
-        """Half of the calls that it answers in a second."""
+        """Half of the calls that it answers in a second, once it is warm."""
+        self.load("--seconds", 15, *words)
         rate = int(sum(row["a_second"] for row in self.load("--seconds", 15, *words).values()) / 2)
         print(f"half load: {rate} calls a second, 30 % of them decisions", flush=True)
         return rate

@@ -1,0 +1,20 @@
+//! The sample playbook.
+
+use actors::playbook::Dictionary;
+use actors::playbook::compile::compile;
+use std::sync::Arc;
+
+pub fn playbook() -> Arc<actors::playbook::Playbook> {
+    let dir = concat!(env!("CARGO_MANIFEST_DIR"), "/../playbooks/telco");
+    let mut files: Vec<(String, String)> = std::fs::read_dir(dir)
+        .expect("the sample playbook")
+        .map(|entry| entry.expect("a file").path())
+        .filter(|path| path.extension().is_some_and(|ending| ending == "yaml"))
+        .map(|path| (path.display().to_string(), std::fs::read_to_string(&path).expect("text")))
+        .collect();
+    files.sort();
+    match compile(&files, &Dictionary::default()) {
+        Ok(compiled) => Arc::new(compiled.playbook),
+        Err(mistakes) => panic!("{}", mistakes[0]),
+    }
+}

@@ -1,0 +1,91 @@
+//! What do the tables of a year of learning take, if none is ever deleted?
+//!
+//! Size: the sample playbook on one node, every offer shown in each of its channels between any two tables, a million showings a day; a model
+//! over 256 questions. Two weeks are played, and the second stands for the rest of the year. Baseline: the same tables, whole. Budget: 1 GB.
+
+#[path = "facts/sample.rs"]
+mod sample;
+
+use actors::Timestamp;
+use actors::learning::audience::Showing;
+use actors::learning::forest::Forest;
+use actors::learning::gate::Standing;
+use actors::learning::schedule::table_is_due;
+use actors::learning::upper::UpperRungs;
+use actors::learning::{EvidenceTable, InteractionTable, Lesson, OutcomeChange, OutcomeCounts, Outcomes};
+use actors::playbook::{Playbook, TagNumber, TagValue};
+use actors::serving::tables::Chain;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use storage::{EvidenceStore, Memory};
+
+const SHOWINGS_A_MINUTE: u64 = 700;
+const WEEK_MINUTES: u64 = 7 * 24 * 60;
+/// One a day, and one whenever outcomes have grown by a fiftieth.
+const MODELS_A_YEAR: usize = 365 + 750;
+
+fn drawn(of: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    of.hash(&mut hasher);
+    hasher.finish()
+}
+
+fn showing(playbook: &Playbook, number: u64, now: Timestamp) -> OutcomeChange {
+    let offer = &playbook.offers[drawn((number, 0)) as usize % playbook.offers.len()];
+    let is_open = |channel: &&_| offer.channels.is_empty() || offer.channels.contains(channel);
+    let channels: Vec<_> = playbook.channels.keys().filter(is_open).collect();
+    let channel = channels[drawn((number, 1)) as usize % channels.len()].clone();
+    let silent_at = offer.answer_within_ms(&channel).map(|within_ms| Showing::silent_at(now, within_ms));
+    let answer = drawn((number, 2)) % 100;
+    OutcomeChange {
+        offer: offer.id.clone(),
+        channel,
+        outcomes: Outcomes::new(1, i64::from(answer < 10), i64::from(answer < 4)),
+        showing: Showing { lean: (drawn((number, 3)) % 2_000) as f64 / 1_000.0 - 0.5, silent_at },
+    }
+}
+
+/// Bytes of a year's tables of counts: as they are stored, and whole.
+async fn counts_bytes(playbook: &Playbook, minutes: u64) -> [usize; 2] {
+    let (store, mut chain, mut counts) = (Memory::new(), Chain::default(), OutcomeCounts::default());
+    let (mut bytes, mut last) = ([0; 2], 0);
+    for minute in 1..=minutes {
+        let now = Timestamp::from_ms(1_800_000_000_000 + minute as i64 * 60_000);
+        for _ in 0..SHOWINGS_A_MINUTE {
+            counts.add(&showing(playbook, counts.changes(), now));
+        }
+        if table_is_due((minute - last) * 60_000, (minute - last) * SHOWINGS_A_MINUTE, counts.changes()) {
+            last = minute;
+            counts.settle(now);
+            let table = EvidenceTable::freeze(counts.clone());
+            chain.put(&store, table.id(), table.bytes(), now).await.expect("stored");
+            let stored = store.evidence_table(table.id()).await.expect("read").expect("there");
+            let weeks = if minute > WEEK_MINUTES { 51 } else { 1 };
+            bytes = [bytes[0] + weeks * stored.len(), bytes[1] + weeks * table.bytes().len()];
+        }
+    }
+    bytes
+}
+
+fn model_bytes(playbook: &Playbook, outcomes: u64) -> usize {
+    let now = Timestamp::from_ms(0);
+    let lesson = |number: u64| {
+        let OutcomeChange { offer, channel, .. } = showing(playbook, number, now);
+        let value = |tag: u32| drawn((number, tag, 0)) % 100;
+        let tags = (0..40).map(|tag| (TagNumber(tag), TagValue::Int(value(tag) as i64))).collect();
+        let accepted = value((drawn(&offer) % 40) as u32) > value(40);
+        Lesson { offer, channel, tags, accepted, ..Lesson::default() }
+    };
+    let lessons: Vec<Lesson> = (0..outcomes).map(lesson).collect();
+    let lessons: Vec<&Lesson> = lessons.iter().collect();
+    let upper = UpperRungs { forest: Some(Forest::learn(&lessons)), ..UpperRungs::default() };
+    InteractionTable::learn(&lessons, outcomes, now, Standing::default(), upper).bytes().len()
+}
+
+fn main() {
+    let is_quick = std::env::args().any(|arg| arg == "--test");
+    let (minutes, outcomes) = if is_quick { (5, 50) } else { (2 * WEEK_MINUTES, 50_000) };
+    let (playbook, runtime) = (sample::playbook(), tokio::runtime::Runtime::new().expect("threads"));
+    let [stored, whole] = runtime.block_on(counts_bytes(&playbook, minutes)).map(|bytes| bytes / 1_000_000);
+    let models = model_bytes(&playbook, outcomes) * MODELS_A_YEAR / 1_000_000;
+    println!("a year: {stored} MB of counts ({whole} MB if they were whole), {models} MB of models");
+}
