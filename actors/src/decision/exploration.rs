@@ -1,8 +1,9 @@
 //! Which offer an exploring decision puts first, and how likely each offer was at its place.
 //!
 //! While the first rung decides, the best are drawn evenly. The learned model draws by inverse gaps (Foster and Rakhlin 2020): the
-//! further an offer lies behind the best, and the more is known, the more rarely it is tried. One draw in ten goes to any offer that
-//! may be shown, so that each is reached in the end. Every draw replays: it is made from the decision's id.
+//! further an offer lies behind the best, and the more is known, the more rarely it is tried. An offer with so few outcomes that its gap may
+//! be chance is tried more often: one bad start would bury it. One draw in ten goes to any offer that may be shown, so that each is
+//! reached in the end. Every draw replays: it is made from the decision's id.
 
 use crate::base::limits::ITEMS_MAX;
 use crate::decision::Selection;
@@ -15,6 +16,8 @@ use smallvec::SmallVec;
 const ANY_SHARE: f64 = 0.1;
 /// How fast draws narrow down to the best: this times the root of the outcomes learned from.
 const NARROWING: f64 = 10.0;
+/// An offer without outcomes is as well known as one with so many: it starts from the others.
+const OUTCOMES_AT_START: f64 = 20.0;
 
 /// The draws of one decision.
 #[derive(Debug)]
@@ -42,9 +45,16 @@ impl Draw {
         let known = learned.model.outcomes(&case.facts.request.channel);
         let narrow = NARROWING * (known as f64).sqrt();
         let gap = |one: &ScoredOffer| (best.propensity * (1.0 - one.priority / best.priority)).max(0.0);
-        let mut by_gap: SmallVec<[f64; ITEMS_MAX]> =
-            list.iter().map(|one| 1.0 / (list.len() as f64 + narrow * gap(one))).collect();
-        by_gap[0] = 1.0 - by_gap[1..].iter().sum::<f64>();
+        let with_outcomes = |one: &ScoredOffer| Some((*one, learned.model.outcomes_of(one.ix)?));
+        let chance = |one: &ScoredOffer| {
+            let doubt =
+                with_outcomes(best).zip(with_outcomes(one)).map_or(0.0, |(best, one)| doubt(best, one));
+            doubt.max(1.0 / (list.len() as f64 + narrow * gap(one)))
+        };
+        let mut by_gap: SmallVec<[f64; ITEMS_MAX]> = list.iter().map(chance).collect();
+        let others: f64 = by_gap[1..].iter().sum();
+        by_gap.iter_mut().for_each(|chance| *chance /= others.max(1.0));
+        by_gap[0] = (1.0 - others).max(0.0);
         let each_beyond = ANY_SHARE / may_be_shown.max(list.len()) as f64;
         let chances = by_gap.iter().map(|chance| (1.0 - ANY_SHARE) * chance + each_beyond).collect();
         let beyond = each_beyond * may_be_shown.saturating_sub(list.len()) as f64;
@@ -112,9 +122,35 @@ impl Draw {
     }
 }
 
+/// How well the gap between two offers, each with the count of its outcomes, may be chance: 1 where there is none, and falling like the
+/// bell curve with its standard errors.
+fn doubt(best: (ScoredOffer, u32), other: (ScoredOffer, u32)) -> f64 {
+    let variance = |(one, outcomes): (ScoredOffer, u32)| {
+        one.priority.powi(2) * (1.0 / one.propensity - 1.0) / (f64::from(outcomes) + OUTCOMES_AT_START)
+    };
+    let gap = (best.0.priority - other.0.priority).max(0.0);
+    (-gap * gap / (2.0 * (variance(best) + variance(other)))).exp()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_gap_is_doubted_while_either_offer_has_few_outcomes() {
+        let check = |best: (f64, u32), other: (f64, u32), expected: f64| {
+            let known = |(propensity, outcomes): (f64, u32)| {
+                let (context_weight, value, lever, priority) = (1.0, 7.0, 1.0, 7.0 * propensity);
+                (ScoredOffer { ix: 0, propensity, context_weight, value, lever, priority }, outcomes)
+            };
+            let doubt = doubt(known(best), known(other));
+            assert!((doubt - expected).abs() < 1e-3, "{best:?} {other:?}: {doubt}");
+        };
+        check((0.4, 5_000), (0.4, 5_000), 1.0);
+        check((0.4, 5_000), (0.3, 0), 0.623);
+        check((0.4, 0), (0.3, 5_000), 0.660);
+        check((0.4, 5_000), (0.3, 5_000), 0.0);
+    }
 
     /// Draws as many decisions as it takes, and counts where each offer was shown.
     #[test]

@@ -87,6 +87,7 @@ impl InteractionTable {
             let own = &weights.offers[*number as usize];
             (Name::clone(offer), ((own.start * STEPS).round() as i32, own.own.iter().map(short).collect()))
         });
+        let outcomes_of = numbers.values().map(|number| most[*number as usize].1).collect();
         let body = InteractionBody {
             start: (weights.start * STEPS).round() as i32,
             shared: weights.shared.iter().map(short).collect(),
@@ -97,7 +98,7 @@ impl InteractionTable {
             standing,
             traits,
         };
-        InteractionTable::freeze(body, UpperRungs { touchpoints, ..upper })
+        InteractionTable::freeze(body, UpperRungs { touchpoints, outcomes_of, ..upper })
     }
 
     /// Freezes weights, and the rungs above.

@@ -36,6 +36,8 @@ pub struct OfferModel {
     touchpoints: Vec<(Name, WeightRow)>,
     /// By place in the playbook: what the offer answers the trees.
     of_offers: Box<[OfferAnswers]>,
+    /// By place in the playbook: outcomes of the offer. Empty where the table does not say.
+    outcomes_of: Box<[u32]>,
 }
 
 /// What a customer answers a model.
@@ -63,7 +65,8 @@ impl OfferModel {
         let of_offers = forest.map_or_else(Box::default, |forest| {
             playbook.offers.iter().map(|offer| forest.ask_offer(offer)).collect()
         });
-        OfferModel { scorer, rows, row_of, touchpoints, of_offers, table }
+        let outcomes_of = outcomes_by_place(playbook, &table);
+        OfferModel { scorer, rows, row_of, touchpoints, of_offers, outcomes_of, table }
     }
 
     /// The table that it was made of.
@@ -83,6 +86,12 @@ impl OfferModel {
     pub fn outcomes(&self, channel: &str) -> u64 {
         let touchpoint = || self.table.upper.touchpoints.get(channel).map_or(0, |one| one.outcomes);
         if self.scorer == Scorer::Touchpoint { touchpoint() } else { self.table.body.outcomes }
+    }
+
+    /// Outcomes that it knows of an offer, if its table says so.
+    #[must_use]
+    pub fn outcomes_of(&self, offer_ix: usize) -> Option<u32> {
+        self.outcomes_of.get(offer_ix).copied()
     }
 
     /// What a customer answers.
@@ -185,6 +194,12 @@ impl OfferModel {
         self.of_offers[offer_ix].iter().for_each(|one| answers.insert(*one));
         answers
     }
+}
+
+fn outcomes_by_place(playbook: &Playbook, table: &InteractionTable) -> Box<[u32]> {
+    let known: BTreeMap<&Name, &u32> = table.body.offers.keys().zip(&table.upper.outcomes_of).collect();
+    let offers = playbook.offers.iter().filter(|_| !known.is_empty());
+    offers.map(|offer| known.get(&offer.id).map_or(0, |count| **count)).collect()
 }
 
 /// Rows of weights, and which row each offer of the playbook has.

@@ -22,6 +22,9 @@ pub struct UpperRungs {
     pub calibration: Calibration,
     /// The same for each offer that has an imported model.
     pub calibration_of: BTreeMap<Name, Calibration>,
+    /// Outcomes that each offer of the table was learned from, in their order. Earlier tables have none.
+    #[serde(default)]
+    pub outcomes_of: Vec<u32>,
 }
 
 /// What a channel adds to log-odds, in thousandths.

@@ -152,6 +152,42 @@ fn every_offer_is_shown_as_often_as_is_told() {
     }
 }
 
+#[test]
+fn an_offer_with_few_outcomes_is_drawn_more_often_and_an_earlier_table_draws_as_it_did() {
+    let playbook = world(OFFERS, "model: interactions", 1.0);
+    let table = learned(&playbook, 20_000, Standing::default(), UpperRungs::default());
+    assert_eq!(table.upper.outcomes_of.iter().sum::<u32>(), 20_000);
+    let of_others = |outcomes_of: Vec<u32>| {
+        let upper = UpperRungs { outcomes_of, ..UpperRungs::default() };
+        let (mut subject, _) = somebody(&playbook, 1);
+        subject.active =
+            subject.active.clone().taught(Arc::new(InteractionTable::freeze(table.body.clone(), upper)));
+        let (mut customer, question) = (subject.customer(), request("app", Direction::Inbound));
+        customer.refresh(&playbook, subject.now);
+        let first = |n| {
+            let moment = moment(&subject.active, subject.now, format!("d-{n}"));
+            let items = decide(&customer, &playbook, &question, &moment).decision.items;
+            (items[1..].iter().any(|item| item.priority > items[0].priority), items[0].shown_probability)
+        };
+        let firsts: Vec<(bool, f64)> = (0..500).map(first).collect();
+        (firsts.iter().filter(|(is_other, _)| *is_other).count(), firsts)
+    };
+    let (earlier, certain, few) =
+        (of_others(vec![]), of_others(vec![u32::MAX; OFFERS]), of_others(vec![1; OFFERS]));
+    assert_eq!(earlier, certain, "by inverse gaps alone");
+    assert!(few.0 > 2 * certain.0, "{} beside {}", few.0, certain.0);
+}
+
+#[test]
+fn upper_rungs_that_were_stored_without_outcomes_of_offers_are_read() {
+    let table = learned(&world(OFFERS, "", 0.1), 600, Standing::default(), UpperRungs::default());
+    let UpperRungs { touchpoints, forest, standings, central, calibration, calibration_of, .. } =
+        &table.upper;
+    let stored = rmp_serde::to_vec(&(touchpoints, forest, standings, central, calibration, calibration_of));
+    let read: UpperRungs = rmp_serde::from_slice(&stored.expect("plain data")).expect("readable");
+    assert_eq!(read, UpperRungs { outcomes_of: Vec::new(), ..table.upper.clone() });
+}
+
 pub fn moment(active: &Active, now: Timestamp, decision_id: String) -> Moment {
     Moment {
         now,
