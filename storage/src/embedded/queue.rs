@@ -8,6 +8,7 @@
 
 use std::collections::VecDeque;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 /// Why nothing was put.
 #[derive(Debug, PartialEq, Eq)]
@@ -47,6 +48,8 @@ struct QueueState<T> {
     closed: bool,
     /// Threads that wait for an item. Waking nobody is a system call as well: under load it would be one for every item.
     takers_asleep: usize,
+    /// So many items are waited for by the one taker who lets them gather.
+    gathering_to: Option<usize>,
 }
 
 impl<T> QueueState<T> {
@@ -77,6 +80,7 @@ impl<T> Queue<T> {
             groups_without_bulk: 0,
             closed: false,
             takers_asleep: 0,
+            gathering_to: None,
         });
         Queue { state, filled: Condvar::new(), waiting_max }
     }
@@ -98,7 +102,7 @@ impl<T> Queue<T> {
             Urgency::Awaited => state.awaited.push_back(item),
             Urgency::Bulk => state.bulk.push_back(item),
         }
-        let is_awaited = state.takers_asleep > 0;
+        let is_awaited = state.takers_asleep > 0 || state.gathering_to == Some(state.len());
         drop(state);
         if is_awaited {
             self.filled.notify_one();
@@ -120,6 +124,19 @@ impl<T> Queue<T> {
         }
         let group = state.take_group(group_max);
         Some((group, state.len()))
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.state().len()
+    }
+
+    /// Waits until so many items are there, at most for `patience`. For a queue with one taker.
+    pub(super) fn gather(&self, count: usize, patience: Duration) {
+        let mut state = self.state();
+        state.gathering_to = Some(count);
+        let are_few = |state: &mut QueueState<T>| state.len() < count && !state.closed;
+        let waited = self.filled.wait_timeout_while(state, patience, are_few);
+        waited.unwrap_or_else(PoisonError::into_inner).0.gathering_to = None;
     }
 
     pub(super) fn close(&self) {
@@ -186,6 +203,22 @@ mod tests {
             takers.into_iter().map(|taker| taker.join().expect("it takes")).sum::<usize>()
         });
         assert_eq!(taken, 2_000);
+    }
+
+    #[test]
+    fn gathering_ends_when_enough_are_there_at_a_close_and_with_its_patience() {
+        let check = |patience: Duration, meanwhile: fn(&Queue<i32>), expected: usize| {
+            let queue = queue_of(1, 0);
+            std::thread::scope(|scope| {
+                scope.spawn(|| meanwhile(&queue));
+                queue.gather(3, patience);
+                assert_eq!(queue.len(), expected);
+            });
+        };
+        let never = Duration::from_secs(3_600);
+        check(never, |queue| (1..3).for_each(|item| queue.put(item, Urgency::Bulk).unwrap()), 3);
+        check(never, Queue::close, 1);
+        check(Duration::from_millis(1), |_| {}, 1);
     }
 
     /// A queue with awaited items from 0 on, and bulk items from 1,000 on.

@@ -1,7 +1,8 @@
 //! The one thread that writes: whatever waits shares one transaction and one flush to disk.
 //!
 //! While a group is on its way to disk the next one gathers, so throughput grows with the load and a lone caller
-//! waits for nobody. Leaves out when the log is checkpointed (see `checkpoint`).
+//! waits for nobody. Where many call at once, the next group waits a moment for as many again: a flush costs the CPU of a whole call,
+//! however few share it. Leaves out when the log is checkpointed (see `checkpoint`).
 
 use super::checkpoint::Checkpoints;
 use super::disk::Disk;
@@ -16,9 +17,16 @@ use crate::{
 };
 use rusqlite::{Connection, ErrorCode, ffi};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::oneshot;
 use tracing::error;
 
+/// Of fewer callers at once nobody waits for another.
+const GATHERED_MIN: usize = 4;
+/// So many writes make the share of each in a flush small enough.
+const GATHERED_MAX: usize = 128;
+/// How long a group waits for them at most. Twice as long saves a tenth more CPU, and doubles the time of an answer at half load.
+const GATHERING_MAX: Duration = Duration::from_millis(1);
 /// Rows that a step of folding may write, if the group before it was smaller: other writes wait for about a millisecond.
 const FOLDED_ROWS_MIN: usize = 24;
 /// The same when nobody waits.
@@ -143,15 +151,23 @@ pub(super) fn run(
         metrics::set_waiting(left);
         let is_rewrite = |waiting: &QueuedWrite| matches!(waiting.write, Write::Rewrite);
         let (rewrites, group): (Vec<_>, Vec<_>) = group.into_iter().partition(is_rewrite);
+        let mut callers = group.len();
         if !group.is_empty() {
             let rows_max = group.len().max(FOLDED_ROWS_MIN);
-            commit_and_answer(conn, &mut statements, group, checkpoints, marker, disk);
+            let answers = commit(conn, &mut statements, group, checkpoints, marker, disk);
+            // Before the answers: who comes back at once is one caller, not two.
+            callers += queue.len();
+            answers.into_iter().for_each(|(to, answer)| drop(to.send(answer)));
+            checkpoints.note_commit(conn);
             if statements.changes.is_full() {
                 fold(conn, &mut statements, rows_max, checkpoints, disk);
             }
         }
         if !rewrites.is_empty() {
             rewrite(conn, rewrites, checkpoints, marker, disk);
+        }
+        if callers >= GATHERED_MIN {
+            queue.gather(callers.min(GATHERED_MAX).min(group_max), GATHERING_MAX);
         }
     }
     // In a closed store the rows say it all.
@@ -208,14 +224,15 @@ fn rewrite(
     checkpoints.note_commit(conn);
 }
 
-fn commit_and_answer(
+/// Returns the answers that are left to be sent.
+fn commit(
     conn: &Connection,
     statements: &mut WriterStatements<'_>,
     mut group: Vec<QueuedWrite>,
     checkpoints: &Checkpoints,
     marker: &ErasureMarker,
     disk: &Disk,
-) {
+) -> Vec<(oneshot::Sender<WriteResult>, WriteResult)> {
     group.retain(|waiting| !waiting.answer.is_closed());
     let room = match disk.has_room_for(checkpoints.log_bytes()) {
         true => Ok(()),
@@ -231,7 +248,7 @@ fn commit_and_answer(
         answer_probes(&mut group);
     }
     if group.is_empty() {
-        return;
+        return Vec::new();
     }
     group.sort_by_key(|waiting| waiting.write.place());
     let writes: Vec<&Write> = group.iter().map(|waiting| &waiting.write).collect();
@@ -243,19 +260,20 @@ fn commit_and_answer(
     if room.is_ok() && answers.iter().any(Result::is_ok) {
         disk.note_written();
     }
+    let mut told = Vec::with_capacity(answers.len());
     for (waiting, answer) in group.into_iter().zip(answers) {
         match answer {
             Ok(done @ WriteOutcome::Erased(_)) => match marker.set() {
                 Ok(()) => checkpoints.answer_when_empty(waiting.answer, done),
                 Err(error) => {
                     let unknown = StoreError::MaybeApplied(format!("erased, but not noted: {error}"));
-                    drop(waiting.answer.send(Err(unknown)));
+                    told.push((waiting.answer, Err(unknown)));
                 }
             },
-            answer => drop(waiting.answer.send(answer)),
+            answer => told.push((waiting.answer, answer)),
         }
     }
-    checkpoints.note_commit(conn);
+    told
 }
 
 /// The writes before were taken, which is what a probe asks.
