@@ -5,6 +5,8 @@ use crate::base::timestamp::DAY_MS;
 /// Event ids a customer remembers at most, to tell a repeated event: 4,096, twice what one lot of a stream holds, so
 /// that a request repeated as a whole still meets its own ids.
 pub const EVENT_IDS_MAX: usize = 4096;
+/// Events of one customer that share a turn at most: the customer is not kept from others for longer than some milliseconds.
+pub const EVENTS_PER_TURN_MAX: usize = 256;
 
 /// Ids of responses, and of requests for decisions, remembered at most: 128 each.
 pub const CALL_IDS_MAX: usize = 128;

@@ -8,13 +8,14 @@ mod due;
 pub(crate) mod totals;
 pub mod passivation;
 pub mod turn;
+mod shared_turn;
 
 pub use due::due_row;
 
 use crate::base::customer_id::CustomerId;
 use crate::customer::snapshot::Snapshot;
 use crate::serving::bulk_turns::BulkTurn;
-use crate::serving::call::{Answer, CustomerCall};
+use crate::serving::call::{Answer, CustomerCall, Urgency};
 use crate::serving::error::TurnError;
 use crate::serving::region::Ticket;
 use crate::serving::shared::SharedState;
@@ -22,9 +23,9 @@ use activation::{Activations, ArrivalOutcome};
 use actix::{Actor, Context, Handler, Message};
 use passivation::Resident;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use storage::OwnerCheck;
-use tokio::sync::{mpsc, oneshot};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use storage::{DueRow, OwnerCheck};
+use tokio::sync::oneshot;
 use totals::Slices;
 
 /// A call and who waits for its answer.
@@ -43,7 +44,14 @@ pub(crate) struct ReplyTo(ReplyChannel);
 enum ReplyChannel {
     One(oneshot::Sender<Result<Answer, TurnError>>),
     /// To one of many who wait together, at its place among them.
-    InLot(usize, mpsc::Sender<(usize, Result<Answer, TurnError>)>),
+    InLot(usize, Arc<LotReplies>),
+}
+
+/// Where the answers to the calls of a lot go. Who waits for them is woken once, when the last call has let go of this.
+pub(crate) struct LotReplies {
+    /// Holds as many as there are calls.
+    pub answers: mpsc::SyncSender<(usize, Result<Answer, TurnError>)>,
+    pub _open: oneshot::Sender<()>,
 }
 
 impl ReplyTo {
@@ -53,8 +61,8 @@ impl ReplyTo {
         (ReplyTo(ReplyChannel::One(reply)), answered)
     }
 
-    /// The reply of a lot's call. The channel holds as many as there are calls.
-    pub fn in_batch(ix: usize, replies: mpsc::Sender<(usize, Result<Answer, TurnError>)>) -> ReplyTo {
+    /// The reply of a lot's call.
+    pub fn in_batch(ix: usize, replies: Arc<LotReplies>) -> ReplyTo {
         ReplyTo(ReplyChannel::InLot(ix, replies))
     }
 
@@ -62,7 +70,7 @@ impl ReplyTo {
     pub fn send(self, result: Result<Answer, TurnError>) {
         match self.0 {
             ReplyChannel::One(reply) => drop(reply.send(result)),
-            ReplyChannel::InLot(ix, replies) => drop(replies.try_send((ix, result))),
+            ReplyChannel::InLot(ix, replies) => drop(replies.answers.try_send((ix, result))),
         }
     }
 }
@@ -149,14 +157,29 @@ impl Shard {
             let (result, done) = self.run_turn(waiting.call).await;
             let failed = result.as_ref().err().cloned();
             waiting.reply.send(result);
-            // Before the next turn of the customer, which may note the same row again.
-            self.remove_due(done, urgency).await;
-            if let Some(error) = failed {
-                self.fail_waiting(&customer, &error);
-            }
+            self.end_turn(&customer, done, urgency, failed).await;
             next = self.activations().next(&customer);
+            if let Some(waiting) = next.take_if(|waiting| shared_turn::may_share(&waiting.call)) {
+                // Boxed: every call would carry room for a second turn.
+                next = Box::pin(self.share_turns(waiting)).await;
+            }
             // After it has become idle: of thousands of shards each would keep one customer too many.
             self.passivate();
+        }
+    }
+
+    /// What is left to do when a turn is answered.
+    async fn end_turn(
+        &self,
+        customer: &CustomerId,
+        done: Vec<DueRow>,
+        urgency: Urgency,
+        failed: Option<TurnError>,
+    ) {
+        // Before the next turn of the customer, which may note the same row again.
+        self.remove_due(done, urgency).await;
+        if let Some(error) = failed {
+            self.fail_waiting(customer, &error);
         }
     }
 

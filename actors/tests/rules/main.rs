@@ -114,4 +114,5 @@ mod timers;
 mod words;
 mod kept;
 mod lots;
+mod shared_turns;
 mod many_contacts;

@@ -22,6 +22,7 @@ use crate::wire::strict;
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
 use actors::base::customer_id::CustomerId;
+use actors::base::limits::EVENTS_PER_TURN_MAX;
 use actors::command::event::{Event, EventOutcome};
 use actors::command::{Command, Reply};
 use bytes::Bytes;
@@ -30,9 +31,6 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use std::collections::HashMap;
 
-/// Events of one customer that share a turn at most: the customer is not kept from others for longer than
-/// some milliseconds.
-const EVENTS_PER_TURN_MAX: usize = 256;
 /// Ids of one batch that are ended at once, each in several turns.
 const RETIRED_IN_PARALLEL: usize = 16;
 /// Rejected events that are listed; all are counted.

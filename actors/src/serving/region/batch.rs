@@ -8,13 +8,13 @@ use super::place::{RunningShard, ShardAccess};
 use super::{InHand, LAST_WORD_MS, Region};
 use crate::serving::call::{Answer, CustomerCall};
 use crate::serving::error::TurnError;
-use crate::serving::shard::{QueuedCall, ReplyTo};
+use crate::serving::shard::{LotReplies, QueuedCall, ReplyTo};
 use crate::serving::shared::SharedState;
 use cluster::Epoch;
 use futures_util::future::{join, join_all};
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
-use tokio::sync::mpsc;
+use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 /// Calls of a lot, each with the epoch by which it was routed.
@@ -44,7 +44,8 @@ impl Region {
         let count = lot.len();
         let Some(patience) = lot.iter().map(|(call, _)| call.deadline).max() else { return Vec::new() };
         let patience = patience + Duration::from_millis(LAST_WORD_MS);
-        let (replies, mut answered) = mpsc::channel(count);
+        let ((answers, answered), (open, closed)) = (mpsc::sync_channel(count), oneshot::channel());
+        let replies = Arc::new(LotReplies { answers, _open: open });
         let mut answers: BatchAnswers = (0..count).map(|_| None).collect();
         let mut in_hand = Vec::with_capacity(count);
         let mut lanes: Vec<Lane> = self.threads.iter().map(|_| Vec::new()).collect();
@@ -53,7 +54,7 @@ impl Region {
             match self.enter_lot(&call, routed, &mut in_hand) {
                 Ok(ShardAccess::Served(hosted, ticket)) => {
                     let shard = self.shared.ownership.shard_count().shard_of(call.customer.hash64());
-                    let reply = ReplyTo::in_batch(ix, replies.clone());
+                    let reply = ReplyTo::in_batch(ix, Arc::clone(&replies));
                     let waiting = QueuedCall { call, reply, _ticket: ticket, _bulk_turn: None };
                     let lane = shard.0 as usize % lanes.len();
                     lanes[lane].push((hosted, waiting));
@@ -72,17 +73,12 @@ impl Region {
                 thread.spawn(send_lane(Arc::clone(&self.shared), lane));
             }
         }
-        let told = async {
-            while let Some((ix, result)) = answered.recv().await {
-                answers[ix] = Some(result);
-            }
-        };
-        let (told, apart) = join(tokio::time::timeout_at(patience, told), join_all(apart)).await;
-        for (ix, result) in apart {
+        let (told, apart) = join(tokio::time::timeout_at(patience, closed), join_all(apart)).await;
+        for (ix, result) in answered.try_iter().chain(apart) {
             answers[ix] = Some(result);
         }
         let unheard = match told {
-            Ok(()) => "the shard stopped",
+            Ok(_) => "the shard stopped",
             Err(_) => "the deadline passed before the answer",
         };
         answers

@@ -3,6 +3,7 @@
 //! An idle customer has no queue. Leaves out idle customers ([`super::passivation`]).
 
 use crate::base::customer_id::CustomerId;
+use crate::serving::call::CustomerCall;
 use crate::serving::shard::QueuedCall;
 use std::collections::{HashMap, VecDeque};
 
@@ -49,6 +50,16 @@ impl Activations {
             self.queues.remove(customer);
         }
         next
+    }
+
+    /// The calls that wait for a customer, in their order.
+    pub fn waiting(&self, customer: &CustomerId) -> impl Iterator<Item = &CustomerCall> {
+        self.queues.get(customer).into_iter().flatten().map(|waiting| &waiting.call)
+    }
+
+    /// So many of the calls that wait for a customer; the customer stays in service.
+    pub fn take_first(&mut self, customer: &CustomerId, count: usize) -> Vec<QueuedCall> {
+        self.queues.get_mut(customer).map(|queue| queue.drain(..count).collect()).unwrap_or_default()
     }
 
     /// Everything that waits for a customer; the customer stays in service.

@@ -1,0 +1,96 @@
+//! Events of several bodies that wait for one customer share a turn, as those of one body do.
+//!
+//! A busy customer is in every body, and would be written once for each. An event that comes by itself keeps a turn of its own: its
+//! sender may count revisions. Leaves out the queue ([`super::activation`]).
+
+use crate::base::limits::EVENTS_PER_TURN_MAX;
+use crate::command::event::Event;
+use crate::command::{Command, Reply};
+use crate::serving::call::{Answer, CustomerCall, Urgency};
+use crate::serving::error::TurnError;
+use crate::serving::shard::{QueuedCall, Shard};
+use std::iter::once;
+use std::sync::Arc;
+
+impl Shard {
+    /// Serves `first` together with the calls behind it, again and again. Returns the next call that needs a turn of its own.
+    pub(super) async fn share_turns(&self, mut first: QueuedCall) -> Option<QueuedCall> {
+        let customer = first.call.customer.clone();
+        loop {
+            let behind = self.activations().waiting(&customer).map_while(SharedCall::of).collect();
+            let Some((call, counts)) = join_calls(&first.call, behind) else { return Some(first) };
+            let (result, done) = self.run_turn(call).await;
+            let failed = result.as_ref().err().cloned();
+            // Nothing was applied, for a reason that need not hold for each: all together may make the customer too large.
+            let Some(answers) = split_answer(result, &counts) else { return Some(first) };
+            let others = self.activations().take_first(&customer, counts.len() - 1);
+            once(first).chain(others).zip(answers).for_each(|(waiting, answer)| waiting.reply.send(answer));
+            self.end_turn(&customer, done, Urgency::Bulk, failed).await;
+            first = self.activations().next(&customer)?;
+        }
+    }
+}
+
+/// Whether a call may share its turn.
+pub(super) fn may_share(call: &CustomerCall) -> bool {
+    matches!(*call.command, Command::Events(_)) && call.urgency == Urgency::Bulk && call.via.is_none()
+}
+
+/// What a shared turn needs of a call that stays in the queue meanwhile.
+struct SharedCall {
+    command: Arc<Command>,
+    deadline: tokio::time::Instant,
+}
+
+impl SharedCall {
+    fn of(call: &CustomerCall) -> Option<SharedCall> {
+        may_share(call).then(|| SharedCall { command: Arc::clone(&call.command), deadline: call.deadline })
+    }
+
+    fn events(&self) -> &[Event] {
+        match &*self.command {
+            Command::Events(events) => events,
+            _ => &[],
+        }
+    }
+}
+
+/// One call for as many as fit into a turn, and how many events each has brought. It is not begun when one of their callers has gone.
+fn join_calls(first: &CustomerCall, behind: Vec<SharedCall>) -> Option<(CustomerCall, Vec<usize>)> {
+    let mut room = EVENTS_PER_TURN_MAX;
+    let fits = |call: SharedCall| {
+        room = room.checked_sub(call.events().len())?;
+        Some(call)
+    };
+    let calls: Vec<SharedCall> = once(SharedCall::of(first)?).chain(behind).map_while(fits).collect();
+    if calls.len() < 2 {
+        return None;
+    }
+    let call = CustomerCall {
+        customer: first.customer.clone(),
+        via: None,
+        command: Arc::new(Command::Events(calls.iter().flat_map(SharedCall::events).cloned().collect())),
+        deadline: calls.iter().map(|call| call.deadline).fold(first.deadline, Ord::min),
+        urgency: Urgency::Bulk,
+    };
+    Some((call, calls.iter().map(|call| call.events().len()).collect()))
+}
+
+/// What each caller hears of its own events; `None`: each has to be asked by itself.
+fn split_answer(
+    result: Result<Answer, TurnError>,
+    counts: &[usize],
+) -> Option<Vec<Result<Answer, TurnError>>> {
+    match result {
+        Ok(Answer { reply: Reply::Events(outcomes), customer, revision, shard, epoch }) => {
+            let mut outcomes = outcomes.into_iter();
+            let own = |count: &usize| {
+                let reply = Reply::Events(outcomes.by_ref().take(*count).collect());
+                Ok(Answer { customer: customer.clone(), reply, revision, shard, epoch })
+            };
+            Some(counts.iter().map(own).collect())
+        }
+        Ok(_) | Err(TurnError::DeadlinePassed | TurnError::Corrupt(_)) => None,
+        Err(error) => Some(counts.iter().map(|_| Err(error.clone())).collect()),
+    }
+}

@@ -1,0 +1,97 @@
+//! Events of several bodies share a turn, and each sender hears what became of its own.
+
+use crate::fixture::id;
+use crate::turns::{Bench, bench_with, unavailable, usage};
+use actors::base::limits::EVENTS_PER_TURN_MAX;
+use actors::base::value::Value;
+use actors::command::event::EventOutcome::{self, Accepted, Duplicate};
+use actors::command::{Command, Reply};
+use actors::serving::call::{CustomerCall, Urgency};
+use actors::serving::error::TurnError;
+use actors::serving::options::RegionOptions;
+use futures_util::future::join_all;
+use std::sync::Arc;
+use std::time::Duration;
+use storage::faulty::{Fault, Operation};
+use tokio::time::Instant;
+
+/// The revision that a sender is told, and the outcomes of its events.
+type Heard = Result<(u64, Vec<EventOutcome>), TurnError>;
+
+/// On the test's own thread, all calls stand in line before the first is served.
+fn bench() -> Bench {
+    bench_with(RegionOptions { thread_count: 0, ..RegionOptions::default() })
+}
+
+/// Events of a body, by their ids.
+fn body(ids: &str) -> CustomerCall {
+    let events = ids.split(' ').flat_map(|id| match usage(id) {
+        Command::Events(events) => events,
+        other => panic!("{other:?}"),
+    });
+    let command = Arc::new(Command::Events(events.collect()));
+    let deadline = Instant::now() + Duration::from_secs(60);
+    CustomerCall { customer: id("ann"), via: None, command, deadline, urgency: Urgency::Bulk }
+}
+
+async fn send_all(bench: &Bench, calls: Vec<CustomerCall>) -> Vec<Heard> {
+    let hear = |call| async {
+        let answer = bench.region.call(call).await?;
+        let Reply::Events(outcomes) = answer.reply else { panic!("{answer:?}") };
+        Ok((answer.revision, outcomes))
+    };
+    join_all(calls.into_iter().map(hear)).await
+}
+
+#[actix::test]
+async fn bodies_that_wait_share_a_turn_in_their_order() {
+    let bench = bench();
+    let heard = send_all(&bench, vec![body("a"), body("b a"), body("b c d"), body("d")]).await;
+    let expected = [
+        Ok((1, vec![Accepted])),
+        Ok((2, vec![Accepted, Duplicate])),
+        Ok((2, vec![Duplicate, Accepted, Accepted])),
+        Ok((2, vec![Duplicate])),
+    ];
+    assert_eq!(heard, expected);
+    assert_eq!((bench.count("ann").await, bench.store.calls(Operation::Save)), (Value::Int(4), 2));
+}
+
+#[actix::test]
+async fn a_shared_turn_ends_before_an_awaited_call_and_at_its_bound() {
+    let check = async |calls: Vec<CustomerCall>, expected: &[u64]| {
+        let heard = send_all(&bench(), calls).await;
+        assert_eq!(heard.into_iter().map(|one| one.expect("served").0).collect::<Vec<_>>(), expected);
+    };
+    let awaited = CustomerCall { urgency: Urgency::Awaited, ..body("d") };
+    check(vec![body("a"), body("b"), body("c"), awaited, body("e"), body("f")], &[1, 2, 2, 3, 4, 4]).await;
+    let many: Vec<String> = (1..EVENTS_PER_TURN_MAX).map(|number| number.to_string()).collect();
+    check(vec![body("a"), body(&many.join(" ")), body("b"), body("c")], &[1, 2, 2, 3]).await;
+}
+
+#[actix::test]
+async fn a_sender_who_has_gone_takes_nobody_along() {
+    let bench = bench();
+    let late = CustomerCall { deadline: Instant::now(), ..body("c") };
+    let heard = send_all(&bench, vec![body("a"), body("b"), late, body("d"), body("e")]).await;
+    let taken = |revision| Ok((revision, vec![Accepted]));
+    assert_eq!(heard, [taken(1), taken(2), Err(TurnError::DeadlinePassed), taken(3), taken(3)]);
+    assert_eq!(bench.count("ann").await, Value::Int(4));
+}
+
+#[actix::test]
+async fn all_who_share_a_failed_turn_hear_the_truth() {
+    let check = async |fault: Fault, is_told: fn(&TurnError) -> bool, again: EventOutcome| {
+        let bench = bench();
+        bench.store.queue(Operation::Save, Fault::Pass);
+        bench.store.queue(Operation::Save, fault);
+        let heard = send_all(&bench, vec![body("a"), body("b"), body("c")]).await;
+        assert!(heard[1..].iter().all(|one| one.as_ref().is_err_and(is_told)), "{heard:?}");
+        for event in ["b", "c"] {
+            assert_eq!(bench.record("ann", event).await, Ok(again.clone()));
+        }
+        assert_eq!(bench.count("ann").await, Value::Int(3));
+    };
+    check(unavailable(), |error| matches!(error, TurnError::Unavailable(_)), Accepted).await;
+    check(Fault::ApplyThenUnknown, |error| matches!(error, TurnError::MaybeApplied(_)), Duplicate).await;
+}
