@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 
 /// Longer than this no model may take to score the best offers of a decision. A hundred times as long as they do.
 pub const SCORING_MAX: Duration = Duration::from_millis(10);
-/// Offers that the learned model puts in order: the best of the first rung's. Some 20 microseconds.
-pub const RESCORED_MAX: usize = 128;
+/// Offers that the learned model puts in order: the best of the first rung's. Each is scored exactly by both rungs.
+pub const RESCORED_MAX: usize = 80;
 const TRIES: usize = 3;
 
 /// How long the model takes.
