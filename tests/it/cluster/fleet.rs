@@ -21,7 +21,6 @@ const DRAIN_MS: &str = "60000";
 pub struct Fleet {
     server: String,
     keyspace: String,
-    /// Before their homes: what is dropped while a test fails shows its log.
     nodes: Vec<Option<Node>>,
     homes: Vec<Home>,
     wires: Vec<Wire>,

@@ -12,7 +12,7 @@ use std::fs::{self, File};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::rc::Rc;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use tempfile::TempDir;
 
@@ -22,7 +22,7 @@ const LOG_LINES_SHOWN: usize = 40;
 /// A data directory and the logs of the nodes that used it.
 pub struct Home {
     name: &'static str,
-    dir: Rc<TempDir>,
+    dir: Arc<TempDir>,
     starts: Cell<u32>,
     settings: Vec<(&'static str, String)>,
     playbook: Option<PathBuf>,
@@ -45,7 +45,7 @@ impl Home {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let settings = settings.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
         let (starts, playbook, http) = (Cell::new(0), Some(playbook_dir()), "127.0.0.1:0".to_owned());
-        Home { name, dir: Rc::new(dir), starts, settings, playbook, http }
+        Home { name, dir: Arc::new(dir), starts, settings, playbook, http }
     }
 
     /// Its nodes listen here, so that they can be asked before they say that they have started.
@@ -67,7 +67,7 @@ impl Home {
     pub fn with_settings(&self, settings: &[(&'static str, &str)]) -> Self {
         let changed = settings.iter().map(|(name, value)| (*name, (*value).to_owned()));
         let settings = self.settings.iter().cloned().chain(changed).collect();
-        let (dir, playbook, http) = (Rc::clone(&self.dir), self.playbook.clone(), self.http.clone());
+        let (dir, playbook, http) = (Arc::clone(&self.dir), self.playbook.clone(), self.http.clone());
         Home { name: self.name, dir, starts: Cell::new(100), settings, playbook, http }
     }
 
@@ -117,7 +117,7 @@ impl Home {
             .stderr(File::create(&log).expect("a log file"))
             .spawn()
             .expect("rapport starts");
-        Node { child, log, client: Client::new("http://nowhere") }
+        Node { child, log, client: Client::new("http://nowhere"), _dir: Arc::clone(&self.dir) }
     }
 }
 
@@ -131,6 +131,8 @@ pub struct Node {
     child: Child,
     log: PathBuf,
     client: Client,
+    /// Its directory stays as long as it runs, also when the test lets go of its home.
+    _dir: Arc<TempDir>,
 }
 
 impl Node {
@@ -252,4 +254,10 @@ pub fn free_port() -> u16 {
             return port;
         }
     }
+}
+
+#[test]
+fn a_node_keeps_its_directory_when_its_home_is_dropped() {
+    let node = Home::new().spawn().until_ready();
+    assert!(node.log().contains("started"), "{}", node.log());
 }
