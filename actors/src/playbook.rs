@@ -351,7 +351,7 @@ impl Playbook {
     /// The place of the offer with this id among all offers.
     #[must_use]
     pub fn offer_ix(&self, id: &str) -> Option<usize> {
-        self.offers.binary_search_by(|offer| (*offer.id).cmp(id)).ok()
+        self.index.ids.find(&self.offers, id)
     }
 
     /// Who carries the messages of a channel, where the playbook says so.

@@ -17,7 +17,7 @@ use crate::playbook::offer::{Offer, OfferKind};
 use crate::playbook::{Affinity, Contents, Playbook};
 use affinity::AffinityIndex;
 use bits::Bits;
-use classes::{ByName, Classes, RuleSight, Scopes};
+use classes::{ById, ByName, Classes, RuleSight, Scopes};
 use rules::RuleIndex;
 use slots::TagSlots;
 use std::sync::Arc;
@@ -50,6 +50,8 @@ pub struct OfferIndex {
     pub with_plans: Bits,
     /// Offers that stand for saying nothing.
     pub silences: Bits,
+    /// By id.
+    pub ids: ById,
     /// By family.
     pub families: ByName,
     /// By group.
@@ -85,6 +87,7 @@ impl OfferIndex {
             templates,
             with_plans: those(offers, |offer| offer.price_plan().is_some()),
             silences: those(offers, |offer| offer.kind == OfferKind::Nothing),
+            ids: ById::of(offers),
             families: ByName::of(offers, |offer| &offer.family),
             groups: ByName::of(offers, |offer| &offer.group),
             owners: ByName::of(offers, |offer| &offer.owner),
@@ -103,6 +106,7 @@ impl OfferIndex {
             + size_of_val(self.templates.words())
             + self.plain_texts.bytes()
             + self.worth.bytes()
+            + self.ids.bytes()
             + [&self.families, &self.groups, &self.owners].map(ByName::bytes).iter().sum::<usize>()
     }
 }

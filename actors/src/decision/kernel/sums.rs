@@ -5,13 +5,17 @@
 
 use super::{ActiveFeature, Scratch, SumForm};
 use crate::playbook::index::OfferIndex;
+use crate::playbook::index::affinity::PostingLists;
 use crate::playbook::index::short::{Cut, Weighed};
+use smallvec::SmallVec;
 
 /// What a term costs in each form, in the same unit: benches/decision.rs measures it. Only their ratio matters.
 const ROW_TERM_COST: f64 = 1.0;
 const POSTING_COST: f64 = 1.0;
 /// Sums side by side: additions take about four cycles, and two begin in each.
 const LANES: usize = 8;
+/// Rows that are fetched together: some 12 KB, which the nearest cache keeps until they are added up.
+const ROWS_FETCHED: usize = 64;
 /// What clearing the sum of one offer costs before postings are added.
 const CLEAR_COST: f64 = 0.03;
 
@@ -43,12 +47,30 @@ fn from_rows(index: &OfferIndex, scratch: &mut Scratch, is_control: bool) {
     }
     let wanted = if is_control { &scratch.held_out } else { &scratch.survivors };
     let rows = &index.affinity.rows;
-    for offer in wanted.iter() {
-        scratch.sums[offer as usize] = sum_of(rows.list(offer), rows.cut, &scratch.short_strengths);
+    let (mut offers, mut fetched) = (wanted.iter(), SmallVec::<[u32; ROWS_FETCHED]>::new());
+    loop {
+        fetched.extend(offers.by_ref().take(ROWS_FETCHED));
+        if fetched.is_empty() {
+            break;
+        }
+        fetch_rows(rows, &fetched);
+        for offer in fetched.drain(..) {
+            scratch.sums[offer as usize] = sum_of(rows.list(offer), rows.cut, &scratch.short_strengths);
+        }
     }
     for ActiveFeature { feature, .. } in &scratch.active {
         scratch.short_strengths[*feature as usize] = 0.0;
     }
+}
+
+/// Brings rows into the cache. In a node few of them are there, and a processor that has nothing else to do waits for many at once;
+/// between two sums it would wait for each. Of a long row it finds the rest by itself.
+fn fetch_rows(rows: &PostingLists, offers: &[u32]) {
+    let some_words = |offer: &u32| match rows.list(*offer).words {
+        [] => 0,
+        words => words[0] ^ words[words.len() / 2] ^ words[words.len() - 1],
+    };
+    std::hint::black_box(offers.iter().map(some_words).fold(0, u32::wrapping_add));
 }
 
 /// Several sums side by side: one alone would wait for each of its additions.

@@ -6,8 +6,10 @@ use crate::base::value::Name;
 use crate::playbook::Rule;
 use crate::playbook::offer::{ContextWeight, Offer, OfferScope};
 use crate::playbook::rules::expr::{Expr, Literal};
+use hashbrown::HashTable;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::hash::Hash;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// All offers, dealt into classes.
 #[derive(Debug, Default)]
@@ -206,6 +208,35 @@ impl Scopes {
     #[must_use]
     pub fn bytes(&self) -> usize {
         (self.class_of.len() + self.examples.len()) * 4
+    }
+}
+
+/// The places of offers by the hashes of their ids. A search through the sorted offers would wait for memory at each of its steps.
+#[derive(Debug, Default)]
+pub struct ById(HashTable<u32>);
+
+impl ById {
+    /// Knows these offers.
+    #[must_use]
+    pub fn of(offers: &[Offer]) -> ById {
+        let hash = |ix: &u32| xxh3_64(offers[*ix as usize].id.as_bytes());
+        let mut places = HashTable::with_capacity(offers.len());
+        for ix in 0..offers.len() as u32 {
+            places.insert_unique(hash(&ix), ix, hash);
+        }
+        ById(places)
+    }
+
+    /// The place of the offer with this id.
+    #[must_use]
+    pub fn find(&self, offers: &[Offer], id: &str) -> Option<usize> {
+        self.0.find(xxh3_64(id.as_bytes()), |ix| *offers[*ix as usize].id == *id).map(|ix| *ix as usize)
+    }
+
+    /// Bytes on the heap.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.0.allocation_size()
     }
 }
 
