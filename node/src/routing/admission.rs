@@ -5,8 +5,12 @@
 use actors::serving::call::Urgency;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use tokio::sync::Notify;
+use std::time::Duration;
+use tokio::sync::{Mutex, Notify};
 use tokio::time::{Instant, timeout_at};
+
+/// How long a lot that has some of its places waits for the others. What is left of it would have to queue once more.
+const LOT_WAIT_MAX: Duration = Duration::from_millis(50);
 
 /// How urgent a call is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +58,8 @@ struct CallsInHand {
     count: AtomicUsize,
     /// Notified of every call that ends.
     ended: Notify,
+    /// Held by the lot whose turn it is. Lots get it in the order in which they came.
+    lots: Mutex<()>,
 }
 
 /// One call in hand, until dropped.
@@ -70,20 +76,38 @@ impl Admission {
     /// A ticket, or `None` when the share of this class is full. Every class gets at least one.
     #[must_use]
     pub fn admit(&self, priority: Priority) -> Option<Ticket> {
-        let share = (self.in_flight_max.saturating_mul(priority.percent()) / 100).max(1);
+        let share = self.share(priority);
         let more = |count| (count < share).then_some(count + 1);
         let admitted = self.in_hand.count.fetch_update(Ordering::AcqRel, Ordering::Acquire, more);
         admitted.is_ok().then(|| Ticket(Arc::clone(&self.in_hand)))
     }
 
-    /// A ticket as soon as there is one for this class; `None` when there was none until then. Only for
-    /// callers of one class, who hold no ticket while they wait: whoever is woken could make use of what has
-    /// become free.
-    pub async fn admit_until(&self, priority: Priority, until: Instant) -> Option<Ticket> {
+    /// Tickets for up to `count` calls of a bulk load, after the lots that came before; none when there was none until then. The
+    /// caller holds no ticket while it waits.
+    pub async fn admit_lot(&self, count: usize, until: Instant) -> Vec<Ticket> {
+        let mut tickets = Vec::with_capacity(count);
+        let Ok(_turn) = timeout_at(until, self.in_hand.lots.lock()).await else { return tickets };
+        let Some(first) = self.admit_until(until).await else { return tickets };
+        tickets.push(first);
+        // More than half of the places may never be free at once.
+        let awaited_count = count.min(self.share(Priority::Batch) / 2);
+        let until = until.min(Instant::now() + LOT_WAIT_MAX);
+        while tickets.len() < awaited_count
+            && let Some(ticket) = self.admit_until(until).await
+        {
+            tickets.push(ticket);
+        }
+        let free = std::iter::from_fn(|| self.admit(Priority::Batch));
+        tickets.extend(free.take(count.saturating_sub(tickets.len())));
+        tickets
+    }
+
+    /// A ticket for a call of a bulk load as soon as there is one; `None` when there was none until then.
+    async fn admit_until(&self, until: Instant) -> Option<Ticket> {
         loop {
             // Listens before it looks: a call that ends in between is not missed.
             let ended = self.in_hand.ended.notified();
-            if let Some(ticket) = self.admit(priority) {
+            if let Some(ticket) = self.admit(Priority::Batch) {
                 return Some(ticket);
             }
             timeout_at(until, ended).await.ok()?;
@@ -94,6 +118,10 @@ impl Admission {
     #[must_use]
     pub fn in_hand(&self) -> usize {
         self.in_hand.count.load(Ordering::Acquire)
+    }
+
+    fn share(&self, priority: Priority) -> usize {
+        (self.in_flight_max.saturating_mul(priority.percent()) / 100).max(1)
     }
 }
 
@@ -107,8 +135,9 @@ impl Drop for Ticket {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use futures_util::FutureExt;
     use futures_util::future::{join, join_all};
-    use std::time::Duration;
+    use std::pin::pin;
 
     #[test]
     fn bulk_input_is_refused_before_events_decisions_and_the_care_desk() {
@@ -128,14 +157,30 @@ mod tests {
         let admission = Admission::new(1);
         let held = admission.admit(Priority::Care);
         let soon = Instant::now() + Duration::from_millis(1);
-        assert!(admission.admit_until(Priority::Batch, soon).await.is_none());
+        assert!(admission.admit_lot(1, soon).await.is_empty());
 
         let later = Instant::now() + Duration::from_secs(60);
         let waiting = (0..3).map(|_| async {
-            drop(admission.admit_until(Priority::Batch, later).await.expect("the one before ends"));
+            assert_eq!(admission.admit_lot(2, later).await.len(), 1, "the one before ends");
         });
         let (_, ()) = join(join_all(waiting), async { drop(held) }).await;
         assert_eq!(admission.in_hand(), 0);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn lots_are_admitted_whole_and_in_the_order_in_which_they_came() {
+        let admission = Admission::new(100);
+        let later = Instant::now() + Duration::from_secs(60);
+        let mut held = admission.admit_lot(60, later).await;
+        let (mut first, mut second) =
+            (pin!(admission.admit_lot(20, later)), pin!(admission.admit_lot(5, later)));
+        assert!(first.as_mut().now_or_never().is_none());
+        held.truncate(50);
+        assert!(second.as_mut().now_or_never().is_none(), "it would fit, and does not overtake");
+        assert!(first.as_mut().now_or_never().is_none(), "it waits for the rest of its places");
+        held.truncate(38);
+        let (first, second) = join(first, second).await;
+        assert_eq!((first.len(), second.len()), (20, 2), "the second goes on with what there is");
     }
 
     #[test]

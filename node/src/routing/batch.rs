@@ -3,7 +3,6 @@
 //! Each call is admitted, answered and refused as a single call is. A call that can't be answered together
 //! with the others (an alias, a shard that moves, a node that can't be reached) is asked again by itself.
 
-use super::admission::Priority;
 use super::router::{AdmittedCall, Router};
 use super::spelling::{is_nobody, other_spelling, who, with_kinds};
 use crate::base::call_error::CallError;
@@ -81,23 +80,17 @@ impl Router {
     /// Answers calls, each with its place in the batch, as places for them become free.
     async fn answer_in_turn(&self, calls: Vec<(usize, (CustomerId, Command))>, answers: &mut Answers) {
         let mut waiting = calls.into_iter();
-        while let Some(first) = waiting.next() {
-            // Holds no place while it waits for one: batches that wait for each other's places would wait in
-            // vain.
-            let mut admitted_calls = match self.admit_bulk().await {
-                Ok(admitted) => vec![BatchCall::new(admitted, first)],
-                Err(error) => {
-                    let refused = std::iter::once(first).chain(waiting);
-                    refused.for_each(|(ix, _)| answers[ix] = Some(Err(error.clone())));
-                    return;
-                }
+        while waiting.len() > 0 {
+            let admitted = match self.admit_lot(waiting.len()).await {
+                Ok(admitted) => admitted,
+                Err(error) => return waiting.for_each(|(ix, _)| answers[ix] = Some(Err(error.clone()))),
             };
-            while waiting.len() > 0
-                && let Some(admitted) = self.admit_if_free(Priority::Batch)
-            {
-                admitted_calls.extend(waiting.next().map(|call| BatchCall::new(admitted, call)));
-            }
-            self.answer_admitted(admitted_calls, answers).await;
+            let calls = admitted.into_iter().zip(waiting.by_ref());
+            self.answer_admitted(
+                calls.map(|(admitted, call)| BatchCall::new(admitted, call)).collect(),
+                answers,
+            )
+            .await;
         }
     }
 

@@ -113,15 +113,25 @@ impl Router {
     /// # Errors
     /// As [`Router::admit`].
     pub async fn admit_bulk(&self) -> Result<AdmittedCall<'_>, CallError> {
-        self.node.open_region()?;
-        let until = Instant::now() + self.deadline;
-        let ticket = self.admission.admit_until(Priority::Batch, until).await;
-        self.begin_call(ticket.ok_or_else(|| self.overloaded())?, Priority::Batch)
+        self.admit_lot(1).await?.pop().ok_or_else(|| self.overloaded())
     }
 
-    /// Admits one caller if there is room, without counting it as refused when there is none.
-    pub(super) fn admit_if_free(&self, priority: Priority) -> Option<AdmittedCall<'_>> {
-        self.admission.admit(priority).and_then(|ticket| self.begin_call(ticket, priority).ok())
+    /// Admits at least one of so many calls of a bulk load, as [`Router::admit_bulk`] does, and as many more as there is room for.
+    pub(super) async fn admit_lot(&self, count: usize) -> Result<Vec<AdmittedCall<'_>>, CallError> {
+        self.node.open_region()?;
+        let tickets = self.admission.admit_lot(count, Instant::now() + self.deadline).await;
+        if tickets.is_empty() {
+            return Err(self.overloaded());
+        }
+        let (region, deadline) = (self.node.open_region()?, Instant::now() + self.deadline);
+        let admitted = |ticket| AdmittedCall {
+            router: self,
+            region: Arc::clone(&region),
+            deadline,
+            urgency: Urgency::Bulk,
+            _ticket: Some(ticket),
+        };
+        Ok(tickets.into_iter().map(admitted).collect())
     }
 
     fn begin_call(&self, ticket: Ticket, priority: Priority) -> Result<AdmittedCall<'_>, CallError> {
