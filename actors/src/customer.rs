@@ -326,7 +326,10 @@ impl Customer {
         if changed || before.is_none_or(|entry| entry.as_of != as_of) {
             match derived {
                 // A ledger's number stays as it is until somebody changes it.
-                Derived::Ledger => self.tags.put(tag.number, value, as_of, &DERIVED_SOURCE),
+                Derived::Ledger => {
+                    self.tags.put(tag.number, value, as_of, &DERIVED_SOURCE);
+                    self.tags.set_apart(tag.number);
+                }
                 _ => Section::unwritten(&mut self.tags).move_to(tag.number, value, as_of),
             }
         }

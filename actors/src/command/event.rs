@@ -34,8 +34,8 @@ impl Customer {
         }
         let at = event.at.unwrap_or(turn.now);
         let checked = plausible_time("time", at, turn.now).and_then(|()| checked_type(playbook, event));
-        let kind = match checked {
-            Ok(kind) => kind,
+        let (source, kind) = match checked {
+            Ok(declared) => declared,
             Err(refusal) => return EventOutcome::Rejected(refusal),
         };
         let present = self.present(playbook, turn.now);
@@ -44,9 +44,8 @@ impl Customer {
         if let Err(refusal) = self.check_values(kind, &heard) {
             return EventOutcome::Rejected(refusal);
         }
-        let source: Name = event.kind.as_str().into();
         for update in &kind.updates {
-            self.on_update(update, &heard, &source);
+            self.on_update(update, &heard, source);
         }
         self.move_on(Some(&event.kind), &heard);
         self.recent.hear_event(hash, turn.now);
@@ -200,7 +199,11 @@ impl Customer {
 
     fn set(&mut self, number: TagNumber, value: TagValue, heard: &AppliedEvent<'_>, source: &Name) {
         let Some(tag) = heard.playbook.tags.get(&number) else { return };
-        if self.write_tag(tag, value, heard.at, source, &heard.present) == TagWrite::Changed {
+        let written = self.write_tag(tag, value, heard.at, source, &heard.present);
+        if written != TagWrite::Kept && tag.derived.is_none() {
+            self.tags.set_apart(number);
+        }
+        if written == TagWrite::Changed {
             self.note_change(number, heard.playbook);
         }
     }
@@ -237,6 +240,7 @@ impl Customer {
         };
         let changed = entry.map(|entry| &entry.value) != Some(&value);
         self.tags.put(number, value, as_of, source);
+        self.tags.set_apart(number);
         if changed {
             self.note_change(number, heard.playbook);
         }
@@ -280,9 +284,12 @@ fn number_in(value: &TagValue) -> Option<f64> {
     }
 }
 
-/// The declared type, if the event's data fits it.
-fn checked_type<'a>(playbook: &'a Playbook, event: &Event) -> Result<&'a EventType, CommandError> {
-    let Some(kind) = playbook.events.get(event.kind.as_str()) else {
+/// The declared type with its name, if the event's data fits it.
+fn checked_type<'a>(
+    playbook: &'a Playbook,
+    event: &Event,
+) -> Result<(&'a Name, &'a EventType), CommandError> {
+    let Some((name, kind)) = playbook.events.get_key_value(event.kind.as_str()) else {
         return Err(CommandError {
             code: "unknown_event_type",
             detail: format!("event type {} is not declared in the active playbook", event.kind),
@@ -305,7 +312,7 @@ fn checked_type<'a>(playbook: &'a Playbook, event: &Event) -> Result<&'a EventTy
             });
         }
     }
-    Ok(kind)
+    Ok((name, kind))
 }
 
 fn fits(kind: TagKind, value: &Value) -> bool {

@@ -9,13 +9,11 @@ use crate::customer::packed::{SectionReader, put_unsigned};
 use crate::customer::section::{Section, SectionBytes, SectionFormat};
 use serde::{Deserialize, Serialize, Serializer};
 use smallvec::SmallVec;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Hashes that one call leaves among those of responses at most: its id, what came under it, and what it answers.
 const HASHES_PER_CALL: usize = 3;
-/// Room for the hashes of one turn, so that a ring is not moved to take them.
-const SPARE_BYTES: usize = 64;
 
 /// Recent ids as 64-bit hashes, oldest first: two of 4,096 ids share one once in 10^12 customers.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -29,57 +27,84 @@ pub struct RecentIds {
 type AnsweredRequest = (u64, String, Timestamp);
 
 /// Hashes in the order in which they were heard, eight bytes each, so that a look-up runs over bytes as they are stored.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default)]
 struct RecentHashes {
     /// (hour since 1970, how many were heard in it), in the order of their first use.
-    hours: Vec<(i64, usize)>,
-    hashes: Vec<u8>,
+    hours: SmallVec<[(i64, usize); 2]>,
+    /// The older hashes, where they lie in the snapshot: a turn does not copy up to 32 KB to add one.
+    stored: Option<SectionBytes>,
+    added: SmallVec<[HashBytes; 4]>,
+}
+
+type HashBytes = [u8; 8];
+
+/// Equal when the same was heard, wherever it lies.
+impl PartialEq for RecentHashes {
+    fn eq(&self, other: &Self) -> bool {
+        self.hours == other.hours && self.hashes().eq(other.hashes())
+    }
 }
 
 /// As (hour since 1970, hash) pairs, for the export.
 impl Serialize for RecentHashes {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let text = |hash: &[u8]| hash.iter().rev().map(|byte| format!("{byte:02x}")).collect::<String>();
+        let text = |hash: HashBytes| hash.iter().rev().map(|byte| format!("{byte:02x}")).collect::<String>();
         serializer.collect_seq(self.by_hour().map(|(hour, hash)| (hour, text(hash))))
     }
 }
 
+/// Of hashes with their hours, in their order.
+impl FromIterator<(i64, HashBytes)> for RecentHashes {
+    fn from_iter<I: IntoIterator<Item = (i64, HashBytes)>>(heard: I) -> Self {
+        let mut ring = RecentHashes::default();
+        heard.into_iter().for_each(|(hour, hash)| ring.add(hour, hash));
+        ring
+    }
+}
+
 impl RecentHashes {
+    fn stored(&self) -> &[HashBytes] {
+        self.stored.as_ref().map_or(&[], |stored| stored.as_chunks().0)
+    }
+
+    fn hashes(&self) -> impl Iterator<Item = HashBytes> {
+        self.stored().iter().chain(&self.added).copied()
+    }
+
     fn knows(&self, hash: u64) -> bool {
         let bytes = hash.to_le_bytes();
         // Most ids are new: without a way out, many are compared at once.
-        self.hashes.as_chunks::<8>().0.iter().fold(false, |is_known, known| is_known | (*known == bytes))
+        self.hashes().fold(false, |is_known, known| is_known | (known == bytes))
     }
 
     fn record(&mut self, hash: u64, now: Timestamp, ids_max: usize) {
-        let hour = now.ms().div_euclid(HOUR_MS);
+        self.add(now.ms().div_euclid(HOUR_MS), hash.to_le_bytes());
+        if self.stored().len() + self.added.len() > ids_max {
+            self.drop_oldest();
+        }
+    }
+
+    fn add(&mut self, hour: i64, hash: HashBytes) {
         match self.hours.last_mut() {
             Some((last, count)) if *last == hour => *count += 1,
             _ => self.hours.push((hour, 1)),
         }
-        self.hashes.extend(hash.to_le_bytes());
-        if self.hashes.len() / 8 > ids_max {
-            self.drop_first(1);
-        }
+        self.added.push(hash);
     }
 
     /// Takes another's hashes in. All are kept until their hours go, even if there are more than the bound for a while.
     fn absorb(&mut self, other: &RecentHashes) {
-        let known: BTreeSet<&[u8]> = self.hashes.chunks_exact(8).collect();
-        let mut by_hour: BTreeMap<i64, Vec<u8>> = BTreeMap::new();
-        for (hour, hash) in self.by_hour().chain(other.by_hour().filter(|(_, hash)| !known.contains(hash))) {
-            by_hour.entry(hour).or_default().extend(hash);
-        }
-        *self = RecentHashes {
-            hours: by_hour.iter().map(|(hour, hashes)| (*hour, hashes.len() / 8)).collect(),
-            hashes: by_hour.into_values().flatten().collect(),
-        };
+        let known: BTreeSet<HashBytes> = self.hashes().collect();
+        let mut all: Vec<_> =
+            self.by_hour().chain(other.by_hour().filter(|(_, hash)| !known.contains(hash))).collect();
+        all.sort_by_key(|(hour, _)| *hour);
+        *self = all.into_iter().collect();
     }
 
     /// Each hash with the hour in which it was heard.
-    fn by_hour(&self) -> impl Iterator<Item = (i64, &[u8])> {
+    fn by_hour(&self) -> impl Iterator<Item = (i64, HashBytes)> {
         let hours = self.hours.iter().flat_map(|(hour, count)| std::iter::repeat_n(*hour, *count));
-        hours.zip(self.hashes.chunks_exact(8))
+        hours.zip(self.hashes())
     }
 
     /// An hour goes when its last moment is 48 hours ago.
@@ -87,23 +112,18 @@ impl RecentHashes {
         let is_old = |hour: i64| {
             now.ms().saturating_sub(hour.saturating_add(1).saturating_mul(HOUR_MS)) > EVENT_ID_KEPT_MS
         };
-        let mut kept = RecentHashes::default();
-        let mut rest = &self.hashes[..];
-        for (hour, count) in &self.hours {
-            let (hashes, after) = rest.split_at(count * 8);
-            if !is_old(*hour) {
-                kept.hours.push((*hour, *count));
-                kept.hashes.extend_from_slice(hashes);
-            }
-            rest = after;
+        if self.hours.iter().any(|(hour, _)| is_old(*hour)) {
+            *self = self.by_hour().filter(|(hour, _)| !is_old(*hour)).collect();
         }
-        *self = kept;
     }
 
-    fn drop_first(&mut self, count: usize) {
-        self.hashes.drain(..count * 8);
+    fn drop_oldest(&mut self) {
+        match &mut self.stored {
+            Some(stored) if !stored.is_empty() => *stored = stored.part(size_of::<HashBytes>()..stored.len()),
+            _ => _ = self.added.remove(0),
+        }
         if let Some((_, first)) = self.hours.first_mut() {
-            *first -= count;
+            *first -= 1;
         }
         self.hours.retain(|(_, count)| *count > 0);
     }
@@ -114,12 +134,13 @@ impl RecentHashes {
             put_unsigned(out, *hour as u64);
             put_unsigned(out, *count as u64);
         }
-        out.extend_from_slice(&self.hashes);
+        out.extend_from_slice(self.stored().as_flattened());
+        out.extend_from_slice(self.added.as_flattened());
     }
 
     fn read(input: &mut SectionReader<'_>) -> Result<Self, Unreadable> {
         let hour_count = input.count(2)?;
-        let mut ring = RecentHashes { hours: Vec::with_capacity(hour_count), hashes: Vec::new() };
+        let mut ring = RecentHashes { hours: SmallVec::with_capacity(hour_count), ..RecentHashes::default() };
         let mut hash_count = 0usize;
         for _ in 0..hour_count {
             let hour = input.unsigned()? as i64;
@@ -131,9 +152,7 @@ impl RecentHashes {
             ring.hours.push((hour, count));
         }
         let bytes = hash_count.checked_mul(8).ok_or_else(|| input.wrong("a count is too large"))?;
-        let hashes = input.take(bytes)?;
-        ring.hashes.reserve_exact(bytes + bytes.min(SPARE_BYTES));
-        ring.hashes.extend_from_slice(hashes);
+        ring.stored = (bytes > 0).then(|| input.part(bytes)).transpose()?;
         Ok(ring)
     }
 }
@@ -174,16 +193,8 @@ struct RingOfVersion1 {
 impl From<RecentIdsOfVersion1> for RecentIds {
     fn from(old: RecentIdsOfVersion1) -> Self {
         let ring = |old: RingOfVersion1| {
-            let whole = |hashes: &[u8]| hashes.len() / 8;
-            RecentHashes {
-                hours: old.hours.iter().map(|(hour, hashes)| (*hour, whole(hashes))).collect(),
-                hashes: old
-                    .hours
-                    .iter()
-                    .flat_map(|(_, hashes)| &hashes[..whole(hashes) * 8])
-                    .copied()
-                    .collect(),
-            }
+            let hours = old.hours.iter();
+            hours.flat_map(|(hour, hashes)| hashes.as_chunks().0.iter().map(|hash| (*hour, *hash))).collect()
         };
         RecentIds { events: ring(old.events), responses: ring(old.responses), answered: old.answered.into() }
     }
@@ -292,8 +303,7 @@ impl RecentIds {
     pub fn used_for(&self, id: IdHash, contents: CallContents) -> UsedFor {
         let asked = id.with(contents);
         let is_of_id = |hash: u64| (hash ^ asked) & CONTENTS_OF == 0;
-        let known = self.responses.hashes.chunks_exact(8);
-        let known = known.filter_map(|hash| hash.try_into().ok().map(u64::from_le_bytes));
+        let known = self.responses.hashes().map(u64::from_le_bytes);
         let noted: Vec<u64> = known.filter(|hash| is_of_id(*hash)).collect();
         match noted.contains(&asked) {
             true => UsedFor::Same,

@@ -26,6 +26,8 @@ use std::sync::LazyLock;
 const BLOCK_TAGS_MAX: usize = 64;
 /// Tags of a block that is cut anew: room to grow, and few enough to decode in about a microsecond.
 const BLOCK_TAGS: usize = 48;
+/// Tags of a block in which events write, at most. Each further block takes about ten bytes.
+const BUSY_BLOCK_TAGS_MAX: usize = 8;
 
 /// The source of values that follow from others.
 pub static DERIVED_SOURCE: LazyLock<Name> = LazyLock::new(|| "derived".into());
@@ -40,6 +42,8 @@ pub struct TagVector {
     /// Values that time alone moves, as of this turn: they follow from what they are derived of and are not written. They
     /// stand before values of the same number in the blocks.
     moving: Vec<TagEntry>,
+    /// Whether blocks were cut in this turn to set a tag apart: they are written as they are.
+    has_set_apart: bool,
 }
 
 /// A tag's value, since when it holds, and who said so.
@@ -158,6 +162,20 @@ impl TagVector {
         }
     }
 
+    /// Halves the block of a tag that is written again and again, until few others are decoded, encoded and stored with it.
+    pub fn set_apart(&mut self, number: TagNumber) {
+        loop {
+            let ix = self.block_of(number);
+            let count = self.blocks.get(ix).map_or(0, Block::len);
+            if count <= BUSY_BLOCK_TAGS_MAX || self.blocks.len() >= self.blocks_max() {
+                return;
+            }
+            let rest = self.blocks[ix].split_off(count / 2);
+            self.blocks.insert(ix + 1, rest);
+            self.has_set_apart = true;
+        }
+    }
+
     /// Removes the tag unless it is newer than `as_of`, whether it is written or moved by time. Whether it was there.
     pub fn remove(&mut self, number: TagNumber, as_of: Timestamp) -> bool {
         if self.get(number).is_none_or(|there| there.as_of > as_of) {
@@ -201,6 +219,11 @@ impl TagVector {
 
     fn kept_count(&self) -> usize {
         self.blocks.iter().map(Block::len).sum()
+    }
+
+    /// More blocks take more room than they save time.
+    fn blocks_max(&self) -> usize {
+        2 + 2 * self.kept_count() / BLOCK_TAGS
     }
 
     /// The block in which the tag is, or would be.

@@ -4,12 +4,12 @@
 //! stored (`changes`).
 
 use crate::StoredCustomer;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
 /// What a state takes beside its snapshot, about.
-const BESIDE_BYTES: usize = 160;
+const BESIDE_BYTES: usize = 180;
 
 /// A customer's row with all its changes.
 #[derive(Clone)]
@@ -35,12 +35,29 @@ pub(super) struct LatestStates {
 
 #[derive(Default)]
 struct StatesByKey {
-    committed: BTreeMap<i64, LatestState>,
+    committed: HashMap<i64, LatestState>,
+    /// The keys of the committed, in order. Most saves leave them as they are.
+    keys: BTreeSet<i64>,
     /// Of the open transaction. `None`: the row says it all.
     staged: BTreeMap<i64, Option<LatestState>>,
     committed_bytes: usize,
     transaction_count: u64,
     is_awaited: bool,
+}
+
+impl StatesByKey {
+    fn put(&mut self, key: i64, state: LatestState) -> Option<LatestState> {
+        let before = self.committed.insert(key, state);
+        if before.is_none() {
+            self.keys.insert(key);
+        }
+        before
+    }
+
+    fn remove(&mut self, key: i64) -> Option<LatestState> {
+        self.keys.remove(&key);
+        self.committed.remove(&key)
+    }
 }
 
 impl LatestStates {
@@ -54,7 +71,7 @@ impl LatestStates {
             let waited = self.ended.wait_while(states, |states| states.transaction_count == open);
             states = waited.unwrap_or_else(PoisonError::into_inner);
         }
-        states.committed.range(keys).take(count_max).map(|(key, state)| (*key, state.clone())).collect()
+        states.keys.range(keys).take(count_max).map(|key| (*key, states.committed[key].clone())).collect()
     }
 
     /// For the writer: as its transaction has left it.
@@ -71,7 +88,7 @@ impl LatestStates {
     /// Stages that every row says it all.
     pub fn stage_none(&self) {
         let mut states = self.states();
-        states.staged = states.committed.keys().map(|key| (*key, None)).collect();
+        states.staged = states.keys.iter().map(|key| (*key, None)).collect();
     }
 
     pub fn commit(&self) {
@@ -79,8 +96,8 @@ impl LatestStates {
         for (key, state) in std::mem::take(&mut states.staged) {
             states.committed_bytes += state.as_ref().map_or(0, LatestState::bytes);
             let before = match state {
-                Some(state) => states.committed.insert(key, state),
-                None => states.committed.remove(&key),
+                Some(state) => states.put(key, state),
+                None => states.remove(key),
             };
             states.committed_bytes -= before.as_ref().map_or(0, LatestState::bytes);
         }

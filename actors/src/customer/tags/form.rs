@@ -11,10 +11,17 @@ use crate::base::unreadable::Unreadable;
 use crate::customer::packed::{SectionReader, put_unsigned};
 use crate::customer::section::{SectionBytes, SectionFormat};
 use crate::playbook::TagNumber;
+use smallvec::SmallVec;
+use std::cell::Cell;
 
 pub(super) const WHAT: &str = "tag vector";
 /// A block takes at least so many bytes in table and body.
 const BLOCK_BYTES_MIN: usize = 4;
+
+thread_local! {
+    /// Where blocks are written until their table is known. Empty between two vectors.
+    static BODIES: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
+}
 
 impl SectionFormat for TagVector {
     fn write_form(&self, out: &mut Vec<u8>) {
@@ -45,7 +52,7 @@ impl SectionFormat for TagVector {
         }
         let blocks = take_blocks(&mut input)?;
         input.end()?;
-        Ok(TagVector { blocks, sources: Sources::of(sources), moving: Vec::new() })
+        Ok(TagVector { blocks, sources: Sources::of(sources), moving: Vec::new(), has_set_apart: false })
     }
 
     fn check_form(&self) -> Result<(), Unreadable> {
@@ -70,8 +77,8 @@ impl SectionFormat for TagVector {
 impl TagVector {
     /// When all of it is encoded anyhow, or removals have left too many small blocks.
     fn is_to_be_cut_anew(&self) -> bool {
-        self.blocks.iter().all(Block::is_changed)
-            || self.blocks.len() > 2 + 2 * self.kept_count() / BLOCK_TAGS
+        (!self.has_set_apart && self.blocks.iter().all(Block::is_changed))
+            || self.blocks.len() > self.blocks_max()
     }
 
     /// The same tags in blocks of about the same size.
@@ -85,8 +92,7 @@ impl TagVector {
 
 fn put_blocks(out: &mut Vec<u8>, blocks: &[Block]) {
     put_unsigned(out, blocks.len() as u64);
-    let mut bodies = Vec::with_capacity(blocks.iter().map(|block| block.len() * 5).sum());
-    let mut previous = 0;
+    let (mut bodies, mut previous) = (BODIES.take(), 0);
     for block in blocks {
         let start = bodies.len();
         block.write(&mut bodies);
@@ -95,7 +101,8 @@ fn put_blocks(out: &mut Vec<u8>, blocks: &[Block]) {
         put_unsigned(out, fold((bodies.len() - start) as i64 - usual_length(block.len())));
         previous = block.first().0;
     }
-    out.extend_from_slice(&bodies);
+    out.append(&mut bodies);
+    BODIES.set(bodies);
 }
 
 /// What a block of so many tags often takes, bytes. The table says by how much a block differs, which is a byte.
@@ -110,7 +117,7 @@ pub(super) fn wrong(detail: &str) -> Unreadable {
 /// The table, and where the blocks lie that follow it.
 fn take_blocks(input: &mut SectionReader<'_>) -> Result<Vec<Block>, Unreadable> {
     let block_count = input.count(BLOCK_BYTES_MIN)?;
-    let mut table = Vec::with_capacity(block_count);
+    let mut table = SmallVec::<[_; 32]>::with_capacity(block_count);
     let mut first = 0u32;
     for _ in 0..block_count {
         let step = u32::try_from(input.unsigned()?).ok();
@@ -125,6 +132,9 @@ fn take_blocks(input: &mut SectionReader<'_>) -> Result<Vec<Block>, Unreadable> 
         let length = length.and_then(|length| usize::try_from(length).ok());
         table.push((TagNumber(first), count, length.ok_or_else(|| wrong("a block has no length"))?));
     }
-    let block = |(first, count, length)| Ok(Block::stored(first, count, input.part(length)?));
-    table.into_iter().map(block).collect()
+    let mut blocks = Vec::with_capacity(block_count);
+    for (first, count, length) in &table {
+        blocks.push(Block::stored(*first, *count, input.part(*length)?));
+    }
+    Ok(blocks)
 }
