@@ -19,7 +19,6 @@ use actors::serving::call::{CustomerCall, Urgency};
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
-use std::collections::BTreeMap;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -113,11 +112,11 @@ fn region(store: Arc<Embedded>) -> Region {
 
 fn event(number: usize) -> Command {
     Command::Events(vec![Event {
-        id: format!("e{number}"),
+        id: format!("e{number}").into(),
         source: "/bench".into(),
         kind: "usage".into(),
         at: None,
-        data: Value::Map(BTreeMap::from([("mb".to_owned(), Value::Number(1.5))])),
+        data: Value::Map([("mb".to_owned(), Value::Number(1.5))].into()),
     }])
 }
 

@@ -21,7 +21,6 @@ use actors::serving::region::Region;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use futures_util::{StreamExt, stream};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::memory::Memory;
@@ -47,9 +46,9 @@ fn region() -> Region {
 
 fn calls(customers: &[CustomerId], round: u64) -> Vec<CustomerCall> {
     let deadline = Instant::now() + Duration::from_secs(60);
-    let data = Value::Map(BTreeMap::from([("mb".to_owned(), Value::Number(1.5))]));
+    let data = Value::Map([("mb".to_owned(), Value::Number(1.5))].into());
     let event = |id: String| Event {
-        id,
+        id: id.into(),
         source: "/bench".into(),
         kind: "usage".into(),
         at: None,

@@ -21,7 +21,6 @@ use actors::{Timestamp, Value};
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use node::{Background, NodeOptions};
-use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
@@ -129,9 +128,9 @@ impl Timers {
     async fn round(&mut self) -> Duration {
         self.round += 1;
         let begin = |n: u64| {
-            let data = Value::Map(BTreeMap::from([("round".to_owned(), Value::Int(self.round))]));
+            let data = Value::Map([("round".to_owned(), Value::Int(self.round))].into());
             let (id, source, kind) = (format!("e{}", self.round), "/bench".to_owned(), "begin".to_owned());
-            let event = Event { id, source, kind, at: None, data };
+            let event = Event { id: id.into(), source: source.into(), kind: kind.into(), at: None, data };
             let customer = CustomerId::new(&self::id(n)).expect("an id");
             let deadline = tokio::time::Instant::now() + Duration::from_secs(30);
             let command = Arc::new(Command::Events(vec![event]));

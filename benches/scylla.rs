@@ -24,7 +24,6 @@ use scylla::client::session_builder::SessionBuilder;
 use scylla::statement::Consistency;
 use scylla::statement::batch::{Batch, BatchType};
 use scylla::statement::prepared::PreparedStatement;
-use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::Arc;
@@ -399,11 +398,11 @@ fn life() -> Vec<Arc<[u8]>> {
         let before = Arc::clone(&snapshots[snapshots.len() - 1]);
         let mut customer = Customer::decode(&id, &before).expect("readable");
         let event = Event {
-            id: format!("e{n}"),
+            id: format!("e{n}").into(),
             source: "/pcrf".into(),
             kind: "usage".into(),
             at: Some(at(7 * n)),
-            data: Value::Map(BTreeMap::from([("mb".to_owned(), Value::Number(n as f64 * 3.7))])),
+            data: Value::Map([("mb".to_owned(), Value::Number(n as f64 * 3.7))].into()),
         };
         let turn = Turn { active: &active, now: at(7 * n), before: &before, left: &[] };
         assert!(customer.apply(&Command::Events(vec![event]), turn).changed);

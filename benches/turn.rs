@@ -89,11 +89,11 @@ fn customer(id: &CustomerId, active: &Active, tags: usize) -> Snapshot {
 
 fn event_command(day: i64, at: Timestamp) -> Command {
     Command::Events(vec![Event {
-        id: format!("e{day}"),
+        id: format!("e{day}").into(),
         source: "/pcrf".into(),
         kind: "usage".into(),
         at: Some(at),
-        data: Value::Map(BTreeMap::from([("mb".to_owned(), Value::Number(120.0))])),
+        data: Value::Map([("mb".to_owned(), Value::Number(120.0))].into()),
     }])
 }
 

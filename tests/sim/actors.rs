@@ -286,10 +286,10 @@ pub fn hash_of(key: u64) -> u64 {
 
 fn event(number: u64) -> Event {
     Event {
-        id: format!("{number:x}"),
-        source: "/sim".to_owned(),
-        kind: "sim.op".to_owned(),
+        id: format!("{number:x}").into(),
+        source: "/sim".into(),
+        kind: "sim.op".into(),
         at: None,
-        data: Value::Map(BTreeMap::new()),
+        data: Value::Map(BTreeMap::new().into()),
     }
 }

@@ -2,8 +2,8 @@
 //!
 //! Shaped like JSON, without being JSON: only the node knows formats.
 
+use crate::base::fields::Fields;
 use serde::{Deserialize, Serialize, Serializer};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The name of something the playbook declares: a channel, a purpose, an offer, a family.
@@ -26,7 +26,7 @@ pub enum Value {
     /// Values in order.
     List(Vec<Value>),
     /// Values by name.
-    Map(BTreeMap<String, Value>),
+    Map(Fields),
 }
 
 /// Written with its kind where programs read it back, so that a number stays the number it was; plain where people read.
@@ -41,7 +41,7 @@ impl Serialize for Value {
             Number(f64),
             Text(&'a str),
             List(&'a [Value]),
-            Map(&'a BTreeMap<String, Value>),
+            Map(&'a Fields),
         }
         let plain = serializer.is_human_readable();
         match self {
@@ -67,10 +67,13 @@ impl Value {
     /// Follows a dotted path through maps: `place.lat`.
     #[must_use]
     pub fn at(&self, path: &str) -> Option<&Value> {
-        path.split('.').try_fold(self, |value, step| match value {
-            Value::Map(map) => map.get(step),
-            _ => None,
-        })
+        let (mut value, mut rest) = (self, path);
+        loop {
+            let Value::Map(fields) = value else { return None };
+            // Paths are short: a look at each byte is quicker than a search.
+            let Some(dot) = rest.bytes().position(|byte| byte == b'.') else { return fields.get(rest) };
+            (value, rest) = (fields.get(&rest[..dot])?, &rest[dot + 1..]);
+        }
     }
 
     /// The text inside, if it is text.
@@ -103,7 +106,7 @@ impl Value {
                 Value::List(kept.map(Value::without_blanks).collect())
             }
             Value::Map(map) => {
-                let kept = map.into_iter().filter(|(_, value)| !value.is_blank());
+                let kept = map.into_map().into_iter().filter(|(_, value)| !value.is_blank());
                 Value::Map(kept.map(|(name, value)| (name, value.without_blanks())).collect())
             }
             other => other,
@@ -117,7 +120,7 @@ impl Value {
             Value::Text(text) => Value::Text(made_of(text)),
             Value::List(values) => Value::List(values.iter().map(|value| value.filled(made_of)).collect()),
             Value::Map(map) => {
-                Value::Map(map.iter().map(|(name, value)| (name.clone(), value.filled(made_of))).collect())
+                Value::Map(map.iter().map(|(name, value)| (name, value.filled(made_of))).collect())
             }
             other => other.clone(),
         }
@@ -151,7 +154,7 @@ mod tests {
             Value::Number(7.0),
             Value::Text("7".into()),
             Value::List(vec![Value::Int(7), Value::Number(7.0)]),
-            Value::Map(BTreeMap::from([("seven".to_owned(), Value::Text("7".into()))])),
+            Value::Map([("seven".to_owned(), Value::Text("7".into()))].into()),
         ];
         for value in kinds {
             let bytes = rmp_serde::to_vec(&value).expect("plain data");

@@ -1,6 +1,7 @@
 //! What an event does: the updates its type declares, in their order, all or none.
 
 use crate::base::command_error::CommandError;
+use crate::base::fields::ShortText;
 use crate::base::timestamp::Timestamp;
 use crate::base::value::{Name, Value};
 use crate::command::outcome::{Outcome, Turn};
@@ -376,11 +377,11 @@ impl Facts for EventFacts<'_> {
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Event {
     /// Its identity, together with `source`.
-    pub id: String,
+    pub id: ShortText,
     /// Who says so.
-    pub source: String,
+    pub source: ShortText,
     /// Its type, as declared in the playbook.
-    pub kind: String,
+    pub kind: ShortText,
     /// When it happened; the time of arrival when the sender gave none.
     pub at: Option<Timestamp>,
     /// Its data.

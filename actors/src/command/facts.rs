@@ -187,7 +187,7 @@ pub(crate) fn of_plan(entry: &LedgerEntry) -> Fact {
 pub(crate) fn of_outcome(rule: &CountedEvent, amount: Option<f64>, event: &Event, at: Timestamp) -> Fact {
     let body =
         FactFields::new().with("outcome", &rule.id).with("event", &*event.kind).with_some("amount", amount);
-    let personal = FactFields::new().with("event_id", &event.id).with("event_source", &event.source);
+    let personal = FactFields::new().with("event_id", &*event.id).with("event_source", &*event.source);
     Fact { kind: FactKind::Outcome, at, body, personal }
 }
 

@@ -91,7 +91,7 @@ fn write_value(value: &Value, out: &mut String) {
         }
         Value::Map(entries) => {
             out.push('{');
-            for (key, value) in entries {
+            for (key, value) in entries.iter() {
                 *out += &format!("{key:?}:");
                 write_value(value, out);
                 out.push(',');

@@ -293,10 +293,11 @@ impl Customer {
             [("channel", &*text.channel), ("text", &text.text), ("means", means.word()), ("offer", offer)];
         // A STOP under a used id is news.
         let is_used = self.recent.knows_event(IdHash::event(EVENT_SOURCE, &text.reply_id));
+        let id = if is_used { format!("{} {}", text.reply_id, means.word()) } else { text.reply_id.clone() };
         let event = Event {
-            id: if is_used { format!("{} {}", text.reply_id, means.word()) } else { text.reply_id.clone() },
-            source: EVENT_SOURCE.to_owned(),
-            kind: REPLY_EVENT.to_owned(),
+            id: id.into(),
+            source: EVENT_SOURCE.into(),
+            kind: REPLY_EVENT.into(),
             at: Some(at),
             data: Value::Map(fields.into_iter().map(|(name, text)| (name.to_owned(), said(text))).collect()),
         };

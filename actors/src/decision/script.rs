@@ -12,7 +12,6 @@ use crate::decision::{PlanTerms, Ranker, ReasonText};
 use crate::playbook::contents::Content;
 use crate::playbook::offer::Offer;
 use crate::playbook::{Facts, Playbook, Tag, TagNumber, TagValue};
-use std::collections::BTreeMap;
 
 /// Reasons given for an offer at most.
 const REASONS_MAX: usize = 3;
@@ -60,7 +59,7 @@ pub fn content(case: &Case<'_>, offer: &Offer, plan: Option<&PlanTerms>, voice: 
         .and_then(|content| fill_content(content, request, &|name| known.of(name, voice)).ok());
     told.unwrap_or_else(|| {
         let title = Value::Text(title(offer, &known, voice).unwrap_or_else(|_| offer.id.to_string()));
-        Value::Map(BTreeMap::from([("title".to_owned(), title)]))
+        Value::Map([("title".to_owned(), title)].into())
     })
 }
 

@@ -241,7 +241,7 @@ fn put_value(out: &mut Vec<u8>, value: &Value) {
         Value::Map(map) => {
             out.push(kind::MAP);
             put_length(out, map.len());
-            for (name, value) in map {
+            for (name, value) in map.iter() {
                 put_bytes(out, name.as_bytes());
                 put_value(out, value);
             }
@@ -253,10 +253,9 @@ fn put_value(out: &mut Vec<u8>, value: &Value) {
 mod tests {
     use super::*;
     use proptest::prelude::*;
-    use std::collections::BTreeMap;
 
     fn map(name: &str, text: &str) -> Value {
-        Value::Map(BTreeMap::from([(name.to_owned(), Value::Text(text.to_owned()))]))
+        Value::Map([(name.to_owned(), Value::Text(text.to_owned()))].into())
     }
 
     #[test]
@@ -287,7 +286,7 @@ mod tests {
         leaf.prop_recursive(3, 24, 4, |inner| {
             prop_oneof![
                 prop::collection::vec(inner.clone(), 0..4).prop_map(Value::List),
-                prop::collection::btree_map("[ab]{0,2}", inner, 0..4).prop_map(Value::Map),
+                prop::collection::btree_map("[ab]{0,2}", inner, 0..4).prop_map(|map| Value::Map(map.into())),
             ]
         })
     }

@@ -170,7 +170,7 @@ impl World<'_> {
             Step::Use => {
                 let (id, data) = (format!("e{}", self.count), map(&[("mb", Value::Int(1))]));
                 let (source, kind, at) = ("/test".into(), "usage".into(), Some(self.ann.now));
-                self.apply(&Command::Events(vec![Event { id, source, kind, at, data }]), dies)?;
+                self.apply(&Command::Events(vec![Event { id: id.into(), source, kind, at, data }]), dies)?;
             }
             Step::Gateway(which, how) => self.gateway(which, how),
             Step::Report(which) if !self.reports.is_empty() => {

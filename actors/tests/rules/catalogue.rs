@@ -544,7 +544,7 @@ pub fn question(draw: &mut Draw) -> DecisionRequest {
     DecisionRequest {
         about,
         purpose: draw.chance(15).then(|| draw.pick(&PURPOSES).into()),
-        context: Value::Map(context),
+        context: Value::Map(context.into()),
         limit: 1 + draw.below(13) as usize,
         ..request(draw.pick(&CHANNELS), direction)
     }

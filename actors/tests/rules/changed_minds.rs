@@ -98,7 +98,7 @@ fn what_a_rule_can_not_read_at_the_dispatch_holds_nothing_back() {
 fn a_journey_that_is_gone_or_back_in_draft_stops_sending() {
     let usage = |ann: &mut Subject, n: i64| {
         let event = actors::command::event::Event {
-            id: format!("usage {n}"),
+            id: format!("usage {n}").into(),
             source: "/test".into(),
             kind: "usage".into(),
             at: Some(ann.now),

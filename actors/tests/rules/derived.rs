@@ -128,7 +128,13 @@ fn event(n: usize, happening: &Happening, at: Timestamp) -> Event {
         Happening::Chosen(n) => ("plan.chosen", vec![("plan", plan(*n))]),
         Happening::Left(n) => ("plan.left", vec![("plan", plan(*n))]),
     };
-    Event { id: format!("e{n}"), source: "/test".into(), kind: kind.into(), at: Some(at), data: map(&data) }
+    Event {
+        id: format!("e{n}").into(),
+        source: "/test".into(),
+        kind: kind.into(),
+        at: Some(at),
+        data: map(&data),
+    }
 }
 
 /// What is known after the events were heard in this order, all of them within the bound of lateness.

@@ -161,7 +161,7 @@ fn a_large_batch_repeated_as_a_whole_has_one_effect() {
     let now = ann.now;
     let batch: Vec<Event> = (0..2_000)
         .map(|n| Event {
-            id: format!("{n}"),
+            id: format!("{n}").into(),
             source: "/pcrf".into(),
             kind: "usage".into(),
             at: Some(now),

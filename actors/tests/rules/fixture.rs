@@ -190,7 +190,7 @@ impl Subject {
     pub fn event(&mut self, kind: &str, data: &[(&str, Value)]) -> EventOutcome {
         self.events += 1;
         let event = Event {
-            id: format!("e{}", self.events),
+            id: format!("e{}", self.events).into(),
             source: "/test".into(),
             kind: kind.into(),
             at: Some(self.now),

@@ -73,7 +73,7 @@ impl World {
         event: u64,
     ) -> Result<(CustomerId, EventOutcome), TurnError> {
         let event = Event {
-            id: format!("e{event}"),
+            id: format!("e{event}").into(),
             source: "/test".into(),
             kind: "usage".into(),
             at: None,

@@ -179,8 +179,13 @@ fn each_key_enters_once_and_each_waits_for_its_own() {
 fn happened(ann: &mut Subject, ago_ms: i64, kind: &str, data: &[(&str, Value)]) {
     let id = format!("{kind} of {ago_ms} ago");
     let at = Some(ann.now.plus_ms(-ago_ms));
-    let event =
-        actors::command::event::Event { id, source: "/past".into(), kind: kind.into(), at, data: map(data) };
+    let event = actors::command::event::Event {
+        id: id.into(),
+        source: "/past".into(),
+        kind: kind.into(),
+        at,
+        data: map(data),
+    };
     assert_eq!(ann.record(event), actors::command::event::EventOutcome::Accepted);
 }
 
@@ -241,7 +246,7 @@ fn a_journey_that_finds_no_room_is_told_of() {
     let mut ann = consenting(JOURNEYS);
     let trip = |ann: &mut Subject, n: usize| {
         let outcome = ann.apply(&Command::Events(vec![actors::command::event::Event {
-            id: format!("trip {n}"),
+            id: format!("trip {n}").into(),
             source: "/test".into(),
             kind: "trip".into(),
             at: Some(ann.now),

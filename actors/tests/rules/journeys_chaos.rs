@@ -233,7 +233,7 @@ impl World {
             Step::Hit | Step::Start => {
                 let kind = if matches!(step, Step::Hit) { "hit" } else { "start" };
                 let event = Event {
-                    id: format!("e{}", self.sent),
+                    id: format!("e{}", self.sent).into(),
                     source: "/test".into(),
                     kind: kind.into(),
                     at: None,

@@ -59,7 +59,7 @@ impl Play {
     fn happens(&mut self, kind: &str, data: &[(&str, Value)]) {
         self.events += 1;
         let event = Event {
-            id: format!("p{}", self.events),
+            id: format!("p{}", self.events).into(),
             source: "/play".into(),
             kind: kind.into(),
             at: Some(self.who.now),

@@ -199,7 +199,7 @@ fn a_message_that_became_pointless_is_dropped_by_its_rule() {
     let text = PLAYBOOK.replace("holdouts: []", &CHANNELS.replace("  - {id: notice,", journeys));
     let called = |ann: &mut Subject, times: usize| {
         let event = |n: usize| actors::command::event::Event {
-            id: format!("{} {n}", ann.now),
+            id: format!("{} {n}", ann.now).into(),
             source: "/test".into(),
             kind: "usage".into(),
             at: Some(ann.now),

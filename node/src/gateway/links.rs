@@ -266,6 +266,7 @@ mod tests {
         assert_eq!(urls_of(&content), ["https://a.example"]);
         replace(&mut content, None, &[("https://a.example".to_owned(), "https://s/l/1".to_owned())].into());
         let Value::Map(fields) = content else { panic!("a map") };
+        let fields = fields.into_map();
         assert_eq!(
             (&fields["text"], &fields["image"]),
             (&text("Go: https://s/l/1."), &text("https://a.example"))

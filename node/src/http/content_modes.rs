@@ -8,6 +8,7 @@ use crate::wire::strict;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
 use actors::Value;
+use actors::base::fields::ShortText;
 use bytes::Bytes;
 
 /// How events are sent.
@@ -96,10 +97,10 @@ pub async fn read_binary(
 }
 
 fn read_attributes(headers: &HeaderMap) -> Result<CloudEvent, Problem> {
-    let attribute = |name: &str| -> Result<Option<String>, Problem> {
+    let attribute = |name: &str| -> Result<Option<ShortText>, Problem> {
         let Some(value) = headers.get(name) else { return Ok(None) };
         let unfit = || Problem::bad("bad_request", format!("{name} is not percent-encoded UTF-8"));
-        attribute_text(value).map(Some).ok_or_else(unfit)
+        attribute_text(value).map(|text| Some(text.into())).ok_or_else(unfit)
     };
     let kind = content_type(headers);
     if !(kind.is_empty() || is_json(&kind)) {

@@ -22,6 +22,7 @@ use crate::wire::strict;
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
 use actors::base::customer_id::CustomerId;
+use actors::base::fields::ShortText;
 use actors::base::limits::EVENTS_PER_TURN_MAX;
 use actors::command::event::{Event, EventOutcome};
 use actors::command::{Command, Reply};
@@ -29,7 +30,7 @@ use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 
 /// Ids of one batch that are ended at once, each in several turns.
 const RETIRED_IN_PARALLEL: usize = 16;
@@ -265,8 +266,8 @@ struct EventResults {
 struct SentEvent {
     /// Its place in the body.
     index: u64,
-    id: String,
-    kind: String,
+    id: ShortText,
+    kind: ShortText,
 }
 
 impl SentEvent {
@@ -289,6 +290,7 @@ impl EventResults {
     /// Adds the reply to the turn of the next events.
     fn add_reply(&mut self, reply: Result<Reply, CallError>) {
         match reply {
+            Ok(Reply::Events(outcomes)) if self.outcomes.is_empty() => self.outcomes = outcomes,
             Ok(Reply::Events(outcomes)) => self.outcomes.extend(outcomes),
             Ok(Reply::Refused(refusal)) => {
                 self.failure = Some(EventFailure::Refused { code: refusal.code, detail: refusal.detail });
@@ -354,7 +356,7 @@ impl EventResults {
 /// overtake.
 struct EventQueue {
     customer: CustomerId,
-    waiting: std::vec::IntoIter<Event>,
+    waiting: VecDeque<Event>,
     results: EventResults,
 }
 
@@ -362,10 +364,9 @@ impl EventQueue {
     /// None of the events is sent if there is a `failure` before them.
     fn new(customer: CustomerId, events: Vec<(u64, Event)>, failure: Option<EventFailure>) -> Self {
         let sent = events.iter().map(|(index, event)| SentEvent::of(*index, event)).collect();
-        let outcomes = Vec::with_capacity(events.len());
         let waiting: Vec<Event> = events.into_iter().map(|(_, event)| event).collect();
-        let results = EventResults { events: sent, outcomes, failure };
-        EventQueue { customer, waiting: waiting.into_iter(), results }
+        let results = EventResults { events: sent, outcomes: Vec::new(), failure };
+        EventQueue { customer, waiting: waiting.into(), results }
     }
 }
 
@@ -375,10 +376,13 @@ impl CommandQueue for EventQueue {
     }
 
     fn next(&mut self) -> Option<Command> {
-        if self.results.failure.is_some() || self.waiting.len() == 0 {
+        if self.results.failure.is_some() || self.waiting.is_empty() {
             return None;
         }
-        Some(Command::Events(self.waiting.by_ref().take(EVENTS_PER_TURN_MAX).collect()))
+        Some(Command::Events(match self.waiting.len() <= EVENTS_PER_TURN_MAX {
+            true => std::mem::take(&mut self.waiting).into(),
+            false => self.waiting.drain(..EVENTS_PER_TURN_MAX).collect(),
+        }))
     }
 
     fn take_answer(&mut self, answer: Result<Reply, CallError>) {
@@ -404,7 +408,7 @@ impl EventTally {
                 EventOutcome::Accepted => self.answer.accepted += 1,
                 EventOutcome::Duplicate => self.answer.duplicate += 1,
                 EventOutcome::Rejected(refusal) => {
-                    self.list(rejected(index, Some(id), refusal.code, refusal.detail));
+                    self.list(rejected(index, Some(id.into()), refusal.code, refusal.detail));
                 }
             }
         }
@@ -412,13 +416,13 @@ impl EventTally {
             None => debug_assert_eq!(without_outcome, 0, "a turn has an outcome for every event"),
             Some(EventFailure::Refused { code, detail }) => {
                 events.for_each(|event| {
-                    self.list(rejected(event.index, Some(event.id), code, detail.clone()));
+                    self.list(rejected(event.index, Some(event.id.into()), code, detail.clone()));
                 });
             }
             Some(EventFailure::Call(error)) => {
                 self.failed_count += without_outcome as u64;
                 for SentEvent { index, id, .. } in events {
-                    let rejected = rejected(index, Some(id), error.code(), error.to_string());
+                    let rejected = rejected(index, Some(id.into()), error.code(), error.to_string());
                     self.list(RejectedEvent { retryable: !error.needs_operator(), ..rejected });
                 }
                 self.first_failure.get_or_insert(error);
@@ -523,7 +527,7 @@ mod tests {
     fn a_body_that_is_no_event_is_told_from_an_event_that_is_wrong() {
         let check = |body: &str, expected: Result<Option<&str>, &str>| {
             let read = match read_structured(body.as_bytes()) {
-                Ok(BodyEvent { event: Ok((_, event)), .. }) => Ok(Some(event.id)),
+                Ok(BodyEvent { event: Ok((_, event)), .. }) => Ok(Some(event.id.into())),
                 Ok(BodyEvent { event: Err((id, _)), .. }) => Ok(id),
                 Err(problem) => Err(problem.to_string()),
             };
@@ -551,7 +555,7 @@ mod tests {
     fn every_event_is_counted_once_and_retryable_ones_are_marked() {
         let results = |outcomes: Vec<EventOutcome>, error: TurnError| EventResults {
             events: (0..4)
-                .map(|index| SentEvent { index, id: format!("e{index}"), kind: "t".to_owned() })
+                .map(|index| SentEvent { index, id: format!("e{index}").into(), kind: "t".into() })
                 .collect(),
             outcomes,
             failure: Some(EventFailure::Call(error.into())),

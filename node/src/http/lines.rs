@@ -264,14 +264,14 @@ impl LineSplitter {
 /// Groups items by customer: customers in the order of their first item, the items of each in the order they
 /// came.
 pub fn group_by_customer<T>(items: Vec<(CustomerId, T)>) -> Vec<(CustomerId, Vec<T>)> {
-    let mut places = HashMap::new();
-    let mut sorted: Vec<(CustomerId, Vec<T>)> = Vec::new();
+    let mut places = HashMap::with_capacity(items.len());
+    let mut sorted: Vec<(CustomerId, Vec<T>)> = Vec::with_capacity(items.len());
     for (customer, item) in items {
         let place = *places.entry(customer.clone()).or_insert(sorted.len());
-        if place == sorted.len() {
-            sorted.push((customer, Vec::new()));
+        match sorted.get_mut(place) {
+            Some((_, items)) => items.push(item),
+            None => sorted.push((customer, vec![item])),
         }
-        sorted[place].1.push(item);
     }
     sorted
 }

@@ -238,8 +238,13 @@ impl SegmentDoor<'_> {
         if id.len() > crate::wire::limits::ID_BYTES_MAX {
             return self.reject(index, "id_too_long", "messageId is longer than 256 bytes");
         }
-        let event =
-            Event { id, source: SOURCE.to_owned(), kind: kind.to_string(), at: Some(at), data: call.data() };
+        let event = Event {
+            id: id.into(),
+            source: SOURCE.into(),
+            kind: (**kind).into(),
+            at: Some(at),
+            data: call.data(),
+        };
         self.waiting.push((index, customer, event));
     }
 
@@ -346,7 +351,7 @@ impl SegmentDoor<'_> {
 
 fn fields_of(traits: Option<EventData>) -> Vec<(String, Value)> {
     match traits {
-        Some(EventData(Value::Map(fields))) => fields.into_iter().collect(),
+        Some(EventData(Value::Map(fields))) => fields.into_map().into_iter().collect(),
         _ => Vec::new(),
     }
 }

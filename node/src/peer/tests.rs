@@ -20,7 +20,6 @@ use futures_util::future::BoxFuture;
 use futures_util::{SinkExt, StreamExt};
 use proptest::prelude::*;
 use serde_json::{Value as Json, json};
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -41,7 +40,7 @@ fn customer(name: &str) -> CustomerId {
 }
 
 pub(super) fn call(text: &str) -> PeerCall {
-    let data = Value::Map(BTreeMap::from([("text".to_owned(), Value::Text(text.to_owned()))]));
+    let data = Value::Map([("text".to_owned(), Value::Text(text.to_owned()))].into());
     let at = Some(Timestamp::from_ms(7));
     let event = Event { id: "e1".into(), source: "/t".into(), kind: "k".into(), at, data };
     PeerCall { customer: customer("ann"), via: None, command: Arc::new(Command::Events(vec![event])) }

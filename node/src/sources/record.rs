@@ -12,7 +12,6 @@ use actors::base::customer_id::CustomerId;
 use actors::command::event::Event;
 use actors::playbook::sources::{RecordData, RecordMapping, RecordType};
 use actors::{Name, Timestamp, Value};
-use std::collections::BTreeMap;
 
 /// Numbers below this are seconds, those above are milliseconds: 1973 in milliseconds, the year 5138 in seconds.
 const SECONDS_MAX: f64 = 1e11;
@@ -73,8 +72,8 @@ impl SourceRecord {
             Some(mapping) => self.map(mapping)?,
             None => (self.read_cloud_event()?, None),
         };
-        event.id.get_or_insert_with(|| format!("{topic}/{}/{}", self.partition, self.offset));
-        event.source.get_or_insert_with(|| topic.to_owned());
+        event.id.get_or_insert_with(|| format!("{topic}/{}/{}", self.partition, self.offset).into());
+        event.source.get_or_insert_with(|| topic.into());
         let (customer, event) = event.into_event().map_err(|(_, unfit)| unfit)?;
         // A clock that is ahead makes no event of the future.
         let written = self.written_ms.map(|ms| Timestamp::from_ms(ms).min(now));
@@ -97,7 +96,8 @@ impl SourceRecord {
         if !kind.is_empty() && !is_json(&kind) {
             return Err(unfit(format!("data of {kind} is not read here; send JSON")));
         }
-        let attribute = |name: &str| self.header(name).map(|value| text(name, value)).transpose();
+        let attribute =
+            |name: &str| self.header(name).map(|value| text(name, value).map(Into::into)).transpose();
         let data = match self.value.as_deref() {
             None | Some([]) => Value::Null,
             Some(_) => self.read_data()?,
@@ -157,11 +157,11 @@ impl SourceRecord {
             None => None,
         };
         let event = CloudEvent {
-            specversion: Some("1.0".to_owned()),
-            id,
-            source: mapping.source.as_ref().map(Name::to_string),
-            kind: Some(kind),
-            subject: Some(customer),
+            specversion: Some("1.0".into()),
+            id: id.map(Into::into),
+            source: mapping.source.as_deref().map(Into::into),
+            kind: Some(kind.into()),
+            subject: Some(customer.into()),
             ..CloudEvent::default()
         };
         let data = match &mapping.data {
@@ -169,7 +169,7 @@ impl SourceRecord {
             RecordData::Field(path) => record.at(path).cloned().unwrap_or(Value::Null),
             RecordData::Fields(fields) => {
                 let field = |(name, path): (&Name, &Name)| Some((name.to_string(), record.at(path)?.clone()));
-                Value::Map(fields.iter().filter_map(field).collect::<BTreeMap<_, _>>())
+                Value::Map(fields.iter().filter_map(field).collect())
             }
         };
         Ok((CloudEvent { data, ..event }, time.transpose()?))

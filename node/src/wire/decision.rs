@@ -132,7 +132,7 @@ impl DecisionQuestion {
                 Some(DirectionWord::Inbound) | None => Direction::Inbound,
             },
             purpose: self.purpose,
-            context: Value::Map(context),
+            context: Value::Map(context.into()),
             limit,
             request_id: self.request_id,
             line,

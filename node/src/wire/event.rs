@@ -4,6 +4,7 @@ use crate::wire::limits::{FieldError, ID_BYTES_MAX};
 use crate::wire::strict;
 use crate::wire::words::ErrorCode;
 use actors::base::customer_id::CustomerId;
+use actors::base::fields::ShortText;
 use actors::command::event::Event;
 use actors::{Timestamp, Value};
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -20,32 +21,40 @@ use std::fmt;
 pub struct CloudEvent {
     /// `1.0`.
     #[schemars(required)]
-    pub specversion: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub specversion: Option<ShortText>,
     /// Identity of the event, together with `source`; at most 256 bytes.
     #[schemars(required)]
     #[schemars(length(min = 1, max = 256))]
-    pub id: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub id: Option<ShortText>,
     /// The system that sends it; at most 256 bytes.
     #[schemars(required)]
     #[schemars(length(min = 1, max = 256))]
-    pub source: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub source: Option<ShortText>,
     /// A type declared in the playbook.
     #[schemars(required, rename = "type")]
     #[schemars(length(min = 1, max = 256))]
-    pub kind: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub kind: Option<ShortText>,
     /// The customer's id, 1 to 128 bytes.
     #[schemars(required)]
     #[schemars(length(min = 1, max = 128))]
-    pub subject: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub subject: Option<ShortText>,
     /// When it happened, RFC 3339; the time of arrival when left out.
-    pub time: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub time: Option<ShortText>,
     /// The media type of the data, which has to be JSON; `application/json` when left out.
-    pub datacontenttype: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub datacontenttype: Option<ShortText>,
     /// Fields declared for the type.
     #[schemars(with = "Json")]
     pub data: Value,
     /// The same in base64, in the place of `data`.
-    pub data_base64: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub data_base64: Option<ShortText>,
 }
 
 /// Extension attributes of an event that are looked at, at most: more than a sender has use for.
@@ -166,7 +175,7 @@ impl CloudEvent {
     pub fn into_event(mut self) -> Result<(CustomerId, Event), (Option<String>, FieldError)> {
         let (customer, at) = match self.checked().and_then(|checked| self.decode_data().map(|()| checked)) {
             Ok(checked) => checked,
-            Err(bad) => return Err((self.id, bad)),
+            Err(bad) => return Err((self.id.map(String::from), bad)),
         };
         let (id, source, kind) = (self.id, self.source, self.kind);
         let [id, source, kind] = [id, source, kind].map(Option::unwrap_or_default);

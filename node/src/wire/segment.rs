@@ -112,7 +112,7 @@ impl SegmentCall {
     #[must_use]
     pub fn data(&mut self) -> Value {
         let mut fields = match self.properties.take() {
-            Some(EventData(Value::Map(fields))) => fields,
+            Some(EventData(Value::Map(fields))) => fields.into_map(),
             _ => BTreeMap::new(),
         };
         for (field, text) in [("name", self.name.take()), ("category", self.category.take())] {
@@ -120,7 +120,7 @@ impl SegmentCall {
                 fields.entry(field.to_owned()).or_insert(Value::Text(text));
             }
         }
-        Value::Map(fields)
+        Value::Map(fields.into())
     }
 }
 

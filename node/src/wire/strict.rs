@@ -8,13 +8,13 @@
 
 use crate::wire::limits::{VALUES_MAX, shortened};
 use actors::Value;
+use actors::base::fields::{Fields, ShortText};
 use serde::de::{
     DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Unexpected, Visitor,
 };
 use serde::{Deserialize, de};
 use serde_json::value::RawValue;
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::marker::PhantomData;
 
@@ -261,7 +261,7 @@ pub fn map<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<String
         }
 
         fn visit_map<A: MapAccess<'de>>(self, access: A) -> Result<Self::Value, A::Error> {
-            entries(access)
+            entries(access).map(Fields::into_map)
         }
     }
     deserializer.deserialize_map(MapVisitor)
@@ -308,7 +308,7 @@ pub fn map_or_null<'de, D: Deserializer<'de>>(
 ) -> Result<Option<BTreeMap<String, Value>>, D::Error> {
     match value(deserializer)? {
         Value::Null => Ok(None),
-        Value::Map(map) => Ok(Some(map)),
+        Value::Map(fields) => Ok(Some(fields.into_map())),
         other => {
             let detail = format!("expected a map, not {}", super::value::to_json(&other));
             Err(D::Error::custom(detail))
@@ -382,17 +382,19 @@ impl<'de> Visitor<'de> for ValueVisitor {
     }
 }
 
-fn entries<'de, A: MapAccess<'de>>(mut access: A) -> Result<BTreeMap<String, Value>, A::Error> {
-    let mut map = BTreeMap::new();
-    while let Some(key) = access.next_key::<String>()? {
-        match map.entry(key) {
-            Entry::Vacant(free) => free.insert(access.next_value_seed(ValueVisitor)?),
-            Entry::Occupied(_) => {
-                return Err(A::Error::custom("the key is given twice; keep one of them"));
-            }
-        };
+/// So many keys of a map are compared one by one; a set of them would cost more.
+const KEYS_SCANNED_MAX: usize = 16;
+
+fn entries<'de, A: MapAccess<'de>>(mut access: A) -> Result<Fields, A::Error> {
+    let (mut entries, mut later_keys) = (Vec::<(ShortText, Value)>::new(), BTreeSet::new());
+    while let Some(key) = access.next_key::<ShortText>()? {
+        let is_among_first = entries.iter().take(KEYS_SCANNED_MAX).any(|(known, _)| *known == key);
+        if is_among_first || (entries.len() >= KEYS_SCANNED_MAX && !later_keys.insert(key.clone())) {
+            return Err(A::Error::custom("the key is given twice; keep one of them"));
+        }
+        entries.push((key, access.next_value_seed(ValueVisitor)?));
     }
-    Ok(map)
+    Ok(entries.into())
 }
 
 /// How many bytes had been read when the error was found.
@@ -539,7 +541,7 @@ mod tests {
     fn what_has_no_key_twice_is_read_as_it_is() {
         let text = json!({"channel": "a", "context": {"a": [1, -2, 1.5, null, true, {"": {}}], "b": "x"}});
         let question: Question = read(text.to_string().as_bytes()).expect("good");
-        let context = question.context.map(|context| to_json(&Value::Map(context)));
+        let context = question.context.map(|context| to_json(&Value::Map(context.into())));
         assert_eq!(context, Some(text["context"].clone()));
         assert!(
             read::<Question>(b"{\"channel\": \"a\", \"context\": null}").expect("good").context.is_none()

@@ -14,7 +14,7 @@ pub fn to_json(value: &Value) -> Json {
         Value::Text(text) => Json::from(text.as_str()),
         Value::List(list) => Json::Array(list.iter().map(to_json).collect()),
         Value::Map(map) => {
-            Json::Object(map.iter().map(|(key, value)| (key.clone(), to_json(value))).collect())
+            Json::Object(map.iter().map(|(key, value)| (key.to_owned(), to_json(value))).collect())
         }
     }
 }

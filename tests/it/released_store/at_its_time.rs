@@ -57,9 +57,9 @@ async fn export(region: &Region, customer: &str) -> Json {
 /// The story's own event, see `story.rs`.
 async fn heard_before(region: &Region) {
     let event = Event {
-        id: "u1".to_owned(),
-        source: "/story".to_owned(),
-        kind: "test.usage".to_owned(),
+        id: "u1".into(),
+        source: "/story".into(),
+        kind: "test.usage".into(),
         at: None,
         data: Value::Null,
     };

@@ -148,7 +148,7 @@ fn words(text: &SharedText, key: &str, named: &Located<Value>) -> Option<Located
     let channel = key.split_once(':').map_or(key, |(channel, _)| channel);
     let words = under(key).or_else(|| under(channel)).or_else(|| under(ANY_CHANNEL))?;
     let mut fields = match &words.value {
-        Value::Map(fields) => fields.clone(),
+        Value::Map(fields) => fields.clone().into_map(),
         // An agent reads a script.
         words => {
             BTreeMap::from([(if channel == "desk" { "script" } else { TEXT }.to_owned(), words.clone())])
@@ -156,9 +156,9 @@ fn words(text: &SharedText, key: &str, named: &Located<Value>) -> Option<Located
     };
     if let Value::Map(beside) = &named.value {
         let beside = beside.iter().filter(|(name, _)| *name != TEXT);
-        fields.extend(beside.map(|(name, value)| (name.clone(), value.clone())));
+        fields.extend(beside.map(|(name, value)| (name.to_owned(), value.clone())));
     }
-    Some(Located { value: Value::Map(fields), at: words.at })
+    Some(Located { value: Value::Map(fields.into()), at: words.at })
 }
 
 #[cfg(test)]

@@ -119,9 +119,9 @@ fn record_mapping(
         Some((Value::Text(text), at)) => RecordData::Field(field(text, at, &about, look_up)?),
         Some((Value::Map(fields), at)) => {
             let mut each = BTreeMap::new();
-            for (name, value) in fields {
+            for (name, value) in fields.iter() {
                 let path = value.as_text().unwrap_or_default();
-                each.insert(Name::from(name.as_str()), field(path, at, &about, look_up)?);
+                each.insert(Name::from(name), field(path, at, &about, look_up)?);
             }
             RecordData::Fields(each)
         }

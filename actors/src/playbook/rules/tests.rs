@@ -56,7 +56,7 @@ fn facts(dictionary: &Dictionary) -> FactsMap {
         .with_tag(dictionary, "seen_at", TagValue::Time(Timestamp::from_ms(NOW - 10 * DAY_MS)))
         .with_tag(dictionary, "income", TagValue::Int(1234))
         .with_tag(dictionary, "contract", TagValue::Enum(1));
-    facts.context = Value::Map(context);
+    facts.context = Value::Map(context.into());
     facts.owned.insert("sim".into());
     facts
 }

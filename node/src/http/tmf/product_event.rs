@@ -52,7 +52,7 @@ pub fn event(
         data["ends_at"] = end.clone();
     }
     let data = strict::read::<EventData>(data.to_string().as_bytes())?.0;
-    Ok(Event { id, source: "tmf637".to_owned(), kind: EVENT.to_owned(), at, data })
+    Ok(Event { id: id.into(), source: "tmf637".into(), kind: EVENT.into(), at, data })
 }
 
 /// Has a customer hear it: now, or before.
