@@ -391,6 +391,35 @@ mod tests {
     }
 
     #[test]
+    fn a_ring_that_is_stored_between_events_knows_what_one_in_memory_knows() {
+        let bytes_of = |ring: &RecentHashes| {
+            let mut bytes = Vec::new();
+            ring.write(&mut bytes);
+            bytes
+        };
+        let saved = |ring: &RecentHashes| {
+            let bytes = bytes_of(ring);
+            let section = SectionBytes::new(&bytes.as_slice().into(), 0..bytes.len());
+            RecentHashes::read(&mut SectionReader::new(&section, "ring")).expect("readable")
+        };
+        // Turns that add fewer hashes than the ring holds, and more.
+        for turn_length in [1, 3, 7] {
+            let (mut kept, mut stored) = (RecentHashes::default(), RecentHashes::default());
+            for hash in 0..30_u64 {
+                let now = Timestamp::from_ms(hash as i64 / 2 * HOUR_MS);
+                kept.record(hash, now, 5);
+                stored.record(hash, now, 5);
+                let known: Vec<u64> = (0..30).filter(|hash| stored.knows(*hash)).collect();
+                assert_eq!(known, (hash.saturating_sub(4)..=hash).collect::<Vec<_>>());
+                assert_eq!(bytes_of(&stored), bytes_of(&kept));
+                if hash % turn_length == 0 {
+                    stored = saved(&stored);
+                }
+            }
+        }
+    }
+
+    #[test]
     fn an_id_is_told_from_the_same_one_with_other_contents() {
         let now = Timestamp::from_ms(0);
         let (id, said) = (IdHash::response("r-1"), |text: &str| CallContents::of(&[text]));

@@ -26,7 +26,7 @@ use std::sync::LazyLock;
 const BLOCK_TAGS_MAX: usize = 64;
 /// Tags of a block that is cut anew: room to grow, and few enough to decode in about a microsecond.
 const BLOCK_TAGS: usize = 48;
-/// Tags of a block in which events write, at most. Each further block takes about ten bytes.
+/// Tags of a block in which events write, at most. Each further block takes about 14 bytes.
 const BUSY_BLOCK_TAGS_MAX: usize = 8;
 
 /// The source of values that follow from others.

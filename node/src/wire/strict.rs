@@ -538,6 +538,16 @@ mod tests {
     }
 
     #[test]
+    fn a_key_that_is_given_twice_is_found_among_any_number_of_others() {
+        let keys: String = (0..3 * KEYS_SCANNED_MAX).map(|key| format!("\"k{key}\": 1, ")).collect();
+        for twice in 0..3 * KEYS_SCANNED_MAX {
+            let text = format!("{{\"channel\": \"a\", \"context\": {{{keys}\"k{twice}\": 2}}}}");
+            let detail = read::<Question>(text.as_bytes()).expect_err(&text).detail;
+            assert!(detail.starts_with(&format!("context.k{twice}: the key is given twice")), "{detail}");
+        }
+    }
+
+    #[test]
     fn what_has_no_key_twice_is_read_as_it_is() {
         let text = json!({"channel": "a", "context": {"a": [1, -2, 1.5, null, true, {"": {}}], "b": "x"}});
         let question: Question = read(text.to_string().as_bytes()).expect("good");

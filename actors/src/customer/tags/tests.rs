@@ -44,6 +44,7 @@ enum Step {
     Write(u32, TagValue, i64, u8),
     Put(u32, TagValue, Timestamp, u8),
     Remove(u32, i64),
+    SetApart(u32),
     Save,
 }
 
@@ -53,6 +54,7 @@ fn any_step() -> impl Strategy<Value = Step> {
         6 => (number, any_value(), 0..50i64, 0..4u8).prop_map(|(n, value, ms, by)| Step::Write(n, value, ms, by)),
         3 => (0..300u32, any_value(), any_time(), 0..9u8).prop_map(|(n, value, ms, by)| Step::Put(n, value, ms, by)),
         3 => (0..300u32, 0..60i64).prop_map(|(n, ms)| Step::Remove(n, ms)),
+        1 => (0..300u32).prop_map(Step::SetApart),
         1 => Just(Step::Save),
     ]
 }
@@ -139,6 +141,7 @@ proptest! {
                         model.remove(&number);
                     }
                 }
+                Step::SetApart(number) => tags.set_apart(TagNumber(number)),
                 Step::Save => tags = saved(&tags),
             }
         }
@@ -215,6 +218,37 @@ fn a_block_that_nobody_changed_is_copied() {
     let again = saved(&tags);
     assert_eq!(again.blocks.len(), before);
     assert_eq!(again, tags);
+}
+
+fn stored_vector(count: u32) -> TagVector {
+    let mut tags = TagVector::default();
+    for number in 0..count {
+        tags.put(TagNumber(number), TagValue::Int(i64::from(number % 90)), at(0), &"lake".into());
+    }
+    saved(&tags)
+}
+
+#[test]
+fn a_tag_that_was_set_apart_is_written_with_few_others() {
+    for count in [48, 60, 600] {
+        let mut tags = stored_vector(count);
+        tags.set_apart(TagNumber(20));
+        let mut tags = saved(&tags);
+        tags.put(TagNumber(20), TagValue::Int(-5), at(7), &"app".into());
+        let encoded: usize = tags.blocks.iter().filter(|block| block.is_changed()).map(Block::len).sum();
+        assert!(encoded <= BUSY_BLOCK_TAGS_MAX, "{encoded} of {count}");
+    }
+}
+
+#[test]
+fn six_hundred_tags_that_are_all_set_apart_take_200_bytes_more_at_most() {
+    let mut tags = stored_vector(600);
+    let before = bytes_of(&tags).len();
+    for number in 0..600 {
+        tags.set_apart(TagNumber(number));
+        tags = saved(&tags);
+    }
+    assert!(bytes_of(&tags).len() <= before + 200, "{before} became {}", bytes_of(&tags).len());
 }
 
 /// Times that differ by a millisecond stay different, so that newer wins after a save as before.
