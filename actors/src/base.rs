@@ -6,7 +6,7 @@ pub mod timestamp;
 pub mod zones;
 mod windows_zones;
 pub mod value;
-pub mod fields;
+pub mod value_map;
 pub mod spelling;
 pub mod customer_id;
 pub mod day;

@@ -1,8 +1,8 @@
 //! A question for the next best action.
 
-use crate::base::fields::Fields;
 use crate::base::limits::{ANSWERED_AFTER_SHOWING_MS, ANSWERED_AFTER_TELLING_MS, ITEMS_MAX};
 use crate::base::value::{Name, Value};
+use crate::base::value_map::ValueMap;
 
 /// A question for the next best action.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -51,7 +51,7 @@ impl DecisionRequest {
             placement: None,
             direction,
             purpose: None,
-            context: Value::Map(Fields::default()),
+            context: Value::Map(ValueMap::default()),
             limit: ITEMS_MAX,
             request_id: None,
             line: None,

@@ -2,7 +2,7 @@
 //!
 //! Shaped like JSON, without being JSON: only the node knows formats.
 
-use crate::base::fields::Fields;
+use crate::base::value_map::ValueMap;
 use serde::{Deserialize, Serialize, Serializer};
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ pub enum Value {
     /// Values in order.
     List(Vec<Value>),
     /// Values by name.
-    Map(Fields),
+    Map(ValueMap),
 }
 
 /// Written with its kind where programs read it back, so that a number stays the number it was; plain where people read.
@@ -41,7 +41,7 @@ impl Serialize for Value {
             Number(f64),
             Text(&'a str),
             List(&'a [Value]),
-            Map(&'a Fields),
+            Map(&'a ValueMap),
         }
         let plain = serializer.is_human_readable();
         match self {

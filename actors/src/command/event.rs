@@ -1,9 +1,9 @@
 //! What an event does: the updates its type declares, in their order, all or none.
 
 use crate::base::command_error::CommandError;
-use crate::base::fields::ShortText;
 use crate::base::timestamp::Timestamp;
 use crate::base::value::{Name, Value};
+use crate::base::value_map::ShortText;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::tags::plausible_time;
 use crate::customer::Customer;

@@ -8,7 +8,7 @@ use crate::wire::strict;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
 use actors::Value;
-use actors::base::fields::ShortText;
+use actors::base::value_map::ShortText;
 use bytes::Bytes;
 
 /// How events are sent.

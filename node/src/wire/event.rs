@@ -4,7 +4,7 @@ use crate::wire::limits::{FieldError, ID_BYTES_MAX};
 use crate::wire::strict;
 use crate::wire::words::ErrorCode;
 use actors::base::customer_id::CustomerId;
-use actors::base::fields::ShortText;
+use actors::base::value_map::ShortText;
 use actors::command::event::Event;
 use actors::{Timestamp, Value};
 use base64::prelude::{BASE64_STANDARD, Engine};

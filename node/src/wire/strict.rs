@@ -8,7 +8,7 @@
 
 use crate::wire::limits::{VALUES_MAX, shortened};
 use actors::Value;
-use actors::base::fields::{Fields, ShortText};
+use actors::base::value_map::{ShortText, ValueMap};
 use serde::de::{
     DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Unexpected, Visitor,
 };
@@ -261,7 +261,7 @@ pub fn map<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<String
         }
 
         fn visit_map<A: MapAccess<'de>>(self, access: A) -> Result<Self::Value, A::Error> {
-            entries(access).map(Fields::into_map)
+            entries(access).map(ValueMap::into_map)
         }
     }
     deserializer.deserialize_map(MapVisitor)
@@ -385,7 +385,7 @@ impl<'de> Visitor<'de> for ValueVisitor {
 /// So many keys of a map are compared one by one; a set of them would cost more.
 const KEYS_SCANNED_MAX: usize = 16;
 
-fn entries<'de, A: MapAccess<'de>>(mut access: A) -> Result<Fields, A::Error> {
+fn entries<'de, A: MapAccess<'de>>(mut access: A) -> Result<ValueMap, A::Error> {
     let (mut entries, mut later_keys) = (Vec::<(ShortText, Value)>::new(), BTreeSet::new());
     while let Some(key) = access.next_key::<ShortText>()? {
         let is_among_first = entries.iter().take(KEYS_SCANNED_MAX).any(|(known, _)| *known == key);

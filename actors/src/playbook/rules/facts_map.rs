@@ -1,9 +1,9 @@
 //! Facts in a map, for tests of rules and of what uses them.
 
 use super::{Facts, Scalar};
-use crate::base::fields::Fields;
 use crate::base::timestamp::Timestamp;
 use crate::base::value::Value;
+use crate::base::value_map::ValueMap;
 use crate::playbook::dictionary::{Dictionary, TagKind, TagNumber, TagValue};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +28,7 @@ impl FactsMap {
     /// Knows nothing but the time.
     #[must_use]
     pub fn at(now: Timestamp) -> Self {
-        let nothing = Value::Map(Fields::default());
+        let nothing = Value::Map(ValueMap::default());
         FactsMap {
             tags: BTreeMap::new(),
             context: nothing.clone(),

@@ -16,9 +16,9 @@ const SCANNED_MAX: usize = 8;
 
 /// Values in the order of their names, each name once.
 #[derive(Clone, Default, PartialEq)]
-pub struct Fields(Vec<(ShortText, Value)>);
+pub struct ValueMap(Vec<(ShortText, Value)>);
 
-impl Fields {
+impl ValueMap {
     /// The value of this name.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&Value> {
@@ -64,46 +64,46 @@ impl Fields {
 }
 
 /// Of a name that comes twice the later value counts.
-impl From<Vec<(ShortText, Value)>> for Fields {
+impl From<Vec<(ShortText, Value)>> for ValueMap {
     fn from(mut entries: Vec<(ShortText, Value)>) -> Self {
         entries.reverse();
         entries.sort_by(|(one, _), (other, _)| one.cmp(other));
         entries.dedup_by(|(earlier, _), (later, _)| earlier == later);
-        Fields(entries)
+        ValueMap(entries)
     }
 }
 
-impl<N: Into<ShortText>> FromIterator<(N, Value)> for Fields {
+impl<N: Into<ShortText>> FromIterator<(N, Value)> for ValueMap {
     fn from_iter<I: IntoIterator<Item = (N, Value)>>(entries: I) -> Self {
         entries.into_iter().map(|(name, value)| (name.into(), value)).collect::<Vec<_>>().into()
     }
 }
 
-impl<N: Into<ShortText>, const COUNT: usize> From<[(N, Value); COUNT]> for Fields {
+impl<N: Into<ShortText>, const COUNT: usize> From<[(N, Value); COUNT]> for ValueMap {
     fn from(entries: [(N, Value); COUNT]) -> Self {
         entries.into_iter().collect()
     }
 }
 
-impl From<BTreeMap<String, Value>> for Fields {
+impl From<BTreeMap<String, Value>> for ValueMap {
     fn from(map: BTreeMap<String, Value>) -> Self {
         map.into_iter().collect()
     }
 }
 
-impl Serialize for Fields {
+impl Serialize for ValueMap {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_map(self.iter())
     }
 }
 
-impl<'de> Deserialize<'de> for Fields {
+impl<'de> Deserialize<'de> for ValueMap {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         Ok(BTreeMap::<ShortText, Value>::deserialize(deserializer)?.into_iter().collect())
     }
 }
 
-impl fmt::Debug for Fields {
+impl fmt::Debug for ValueMap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_map().entries(self.iter()).finish()
     }
@@ -123,11 +123,11 @@ mod tests {
         ) {
             let mut tree = BTreeMap::new();
             tree.extend(entries.clone());
-            let fields: Fields = entries.into_iter().collect();
+            let fields: ValueMap = entries.into_iter().collect();
             prop_assert_eq!(fields.get(&asked), tree.get(&asked));
             let bytes = rmp_serde::to_vec(&tree).expect("plain data");
             prop_assert_eq!(&rmp_serde::to_vec(&fields).expect("plain data"), &bytes);
-            prop_assert_eq!(rmp_serde::from_slice::<Fields>(&bytes).expect("a map"), fields);
+            prop_assert_eq!(rmp_serde::from_slice::<ValueMap>(&bytes).expect("a map"), fields);
         }
     }
 }
