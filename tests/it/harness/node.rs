@@ -259,5 +259,5 @@ pub fn free_port() -> u16 {
 #[test]
 fn a_node_keeps_its_directory_when_its_home_is_dropped() {
     let node = Home::new().spawn().until_ready();
-    assert!(node.log().contains("started"), "{}", node.log());
+    assert!(node.log().contains("listening"), "{}", node.log());
 }
