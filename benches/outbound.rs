@@ -129,8 +129,8 @@ impl Timers {
         self.round += 1;
         let begin = |n: u64| {
             let data = Value::Map([("round".to_owned(), Value::Int(self.round))].into());
-            let (id, source, kind) = (format!("e{}", self.round), "/bench".to_owned(), "begin".to_owned());
-            let event = Event { id: id.into(), source: source.into(), kind: kind.into(), at: None, data };
+            let (id, source, kind) = (format!("e{}", self.round).into(), "/bench".into(), "begin".into());
+            let event = Event { id, source, kind, at: None, data };
             let customer = CustomerId::new(&self::id(n)).expect("an id");
             let deadline = tokio::time::Instant::now() + Duration::from_secs(30);
             let command = Arc::new(Command::Events(vec![event]));

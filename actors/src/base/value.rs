@@ -106,7 +106,7 @@ impl Value {
                 Value::List(kept.map(Value::without_blanks).collect())
             }
             Value::Map(map) => {
-                let kept = map.into_map().into_iter().filter(|(_, value)| !value.is_blank());
+                let kept = map.into_entries().filter(|(_, value)| !value.is_blank());
                 Value::Map(kept.map(|(name, value)| (name, value.without_blanks())).collect())
             }
             other => other,

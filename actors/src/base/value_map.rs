@@ -39,6 +39,11 @@ impl ValueMap {
         self.0.iter_mut().map(|(name, value)| (name.as_str(), value))
     }
 
+    /// The same, to keep them.
+    pub fn into_entries(self) -> impl Iterator<Item = (ShortText, Value)> {
+        self.0.into_iter()
+    }
+
     /// The values alone.
     pub fn values(&self) -> impl Iterator<Item = &Value> {
         self.0.iter().map(|(_, value)| value)

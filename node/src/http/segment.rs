@@ -351,7 +351,9 @@ impl SegmentDoor<'_> {
 
 fn fields_of(traits: Option<EventData>) -> Vec<(String, Value)> {
     match traits {
-        Some(EventData(Value::Map(fields))) => fields.into_map().into_iter().collect(),
+        Some(EventData(Value::Map(fields))) => {
+            fields.into_entries().map(|(name, value)| (name.into(), value)).collect()
+        }
         _ => Vec::new(),
     }
 }

@@ -123,15 +123,7 @@ impl Router {
         if tickets.is_empty() {
             return Err(self.overloaded());
         }
-        let (region, deadline) = (self.node.open_region()?, Instant::now() + self.deadline);
-        let admitted = |ticket| AdmittedCall {
-            router: self,
-            region: Arc::clone(&region),
-            deadline,
-            urgency: Urgency::Bulk,
-            _ticket: Some(ticket),
-        };
-        Ok(tickets.into_iter().map(admitted).collect())
+        tickets.into_iter().map(|ticket| self.begin_call(ticket, Priority::Batch)).collect()
     }
 
     fn begin_call(&self, ticket: Ticket, priority: Priority) -> Result<AdmittedCall<'_>, CallError> {

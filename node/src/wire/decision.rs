@@ -12,6 +12,7 @@ use actors::base::customer_id::CustomerId;
 use actors::base::hold::Hold;
 use actors::base::limits::ITEMS_MAX;
 use actors::base::question::{DecisionRequest, Delivery, Direction};
+use actors::base::value_map::ValueMap;
 use actors::command::look::LOOK_ID_PREFIX;
 use actors::customer::standing::Telling;
 use actors::decision::{Decision, Item, Lineage, ReasonText, Treatment, Withheld, holds};
@@ -20,7 +21,6 @@ use actors::{Name, Value};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
-use std::collections::BTreeMap;
 
 /// A question for the next best action.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -40,7 +40,7 @@ pub struct DecisionQuestion {
     /// What is known of the moment.
     #[serde(default, deserialize_with = "strict::map_or_null")]
     #[schemars(with = "Option<serde_json::Map<String, Json>>")]
-    pub context: Option<BTreeMap<String, Value>>,
+    pub context: Option<ValueMap>,
     /// How many items at most, 1 to 13; 13 when left out.
     #[schemars(range(min = 1, max = 13))]
     #[serde(default, deserialize_with = "strict::whole")]
@@ -132,7 +132,7 @@ impl DecisionQuestion {
                 Some(DirectionWord::Inbound) | None => Direction::Inbound,
             },
             purpose: self.purpose,
-            context: Value::Map(context.into()),
+            context: Value::Map(context),
             limit,
             request_id: self.request_id,
             line,

@@ -3,8 +3,7 @@
 //!
 //! Customer ids have a limit of their own ([`actors::base::customer_id::CustomerId`]).
 
-use actors::Value;
-use std::collections::BTreeMap;
+use actors::base::value_map::ValueMap;
 
 /// Names of channels, placements and purposes, in bytes: no playbook has longer ones.
 pub const NAME_BYTES_MAX: usize = 128;
@@ -110,7 +109,7 @@ pub fn check_text(field: &str, text: &str, bytes_max: usize) -> Result<(), Field
 ///
 /// # Errors
 /// `context_too_large`, with its size.
-pub fn check_context(context: &BTreeMap<String, Value>) -> Result<(), FieldError> {
+pub fn check_context(context: &ValueMap) -> Result<(), FieldError> {
     let bytes = serde_json::to_vec(context).map_or(usize::MAX, |bytes| bytes.len());
     match bytes > CONTEXT_BYTES_MAX {
         true => {
@@ -124,6 +123,7 @@ pub fn check_context(context: &BTreeMap<String, Value>) -> Result<(), FieldError
 #[cfg(test)]
 mod tests {
     use super::*;
+    use actors::Value;
 
     #[test]
     fn a_text_may_have_exactly_the_bytes_allowed() {
@@ -177,7 +177,7 @@ mod tests {
     fn a_context_is_measured_as_json() {
         let check = |bytes: usize, expected: bool| {
             let filler = "x".repeat(bytes - "{\"a\":\"\"}".len());
-            let wrapped = BTreeMap::from([("a".to_owned(), Value::Text(filler))]);
+            let wrapped = ValueMap::from([("a".to_owned(), Value::Text(filler))]);
             assert_eq!(check_context(&wrapped).is_ok(), expected, "{bytes}");
         };
         check(100, true);

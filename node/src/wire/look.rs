@@ -4,12 +4,12 @@ use crate::wire::decision::{DecisionQuestion, DirectionWord};
 use crate::wire::limits::{self, FieldError, NAME_BYTES_MAX};
 use crate::wire::playbook::PlaybookFile;
 use crate::wire::strict;
+use actors::Name;
 use actors::base::question::DecisionRequest;
-use actors::{Name, Value};
+use actors::base::value_map::ValueMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::Value as Json;
-use std::collections::BTreeMap;
 
 /// A question for what would be decided, and why.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -29,7 +29,7 @@ pub struct LookQuestion {
     /// What is known of the moment.
     #[serde(default, deserialize_with = "strict::map_or_null")]
     #[schemars(with = "Option<serde_json::Map<String, Json>>")]
-    pub context: Option<BTreeMap<String, Value>>,
+    pub context: Option<ValueMap>,
     /// How many items at most, 1 to 13; 13 when left out.
     #[schemars(range(min = 1, max = 13))]
     #[serde(default, deserialize_with = "strict::whole")]

@@ -303,12 +303,10 @@ where
 ///
 /// # Errors
 /// As [`map`].
-pub fn map_or_null<'de, D: Deserializer<'de>>(
-    deserializer: D,
-) -> Result<Option<BTreeMap<String, Value>>, D::Error> {
+pub fn map_or_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<ValueMap>, D::Error> {
     match value(deserializer)? {
         Value::Null => Ok(None),
-        Value::Map(fields) => Ok(Some(fields.into_map())),
+        Value::Map(fields) => Ok(Some(fields)),
         other => {
             let detail = format!("expected a map, not {}", super::value::to_json(&other));
             Err(D::Error::custom(detail))
@@ -497,7 +495,7 @@ mod tests {
         #[serde(default, deserialize_with = "whole")]
         limit: Option<i64>,
         #[serde(default, deserialize_with = "map_or_null")]
-        context: Option<BTreeMap<String, Value>>,
+        context: Option<ValueMap>,
         #[serde(default)]
         parts: Vec<Question>,
     }
@@ -551,7 +549,7 @@ mod tests {
     fn what_has_no_key_twice_is_read_as_it_is() {
         let text = json!({"channel": "a", "context": {"a": [1, -2, 1.5, null, true, {"": {}}], "b": "x"}});
         let question: Question = read(text.to_string().as_bytes()).expect("good");
-        let context = question.context.map(|context| to_json(&Value::Map(context.into())));
+        let context = question.context.map(|context| to_json(&Value::Map(context)));
         assert_eq!(context, Some(text["context"].clone()));
         assert!(
             read::<Question>(b"{\"channel\": \"a\", \"context\": null}").expect("good").context.is_none()

@@ -199,7 +199,7 @@ fn question(services: &Services, asked: &Map<String, Json>) -> Result<DecisionRe
         placement: None,
         direction: None,
         purpose: None,
-        context: Some(context),
+        context: Some(context.into()),
         limit: None,
         request_id: None,
         line: None,
