@@ -1,5 +1,6 @@
 //! Tokens as operators hand them out: on the command line, over several nodes, over TLS.
 
+use crate::cluster::DEADLINE_MS;
 use crate::harness::binary::command;
 use crate::harness::{Home, Node, Said, event, until};
 use crate::playbooks::variant;
@@ -33,6 +34,15 @@ fn made(admin: &str, node: &Node, role: &str) -> String {
 fn made_for(name: &str, admin: &str, node: &Node, role: &str) -> String {
     let create = ["access", "token", "create", "--name", name, "--role", role, "--server", node.server()];
     rapport_with(admin, &create).done().stdout.trim().to_owned()
+}
+
+/// The audit, once a line has these words: an answer waits only a second for its entry to be stored.
+fn audit_with(words: &[&str], admin: &str, node: &Node) -> String {
+    until(&format!("the audit to have {words:?}"), || {
+        let audit = rapport_with(admin, &["audit", "--server", node.server()]).done().stdout;
+        let is_there = audit.lines().any(|line| words.iter().all(|word| line.contains(word)));
+        is_there.then_some(audit)
+    })
 }
 
 fn closed(home: &Home) -> (Home, PathBuf) {
@@ -73,8 +83,8 @@ fn an_operator_hands_out_tokens_and_no_secret_is_in_a_log() {
     assert_eq!(rapport_with(&ingest, &import).exit_code, 1, "it was revoked");
     rapport_with(next, &[&import[..], &["--again"]].concat()).done();
 
-    let audit = rapport_with(&admin, &["audit", "--server", node.server()]).done().stdout;
-    assert!(audit.contains("revokeToken") && audit.contains("createToken"), "{audit}");
+    let audit = audit_with(&["revokeToken"], &admin, &node);
+    assert!(audit.contains("createToken"), "{audit}");
     let out = home.path().join("audit.ndjson");
     rapport_with(&admin, &["audit", "--out", out.to_str().unwrap(), "--server", node.server()]).done();
     let exported = fs::read_to_string(&out).unwrap();
@@ -127,6 +137,7 @@ fn a_token_that_is_revoked_at_one_node_ends_at_the_other() {
                 ("RAPPORT_SHARD_COUNT", "16"),
                 ("RAPPORT_PEER", "127.0.0.1:0"),
                 ("RAPPORT_JOIN", join),
+                ("RAPPORT_DEADLINE_MS", DEADLINE_MS),
                 ("RAPPORT_ACCESS", "tokens"),
                 ("RAPPORT_ADMIN_TOKEN_FILE", file.to_str().unwrap()),
             ],
@@ -160,11 +171,10 @@ fn a_token_that_is_revoked_at_one_node_ends_at_the_other() {
     rapport_with(&admin, &["access", "token", "revoke", id, "--server", first.server()]).done();
     assert_eq!(status(&first, "ann"), 401);
     until("the other node to refuse the token", || (status(&second, "ann") == 401).then_some(()));
-    let audit = rapport_with(&admin, &["audit", "--json", "--server", second.server()]).done().json();
-    assert!(
-        audit["entries"].as_array().unwrap().iter().any(|entry| entry["what"] == "revokeToken"),
-        "{audit}"
-    );
+    until("the other node to tell of it in the audit", || {
+        let audit = rapport_with(&admin, &["audit", "--json", "--server", second.server()]).done().json();
+        audit["entries"].as_array().unwrap().iter().any(|entry| entry["what"] == "revokeToken").then_some(())
+    });
 }
 
 #[test]
@@ -294,6 +304,7 @@ fn a_second_person_approves_what_follows_a_playbook_that_asks_for_it() {
     assert_eq!(say(&ann, &node, &["apply", &next]).exit_code, 1);
 
     say(&bob, &node, &["approve", &id[..8]]).done();
+    audit_with(&["approvePlaybook", "bob"], &admin, &node);
     drop(node);
     let node = home.start();
     say(&ann, &node, &["apply", &next]).done();

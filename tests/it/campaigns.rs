@@ -187,12 +187,13 @@ fn a_budget_is_kept() {
 #[test]
 fn a_notice_overtakes_every_text_of_a_campaign_that_waits() {
     let gateway = Gateway::new();
-    let (_home, node) = start(&gateway, "in_flight: 1, timeout: 30s, retry_first: 10m, retry_most: 10m");
+    let (_home, node) = start(&gateway, "in_flight: 1, timeout: 60s, retry_first: 10m, retry_most: 10m");
     let client = node.client();
     populate(client, 300);
     gateway.answers(Answer::Hold);
     begin(client, &json!({"run": "flood", "channel": "sms", "offers": ["all"], "rate": 10_000}));
     let run = ended(client, "flood");
+    until("a text that hangs", || (gateway.held() > 0).then_some(()));
     assert_eq!((&run["counts"]["delivered"], gateway.heard().len()), (&json!(240), 1), "all but one wait");
     client.grant("zoe");
     let notice = json!({"channel": "sms", "direction": "outbound", "purpose": "service", "deliver": true});

@@ -24,3 +24,5 @@ mod playbooks;
 mod holds;
 mod feeds;
 mod campaigns;
+
+pub use fleet::DEADLINE_MS;

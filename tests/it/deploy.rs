@@ -6,6 +6,7 @@ mod monitoring;
 mod chart;
 mod machines;
 
+use crate::cluster::DEADLINE_MS;
 use crate::harness::binary::{command, rapport};
 use crate::harness::wait::until;
 use crate::harness::{Home, event};
@@ -242,6 +243,7 @@ fn nodes_talk_with_the_certificates_that_are_made_for_them_and_with_no_others() 
                 ("RAPPORT_SHARD_COUNT", "16"),
                 ("RAPPORT_PEER", "127.0.0.1:0"),
                 ("RAPPORT_JOIN", join),
+                ("RAPPORT_DEADLINE_MS", DEADLINE_MS),
                 ("RAPPORT_PEER_TLS_AUTHORITY", &file("authority.pem")),
                 ("RAPPORT_PEER_TLS_CERTIFICATE", &file(&format!("{name}.pem"))),
                 ("RAPPORT_PEER_TLS_KEY", &file(&format!("{name}.key"))),

@@ -63,11 +63,11 @@ fn a_message_is_explained_from_its_decision_to_its_answer_by_either_id() {
     gateway.answers(Answer::Status(503));
     let decision = deliver(&node, "ann", "sms");
     let contact = decision["items"][0]["contact_id"].as_str().unwrap();
-    let waits = until("an attempt to fail", || {
+    let waits = until("an attempt to fail at the gateway", || {
         let told = explain(&node, "ann", contact);
-        (events(&told) == ["not_taken"]).then_some(told)
+        (told["message"]["waiting"]["last_error"] == "the gateway answered 503").then_some(told)
     });
-    assert_eq!(waits["message"]["waiting"]["last_error"], "the gateway answered 503", "{waits}");
+    assert_eq!(events(&waits), ["not_taken"], "{waits}");
     gateway.answers(Answer::Status(200));
     until("the message to be sent", || {
         (node.client().view("ann")["contacts"][0]["state"] == "sent").then_some(())

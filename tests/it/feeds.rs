@@ -25,9 +25,9 @@ fn home(feed: &str) -> Home {
     home.playing(dir)
 }
 
-/// A feed that does not wait long.
+/// A feed that tries again soon, and does not take a stall of the machine for a receiver that hangs.
 pub fn webhook(gateway: &Gateway) -> String {
-    format!("kind: webhook, url: \"{}\", timeout: 2s, retry_first: 1s, retry_most: 1s", gateway.url("facts"))
+    format!("kind: webhook, url: \"{}\", timeout: 9s, retry_first: 1s, retry_most: 1s", gateway.url("facts"))
 }
 
 fn is_marker(fact: &Json) -> bool {
@@ -152,6 +152,8 @@ fn facts_are_told_again_from_an_earlier_position_and_a_slip_sends_nothing_back()
         heard.collect::<Vec<Json>>()
     };
     let again = |count: usize, words: &[&str]| {
+        // A replay to the position that is still stored moves nothing.
+        until("the position to be kept", || (feed(&node)["behind_seconds"] == 0.0).then_some(()));
         let before = told_last().len();
         replay(&node, words);
         let told = until("them to come again", || {

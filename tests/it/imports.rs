@@ -1,7 +1,7 @@
 //! Files as people bring them, by `rapport import` and over HTTP: read as they were meant, or refused before the first row.
 
 use crate::harness::{Client, Gateway, Home, Node, rapport, until};
-use crate::outbound::{deliver, grant_all, named, playbook};
+use crate::outbound::{deliver, grant_all, named, patient_home};
 use serde_json::{Value as Json, json};
 use std::fs;
 use std::path::Path;
@@ -274,9 +274,7 @@ fn a_table_of_events_is_heard_like_lines() {
 #[test]
 fn nobody_who_opted_out_elsewhere_gets_what_was_on_its_way() {
     let gateway = Gateway::new();
-    let home = Home::new();
-    let dir = playbook(&gateway.url("sms"), "{kind: inbound}", home.path());
-    let home = home.playing(dir);
+    let home = patient_home(&gateway, "{kind: inbound}");
     let node = home.start();
     let customers = named(8);
     grant_all(&node, &customers);
@@ -312,9 +310,8 @@ fn nobody_who_opted_out_elsewhere_gets_what_was_on_its_way() {
 #[test]
 fn who_is_not_in_the_file_gets_marketing_while_consents_are_imported() {
     let gateway = Gateway::new();
-    let home = Home::new();
-    let dir = playbook(&gateway.url("sms"), "{kind: inbound}", home.path());
-    let node = home.playing(dir).start();
+    let home = patient_home(&gateway, "{kind: inbound}");
+    let node = home.start();
     let client = node.client();
     let customers = named(4);
     grant_all(&node, &customers);

@@ -96,7 +96,8 @@ fn a_node_learns_who_likes_what_and_the_next_one_goes_on() {
 
 #[test]
 fn a_training_set_has_the_tags_of_then_and_nobody_who_was_erased() {
-    let home = home_of(PLAYBOOK);
+    // Every yes has to be in time, however long its decision takes to be saved.
+    let home = home_of(&PLAYBOOK.replace("1s", "6s"));
     let node = home.start();
     let client = node.client();
     Crowd { client, count: 0 }.come(20);
@@ -121,12 +122,14 @@ fn a_late_yes_is_not_lost_with_the_learner() {
     let node = home.start();
     let client = node.client();
     client.grant("ann");
+    // The time to answer begins between these two moments.
+    let asked = tokio::time::Instant::now();
     let decision = client.decide("ann", &json!({"channel": "app"})).ok();
     let began = tokio::time::Instant::now();
     (0..520).for_each(|number| client.grant(&format!("c{number}")));
     let yes = json!({"decision_id": decision["decision_id"], "offer": decision["items"][0]["offer"], "response": "accepted"});
     client.respond("ann", &yes).ok();
-    let within_s = began.elapsed().as_secs() + 2;
+    let within_s = asked.elapsed().as_secs() + 2;
     until("the time to answer to be over", || (began.elapsed().as_secs() >= within_s).then_some(()));
     let file = json!({"name": "p.yaml", "text": PLAYBOOK.replace("1s", &format!("{within_s}s"))});
     client.json("POST", "/v1/playbooks", &json!({"files": [file], "activate": true})).ok();

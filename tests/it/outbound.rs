@@ -7,6 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
+/// For tests that wait for further attempts.
+const HASTY: &str = "timeout: 1s, retry_first: 2s, retry_most: 2s";
+/// For tests that count attempts: one has as long to begin, and to end, as a call to the node has.
+const PATIENT: &str = "timeout: 5s, retry_first: 10s, retry_most: 10s";
+
 /// A playbook whose texts leave by the gateway at this address, tried again soon, and its other channel.
 pub fn playbook(sms: &str, push: &str, dir: &Path) -> PathBuf {
     let text = format!(
@@ -28,7 +33,7 @@ caps: [{{id: month4, match: "c.purpose == 'marketing'", subject: customer, limit
 suppress: [{{on: rejected, count: 1, scope: offer, then: forever}}]
 explore: {{start: 0, steady: 0, ramp: 1d}}
 channels:
-  sms: {{kind: webhook, url: "{sms}", timeout: 1s, retry_first: 2s, retry_most: 2s, in_flight: 4}}
+  sms: {{kind: webhook, url: "{sms}", {HASTY}, in_flight: 4}}
   push: {push}
 preferred_channel: {{order: [push, sms]}}
 languages: {{tag: language}}
@@ -46,6 +51,15 @@ replies:
 fn home(gateway: &Gateway) -> Home {
     let home = Home::new();
     let dir = playbook(&gateway.url("sms"), "{kind: inbound}", home.path());
+    home.playing(dir)
+}
+
+/// One whose nodes don't send a text twice because the machine stalls for a moment.
+pub fn patient_home(gateway: &Gateway, push: &str) -> Home {
+    let home = Home::new();
+    let dir = playbook(&gateway.url("sms"), push, home.path());
+    let file = dir.join("all.yaml");
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace(HASTY, PATIENT)).unwrap();
     home.playing(dir)
 }
 
@@ -114,7 +128,8 @@ fn every_contact_arrives_under_its_key_and_counts_once_though_the_node_is_killed
     for customer in &customers[..16] {
         contacts.insert(customer.clone(), deliver(&node, customer));
     }
-    until("attempts under way", || (gateway.held() == 4).then_some(()));
+    // The gateway also holds those that the node has given up.
+    until("attempts under way", || (gateway.held() >= 4).then_some(()));
     node.kill();
     gateway.answers(Answer::Status(200));
     let node = home.start();
@@ -216,7 +231,7 @@ fn a_gateway_that_is_down_is_told_once_with_what_waits_and_again_when_it_is_back
 #[test]
 fn what_a_gateway_refuses_is_a_dead_letter_gives_its_slot_back_and_can_be_sent_anew() {
     let gateway = Gateway::new();
-    let home = home(&gateway);
+    let home = patient_home(&gateway, "{kind: inbound}");
     let node = home.start();
     grant_all(&node, &["ann".to_owned()]);
     gateway.answers(Answer::Status(422));
@@ -246,14 +261,11 @@ fn what_a_gateway_refuses_is_a_dead_letter_gives_its_slot_back_and_can_be_sent_a
 #[test]
 fn a_message_that_never_left_gives_its_slot_back_and_goes_by_the_next_channel() {
     let gateway = Gateway::new();
-    let home = Home::new();
     // No name is that long: no server is asked for it.
-    let unknown = format!(
-        "{{kind: webhook, url: \"https://{}.invalid/\", timeout: 1s, retry_first: 2s, retry_most: 2s, give_up_after: 3s}}",
-        "n".repeat(64)
-    );
-    let dir = playbook(&gateway.url("sms"), &unknown, home.path());
-    let home = home.playing(dir);
+    let url = format!("https://{}.invalid/", "n".repeat(64));
+    // One attempt: another one just before the end could come too late to begin, and the detail would tell that.
+    let unknown = format!("{{kind: webhook, url: \"{url}\", {PATIENT}, give_up_after: 5s}}");
+    let home = patient_home(&gateway, &unknown);
     let node = home.start();
     grant_all(&node, &["ann".to_owned(), "bob".to_owned()]);
     let ask = |customer: &str, channel: &str| {
@@ -340,7 +352,7 @@ fn a_text_written_back_answers_stops_or_is_kept() {
 #[test]
 fn a_no_that_comes_before_the_gateways_answer_is_kept_and_ends_the_attempts() {
     let gateway = Gateway::new();
-    let home = home(&gateway);
+    let home = patient_home(&gateway, "{kind: inbound}");
     let node = home.start();
     grant_all(&node, &["ann".to_owned()]);
     gateway.answers(Answer::Hold);

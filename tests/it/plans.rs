@@ -130,7 +130,9 @@ fn billing_is_told_what_was_agreed_and_the_ledger_adds_up() {
     assert_eq!(heard, expected);
     let of_ann: Vec<_> = told.iter().filter(|one| one["instruction"]["customer"] == "ann").collect();
     assert_eq!(of_ann[0]["instruction"]["plan"]["instance"], json!(instance), "issued first");
-    assert_eq!(client.get("/v1/customers/ann/plans").ok()["billing"], Json::Null, "nothing waits");
+    until("nothing to wait for billing", || {
+        client.get("/v1/customers/ann/plans").ok()["billing"].is_null().then_some(())
+    });
     let shown = rapport(&["plan", "show", "ann", "--server", node.server()]).done();
     assert!(shown.stdout.contains("2.3") && shown.stdout.contains("8.80 EUR"), "{shown:?}");
     assert_eq!(client.get("/v1/plans?cursor=3131").json()["code"], "bad_cursor");

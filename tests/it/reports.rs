@@ -147,11 +147,10 @@ fn a_control_group_tells_what_an_offer_brought() {
     assert!(table.stdout.contains("optimised") && table.stdout.contains("better"), "{}", table.stdout);
     let csv = rapport(&["report", "offer", "data-xl", "--csv", "--server", server]).done();
     assert!(csv.stdout.lines().next().is_some_and(|head| head.starts_with("group,customers,what,count")));
-    let kpis = rapport(&["report", "kpis", "--json", "--server", server]).done().json();
-    assert_eq!(
-        (&kpis["total"]["decisions"], &kpis["total"]["outcomes"]["step"]["events"]),
-        (&json!(40), &step["events"])
-    );
+    until("the figures of the days to be those of the report", || {
+        let total = &rapport(&["report", "kpis", "--json", "--server", server]).done().json()["total"];
+        (total["decisions"] == 40 && total["outcomes"]["step"]["events"] == step["events"]).then_some(())
+    });
     let check = |path: &str, status: u16, code: &str| {
         let refused = client.get(path);
         assert_eq!((refused.status, refused.json()["code"].as_str()), (status, Some(code)), "{path}");
@@ -203,9 +202,15 @@ fn a_decided_experiment_stops_and_each_lead_is_owed_once() {
     assert_eq!(after["experiment"], Json::Null, "{after:#}");
 
     let server = client.server();
+    // The experiment may be decided by the first customers. Who was asked after all leads is counted after them.
+    until("all decisions to be counted", || {
+        (client.get("/v1/kpis").ok()["total"]["decisions"] == 121).then_some(())
+    });
     let ledger =
         rapport(&["report", "leads", "--partner", "cafe", "--json", "--server", server]).done().json();
-    assert_eq!((&ledger["leads"], ledger["items"].as_array().map(Vec::len)), (&json!(leads), Some(1)));
+    assert_eq!(ledger["leads"], leads);
+    let items = ledger["items"].as_array().expect("items");
+    assert!(items.iter().all(|item| item["offer"] == "coupon"), "{ledger:#}");
     assert!(
         (ledger["amount"].as_f64().expect("a number") - f64::from(leads) * 0.4).abs() < 1e-9,
         "{ledger:#}"

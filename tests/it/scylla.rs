@@ -12,12 +12,11 @@ mod replicas;
 use crate::durability::kills_lose_nothing;
 use crate::harness::binary::{command, rapport};
 use crate::harness::client::counts;
-use crate::harness::node::playbook_dir;
+use crate::harness::node::{free_port, playbook_dir};
 use crate::harness::wait::until;
 use crate::harness::{Home, event};
 use serde_json::json;
 use server::{Cql, workspace};
-use std::net::TcpListener;
 use std::sync::atomic::{AtomicU32, Ordering};
 use wire::Wire;
 
@@ -117,7 +116,7 @@ fn a_node_without_its_server_or_tables_says_what_to_do() {
     };
     let said = said_of(&server, "nobody_made_this");
     assert!(said.contains("rapport store migrate --keyspace nobody_made_this"), "{said}");
-    let nobody = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+    let nobody = format!("127.0.0.1:{}", free_port());
     let said = said_of(&nobody, "rapport");
     assert!(said.contains(&nobody) && said.contains("check that the server runs"), "{said}");
 }

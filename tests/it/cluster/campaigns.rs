@@ -4,6 +4,7 @@
 
 use super::fleet::Fleet;
 use crate::harness::{Client, Gateway, rapport, until};
+use crate::playbooks::active;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -23,6 +24,10 @@ fn a_campaign_asks_contacts_and_counts_everybody_once_whichever_nodes_are_killed
     fs::write(dir.join("all.yaml"), playbook(&gateway.url("sms"))).unwrap();
     let server = fleet.node(0).server().to_owned();
     rapport(&["playbook", "apply", dir.to_str().unwrap(), "--no-preflight", "--server", &server]).done();
+    let applied = active(fleet.node(0).client());
+    until("every node to have the playbook", || {
+        fleet.running().all(|node| active(node.client()) == applied).then_some(())
+    });
     let mut chance = Chance::of_this_run("a_campaign_asks");
     let rounds =
         std::env::var("RAPPORT_CAMPAIGN_ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(1);

@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// Into how many shards the clusters of these tests are cut.
 pub const SHARDS: u64 = 64;
 /// Patience of a call, milliseconds: a shard that changes hands on a busy machine must not cost a call.
-const DEADLINE_MS: &str = "20000";
+pub const DEADLINE_MS: &str = "20000";
 /// Patience of a planned stop, milliseconds.
 const DRAIN_MS: &str = "60000";
 
@@ -157,7 +157,9 @@ fn is_settled(node: &Node, names: &[&str]) -> bool {
         3 | 4 => 3,
         _ => 1,
     };
-    is_empty(&agreed["handovers"])
+    // Moves that begin between the two answers are in neither.
+    agreed["state_version"] == plan["state_version"]
+        && is_empty(&agreed["handovers"])
         && is_empty(&plan["moves"])
         && names.iter().all(in_order)
         && votes >= voters_wanted

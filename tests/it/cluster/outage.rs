@@ -101,9 +101,13 @@ fn a_channel_is_answered_while_the_owner_is_gone_and_nobody_can_take_its_place()
 
     // With one voter, nobody is left to agree on another owner.
     signal(fleet.node(leader), "-STOP");
-    let answer = client.decide(&customer, &json!({"channel": "desk", "fallback": true})).ok();
+    // A fallback has 250 ms to read the customer, and answers as for anybody when the store is slower.
+    let answer = until("a fallback that has read the customer", || {
+        let answer = client.decide(&customer, &json!({"channel": "desk", "fallback": true})).ok();
+        assert_eq!(answer["basis"], "fallback", "{answer}");
+        answer["lineage"].is_object().then_some(answer)
+    });
     signal(fleet.node(leader), "-CONT");
-    assert_eq!(answer["basis"], "fallback", "{answer}");
     assert_eq!(answer["items"][0]["offer"], told["items"][0]["offer"], "{answer}");
     assert_eq!(answer["lineage"]["decision_id"], told["decision_id"], "{answer}");
 }

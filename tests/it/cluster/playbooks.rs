@@ -43,7 +43,11 @@ fn what_the_cluster_refused_never_comes_into_force() {
     let http = format!("127.0.0.1:{}", free_port());
     let stranger = Home::named("n4", &settings).listening_at(http.clone());
     let (waiting, client) = (stranger.spawn(), Client::new(&format!("http://{http}")));
-    until("the stranger to answer", || client.try_get("/healthz").ok().filter(|reply| reply.status == 200));
+    // It says that it lives before it has its store, and that it is not let in only then.
+    until("the stranger to ask to be let in", || {
+        let reply = client.try_get("/readyz").ok()?;
+        reply.to_string().contains("has not let this node in").then_some(())
+    });
     let said = apply(client.server(), &refused);
     assert!(said.exit_code == 1 && said.stderr.contains("has not let this node in"), "{said:?}");
     waiting.kill();

@@ -1,6 +1,6 @@
 //! All nodes of a cluster started together, on a keyspace that nobody has served yet, and told to stop together.
 
-use super::fleet::{SHARDS, agreed, signal};
+use super::fleet::{DEADLINE_MS, SHARDS, agreed, signal};
 use crate::harness::node::free_port;
 use crate::harness::wait::until;
 use crate::harness::{Home, Node, event};
@@ -24,6 +24,7 @@ fn homes(names: &[&'static str]) -> Option<Vec<Home>> {
                 ("RAPPORT_SHARD_COUNT", &SHARDS.to_string()),
                 ("RAPPORT_PEER", address),
                 ("RAPPORT_JOIN", &addresses.join(",")),
+                ("RAPPORT_DEADLINE_MS", DEADLINE_MS),
                 ("RAPPORT_DRAIN_MS", DRAIN_MS),
             ],
         )

@@ -29,6 +29,14 @@ const PAGE_BYTES_MAX: f64 = 300_000.0;
 /// A desk's screen, and a phone's.
 pub const SCREENS: [(&str, u32, u32); 2] = [("desk", 1280, 900), ("phone", 412, 900)];
 
+/// Notes in a page that it is left: the browser begins with that some time after it has told of the click.
+const NOTE_LEAVING: &str = "window.isLeft = false;
+    addEventListener('submit', event => { window.isLeft = !event.defaultPrevented });
+    addEventListener('click', event => { window.isLeft ||= !event.defaultPrevented && !!event.target.closest('a[href]') });
+    addEventListener('hashchange', () => { window.isLeft = false });";
+/// What WebDriver says of a part of a page that has not come yet, or has just been replaced.
+const NOT_THERE: [&str; 2] = ["no such element", "stale element reference"];
+
 /// A browser with one window. Ends with the test.
 pub struct Browser {
     driver: Child,
@@ -85,6 +93,17 @@ impl Browser {
         reply.json()["value"].take()
     }
 
+    /// The same of an element; `None`: it is not there just now.
+    fn ask_of_element(&self, what: &str, body: &Json) -> Option<Json> {
+        let reply = self.client.json("POST", &format!("{}{what}", self.session), body);
+        let value = reply.json()["value"].take();
+        if NOT_THERE.iter().any(|error| value["error"] == *error) {
+            return None;
+        }
+        assert_eq!(reply.status, 200, "{what} {body}: {reply}");
+        Some(value)
+    }
+
     /// Opens a page of the node.
     pub fn open(&self, path: &str) {
         self.ask("POST", "/url", &json!({"url": format!("{}{path}", self.server)}));
@@ -106,40 +125,59 @@ impl Browser {
         self.ask("POST", "/execute/sync", &json!({"script": script, "args": []}))
     }
 
+    /// Waits until an expression is true of the page. Between two pages nothing is.
+    fn until_true(&self, what: &str, expression: &str) {
+        let script = json!({"script": format!("return {expression}"), "args": []});
+        until(what, || {
+            let reply = self.client.json("POST", &format!("{}/execute/sync", self.session), &script);
+            (reply.json()["value"] == true).then_some(())
+        });
+    }
+
     /// The text of the whole page, as people see it.
     pub fn text(&self) -> String {
-        self.run("return document.body.innerText").as_str().expect("text").to_owned()
+        self.run("return document.body?.innerText ?? ''").as_str().expect("text").to_owned()
     }
 
     /// Waits until the page says these words.
     pub fn until_says(&self, words: &str) {
-        let looked_for = words.to_lowercase();
-        until(&format!("the page to say {words:?}; it says {}", self.text()), || {
-            self.text().to_lowercase().contains(&looked_for).then_some(())
+        self.until_true(
+            &format!("the page to say {words:?}; it says {}", self.text()),
+            &format!("document.body.innerText.toLowerCase().includes({})", json!(words.to_lowercase())),
+        );
+    }
+
+    /// Does something with the first element that is found, as soon as there is one.
+    fn act_on(&self, by: &str, what: &str, action: &str, body: &Json) {
+        until(&format!("the page to have {what}"), || {
+            let found = self.ask_of_element("/element", &json!({"using": by, "value": what}))?;
+            let element = found[ELEMENT].as_str().expect("an element");
+            self.ask_of_element(&format!("/element/{element}/{action}"), body)
         });
     }
 
-    fn find(&self, by: &str, what: &str) -> String {
-        let found = self.ask("POST", "/element", &json!({"using": by, "value": what}));
-        format!("/element/{}", found[ELEMENT].as_str().expect("an element"))
+    /// Ends when the page that the click leads to is there.
+    fn click_on(&self, by: &str, what: &str) {
+        self.run(NOTE_LEAVING);
+        self.act_on(by, what, "click", &json!({}));
+        self.until_true(&format!("the page after {what}"), "!window.isLeft && document.readyState === 'complete'");
     }
 
     /// Clicks on the first thing that a selector finds.
     pub fn click(&self, selector: &str) {
-        self.ask("POST", &format!("{}/click", self.find("css selector", selector)), &json!({}));
+        self.click_on("css selector", selector);
     }
 
     /// Clicks on the first button, link or summary with these words.
     pub fn press(&self, words: &str) {
         let path = format!("//main//*[self::button or self::a or self::summary][contains(., {words:?})]");
-        self.ask("POST", &format!("{}/click", self.find("xpath", &path)), &json!({}));
+        self.click_on("xpath", &path);
     }
 
     /// Fills a field anew.
     pub fn fill(&self, selector: &str, text: &str) {
-        let field = self.find("css selector", selector);
-        self.ask("POST", &format!("{field}/clear"), &json!({}));
-        self.ask("POST", &format!("{field}/value"), &json!({"text": text}));
+        self.act_on("css selector", selector, "clear", &json!({}));
+        self.act_on("css selector", selector, "value", &json!({"text": text}));
     }
 
     /// What a public tool finds wrong for people who see, hear or move less: nothing serious.

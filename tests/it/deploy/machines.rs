@@ -1,6 +1,7 @@
 //! The Debian package, and the way from three empty machines to a decision as `deploy/README.md` has it.
 
 use super::{deploy, skip, text};
+use crate::cluster::DEADLINE_MS;
 use crate::harness::binary::path;
 use crate::scylla::no_keyspace_yet;
 use std::fs;
@@ -23,7 +24,8 @@ dpkg-deb --build next next.deb
 scp next.deb root@n1:/tmp/
 ssh root@n1 dpkg --install /tmp/next.deb
 [ "$(ssh root@n1 tail -n 1 /etc/rapport/rapport.yaml)" = '# ours' ]
-curl --silent --fail http://n1:8080/readyz
+# A slow store makes it unready for a moment. A refused connection is not tried again.
+curl --silent --fail --retry 60 --retry-delay 1 http://n1:8080/readyz
 ssh root@n1 dpkg --remove rapport
 ssh root@n1 test -f /etc/rapport/rapport.yaml -a -d /var/lib/rapport/cluster -a ! -e /usr/bin/rapport
 "#;
@@ -53,6 +55,7 @@ fn three_empty_machines_decide_after_ten_commands_and_keep_their_options_when_up
         .arg(&file)
         .env("RAPPORT_KEYSPACE", keyspace)
         .env("RAPPORT_SHARD_COUNT", "16")
+        .env("RAPPORT_DEADLINE_MS", DEADLINE_MS)
         .env("DPKG_DEB_COMPRESSOR_TYPE", "none")
         .output()
         .unwrap();

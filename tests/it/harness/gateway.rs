@@ -3,6 +3,7 @@
 //! It can hold its answers back, answer with any status, stop listening and listen again on the same port. Asked as a proxy, it
 //! stands for every host.
 
+use super::node::free_port;
 use super::wait::until;
 use serde_json::Value as Json;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -60,7 +61,8 @@ impl Gateway {
     /// One that takes everything.
     pub fn new() -> Self {
         let state = State { heard: Vec::new(), held: 0, answer: Answer::Status(200), stopping: false };
-        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+        // While it is stopped, the system would give a port of its own choice to whoever asks next.
+        let listener = until("a port", || TcpListener::bind(("127.0.0.1", free_port())).ok());
         let mut gateway = Gateway {
             address: listener.local_addr().expect("an address"),
             state: Arc::new((Mutex::new(state), Condvar::new())),

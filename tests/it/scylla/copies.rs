@@ -21,6 +21,8 @@ fn no_node_starts_on_a_keyspace_while_it_is_copied() {
     }
     assert!(node.terminate().success());
 
+    // Before the copy begins: a session may take longer to open than the copy takes.
+    let cql = Cql::at(&server);
     let wire = Wire::to(&server);
     wire.slow(10);
     let pilot = Home::new();
@@ -31,7 +33,6 @@ fn no_node_starts_on_a_keyspace_while_it_is_copied() {
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    let cql = Cql::at(&server);
     let epoch = format!("SELECT epoch FROM {keyspace}.ownership");
     until("the copy to hold the keyspace", || (cql.number(&epoch) > 1).then_some(()));
     // It is not through before the node has tried to start, however slow the machine.

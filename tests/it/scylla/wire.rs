@@ -60,6 +60,10 @@ impl Wire {
 impl WireState {
     fn carry(self: &Arc<Self>, client: &TcpStream, upstream: &TcpStream) {
         let mut ends = self.ends.lock().unwrap();
+        // A cut since this connection was accepted has not closed it.
+        if self.is_cut.load(Ordering::Acquire) {
+            return;
+        }
         for (from, to) in [(client, upstream), (upstream, client)] {
             let (mut from, mut to) = (from.try_clone().unwrap(), to.try_clone().unwrap());
             ends.push(from.try_clone().unwrap());
