@@ -416,6 +416,7 @@ impl Node {
         self.metrics_upkeep.abort();
         self.purging.abort();
         self.following.abort();
+        self.services.audit.flush(Duration::from_millis(self.services.options.deadline_ms)).await;
         self.auditing.abort();
         self.watching.abort();
         self.pool_watch.abort();

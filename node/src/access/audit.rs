@@ -30,7 +30,8 @@ const PAGE_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// An entry, and who waits until it is stored.
 struct WaitingEntry {
-    entry: AuditEntry,
+    /// `None`: somebody waits for the entries before.
+    entry: Option<AuditEntry>,
     stored: oneshot::Sender<()>,
 }
 
@@ -81,19 +82,23 @@ impl AuditLog {
     /// Keeps an entry. Returns when it is stored, or when the store takes too long; it is tried again then.
     pub async fn keep(&self, entry: AuditEntry) {
         let (stored, is_stored) = oneshot::channel();
-        if let Err(refused) = self.waiting.try_send(WaitingEntry { entry, stored }) {
-            let entry = refused.into_inner().entry;
-            metrics::count_lost_audit_entry();
-            error!(
-                who = &*entry.who,
-                what = &*entry.what,
-                about = entry.about,
-                "an entry of the audit is lost: too many wait for the store"
-            );
-            return;
-        }
+        let Ok(place) = self.waiting.try_reserve() else {
+            return tell_lost(&entry, "too many wait for the store");
+        };
+        place.send(WaitingEntry { entry: Some(entry), stored });
         // Too late or not at all: the writer has said why.
         let _ = timeout(PATIENCE, is_stored).await;
+    }
+
+    /// Waits until the entries that were kept so far are stored, at most for `patience`.
+    pub async fn flush(&self, patience: Duration) {
+        let (stored, is_stored) = oneshot::channel();
+        let flushed = async {
+            self.waiting.send(WaitingEntry { entry: None, stored }).await.ok()?;
+            is_stored.await.ok()
+        };
+        // The writer tells of what is left when it is dropped.
+        let _ = timeout(patience, flushed).await;
     }
 
     /// Entries of all nodes, the newest first.
@@ -140,6 +145,17 @@ impl AuditLog {
     pub async fn purge(&self, now: Timestamp, kept_days: u32) -> Result<(), StoreError> {
         self.pages.purge(day_of(now.ms()) - i64::from(kept_days), day_of(now.ms())).await
     }
+}
+
+/// Leaves a deed in the log at least.
+fn tell_lost(entry: &AuditEntry, why: &str) {
+    metrics::count_lost_audit_entry();
+    error!(
+        who = &*entry.who,
+        what = &*entry.what,
+        about = entry.about,
+        "an entry of the audit is lost: {why}"
+    );
 }
 
 #[cfg(test)]

@@ -114,6 +114,25 @@ async fn an_entry_is_kept_once_whatever_the_store_answers() {
     assert_eq!(read_all(&log, &wish, now).await, numbers(0..6));
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_stop_waits_for_entries_whose_callers_have_their_answer_and_not_for_ever() {
+    let faulty = Arc::new(Faulty::new(Arc::new(Memory::default())));
+    let store: Arc<dyn Store> = faulty.clone();
+    let (log, writer) = AuditLog::new(&store, "n1");
+    let writing = tokio::spawn(writer.run());
+    let (now, patience) = (time(NOON), Duration::from_secs(5));
+    faulty.decide_by(|_| Fault::Busy);
+    for number in 0..2 {
+        log.keep(entry("ann", now, number)).await;
+    }
+    log.flush(patience).await;
+    faulty.heal();
+    log.flush(patience).await;
+    writing.abort();
+    let wish = AuditWish { entries_max: 100, ..AuditWish::default() };
+    assert_eq!(read_all(&log, &wish, now).await, numbers(0..2));
+}
+
 #[tokio::test]
 async fn what_is_too_old_is_removed() {
     let store: Arc<dyn Store> = Arc::new(Memory::default());

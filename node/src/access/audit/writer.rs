@@ -1,7 +1,7 @@
 //! Writes entries down, as many at once as wait.
 
-use super::WaitingEntry;
 use super::pages::{AuditPages, OpenPage, day_of, place_of, time_of};
+use super::{WaitingEntry, tell_lost};
 use crate::wire::audit::AuditEntry;
 use std::time::Duration;
 use storage::StoreError;
@@ -21,15 +21,26 @@ pub struct AuditWriter {
     pages: AuditPages,
     node: String,
     entries: mpsc::Receiver<WaitingEntry>,
+    /// Taken from them, and not stored yet.
+    in_hand: Vec<AuditEntry>,
     /// What was written last.
     page: Option<OpenPage>,
     /// The last place that was given away.
     last: (i64, u32),
 }
 
+impl Drop for AuditWriter {
+    fn drop(&mut self) {
+        let waiting = std::iter::from_fn(|| self.entries.try_recv().ok()).filter_map(|waiting| waiting.entry);
+        for entry in self.in_hand.drain(..).chain(waiting) {
+            tell_lost(&entry, "the node stops, and the store has not taken it");
+        }
+    }
+}
+
 impl AuditWriter {
     pub(super) fn new(pages: AuditPages, node: &str, entries: mpsc::Receiver<WaitingEntry>) -> Self {
-        AuditWriter { pages, node: node.to_owned(), entries, page: None, last: (0, 0) }
+        AuditWriter { pages, node: node.to_owned(), entries, in_hand: Vec::new(), page: None, last: (0, 0) }
     }
 
     /// Writes until the audit is dropped and nothing waits any more.
@@ -41,14 +52,16 @@ impl AuditWriter {
             }
             let (entries, callers): (Vec<_>, Vec<_>) =
                 waiting.into_iter().map(|waiting| (waiting.entry, waiting.stored)).unzip();
+            self.in_hand = entries.into_iter().flatten().collect();
             let mut is_troubled = false;
-            while let Err(error) = self.write(&entries).await {
+            while let Err(error) = self.write_in_hand().await {
                 if !is_troubled {
-                    warn!(%error, entries = entries.len(), "the audit waits for the store");
+                    warn!(%error, entries = self.in_hand.len(), "the audit waits for the store");
                 }
                 is_troubled = true;
                 sleep(RETRY_EVERY).await;
             }
+            self.in_hand.clear();
             if is_troubled {
                 info!("the audit is written again");
             }
@@ -60,8 +73,8 @@ impl AuditWriter {
     }
 
     /// All of them on one page. What was not written is written whole the next time.
-    async fn write(&mut self, entries: &[AuditEntry]) -> Result<(), StoreError> {
-        let latest_ms = entries.iter().map(|entry| entry.at.0.ms()).max().unwrap_or_default();
+    async fn write_in_hand(&mut self) -> Result<(), StoreError> {
+        let Some(latest_ms) = self.in_hand.iter().map(|entry| entry.at.0.ms()).max() else { return Ok(()) };
         let day = day_of(latest_ms.max(self.last.0));
         let mut page = match self.page.take().filter(|page| page.day == day) {
             Some(page) => page,
@@ -77,8 +90,8 @@ impl AuditWriter {
             self.last = (ms + 1, 0);
         }
         let mut lines = String::new();
-        for entry in entries {
-            let entry = AuditEntry { id: self.next_place(latest_ms), ..entry.clone() };
+        for entry in self.in_hand.clone() {
+            let entry = AuditEntry { id: self.next_place(latest_ms), ..entry };
             let line =
                 serde_json::to_string(&entry).map_err(|error| StoreError::Corrupt(error.to_string()))?;
             lines.push_str(&line);
