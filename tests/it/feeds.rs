@@ -152,8 +152,6 @@ fn facts_are_told_again_from_an_earlier_position_and_a_slip_sends_nothing_back()
         heard.collect::<Vec<Json>>()
     };
     let again = |count: usize, words: &[&str]| {
-        // A replay to the position that is still stored moves nothing.
-        until("the position to be kept", || (feed(&node)["behind_seconds"] == 0.0).then_some(()));
         let before = told_last().len();
         replay(&node, words);
         let told = until("them to come again", || {

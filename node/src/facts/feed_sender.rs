@@ -276,7 +276,7 @@ impl FeedRun<'_> {
         }
         metrics::count_feed_facts(&self.sender.feed.id, count);
         self.note_waiting();
-        self.keep(FeedState { after: Some(last.position), trouble: None }).await
+        self.keep(FeedState { after: Some(last.position), ..FeedState::default() }).await
     }
 
     /// Keeps a state. Tries until the store answers: to send the facts once more would help nobody.
@@ -317,7 +317,7 @@ impl FeedRun<'_> {
         }
         let since_ms = known.map_or_else(|| (self.sender.clock)().ms(), |known| known.since_ms);
         let trouble = Some(FeedTrouble { error, since_ms, is_stopped });
-        self.keep(FeedState { after: self.known.state.after.clone(), trouble }).await
+        self.keep(FeedState { trouble, ..self.known.state.clone() }).await
     }
 
     /// Says which fact it is, and how to go on.

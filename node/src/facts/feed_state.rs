@@ -20,6 +20,9 @@ pub struct FeedState {
     /// Why it does not go on; `None`: it does.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trouble: Option<FeedTrouble>,
+    /// Replays since the sender wrote last. By it the sender notices one to the position that is stored, too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replays: Option<u64>,
 }
 
 /// Why a feed does not go on.
@@ -46,7 +49,7 @@ impl FeedState {
     /// Goes on behind a fact, without a trouble.
     #[must_use]
     pub fn after(position: Option<FactPosition>) -> Self {
-        FeedState { after: position.map(FactPosition::text), trouble: None }
+        FeedState { after: position.map(FactPosition::text), ..FeedState::default() }
     }
 
     /// Where the feed goes on.
@@ -71,7 +74,7 @@ impl FeedState {
         serde_json::from_str(text).unwrap_or_else(|error| {
             let error = format!("the stored state can't be read: {error}");
             let trouble = FeedTrouble { error, since_ms: 0, is_stopped: true };
-            FeedState { after: Some(text.to_owned()), trouble: Some(trouble) }
+            FeedState { after: Some(text.to_owned()), trouble: Some(trouble), replays: None }
         })
     }
 }
@@ -100,9 +103,11 @@ pub async fn replay(
     feed: &str,
     position: Option<FactPosition>,
 ) -> Result<bool, StoreError> {
-    let (name, text) = (reader_name(feed), FeedState::after(position).text());
+    let name = reader_name(feed);
     for _ in 0..REPLAY_TRIES_MAX {
         let stored = store.note(&name).await?;
+        let replays = FeedState::read(stored.as_deref()).replays.unwrap_or(0).wrapping_add(1);
+        let text = FeedState { replays: Some(replays), ..FeedState::after(position) }.text();
         if store.replace_note(&name, stored.as_deref(), &text).await? {
             return Ok(true);
         }
@@ -122,8 +127,8 @@ mod tests {
         let position = FactPosition::default().text();
         for state in [
             FeedState::default(),
-            FeedState { after: Some(position.clone()), trouble: None },
-            FeedState { after: Some(position), trouble: Some(trouble) },
+            FeedState { after: Some(position.clone()), trouble: None, replays: Some(2) },
+            FeedState { after: Some(position), trouble: Some(trouble), replays: None },
         ] {
             assert_eq!(FeedState::read(Some(&state.text())), state);
             assert!(state.position().is_ok());
@@ -137,10 +142,22 @@ mod tests {
     async fn a_replay_ends_a_trouble() {
         let store = Memory::default();
         let trouble = Some(FeedTrouble { is_stopped: true, ..FeedTrouble::default() });
-        let stopped = FeedState { after: None, trouble }.text();
+        let stopped = FeedState { after: None, trouble, replays: None }.text();
         assert!(store.replace_note("feed:dwh", None, &stopped).await.expect("a store"));
         assert!(replay(&store, "dwh", Some(FactPosition::default())).await.expect("a store"));
         let now = store.note("feed:dwh").await.expect("a store");
-        assert_eq!(FeedState::read(now.as_deref()), FeedState::after(Some(FactPosition::default())));
+        let now = FeedState::read(now.as_deref());
+        assert_eq!((now.position(), now.trouble), (Ok(Some(FactPosition::default())), None));
+    }
+
+    #[tokio::test]
+    async fn a_sender_can_not_keep_its_position_over_a_replay_to_the_stored_one() {
+        let store = Memory::default();
+        for _ in 0..3 {
+            let known = store.note("feed:dwh").await.expect("a store");
+            assert!(replay(&store, "dwh", None).await.expect("a store"));
+            let next = FeedState::after(Some(FactPosition::default())).text();
+            assert!(!store.replace_note("feed:dwh", known.as_deref(), &next).await.expect("a store"));
+        }
     }
 }

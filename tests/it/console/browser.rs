@@ -160,7 +160,10 @@ impl Browser {
     fn click_on(&self, by: &str, what: &str) {
         self.run(NOTE_LEAVING);
         self.act_on(by, what, "click", &json!({}));
-        self.until_true(&format!("the page after {what}"), "!window.isLeft && document.readyState === 'complete'");
+        self.until_true(
+            &format!("the page after {what}"),
+            "!window.isLeft && document.readyState === 'complete'",
+        );
     }
 
     /// Clicks on the first thing that a selector finds.
