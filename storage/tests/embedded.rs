@@ -455,3 +455,42 @@ async fn rows_that_are_past_leave_the_file_a_bounded_step_at_a_time() {
     let rows = i64::try_from(rows).unwrap();
     assert_eq!(rows_in_file(dir.path()), [rows, 2 * rows, 3 * rows]);
 }
+
+#[tokio::test]
+async fn decisions_from_before_an_upgrade_are_read_replaced_forgotten_and_erased_with_the_others() {
+    let (dir, store) = scratch(EmbeddedOptions::default()).unwrap();
+    for revision in 1..=3 {
+        for n in [117, 118] {
+            store.save(with_rows(n, revision)).await.unwrap();
+        }
+    }
+    drop(store);
+    let layout_5 = "
+        pragma secure_delete = on;
+        insert into older_decisions select * from decisions;
+        drop view all_decisions; drop table decisions; alter table older_decisions rename to decisions;
+        pragma user_version = 5;";
+    rusqlite::Connection::open(dir.path().join("store.db")).unwrap().execute_batch(layout_5).unwrap();
+    let store = Embedded::open(dir.path(), EmbeddedOptions::default()).unwrap();
+
+    let row = |revision| with_rows(118, revision).decisions.remove(0);
+    let replaced = DecisionRow { body: Arc::from(*b"anew"), ..row(2) };
+    store
+        .save(Save { decisions: vec![replaced.clone(), row(4)], ..save(&customer(118), 1, 4) })
+        .await
+        .unwrap();
+    assert_eq!(
+        store.decisions(&customer(118), ALL).await.unwrap(),
+        [row(4), row(3), replaced.clone(), row(1)]
+    );
+    for row in [row(1), replaced, row(4)] {
+        assert_eq!(store.decision(&customer(118), &row.decision_id).await.unwrap(), Some(row));
+    }
+
+    store.save(with_rows(117, 4)).await.unwrap();
+    let before =
+        RowsBefore { contacts_ms: i64::MIN, decisions_ms: 2, plans_ms: i64::MIN, facts_ms: i64::MIN };
+    assert_eq!(store.forget(before).await.unwrap().decisions, 2);
+    assert_eq!(store.erase(&customer(117), Fence(1), 4).await.unwrap().decisions, 3);
+    assert_eq!(files_with(dir.path(), "customer-117"), Vec::<String>::new());
+}

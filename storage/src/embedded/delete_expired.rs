@@ -17,6 +17,7 @@ const ROWS_MAX: usize = 256;
 pub(super) struct Purge<'c> {
     contacts: TablePurge<'c>,
     decisions: TablePurge<'c>,
+    older_decisions: TablePurge<'c>,
     plans: TablePurge<'c>,
     facts: FactPurge<'c>,
 }
@@ -33,6 +34,7 @@ impl<'c> Purge<'c> {
         Ok(Purge {
             contacts: TablePurge::prepare(conn, "contacts")?,
             decisions: TablePurge::prepare(conn, "decisions")?,
+            older_decisions: TablePurge::prepare(conn, "older_decisions")?,
             plans: TablePurge::prepare(conn, "plans")?,
             facts: FactPurge::prepare(conn)?,
         })
@@ -40,17 +42,19 @@ impl<'c> Purge<'c> {
 
     /// One step; the one after the last begins at the first customer again.
     pub fn step(&mut self, before: RowsBefore) -> Result<Forgotten> {
-        if [&self.contacts, &self.decisions, &self.plans].iter().all(|table| table.from.is_none()) {
-            for table in [&mut self.contacts, &mut self.decisions, &mut self.plans] {
+        let tables = [&mut self.contacts, &mut self.decisions, &mut self.older_decisions, &mut self.plans];
+        if tables.iter().all(|table| table.from.is_none()) {
+            for table in tables {
                 table.from = Some(i64::MIN);
             }
         }
         let (contacts, contacts_left) = self.contacts.step(before.contacts_ms)?;
         let (decisions, decisions_left) = self.decisions.step(before.decisions_ms)?;
+        let (older, older_left) = self.older_decisions.step(before.decisions_ms)?;
         let (plans, plans_left) = self.plans.step(before.plans_ms)?;
         let (facts, facts_left) = self.facts.step(before.facts_ms)?;
-        let has_more = contacts_left || decisions_left || plans_left || facts_left;
-        Ok(Forgotten { contacts, decisions, plans, facts, has_more })
+        let has_more = contacts_left || decisions_left || older_left || plans_left || facts_left;
+        Ok(Forgotten { contacts, decisions: decisions + older, plans, facts, has_more })
     }
 }
 

@@ -57,8 +57,13 @@ pub(super) struct Reader<'c> {
     pub(super) facts: FactReader<'c>,
 }
 
-/// A page of `contacts`, `decisions` or `plans`; the row value after `<` lets the primary key do the paging.
-fn page_sql(table: &str) -> String {
+/// Walks one customer's keys, newest first: an index by id would cost every decision a page more.
+pub(super) const DECISION: &str = "select at_ms, id, body from all_decisions
+    where customer = (select key from customers where key between ?1 and ?2 and id = ?3) and id = ?4
+    order by at_ms desc limit 1";
+
+/// A page of `contacts`, `all_decisions` or `plans`; the row value after `<` lets the key do the paging.
+pub(super) fn page_sql(table: &str) -> String {
     format!(
         "select at_ms, id, body from {table}
          where customer = (select key from customers where key between ?1 and ?2 and id = ?3)
@@ -77,14 +82,9 @@ impl<'c> Reader<'c> {
                 "select key, id, fence, revision, snapshot from customers where key between ?1 and ?2 order by key limit ?3",
             )?,
             contacts: conn.prepare(&page_sql("contacts"))?,
-            decisions: conn.prepare(&page_sql("decisions"))?,
+            decisions: conn.prepare(&page_sql("all_decisions"))?,
             plans: conn.prepare(&page_sql("plans"))?,
-            // Walks one customer's keys, newest first: an index by id would cost every decision a page more.
-            decision: conn.prepare(
-                "select at_ms, id, body from decisions
-                 where customer = (select key from customers where key between ?1 and ?2 and id = ?3) and id = ?4
-                 order by at_ms desc, id desc limit 1",
-            )?,
+            decision: conn.prepare(DECISION)?,
             playbook: conn.prepare("select id, stored_at_ms, body from playbooks where id = ?1")?,
             playbooks: conn.prepare("select id, stored_at_ms from playbooks order by stored_at_ms, id")?,
             activations: conn.prepare("select playbook_id, at_ms from activations order by number")?,

@@ -1,9 +1,9 @@
 //! The file's layout: tables, version, and the settings of every connection.
 //!
 //! A customer's row is keyed by its hash, so that a snapshot sits in one leaf of the tree, found by one descent. The
-//! low three bits of the key number the customers that share the rest of the hash. Contacts and decisions are keyed
-//! by customer and time: a page of history is one stretch of leaves. Facts are keyed by their place, so they are added at the end of
-//! their tree. Leaves out what the rows mean.
+//! low three bits of the key number the customers that share the rest of the hash. Contacts are keyed
+//! by customer and time: a page of history is one stretch of leaves. Decisions and facts are added at the end of their trees, and
+//! found by an index. Leaves out what the rows mean.
 
 use crate::StoreError;
 use rusqlite::{Connection, ErrorCode, OpenFlags};
@@ -30,7 +30,8 @@ pub(super) const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 const READER_PATIENCE: Duration = Duration::from_millis(20);
 
 /// From nothing to layout 1, from 1 to 2, and so on. A step is never changed once files have taken it.
-const STEPS: [&str; 5] = [CUSTOMERS_AND_PLAYBOOKS, EVIDENCE_TOTALS_AND_TIMERS, PLANS, FACTS, CHANGES];
+const STEPS: [&str; 6] =
+    [CUSTOMERS_AND_PLAYBOOKS, EVIDENCE_TOTALS_AND_TIMERS, PLANS, FACTS, CHANGES, DECISIONS_AS_THEY_COME];
 
 const CUSTOMERS_AND_PLAYBOOKS: &str = "
 create table customers(
@@ -79,6 +80,20 @@ create table changes(
     body blob not null) strict;
 ";
 
+/// A tree without row ids keeps a part of each row in its inner pages: with kilobytes in a row it is deep, and every fourth row splits a
+/// page. The step reads no row, however many there are: they stay where they are until they expire.
+const DECISIONS_AS_THEY_COME: &str = "
+alter table decisions rename to older_decisions;
+create table decisions(
+    customer integer not null, at_ms integer not null, id text not null, body blob not null) strict;
+create unique index decisions_by_customer on decisions(customer, at_ms, id);
+create view all_decisions as
+    select customer, at_ms, id, body from decisions
+    union all
+    select customer, at_ms, id, body from older_decisions as older where not exists (
+        select 1 from decisions where customer = older.customer and at_ms = older.at_ms and id = older.id);
+";
+
 /// What older programs can do without, and so no step: a file that has it stays theirs as well. Made at every opening.
 const ADDED: &str = "
 create table if not exists holds(
@@ -86,7 +101,7 @@ create table if not exists holds(
 ";
 
 /// Writes a page of the file as it is: the version of the layout again. A test compares the two numbers.
-pub(super) const PROBE: &str = "pragma user_version = 5";
+pub(super) const PROBE: &str = "pragma user_version = 6";
 
 /// How many customers can share a hash (all but its low three bits). Even two are not expected in a lifetime.
 const SLOTS: i64 = 8;
@@ -200,6 +215,7 @@ pub(super) fn not_applied(error: &rusqlite::Error) -> StoreError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::embedded::readers::{DECISION, page_sql};
 
     #[track_caller]
     fn check_refused(spoil: &str, expected: &str) {
@@ -244,6 +260,18 @@ mod tests {
         let kept = Connection::open(&old).unwrap();
         let kept: i64 = kept.query_row("select count(*) from playbooks", [], |row| row.get(0)).unwrap();
         assert_eq!(kept, 1);
+    }
+
+    #[test]
+    fn decisions_of_both_tables_are_found_in_order_without_a_look_at_others() {
+        let dir = tempfile::tempdir().unwrap();
+        let conn = connect_writer(&dir.path().join("store.db"), 1 << 20).unwrap();
+        for query in [&page_sql("all_decisions"), DECISION] {
+            let mut plan = conn.prepare(&format!("explain query plan {query}")).unwrap();
+            let steps = plan.raw_query().mapped(|row| row.get::<_, String>(3));
+            let steps = steps.map(Result::unwrap).collect::<Vec<_>>().join("\n");
+            assert!(!steps.contains("SCAN") && !steps.contains("TEMP B-TREE"), "{steps}");
+        }
     }
 
     #[test]

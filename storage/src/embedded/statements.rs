@@ -38,6 +38,7 @@ pub(super) struct WriterStatements<'c> {
     delete: Statement<'c>,
     delete_contacts: Statement<'c>,
     delete_decisions: Statement<'c>,
+    delete_older_decisions: Statement<'c>,
     delete_plans: Statement<'c>,
     put_tombstone: Statement<'c>,
     put_playbook: Statement<'c>,
@@ -108,6 +109,7 @@ impl<'c> WriterStatements<'c> {
             delete: conn.prepare("delete from customers where key = ?1")?,
             delete_contacts: conn.prepare("delete from contacts where customer = ?1")?,
             delete_decisions: conn.prepare("delete from decisions where customer = ?1")?,
+            delete_older_decisions: conn.prepare("delete from older_decisions where customer = ?1")?,
             delete_plans: conn.prepare("delete from plans where customer = ?1")?,
             put_tombstone: conn
                 .prepare("insert or replace into tombstones(hash, fence, revision) values(?1,?2,?3)")?,
@@ -243,7 +245,8 @@ impl<'c> WriterStatements<'c> {
         self.changes.erase(key)?;
         Ok(Ok(WriteOutcome::Erased(Erasure {
             contacts: self.delete_contacts.execute([key])? as u64,
-            decisions: self.delete_decisions.execute([key])? as u64,
+            decisions: (self.delete_decisions.execute([key])? + self.delete_older_decisions.execute([key])?)
+                as u64,
             plans: self.delete_plans.execute([key])? as u64,
             snapshots: self.delete.execute([key])? as u64,
         })))
