@@ -54,7 +54,7 @@ pub fn assert_facts_equal_views<'a>(client: &Client, customers: impl Iterator<It
     let mut complaints = Vec::new();
     for customer in customers {
         for (kind, id, rows) in [
-            ("rapport.decision", "decision_id", all_decisions(client, customer)),
+            ("rapport.decision", "decision_id", client.decisions(customer)),
             ("rapport.contact", "contact_id", client.contacts(customer)),
         ] {
             let mut seen: Vec<&str> = rows.iter().filter_map(|row| row[id].as_str()).collect();
@@ -67,17 +67,4 @@ pub fn assert_facts_equal_views<'a>(client: &Client, customers: impl Iterator<It
         }
     }
     assert!(complaints.is_empty(), "{} complaints:\n{}", complaints.len(), complaints.join("\n"));
-}
-
-/// Every decision for a customer, by pages: the faster the machine, the more there are.
-fn all_decisions(client: &Client, customer: &str) -> Vec<Json> {
-    let (mut decisions, mut cursor) = (Vec::new(), String::new());
-    loop {
-        let page = client.get(&format!("/v1/customers/{customer}/decisions?limit=500{cursor}")).ok();
-        decisions.extend(page["decisions"].as_array().expect("a list").iter().cloned());
-        match page["next_cursor"].as_str() {
-            Some(next) => cursor = format!("&cursor={next}"),
-            None => return decisions,
-        }
-    }
 }

@@ -183,13 +183,22 @@ impl Client {
 
     /// Every contact ever made with a customer, by pages.
     pub fn contacts(&self, customer: &str) -> Vec<Json> {
-        let (mut contacts, mut cursor) = (Vec::new(), String::new());
+        self.whole_list(customer, "contacts", 3)
+    }
+
+    /// Every decision ever taken for a customer, by pages.
+    pub fn decisions(&self, customer: &str) -> Vec<Json> {
+        self.whole_list(customer, "decisions", 500)
+    }
+
+    fn whole_list(&self, customer: &str, list: &str, page_rows: usize) -> Vec<Json> {
+        let (mut rows, mut cursor) = (Vec::new(), String::new());
         loop {
-            let page = self.get(&format!("/v1/customers/{customer}/contacts?limit=3{cursor}")).ok();
-            contacts.extend(page["contacts"].as_array().expect("a list").iter().cloned());
+            let page = self.get(&format!("/v1/customers/{customer}/{list}?limit={page_rows}{cursor}")).ok();
+            rows.extend(page[list].as_array().expect("a list").iter().cloned());
             match page["next_cursor"].as_str() {
                 Some(next) => cursor = format!("&cursor={next}"),
-                None => return contacts,
+                None => return rows,
             }
         }
     }
