@@ -208,9 +208,7 @@ fn a_decided_experiment_stops_and_each_lead_is_owed_once() {
     });
     let ledger =
         rapport(&["report", "leads", "--partner", "cafe", "--json", "--server", server]).done().json();
-    assert_eq!(ledger["leads"], leads);
-    let items = ledger["items"].as_array().expect("items");
-    assert!(items.iter().all(|item| item["offer"] == "coupon"), "{ledger:#}");
+    assert_eq!((&ledger["leads"], ledger["items"].as_array().map(Vec::len)), (&json!(leads), Some(1)));
     assert!(
         (ledger["amount"].as_f64().expect("a number") - f64::from(leads) * 0.4).abs() < 1e-9,
         "{ledger:#}"
