@@ -100,7 +100,7 @@ impl Shard {
     pub fn new(id: cluster::ShardId, epoch: cluster::Epoch, shared: Arc<SharedState>) -> Arc<Self> {
         let activations = Mutex::new(Activations::new(shared.options.waiting_per_customer_max));
         let owners = Arc::clone(&shared);
-        let owner = OwnerCheck::new(move || owners.ownership.holds(id, epoch, owners.uptime_ms()));
+        let owner = OwnerCheck::new(move || owners.holds(id, epoch));
         Arc::new(Shard {
             id,
             epoch,

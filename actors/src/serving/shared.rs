@@ -43,6 +43,11 @@ impl SharedState {
         }
     }
 
+    /// Whether this node owns the shard under this epoch, by its lease.
+    pub fn holds(&self, shard: cluster::ShardId, epoch: cluster::Epoch) -> bool {
+        self.ownership.holds(shard, epoch, self.uptime_ms())
+    }
+
     /// Milliseconds since the node's monotonic clock began: the clock of leases.
     pub fn uptime_ms(&self) -> u64 {
         self.options.uptime.ms()

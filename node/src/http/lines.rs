@@ -21,6 +21,8 @@ use tokio::time::timeout;
 const BATCH_LINES: usize = 2000;
 /// Bytes read before they are applied, about: as many as those lines have. Of long lines a batch has fewer.
 const BATCH_BYTES: usize = 1 << 20;
+/// Lines that came together share allocations of this size. A line that has begun keeps one, at worst.
+const SHARED_BYTES: usize = 8 << 10;
 /// How long lines wait for more of their batch from a slow sender.
 const BATCH_WAIT: Duration = Duration::from_millis(20);
 
@@ -223,13 +225,17 @@ impl LineSplitter {
         LineSplitter { pending: BytesMut::new(), next_index: 0, line_bytes_max, skipping: false }
     }
 
-    fn push(&mut self, mut bytes: &[u8], lines: &mut Vec<Line>) {
-        while let Some(end) = bytes.iter().position(|byte| *byte == b'\n') {
-            self.extend(&bytes[..end]);
+    fn push(&mut self, bytes: &[u8], lines: &mut Vec<Line>) {
+        let mut start = 0;
+        for end in memchr::memchr_iter(b'\n', bytes) {
+            if self.pending.capacity() < end - start {
+                self.pending.reserve((bytes.len() - start).min(SHARED_BYTES));
+            }
+            self.extend(&bytes[start..end]);
             self.end_line(lines);
-            bytes = &bytes[end + 1..];
+            start = end + 1;
         }
-        self.extend(bytes);
+        self.extend(&bytes[start..]);
     }
 
     /// The last line needs no end.

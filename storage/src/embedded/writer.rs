@@ -147,10 +147,10 @@ pub(super) fn run(
     group_max: usize,
 ) {
     let _abandon = AbandonAtEnd(queue);
-    while let Some((group, left)) = queue.take(group_max) {
+    while let Some((mut group, left)) = queue.take(group_max) {
         metrics::set_waiting(left);
-        let is_rewrite = |waiting: &QueuedWrite| matches!(waiting.write, Write::Rewrite);
-        let (rewrites, group): (Vec<_>, Vec<_>) = group.into_iter().partition(is_rewrite);
+        let is_rewrite = |waiting: &mut QueuedWrite| matches!(waiting.write, Write::Rewrite);
+        let rewrites: Vec<_> = group.extract_if(.., is_rewrite).collect();
         let mut callers = group.len();
         if !group.is_empty() {
             let rows_max = group.len().max(FOLDED_ROWS_MIN);
@@ -250,7 +250,8 @@ fn commit(
     if group.is_empty() {
         return Vec::new();
     }
-    group.sort_by_key(|waiting| waiting.write.place());
+    // Writes are large: this way each is moved once.
+    group.sort_by_cached_key(|waiting| waiting.write.place());
     let writes: Vec<&Write> = group.iter().map(|waiting| &waiting.write).collect();
     let turn = checkpoints.begin_writing();
     let watch = Stopwatch::start();

@@ -164,8 +164,9 @@ impl Link {
         statements: &[&PreparedStatement],
         values: &[R],
     ) -> Result<(), StoreError> {
+        // Boxed: the driver's kilobytes would be copied with every future that leads here, and wait with it for a permit.
         let result = match (statements, values) {
-            ([statement], [values]) => self.session.execute_unpaged(statement, values).await,
+            ([statement], [values]) => Box::pin(self.session.execute_unpaged(statement, values)).await,
             _ => {
                 let mut batch = Batch::new(BatchType::Unlogged);
                 for statement in statements {

@@ -301,7 +301,7 @@ impl Shard {
 
     /// Whether this node still owns the shard under the epoch it began with, by its lease on the monotonic clock.
     pub(super) fn still_owner(&self) -> Result<(), ()> {
-        if self.owner.holds() { Ok(()) } else { Err(()) }
+        if self.shared.holds(self.id, self.epoch) { Ok(()) } else { Err(()) }
     }
 
     fn fact_row(&self, outcome: &Outcome) -> Option<FactRow> {
