@@ -527,13 +527,7 @@ fn serve_http(
         let stream = move |stream: TcpStream| {
             let (peer, node, tls) = (stream.peer_addr().ok(), node.clone(), tls.clone());
             async move {
-                let stream = match tls {
-                    None => ClientStream::new(stream, node),
-                    Some(tls) => {
-                        let secured = tls.accept(stream).await;
-                        ClientStream::encrypted(secured.map_err(DispatchError::Io)?, node)
-                    }
-                };
+                let stream = ClientStream::accept(stream, tls, node).await.map_err(DispatchError::Io)?;
                 Ok((stream, Protocol::Http1, peer))
             }
         };

@@ -4,6 +4,7 @@
 //! that answer gets the same form as all others.
 
 use crate::http::NODE;
+use crate::http::api_tls::ApiTls;
 use crate::http::error::Problem;
 use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderValue;
@@ -36,16 +37,18 @@ struct WordedRefusal {
 }
 
 impl ClientStream {
-    /// A connection to the node of this name.
-    #[must_use]
-    pub fn new(stream: TcpStream, node: HeaderValue) -> Self {
-        ClientStream { stream: ClientSocket::Plain(stream), node, worded: None }
-    }
-
-    /// An encrypted one.
-    #[must_use]
-    pub fn encrypted(stream: TlsStream<TcpStream>, node: HeaderValue) -> Self {
-        ClientStream { stream: ClientSocket::Tls(Box::new(stream)), node, worded: None }
+    /// Takes a connection to the node of this name.
+    ///
+    /// # Errors
+    /// The client has gone, or the connection could not be encrypted.
+    pub async fn accept(stream: TcpStream, tls: Option<ApiTls>, node: HeaderValue) -> io::Result<Self> {
+        // Else the last piece of a long answer waits until the one before is acknowledged, which clients put off for 40 ms.
+        stream.set_nodelay(true)?;
+        let stream = match tls {
+            None => ClientSocket::Plain(stream),
+            Some(tls) => ClientSocket::Tls(Box::new(tls.accept(stream).await?)),
+        };
+        Ok(ClientStream { stream, node, worded: None })
     }
 
     /// The connection as the system knows it.
@@ -162,6 +165,16 @@ fn problem_of(status: &[u8]) -> Option<Problem> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tokio::net::TcpListener;
+
+    #[tokio::test]
+    async fn no_piece_of_an_answer_waits_for_the_client_to_acknowledge_another() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let _client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let (stream, _) = listener.accept().await.unwrap();
+        let stream = ClientStream::accept(stream, None, HeaderValue::from_static("n1")).await.unwrap();
+        assert!(stream.tcp().nodelay().unwrap());
+    }
 
     #[test]
     fn only_a_refusal_without_words_gets_some() {
