@@ -2,7 +2,10 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
-RUN cargo build --profile dist --locked -p ops --features kafka
+# A guided build takes twice as long, and its program less CPU.
+ARG GUIDED=yes
+RUN if [ "$GUIDED" = yes ]; then rustup component add llvm-tools && deploy/build --locked --features kafka; \
+    else cargo build --profile dist --locked -p ops --features kafka; fi
 
 # Makes certificates for compose.yaml; no part of the image of a node. The authority stays in /authority, where its key is; what
 # nodes need goes to /certificates.

@@ -2,6 +2,7 @@
 //!
 //! Tools that a machine may lack check some of them: then a test says so and passes, unless RAPPORT_TEST_DEPLOY asks for them.
 
+mod building;
 mod monitoring;
 mod chart;
 mod machines;

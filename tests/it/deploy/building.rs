@@ -1,0 +1,86 @@
+//! The guided build, with a small crate in the place of ours, and the work by which ours is guided.
+
+use super::{deploy, skip};
+use crate::harness::binary::path;
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::{Command, Output};
+use tempfile::TempDir;
+
+const MANIFEST: &str = r#"
+[workspace]
+[package]
+name = "small"
+edition = "2024"
+[features]
+loud = []
+[profile.dist]
+inherits = "release"
+"#;
+const MAIN: &str = r#"fn main() { print!("{} {}", cfg!(feature = "loud"), cfg!(debug_assertions)); }"#;
+
+/// Builds the small crate, trained by this line of shell. `None` where Rust lacks the tool for it.
+fn build_small(training: &str) -> Option<(TempDir, Output)> {
+    let dir = tempfile::Builder::new().prefix("with a space").tempdir().unwrap();
+    fs::create_dir(dir.path().join("src")).unwrap();
+    fs::write(dir.path().join("Cargo.toml"), MANIFEST).unwrap();
+    fs::write(dir.path().join("src/main.rs"), MAIN).unwrap();
+    let trainer = dir.path().join("train");
+    fs::write(&trainer, format!("#!/bin/sh\n{training}\n")).unwrap();
+    fs::set_permissions(&trainer, fs::Permissions::from_mode(0o755)).unwrap();
+    let built = Command::new(deploy("guided-build"))
+        .args(["small", "./train", "--verbose", "--features", "loud"])
+        .env("RUSTFLAGS", "-C debug-assertions")
+        .current_dir(dir.path())
+        .output()
+        .unwrap();
+    if said(&built).contains("rustup component add llvm-tools") {
+        skip("llvm-tools of Rust are missing");
+        return None;
+    }
+    Some((dir, built))
+}
+
+fn said(output: &Output) -> String {
+    String::from_utf8_lossy(&output.stderr).into_owned()
+}
+
+fn is_empty(dir: &Path) -> bool {
+    fs::read_dir(dir).unwrap().next().is_none()
+}
+
+#[test]
+fn a_guided_build_goes_by_the_counts_and_the_builders_options_and_counts_no_more() {
+    let Some((dir, built)) = build_small(r#""$1" > trained"#) else { return };
+    assert!(built.status.success() && said(&built).contains("-Cprofile-use="), "{}", said(&built));
+    assert_eq!(fs::read_to_string(dir.path().join("trained")).unwrap(), "true true");
+    let elsewhere = tempfile::tempdir().unwrap();
+    let ran = Command::new(dir.path().join("target/dist/small")).current_dir(&elsewhere).output().unwrap();
+    assert_eq!(ran.stdout, b"true true");
+    assert!(is_empty(elsewhere.path()), "a program that counts leaves a file where it ran");
+}
+
+#[test]
+fn a_training_that_fails_or_runs_nothing_leaves_no_program() {
+    for training in [r#""$1"; exit 3"#, "true"] {
+        let Some((dir, built)) = build_small(training) else { return };
+        assert!(!built.status.success(), "{training}");
+        assert!(!dir.path().join("target/dist").exists(), "{training}");
+    }
+}
+
+#[test]
+fn the_training_stays_away_from_the_builders_own_store_and_leaves_nothing() {
+    let temporary = tempfile::tempdir().unwrap();
+    let trained = Command::new(deploy("train"))
+        .arg(path())
+        .args(["200", "100", "2"])
+        .env("RAPPORT_STORE", "no such store")
+        .env("TMPDIR", temporary.path())
+        .current_dir(&temporary)
+        .output()
+        .unwrap();
+    assert!(trained.status.success(), "{}", said(&trained));
+    assert!(is_empty(temporary.path()));
+}
