@@ -41,7 +41,7 @@ mod plans;
 mod playbooks;
 mod preflight;
 mod cli;
-mod layers;
+mod lints;
 mod links;
 mod learning;
 mod docs;

@@ -1,0 +1,81 @@
+//! Two rules about our source that neither Cargo nor clippy can check.
+
+use std::fs;
+use std::path::Path;
+
+/// Store calls that read everything. Only jobs and operator requests scan; a turn reads one customer.
+const FULL_SCANS: &[&str] = &[".walk(", ".totals()", ".evidence_tables()"];
+/// Macros that evaluate their arguments only if the log level is enabled.
+const LOG_MACROS: &[&str] = &["trace!(", "debug!(", "info!(", "warn!(", "error!("];
+
+#[test]
+fn serving_a_customer_never_scans_the_store() {
+    assert_eq!(violations(&["actors/src"], full_scans), Vec::<String>::new());
+    assert_eq!(full_scans("let page = self.store.walk(None, 10).await?;"), [1]);
+    assert_eq!(full_scans("// store.totals()\nlet all = store.totals().await?;"), [2]);
+    assert_eq!(full_scans("self.walk(instance, &journey);"), [0; 0]);
+}
+
+#[test]
+fn log_arguments_have_no_side_effects() {
+    let crates = ["cluster", "storage", "actors", "node", "ops"];
+    assert_eq!(violations(&crates, side_effects_in_logs), Vec::<String>::new());
+    assert_eq!(side_effects_in_logs("f();\ninfo!(\n    signal = stop.await,\n    \"stopping\"\n);"), [2]);
+    assert_eq!(side_effects_in_logs("warn!(left = queue.pop()?, \"one less\");"), [1]);
+    assert_eq!(side_effects_in_logs("info!(count = all.len(), \"waits (for what?)\"); stop.await?;"), [0; 0]);
+}
+
+fn full_scans(source: &str) -> Vec<usize> {
+    let scans = |line: &str| {
+        let code = line.split("//").next().unwrap_or_default().replace("self.walk(", "");
+        FULL_SCANS.iter().any(|call| code.contains(call))
+    };
+    (1..).zip(source.lines()).filter(|(_, line)| scans(line)).map(|(number, _)| number).collect()
+}
+
+/// Lines of log calls whose arguments await or return early: at another log level neither would happen.
+fn side_effects_in_logs(source: &str) -> Vec<usize> {
+    let calls = LOG_MACROS.iter().flat_map(|name| source.match_indices(name));
+    let with_effects = calls.filter(|(at, name)| {
+        let arguments = arguments(&source[at + name.len()..]);
+        arguments.contains(".await") || arguments.contains(")?")
+    });
+    with_effects.map(|(at, _)| source[..at].matches('\n').count() + 1).collect()
+}
+
+/// The code up to the closing parenthesis, without string literals.
+fn arguments(after: &str) -> String {
+    let (mut depth, mut in_text, mut escaped) = (1, false, false);
+    let code = after.chars().filter(|c| {
+        let ends_text = in_text && *c == '"' && !escaped;
+        escaped = in_text && *c == '\\' && !escaped;
+        let is_code = !in_text && *c != '"';
+        in_text = if in_text { !ends_text } else { *c == '"' };
+        is_code
+    });
+    let within = |c: &char| {
+        depth += i32::from(*c == '(') - i32::from(*c == ')');
+        depth > 0
+    };
+    code.take_while(within).collect()
+}
+
+/// `file:line` of all that `rule` finds in the Rust files below `dirs`, test modules aside.
+fn violations(dirs: &[&str], rule: fn(&str) -> Vec<usize>) -> Vec<String> {
+    let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace");
+    let mut pending: Vec<_> = dirs.iter().map(|dir| workspace.join(dir)).collect();
+    let (mut found, mut file_count) = (Vec::new(), 0);
+    while let Some(path) = pending.pop() {
+        let name = path.to_string_lossy();
+        if path.is_dir() {
+            pending.extend(fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path()));
+        } else if name.ends_with(".rs") && !name.ends_with("tests.rs") {
+            file_count += 1;
+            found.extend(
+                rule(&fs::read_to_string(&path).unwrap()).iter().map(|line| format!("{name}:{line}")),
+            );
+        }
+    }
+    assert!(file_count > 5, "no sources in {dirs:?}");
+    found
+}
