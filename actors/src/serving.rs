@@ -16,6 +16,7 @@ pub mod refused_values;
 pub(crate) mod calls_in_hand;
 pub(crate) mod bulk_turns;
 pub mod timers;
+pub mod rate_limiter;
 pub(crate) mod pace;
 pub mod tables;
 pub mod evidence;

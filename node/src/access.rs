@@ -6,7 +6,6 @@
 
 pub mod rights;
 pub mod token;
-pub mod pace;
 pub mod door;
 pub mod token_book;
 pub mod admin_token;

@@ -5,10 +5,10 @@
 //! whether it may still leave; nothing is kept in this module that may not be lost. Each channel has a lane
 //! of its own, so that a gateway which is slow or down holds up no other channel, nor any decision.
 //!
-//! Reading order: what is not to leave at all ([`holds`]), who is next (`line`), a channel's lane (`lane`), how fast it moves ([`pace`]),
+//! Reading order: what is not to leave at all ([`holds`]), who is next (`line`), a channel's lane (`lane`),
 //! when it pauses ([`breaker`]) and what
 //! operators hear of it ([`health`]), one attempt
-//! ([`message_headers`], [`secret`], [`signature`]), the three ways out ([`webhook`] with its [`connection`],
+//! ([`message_headers`], [`secret`], [`signature`]), the three ways out ([`webhook`] with the [`http_client`],
 //! [`proxy`] and [`authorities`], [`kafka`], [`mod@file`]) and what is kept for them between attempts ([`transport`]), messages that find no room ([`queue_full`]), and those
 //! that somebody tries out ([`trial`]). Files come in by the same way ([`download`]).
 
@@ -16,14 +16,15 @@ pub mod holds;
 pub mod links;
 mod line;
 mod lane;
-pub mod pace;
 pub mod breaker;
 pub mod health;
 pub mod message_headers;
 pub mod secret;
 pub mod signature;
 pub mod webhook;
-pub mod connection;
+pub mod http_client;
+mod connection;
+mod blocking;
 pub mod proxy;
 pub mod authorities;
 pub mod kafka;

@@ -5,13 +5,14 @@
 //! time into whatever must have one effect. Leaves out what the answers mean.
 
 use node::gateway::authorities::Authorities;
-use node::gateway::webhook::tls_config;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::time::Duration;
+use tokio_rustls::rustls::crypto::ring;
 use ureq::http::request::Builder as RequestBuilder;
 use ureq::http::{Method, Request, Response};
+use ureq::tls::{Certificate, TlsConfig};
 
 /// How long one call may take. Larger than the node's own deadline, so that its answer is the one we hear.
 const CALL_MAX: Duration = Duration::from_secs(30);
@@ -170,6 +171,12 @@ impl RawAnswer {
         serde_json::from_slice::<Problem>(&self.body)
             .is_ok_and(|problem| FINAL_CODES.contains(&problem.code.as_str()))
     }
+}
+
+fn tls_config(authorities: &Authorities) -> TlsConfig {
+    let roots = authorities.certificates().iter().map(|der| Certificate::from_der(der).to_owned());
+    let provider = ring::default_provider().into();
+    TlsConfig::builder().root_certs(roots.into()).unversioned_rustls_crypto_provider(provider).build()
 }
 
 impl Client {

@@ -1,27 +1,28 @@
-//! How fast customers are read from the store after the shards of a dead node were taken over.
+//! Limits the rate of customer loads for a while after a failover.
 //!
-//! Who takes them over knows none of their customers: all of them would be read at once, and the store would be slow for
-//! everybody. Each reading has a moment of its own instead. Shards that are handed over by plan come a few at a time and
-//! are not paced: a restart of a node must not refuse a call.
+//! The new owner of a dead node's shards has none of their customers in memory, and loading them all at once would slow
+//! the store for everybody. Planned handovers move a few shards at a time and are not limited: a restart must not refuse a call.
 
+use crate::serving::rate_limiter::RateLimiter;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
-/// For so long after a take-over readings are paced, milliseconds: by then who calls often is in memory.
+/// How long the limit lasts: by then frequent callers are in memory.
 const PACED_FOR_MS: u64 = 30_000;
-/// Readings that may be begun at once, as a time: what comes in a tenth of a second.
-const BURST_US: u64 = 100_000;
+/// The loads of this much time may begin at once.
+const BURST: Duration = Duration::from_millis(100);
 
-/// The pace of a node's readings.
+/// The limit on a node's loads.
 pub(crate) struct Pace {
-    each_us: u64,
+    limiter: RateLimiter,
+    per_second: f64,
     until_ms: AtomicU64,
-    next_us: AtomicU64,
 }
 
 impl Pace {
     pub fn new(activations_per_second_max: u64) -> Pace {
-        let each_us = 1_000_000 / activations_per_second_max.clamp(1, 1_000_000);
-        Pace { each_us, until_ms: AtomicU64::new(0), next_us: AtomicU64::new(0) }
+        let per_second = activations_per_second_max.max(1) as f64;
+        Pace { limiter: RateLimiter::new(BURST), per_second, until_ms: AtomicU64::new(0) }
     }
 
     /// Shards of a dead node were taken over now.
@@ -34,11 +35,7 @@ impl Pace {
         if uptime_ms >= self.until_ms.load(Ordering::Acquire) {
             return 0;
         }
-        let now_us = uptime_ms * 1_000;
-        let earliest = now_us.saturating_sub(BURST_US);
-        let take = |next: u64| Some(next.max(earliest) + self.each_us);
-        let taken = self.next_us.fetch_update(Ordering::AcqRel, Ordering::Acquire, take);
-        taken.map_or(0, |next| next.max(earliest).saturating_sub(now_us))
+        self.limiter.reserve(Duration::from_millis(uptime_ms), self.per_second).as_micros() as u64
     }
 }
 

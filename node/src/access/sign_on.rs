@@ -11,8 +11,8 @@ use crate::access::token_book::NotGood;
 use crate::base::error::NodeError;
 use crate::base::options::NodeOptions;
 use crate::gateway::authorities::Authorities;
+use crate::gateway::http_client::{HttpClient, Request, RequestBuilder, RequestLimits};
 use crate::gateway::proxy::Proxies;
-use crate::gateway::webhook::{WebhookOptions, open_agent};
 use actors::serving::options::Clock;
 use actors::{Name, Timestamp};
 use jsonwebtoken::errors::ErrorKind;
@@ -22,18 +22,13 @@ use serde_json::{Map, Value as Json};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
-use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
-use ureq::http::Response;
-use ureq::{Agent, Body};
 
 /// By how much the clocks of the provider and of this machine may differ, in seconds.
 const CLOCKS_APART_S: u64 = 60;
-/// How long the provider may take for an answer.
-const ANSWER_MAX: Duration = Duration::from_secs(5);
-/// An answer larger than this is none of a provider's.
-const ANSWER_BYTES_MAX: u64 = 1 << 20;
+/// Bounds of a request to the provider.
+const LIMITS: RequestLimits = RequestLimits { timeout: Duration::from_secs(5), body_bytes_max: 1 << 20 };
 /// How soon the provider is asked again because a token names an unknown key: made-up ones must not make us a nuisance.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(10);
 /// How often the provider's keys are looked at anyway.
@@ -52,7 +47,7 @@ pub struct SignOn {
     audience: String,
     role_claim: String,
     team_claim: String,
-    agent: Agent,
+    http: HttpClient,
     clock: Clock,
     keys: RwLock<Arc<JwkSet>>,
     asked_at: tokio::sync::Mutex<Option<Instant>>,
@@ -68,14 +63,12 @@ impl SignOn {
         let Some(issuer) = options.oidc_issuer.clone() else { return Ok(None) };
         let authorities =
             Authorities::read(options.channel_authorities.as_deref()).map_err(NodeError::Options)?;
-        let proxy = Proxies::read(|name| std::env::var(name).ok()).of_url(&issuer);
-        let agent = open_agent(WebhookOptions { timeout: ANSWER_MAX, in_flight_max: 1, proxy }, &authorities);
         Ok(Some(SignOn {
             issuer,
             audience: options.oidc_audience.clone(),
             role_claim: options.oidc_role_claim.clone(),
             team_claim: options.oidc_team_claim.clone(),
-            agent,
+            http: HttpClient::new(&authorities, Proxies::from_env()),
             clock: Arc::clone(clock),
             keys: RwLock::new(Arc::new(JwkSet { keys: Vec::new() })),
             asked_at: tokio::sync::Mutex::default(),
@@ -153,9 +146,7 @@ impl SignOn {
             return Ok(());
         }
         *asked_at = Some(Instant::now());
-        let (agent, issuer) = (self.agent.clone(), self.issuer.clone());
-        let asked = spawn_blocking(move || ask_provider(&agent, &issuer)).await;
-        let keys = asked.map_err(|error| error.to_string())??;
+        let keys = self.fetch_keys().await?;
         let before = std::mem::replace(
             &mut *self.keys.write().unwrap_or_else(PoisonError::into_inner),
             Arc::new(keys.clone()),
@@ -170,6 +161,42 @@ impl SignOn {
             self.forget(|_| true);
         }
         Ok(())
+    }
+
+    /// The provider's current signing keys.
+    async fn fetch_keys(&self) -> Result<JwkSet, String> {
+        let url = self.discover("jwks_uri").await?;
+        let mut keys = self.fetch_json(&url, Request::builder(), &[]).await?;
+        // One key of an unknown type must not cost the others.
+        if let Some(Json::Array(all)) = keys.get_mut("keys") {
+            all.retain(|key| serde_json::from_value::<jsonwebtoken::jwk::Jwk>(key.clone()).is_ok());
+        }
+        serde_json::from_value(keys).map_err(|error| format!("its keys can't be read: {error}"))
+    }
+
+    /// A URL from the provider's discovery document.
+    async fn discover(&self, field: &str) -> Result<String, String> {
+        let url = format!("{}/.well-known/openid-configuration", self.issuer.trim_end_matches('/'));
+        let document = self.fetch_json(&url, Request::builder(), &[]).await?;
+        if document["issuer"] != self.issuer {
+            return Err(format!("it calls itself {}: write oidc_issuer like that", document["issuer"]));
+        }
+        document[field]
+            .as_str()
+            .map(str::to_owned)
+            .ok_or_else(|| format!("its discovery document has no {field}"))
+    }
+
+    async fn fetch_json(&self, url: &str, request: RequestBuilder, body: &[u8]) -> Result<Json, String> {
+        let response = self.http.send(request.uri(url), body, LIMITS).await;
+        let response = response.map_err(|error| format!("{url}: {error}"))?;
+        if !response.status.is_success() {
+            return Err(format!("{url}: HTTP {}", response.status.as_u16()));
+        }
+        match response.body_error {
+            None => serde_json::from_slice(&response.body).map_err(|error| format!("{url}: {error}")),
+            Some(error) => Err(format!("{url}: {error}")),
+        }
     }
 
     fn recall(&self, hash: &SecretHash, now: Timestamp) -> Option<Arc<KnownToken>> {
@@ -258,40 +285,6 @@ fn words(claims: &Claims, name: &str) -> Vec<String> {
         Some(Json::Array(all)) => all.iter().filter_map(Json::as_str).map(str::to_owned).collect(),
         _ => Vec::new(),
     }
-}
-
-/// What the provider says of itself.
-fn read_provider(agent: &Agent, issuer: &str) -> Result<Json, String> {
-    let about = read(agent, &format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/')))?;
-    match about["issuer"] == issuer {
-        true => Ok(about),
-        false => Err(format!("it calls itself {}: write oidc_issuer like that", about["issuer"])),
-    }
-}
-
-fn read(agent: &Agent, url: &str) -> Result<Json, String> {
-    read_answer(url, agent.get(url).call().map_err(|error| format!("{url}: {error}"))?)
-}
-
-fn read_answer(url: &str, mut answer: Response<Body>) -> Result<Json, String> {
-    if !answer.status().is_success() {
-        return Err(format!("{url}: HTTP {}", answer.status().as_u16()));
-    }
-    let body = answer.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_vec();
-    let body = body.map_err(|error| format!("{url}: {error}"))?;
-    serde_json::from_slice(&body).map_err(|error| format!("{url}: {error}"))
-}
-
-/// The keys with which the provider signs now.
-fn ask_provider(agent: &Agent, issuer: &str) -> Result<JwkSet, String> {
-    let about = read_provider(agent, issuer)?;
-    let keys = about["jwks_uri"].as_str().ok_or("it does not say where its keys are (jwks_uri)")?;
-    let mut keys = read(agent, keys)?;
-    // One key of a kind that we don't know must not cost the others.
-    if let Some(Json::Array(all)) = keys.get_mut("keys") {
-        all.retain(|key| serde_json::from_value::<jsonwebtoken::jwk::Jwk>(key.clone()).is_ok());
-    }
-    serde_json::from_value(keys).map_err(|error| format!("its keys can't be read: {error}"))
 }
 
 #[cfg(test)]

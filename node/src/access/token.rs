@@ -2,20 +2,23 @@
 //!
 //! The secret is random and long, so one round of SHA-256 is as good as many. Leaves out where tokens are kept.
 
-use crate::access::pace::CallPace;
 use crate::access::rights::Role;
 use crate::base::random::random;
+use actors::serving::rate_limiter::{Allowance, RateLimiter};
 use actors::{Name, Timestamp};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::time::Duration;
 use subtle::ConstantTimeEq;
 
 /// Before every secret that we make, so that whoever finds one in a file knows what it is.
 const SECRET_PREFIX: &str = "rapport_";
+/// A token with a rate limit may make the calls of this much time at once.
+const BURST: Duration = Duration::from_secs(1);
 
 /// What is stored of a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,7 +83,7 @@ pub struct KnownToken {
 /// What a node remembers of a token, also while what is stored of it changes.
 #[derive(Debug)]
 struct TokenLife {
-    pace: Option<CallPace>,
+    limiter: RateLimiter,
     is_over: AtomicBool,
     /// Milliseconds since 1970; 0: not since the node started.
     used_at_ms: AtomicI64,
@@ -91,8 +94,8 @@ impl KnownToken {
     #[must_use]
     pub fn of(stored: StoredToken, before: Option<&KnownToken>) -> Option<Self> {
         let fresh = || {
-            let pace = stored.rate.map(CallPace::new);
-            Arc::new(TokenLife { pace, is_over: AtomicBool::new(false), used_at_ms: AtomicI64::new(0) })
+            let limiter = RateLimiter::full(BURST);
+            Arc::new(TokenLife { limiter, is_over: AtomicBool::new(false), used_at_ms: AtomicI64::new(0) })
         };
         let life = before.map_or_else(fresh, |known| Arc::clone(&known.life));
         Some(KnownToken { role: Role::read(&stored.role).ok(), hash: read_hash(&stored.hash)?, stored, life })
@@ -110,10 +113,10 @@ impl KnownToken {
         self.hash.ct_eq(hash).into()
     }
 
-    /// Its calls, where they are bounded.
+    /// Counts a call against the token's rate limit on this node. `None` if it has no limit.
     #[must_use]
-    pub fn pace(&self) -> Option<&CallPace> {
-        self.life.pace.as_ref()
+    pub fn limit_rate(&self, uptime_ms: u64) -> Option<Allowance> {
+        Some(self.life.limiter.try_acquire(Duration::from_millis(uptime_ms), self.stored.rate?))
     }
 
     /// It is used at this moment.
@@ -152,36 +155,31 @@ pub fn new_secret() -> Result<String, String> {
 /// # Errors
 /// As [`new_secret`].
 pub fn new_id() -> Result<String, String> {
-    Ok(format!("t-{}", hex(&random::<6>()?)))
+    Ok(format!("t-{}", hex::encode(random::<6>()?)))
 }
 
 /// The hash under which a secret is known.
 #[must_use]
 pub fn hash_of(secret: &str) -> SecretHash {
-    Sha256::digest(secret).into()
+    let mut hash = SecretHash::default();
+    hash.copy_from_slice(digest(&SHA256, secret.as_bytes()).as_ref());
+    hash
 }
 
 /// A hash as it is stored.
 #[must_use]
 pub fn write_hash(hash: &SecretHash) -> String {
-    hex(hash)
+    hex::encode(hash)
 }
 
 fn read_hash(text: &str) -> Option<SecretHash> {
-    let digits = text.as_bytes();
-    let pair = |at: usize| u8::from_str_radix(text.get(2 * at..2 * at + 2)?, 16).ok();
-    let bytes: Option<Vec<u8>> = (0..32).map(pair).collect();
-    (digits.len() == 64).then_some(bytes?.try_into().ok())?
+    hex::decode(text).ok()?.try_into().ok()
 }
 
 /// Two of a thousand hashes that begin with the same eight bytes are not met in a lifetime.
 #[must_use]
 pub fn key_of(hash: &SecretHash) -> u64 {
     hash.iter().take(8).fold(0, |key, byte| (key << 8) | u64::from(*byte))
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[cfg(test)]

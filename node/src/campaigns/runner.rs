@@ -7,17 +7,16 @@ use super::asking::{AskOutcome, Asker};
 use super::batch::{Batch, check_question, read_batch};
 use super::book::{RejectedCustomer, RunBook, RunError};
 use super::run::{CampaignRun, RunState, RunStep, RunTrouble};
-use crate::gateway::pace::GatewayPace;
 use crate::routing::Router;
 use actix_web::rt;
 use actors::Timestamp;
 use actors::base::customer_id::CustomerId;
 use actors::learning::active::Active;
 use actors::serving::options::Clock;
+use actors::serving::rate_limiter::RateLimiter;
 use cluster::{Handle, Route};
 use futures_util::StreamExt;
 use futures_util::stream;
-use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -99,10 +98,10 @@ impl CampaignRunner {
 
     /// One run, until it is over.
     async fn carry_out(self: Arc<Self>, run: String) {
-        let pace = Cell::new(GatewayPace::catching_up(CATCH_UP));
+        let limiter = RateLimiter::new(CATCH_UP);
         let began = Instant::now();
         loop {
-            match self.take_step(&run, &pace, began).await {
+            match self.take_step(&run, &limiter, began).await {
                 Ok(Progress::Moved) => {}
                 Ok(Progress::Waits) => sleep(LOOK_EVERY).await,
                 Ok(Progress::Over) => return info!(run, "a campaign run is over"),
@@ -122,12 +121,7 @@ impl CampaignRunner {
         }
     }
 
-    async fn take_step(
-        &self,
-        run: &str,
-        pace: &Cell<GatewayPace>,
-        began: Instant,
-    ) -> Result<Progress, String> {
+    async fn take_step(&self, run: &str, limiter: &RateLimiter, began: Instant) -> Result<Progress, String> {
         let book = self.book();
         let told = |error: RunError| error.to_string();
         let known = Arc::new(book.get(run).await.map_err(told)?);
@@ -154,7 +148,7 @@ impl CampaignRunner {
         let batch = read_batch(&self.store, &known, segment.as_ref(), &active, members_max(&known), now);
         let batch = batch.await.map_err(|error| error.to_string())?;
         let outcomes = tokio::select! {
-            outcomes = self.ask_all(&known, &batch, rate(&known, &active), pace, began) => outcomes,
+            outcomes = self.ask_all(&known, &batch, rate(&known, &active), limiter, began) => outcomes,
             () = self.until_changed(&known) => return Ok(Progress::Moved),
         };
         if let Some(why) = common_failure(&outcomes) {
@@ -174,16 +168,13 @@ impl CampaignRunner {
         run: &CampaignRun,
         batch: &Batch,
         rate: f64,
-        pace: &Cell<GatewayPace>,
+        limiter: &RateLimiter,
         began: Instant,
     ) -> Vec<AskOutcome> {
         let asker = Asker { router: Arc::clone(&self.router), store: Arc::clone(&self.store) };
         let (asker, now) = (&asker, (self.clock)());
         let paced = stream::iter(&batch.members).then(|member| async move {
-            sleep(pace.get().wait(began.elapsed())).await;
-            let mut next = pace.get();
-            next.leave(began.elapsed(), Some(rate));
-            pace.set(next);
+            sleep(limiter.reserve(began.elapsed(), rate)).await;
             member
         });
         paced.map(|member| asker.ask(run, member, now)).buffered(IN_HAND_MAX).collect().await

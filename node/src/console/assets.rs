@@ -3,7 +3,7 @@
 use crate::http::page_session::PAGES;
 use actix_web::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use actix_web::{HttpRequest, HttpResponse};
-use sha2::{Digest, Sha256};
+use ring::digest::{SHA256, digest};
 use std::sync::LazyLock;
 
 /// A file that pages load.
@@ -33,7 +33,7 @@ pub static SCRIPT: Asset = Asset {
 };
 
 fn version_of(text: &str) -> String {
-    Sha256::digest(text).iter().take(6).map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&digest(&SHA256, text.as_bytes()).as_ref()[..6])
 }
 
 /// Where a browser finds a file. Another version has another address, so that each is loaded once.

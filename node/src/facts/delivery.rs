@@ -1,6 +1,6 @@
 //! Hands facts to a receiver: posted in lines, added to a file, or a record each.
 //!
-//! Blocking. Says which facts were taken, so that only the others are sent again. Leaves out when that is.
+//! Says which facts were taken, so that only the others are sent again. Leaves out when that is.
 
 use crate::gateway::file;
 use crate::gateway::kafka::Topic;
@@ -11,6 +11,7 @@ use actors::base::customer_id::CustomerId;
 use actors::base::timestamp::Timestamp;
 use actors::command::dispatch_report::DispatchResult;
 use actors::playbook::{Destination, Feed};
+use futures_util::future::join_all;
 use std::time::Duration;
 use tracing::warn;
 
@@ -18,7 +19,7 @@ use tracing::warn;
 const LINES: &str = "application/x-ndjson";
 /// The type of one fact: CloudEvents calls this the structured mode.
 const CLOUD_EVENT: &str = "application/cloudevents+json; charset=UTF-8";
-/// Records that wait for their brokers at once, each of other customers. A thread each.
+/// Kafka records or notifications in flight at most, each of a different customer.
 const RECORDS_AT_ONCE: usize = 16;
 
 /// A fact on its way.
@@ -98,21 +99,20 @@ pub struct FeedAttempt<'a> {
 
 impl FeedAttempt<'_> {
     /// Sends the facts that were not taken yet, and marks those that are.
-    #[must_use]
-    pub fn deliver(&self, transport: &Transport, facts: &mut [FactLine]) -> Delivery {
-        let secret = match transport.secret(&format!("feed-{}", self.feed.id)) {
+    pub async fn deliver(&self, transport: &Transport, facts: &mut [FactLine]) -> Delivery {
+        let secret = match transport.secret(&format!("feed-{}", self.feed.id)).await {
             Ok(secret) => secret,
             Err(why) => return Delivery::Later { why, not_before: None },
         };
+        let secret = secret.as_deref();
         match &self.feed.reach {
             Destination::File { path } => {
-                let result = file::append_whole_lines(&transport.file(path), &lines(facts));
-                all_of(result, facts)
+                all_of(transport.append(path, lines(facts), file::append_whole_lines).await, facts)
             }
             Destination::Webhook { url } if self.form == PostForm::Notifications => {
-                let send = |fact: &FactLine| {
-                    let attempt = self.attempt(JSON, &fact.position, &fact.json, secret.as_deref());
-                    match transport.post(url, self.timeout(), RECORDS_AT_ONCE, &attempt).0 {
+                let send = |fact: FactLine| async move {
+                    let attempt = self.attempt(JSON, &fact.position, &fact.json, secret);
+                    match transport.post(url, self.timeout(), &attempt).await.0 {
                         DispatchResult::Refused { why } => {
                             warn!(feed = %self.feed.id, why, "a notification was refused, and is passed over");
                             DispatchResult::Sent
@@ -120,20 +120,20 @@ impl FeedAttempt<'_> {
                         result => result,
                     }
                 };
-                each_by_customer(facts, &send)
+                each_by_customer(facts, &send).await
             }
             Destination::Webhook { url } => {
                 let (key, body) = (key(facts), lines(facts));
-                let attempt = self.attempt(LINES, &key, &body, secret.as_deref());
-                all_of(transport.post(url, self.timeout(), 1, &attempt).0, facts)
+                let attempt = self.attempt(LINES, &key, &body, secret);
+                all_of(transport.post(url, self.timeout(), &attempt).await.0, facts)
             }
             Destination::Kafka { brokers, topic } => {
-                let topic = Topic { brokers, name: topic, timeout: self.timeout() };
-                let send = |fact: &FactLine| {
-                    let attempt = self.attempt(CLOUD_EVENT, &fact.position, &fact.json, secret.as_deref());
-                    transport.publish(&topic, &fact.customer, &attempt)
+                let topic = &Topic { brokers, name: topic, timeout: self.timeout() };
+                let send = |fact: FactLine| async move {
+                    let attempt = self.attempt(CLOUD_EVENT, &fact.position, &fact.json, secret);
+                    transport.publish(topic, &fact.customer, &attempt).await
                 };
-                each_by_customer(facts, &send)
+                each_by_customer(facts, &send).await
             }
         }
     }
@@ -183,37 +183,40 @@ fn all_of(result: DispatchResult, facts: &mut [FactLine]) -> Delivery {
 }
 
 /// Sends each fact by itself. Those of one customer follow each other: none leaves before the one ahead of it was taken.
-fn each_by_customer(
+async fn each_by_customer<F: Future<Output = DispatchResult>>(
     facts: &mut [FactLine],
-    send: &(impl Fn(&FactLine) -> DispatchResult + Sync),
+    send: &impl Fn(FactLine) -> F,
 ) -> Delivery {
     let mut queues: Vec<Vec<(usize, &mut FactLine)>> = (0..RECORDS_AT_ONCE).map(|_| Vec::new()).collect();
     for (place, fact) in facts.iter_mut().enumerate().filter(|(_, fact)| !fact.is_taken) {
         let queue = CustomerId::hash_of(&fact.customer) % RECORDS_AT_ONCE as u64;
         queues[queue as usize].push((place, fact));
     }
-    // The first failure of a queue, with the place of its fact.
-    let send_queue = |queue: Vec<(usize, &mut FactLine)>| {
-        queue.into_iter().find_map(|(place, fact)| match all_of(send(fact), std::slice::from_mut(fact)) {
-            Delivery::Taken => None,
-            failure => Some((place, failure)),
-        })
-    };
-    let failures: Vec<(usize, Delivery)> = std::thread::scope(|scope| {
-        let queues = queues.into_iter().filter(|queue| !queue.is_empty());
-        let sending: Vec<_> = queues.map(|queue| scope.spawn(|| send_queue(queue))).collect();
-        let ended = sending.into_iter().map(|one| one.join());
-        ended.filter_map(|one| one.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
-    });
+    let failures = join_all(queues.into_iter().map(|queue| send_in_order(queue, send))).await;
     // A refusal stops the feed: before that, everything has left that can.
     let first = |(place, failure): &(usize, Delivery)| (matches!(failure, Delivery::Refused { .. }), *place);
-    failures.into_iter().min_by_key(first).map_or(Delivery::Taken, |(_, failure)| failure)
+    failures.into_iter().flatten().min_by_key(first).map_or(Delivery::Taken, |(_, failure)| failure)
+}
+
+/// Stops at the first failure, and returns it with the index of its fact.
+async fn send_in_order<F: Future<Output = DispatchResult>>(
+    queue: Vec<(usize, &mut FactLine)>,
+    send: &impl Fn(FactLine) -> F,
+) -> Option<(usize, Delivery)> {
+    for (place, fact) in queue {
+        match all_of(send(fact.clone()).await, std::slice::from_mut(fact)) {
+            Delivery::Taken => {}
+            failure => return Some((place, failure)),
+        }
+    }
+    None
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use std::collections::BTreeMap;
+    use std::future::ready;
     use std::sync::Mutex;
 
     fn facts(customers: &[&str]) -> Vec<FactLine> {
@@ -227,30 +230,30 @@ mod tests {
         customers.iter().enumerate().map(fact).collect()
     }
 
-    #[test]
-    fn a_customers_records_stay_in_order_when_one_of_them_fails() {
+    #[tokio::test]
+    async fn a_customers_records_stay_in_order_when_one_of_them_fails() {
         let mut facts = facts(&["ann", "bob", "ann", "cat", "ann", "bob"]);
         let sent: Mutex<BTreeMap<String, Vec<String>>> = Mutex::default();
         let send = |fails: Option<&'static str>, result: DispatchResult| {
             let sent = &sent;
-            move |fact: &FactLine| {
+            move |fact: FactLine| {
                 if fails == Some(&*fact.position) {
-                    return result.clone();
+                    return ready(result.clone());
                 }
                 let mut sent = sent.lock().expect("sane");
-                sent.entry(fact.customer.clone()).or_default().push(fact.position.clone());
-                DispatchResult::Sent
+                sent.entry(fact.customer).or_default().push(fact.position);
+                ready(DispatchResult::Sent)
             }
         };
         let doubtful = DispatchResult::Doubtful { why: "broke off".into() };
         let later = Delivery::Later { why: "broke off".into(), not_before: None };
-        assert_eq!(each_by_customer(&mut facts, &send(Some("2"), doubtful)), later);
+        assert_eq!(each_by_customer(&mut facts, &send(Some("2"), doubtful)).await, later);
         let taken: Vec<bool> = facts.iter().map(|fact| fact.is_taken).collect();
         assert_eq!(taken, [true, true, false, true, false, true]);
         let refused = DispatchResult::Refused { why: "too large".into() };
         let told = Delivery::Refused { why: "too large".into(), count: 1 };
-        assert_eq!(each_by_customer(&mut facts, &send(Some("4"), refused)), told);
-        assert_eq!(each_by_customer(&mut facts, &send(None, DispatchResult::Sent)), Delivery::Taken);
+        assert_eq!(each_by_customer(&mut facts, &send(Some("4"), refused)).await, told);
+        assert_eq!(each_by_customer(&mut facts, &send(None, DispatchResult::Sent)).await, Delivery::Taken);
         let sent = sent.into_inner().expect("sane");
         assert_eq!(sent["ann"], ["0", "2", "4"], "each once, in order");
         assert_eq!((sent["bob"].len(), sent["cat"].len()), (2, 1));

@@ -18,7 +18,6 @@ use std::convert::Infallible;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use storage::{Store, StoreError};
-use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
@@ -119,25 +118,11 @@ impl FeedSender {
         FactReader::new(Arc::clone(&self.store), position, WantedFacts::of(&self.feed.types))
     }
 
-    /// One attempt. On a thread of its own: a node that stops need not wait for a receiver that hangs.
-    pub(super) async fn deliver(
-        &self,
-        mut facts: Vec<FactLine>,
-        number: u32,
-    ) -> Result<(Vec<FactLine>, Delivery), String> {
-        let (feed, transport) = (Arc::clone(&self.feed), Arc::clone(&self.transport));
+    /// One attempt. Marks the facts that the receiver accepted.
+    pub(super) async fn deliver(&self, facts: &mut [FactLine], number: u32) -> Delivery {
         let form = if self.hub.is_some() { PostForm::Notifications } else { PostForm::Lines };
-        let (epoch, now) = (self.epoch, (self.clock)());
-        let (tell, told) = oneshot::channel();
-        let send = move || {
-            let attempt = FeedAttempt { feed: &feed, form, epoch, number, now };
-            let delivery = attempt.deliver(&transport, &mut facts);
-            // Nobody listens any more when the feed has gone to another node.
-            let _ = tell.send((facts, delivery));
-        };
-        let thread = std::thread::Builder::new().name("feed".to_owned()).spawn(send);
-        thread.map_err(|error| format!("no thread to send with: {error}"))?;
-        told.await.map_err(|_| "the thread that sends has ended".to_owned())
+        let attempt = FeedAttempt { feed: &self.feed, form, epoch: self.epoch, number, now: (self.clock)() };
+        attempt.deliver(&self.transport, facts).await
     }
 
     pub(super) fn pause(&self) -> GrowingPause {
@@ -189,7 +174,7 @@ impl FeedRun<'_> {
                 self.look_around().await?;
                 continue;
             }
-            let delivery = self.deliver().await?;
+            let delivery = self.deliver().await;
             drop(writing);
             self.keep_taken().await?;
             match delivery {
@@ -256,15 +241,10 @@ impl FeedRun<'_> {
     }
 
     /// Tries the first facts of the batch.
-    async fn deliver(&mut self) -> Result<Delivery, Interruption> {
+    async fn deliver(&mut self) -> Delivery {
         self.attempts += 1;
-        let rest = self.batch.split_off(self.batch.len().min(self.facts_max));
-        let facts = std::mem::take(&mut self.batch);
-        let (facts, delivery) =
-            self.sender.deliver(facts, self.attempts).await.map_err(Interruption::Troubled)?;
-        self.batch = facts;
-        self.batch.extend(rest);
-        Ok(delivery)
+        let count = self.batch.len().min(self.facts_max);
+        self.sender.deliver(&mut self.batch[..count], self.attempts).await
     }
 
     /// Moves the position behind all facts that were taken, up to the first that was not.

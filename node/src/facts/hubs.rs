@@ -11,6 +11,7 @@ use crate::wire::fact::{FactAnswer, FactPosition};
 use crate::wire::time::Time;
 use actors::base::timestamp::Timestamp;
 use actors::playbook::{Destination, Feed};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use storage::{FactPlace, Store, StoreError};
@@ -206,9 +207,6 @@ pub fn message_state(state: &str) -> &'static str {
 /// Text as a part of an address.
 #[must_use]
 pub fn percent_encoded(text: &str) -> String {
-    let letter = |byte: u8| match byte {
-        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => char::from(byte).to_string(),
-        _ => format!("%{byte:02X}"),
-    };
-    text.bytes().map(letter).collect()
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+    utf8_percent_encode(text, RESERVED).to_string()
 }

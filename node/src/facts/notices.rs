@@ -103,12 +103,12 @@ async fn send_waiting(sender: &FeedSender, hub: &Hub, attempt: u32) -> Result<()
         json: json.into_bytes(),
         is_taken: false,
     };
-    let lines: Vec<FactLine> = waiting.filter(|one| one.hub == hub.id).map(line).collect();
+    let mut lines: Vec<FactLine> = waiting.filter(|one| one.hub == hub.id).map(line).collect();
     if lines.is_empty() {
         sleep(LOOK_EVERY).await;
         return Ok(());
     }
-    let (lines, delivery) = sender.deliver(lines, attempt).await?;
+    let delivery = sender.deliver(&mut lines, attempt).await;
     let taken: HashSet<String> =
         lines.into_iter().filter(|line| line.is_taken).map(|line| line.position).collect();
     remove(store, hub, |one| taken.contains(&one.id)).await.map_err(|error| error.to_string())?;

@@ -9,8 +9,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use tracing::warn;
-use ureq::tls::{Certificate, PemItem, parse_pem};
 
 /// Where systems keep the authorities they trust: Debian and its kin, Fedora and its kin, openSUSE.
 const OF_SYSTEMS: [&str; 3] =
@@ -21,7 +25,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// Trusted authorities; none at all: no certificate is trusted, and no message leaves by `https`.
 #[derive(Clone, Debug, Default)]
-pub struct Authorities(Arc<Vec<Certificate<'static>>>);
+pub struct Authorities(Arc<Vec<CertificateDer<'static>>>);
 
 impl Authorities {
     /// Those of a file in PEM form; without one those of the system, as far as it has any that can be read.
@@ -41,19 +45,25 @@ impl Authorities {
     fn of_file(file: &Path) -> Result<Self, String> {
         let named = |what: &dyn std::fmt::Display| format!("{}: {what}", file.display());
         let text = std::fs::read(file).map_err(|error| named(&error))?;
-        let mut found = Vec::new();
-        for item in parse_pem(&text) {
-            if let PemItem::Certificate(certificate) = item.map_err(|error| named(&error))? {
-                found.push(certificate);
-            }
-        }
+        let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
+        let found = found.map_err(|error| named(&error))?;
         if found.is_empty() { Err(named(&"holds no certificate")) } else { Ok(Authorities(Arc::new(found))) }
     }
 
     /// All of them.
     #[must_use]
-    pub fn certificates(&self) -> Arc<Vec<Certificate<'static>>> {
-        Arc::clone(&self.0)
+    pub fn certificates(&self) -> &[CertificateDer<'static>] {
+        &self.0
+    }
+
+    /// A TLS client that trusts these authorities. Skips certificates that rustls can't use: system bundles may have some.
+    pub(super) fn tls_connector(&self) -> TlsConnector {
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(self.0.iter().cloned());
+        let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+            .with_safe_default_protocol_versions()
+            .expect("ring supports the default TLS versions");
+        TlsConnector::from(Arc::new(config.with_root_certificates(roots).with_no_client_auth()))
     }
 
     /// Warns once of each playbook in force whose messages can't leave. Ends at once where anybody is trusted.
@@ -97,8 +107,10 @@ fn https_channels(playbook: &Playbook) -> Vec<Name> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::gateway::http_client::HttpClient;
     use crate::gateway::message_headers::{DeliveryAttempt, JSON};
-    use crate::gateway::webhook::{WebhookOptions, open_agent, send};
+    use crate::gateway::proxy::Proxies;
+    use crate::gateway::webhook::send;
     use actors::base::timestamp::Timestamp;
     use actors::command::dispatch_report::DispatchResult;
     use actors::playbook::compile::compile;
@@ -106,7 +118,6 @@ mod tests {
     use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
     use std::io::{Read, Write};
     use std::net::TcpListener;
-    use tokio_rustls::rustls::crypto::ring;
     use tokio_rustls::rustls::pki_types::PrivateKeyDer;
     use tokio_rustls::rustls::{ServerConfig, ServerConnection, StreamOwned};
 
@@ -146,17 +157,14 @@ mod tests {
         (format!("https://localhost:{port}/sms"), authority.pem())
     }
 
-    #[test]
-    fn a_message_leaves_by_https_to_whom_a_trusted_authority_vouches_for_and_to_nobody_else() {
+    #[tokio::test]
+    async fn a_message_leaves_by_https_to_whom_a_trusted_authority_vouches_for_and_to_nobody_else() {
         let (url, pem) = gateway();
         let dir = tempfile::tempdir().expect("a directory");
         let file = dir.path().join("authority.pem");
         std::fs::write(&file, pem).expect("written");
-        let post = |url: &str, authorities: &Authorities| {
-            let agent = open_agent(
-                WebhookOptions { timeout: Duration::from_secs(20), in_flight_max: 1, proxy: None },
-                authorities,
-            );
+        let post = async |url: &str, authorities: &Authorities| {
+            let client = HttpClient::new(authorities, Proxies::default());
             let now = Timestamp::from_ms(0);
             let post = DeliveryAttempt {
                 content_type: JSON,
@@ -168,13 +176,13 @@ mod tests {
                 body: b"{}",
                 secret: Some(b"s"),
             };
-            send(&agent, url, &post).0
+            send(&client, url, Duration::from_secs(20), &post).await.0
         };
         let trusted = Authorities::read(Some(&file)).expect("an authority");
-        assert_eq!(post(&url, &trusted), DispatchResult::Sent);
-        let unknown = post(&url, &Authorities::default());
+        assert_eq!(post(&url, &trusted).await, DispatchResult::Sent);
+        let unknown = post(&url, &Authorities::default()).await;
         assert!(matches!(unknown, DispatchResult::NotSent { .. }), "{unknown:?}");
-        let other = post(&url.replace("localhost", "127.0.0.1"), &trusted);
+        let other = post(&url.replace("localhost", "127.0.0.1"), &trusted).await;
         assert!(matches!(other, DispatchResult::NotSent { .. }), "another name: {other:?}");
     }
 

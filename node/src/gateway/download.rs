@@ -1,38 +1,31 @@
-//! Fetches a file by the way that webhooks take: the same proxies and authorities, and no redirects.
+//! Downloads a file with the proxies and certificate authorities that webhooks use.
 
 use crate::gateway::authorities::Authorities;
+use crate::gateway::http_client::{HttpClient, Request, RequestLimits};
 use crate::gateway::proxy::Proxies;
-use crate::gateway::webhook::{WebhookOptions, open_agent};
-use std::io::Read;
+use std::io::ErrorKind;
 use std::time::Duration;
-use tokio::sync::oneshot;
 
-/// How long all of it may take.
+/// How long the whole download may take.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The file at an address. On a thread of its own: a node that stops need not wait for a server that hangs.
+/// The file at a URL. Redirects are not followed.
 ///
 /// # Errors
-/// Why it can't be had, or that it has more than `bytes_max`.
-pub async fn download(url: String, authorities: Authorities, bytes_max: usize) -> Result<Vec<u8>, String> {
-    let (tell, told) = oneshot::channel();
-    let thread = std::thread::Builder::new().name("download".to_owned());
-    let begun = thread.spawn(move || drop(tell.send(fetch(&url, &authorities, bytes_max))));
-    begun.map_err(|error| format!("no thread to fetch the file with: {error}"))?;
-    told.await.map_err(|_| "the thread that fetches the file has ended".to_owned())?
-}
-
-fn fetch(url: &str, authorities: &Authorities, bytes_max: usize) -> Result<Vec<u8>, String> {
-    let proxy = Proxies::read(|name| std::env::var(name).ok()).of_url(url);
-    let agent = open_agent(WebhookOptions { timeout: TIMEOUT, in_flight_max: 1, proxy }, authorities);
-    let mut response = agent.get(url).call().map_err(|error| format!("url can't be reached: {error}"))?;
-    if response.status() != 200 {
-        return Err(format!("url answers {}; name the address of the file itself", response.status()));
+/// The download failed, or the file has more than `bytes_max`.
+pub async fn download(url: &str, authorities: &Authorities, bytes_max: usize) -> Result<Vec<u8>, String> {
+    let client = HttpClient::new(authorities, Proxies::from_env());
+    let limits = RequestLimits { timeout: TIMEOUT, body_bytes_max: bytes_max };
+    let response = client.send(Request::get(url), &[], limits).await;
+    let response = response.map_err(|error| format!("url can't be reached: {error}"))?;
+    if response.status != 200 {
+        return Err(format!("url answers {}; name the address of the file itself", response.status));
     }
-    let mut bytes = Vec::new();
-    let read = response.body_mut().as_reader().take(bytes_max as u64 + 1).read_to_end(&mut bytes);
-    match read.map_err(|error| format!("the file broke off: {error}"))? <= bytes_max {
-        true => Ok(bytes),
-        false => Err(format!("the file has more than {bytes_max} bytes; divide it")),
+    match response.body_error {
+        None => Ok(response.body),
+        Some(error) if error.kind() == ErrorKind::FileTooLarge => {
+            Err(format!("the file has more than {bytes_max} bytes; divide it"))
+        }
+        Some(error) => Err(format!("the file broke off: {error}")),
     }
 }

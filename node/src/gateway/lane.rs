@@ -4,7 +4,6 @@
 //! A message is chosen when there is a place for it, so that whatever comes first at that moment leaves.
 
 use super::line::{LineEntrance, MessageLine, line};
-use super::pace::{GatewayPace, own_part};
 use super::{CountedAttempt, GatewayContext, QueuedMessage, file};
 use crate::base::call_error::CallError;
 use crate::base::metrics;
@@ -27,6 +26,7 @@ use actors::command::waiting::KeptBack;
 use actors::customer::orders::Order;
 use actors::playbook::{Adapter, Destination, vouchers};
 use actors::serving::error::TurnError;
+use actors::serving::rate_limiter::RateLimiter;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::Semaphore;
@@ -38,6 +38,8 @@ const WAITING_MAX: usize = 1_024;
 const REPORT_TRIES_MAX: u32 = 6;
 /// The pause between two of these tries. Grows with each.
 const REPORT_PAUSE: Duration = Duration::from_millis(100);
+/// Timers fire a few milliseconds late. The rate limit makes up for that much, and no more.
+const BURST: Duration = Duration::from_millis(10);
 
 /// The entrance of a channel's lane.
 pub(super) struct Lane {
@@ -89,18 +91,20 @@ struct LaneSender {
 
 impl LaneSender {
     async fn send_all(self: Arc<Self>, mut messages: MessageLine) {
-        let (mut slots, mut pace) = (AttemptSlots::new(1), GatewayPace::default());
+        let (mut slots, limiter) = (AttemptSlots::new(1), RateLimiter::new(BURST));
         loop {
             slots = slots.resize(self.adapter().map_or(1, |adapter| adapter.in_flight_max));
             let Ok(slot) = Arc::clone(&slots.free).acquire_owned().await else { return };
-            sleep(pace.wait(self.began.elapsed())).await;
+            sleep(limiter.delay(self.began.elapsed())).await;
             let Some(queued) = messages.next().await else { return };
             let Some(counted) = self.context.attempts.begin_attempt() else { continue };
             // Without an adapter the customer hands the message out again, and then gives it up.
             let Some(adapter) = self.adapter() else { continue };
             // One that has waited too long is not sent: it takes nothing of the rate.
-            if (self.context.clock)() < queued.message.begin_by {
-                pace.leave(self.began.elapsed(), self.own_rate(&adapter));
+            if (self.context.clock)() < queued.message.begin_by
+                && let Some(rate) = self.own_rate(&adapter)
+            {
+                limiter.reserve(self.began.elapsed(), rate);
             }
             let sender = Arc::clone(&self);
             std::mem::drop(rt::spawn(async move {
@@ -124,11 +128,11 @@ impl LaneSender {
     }
 
     /// One attempt, and the report to the customer.
-    async fn send_once(self: &Arc<Self>, queued: &QueuedMessage, adapter: Adapter, _counted: CountedAttempt) {
+    async fn send_once(&self, queued: &QueuedMessage, adapter: Adapter, _counted: CountedAttempt) {
         let now = (self.context.clock)();
         if let Some(trial) = &queued.trial {
             if now < queued.message.begin_by {
-                trial.tell(self.hand_over_apart(queued, adapter, now).await.0);
+                trial.tell(self.hand_over(queued, &adapter, now).await.0);
             }
             return;
         }
@@ -156,7 +160,7 @@ impl LaneSender {
         }
         let (result, answer) = match (vouchers::pool_of(&queued.message.channel), &queued.message.order) {
             (Some(pool), Some(order)) => self.give_code(pool, order, now).await,
-            _ => self.hand_over_apart(queued, adapter, now).await,
+            _ => self.hand_over(queued, &adapter, now).await,
         };
         self.context.health.note_attempt(&queued.message.channel, now, &result);
         self.with_breaker(|breaker, now_ms| match &result {
@@ -191,29 +195,16 @@ impl LaneSender {
         }
     }
 
-    async fn hand_over_apart(
-        self: &Arc<Self>,
-        queued: &QueuedMessage,
-        adapter: Adapter,
-        now: Timestamp,
-    ) -> (DispatchResult, Vec<u8>) {
-        let (sender, mut to_send) = (Arc::clone(self), queued.clone());
-        let WrittenLinks { content, unsubscribe_url } = self.context.links.of(&queued.message).await;
-        to_send.message.content = content.unwrap_or(to_send.message.content);
-        let hand_over = move || sender.hand_over(&to_send, unsubscribe_url, &adapter, now);
-        let result = tokio::task::spawn_blocking(hand_over).await;
-        result.unwrap_or_else(|error| (DispatchResult::Doubtful { why: error.to_string() }, Vec::new()))
-    }
-
-    /// Hands the message to its channel's gateway. Blocks. Beside the result, what the gateway answered.
-    fn hand_over(
+    /// Sends the message to its channel's gateway. Returns the result and the gateway's response body.
+    async fn hand_over(
         &self,
         queued: &QueuedMessage,
-        unsubscribe_url: Option<String>,
         adapter: &Adapter,
         now: Timestamp,
     ) -> (DispatchResult, Vec<u8>) {
-        let message = &queued.message;
+        let WrittenLinks { content, unsubscribe_url } = self.context.links.of(&queued.message).await;
+        let with_links = content.map(|content| OutboundMessage { content, ..queued.message.clone() });
+        let message = with_links.as_ref().unwrap_or(&queued.message);
         let without_answer = |result| (result, Vec::new());
         let body = match (&message.instruction, &message.order, &queued.trial) {
             (Some(instruction), ..) => serde_json::to_vec(&InstructionBody::of(message, instruction)),
@@ -225,7 +216,7 @@ impl LaneSender {
             Ok(body) => body,
             Err(error) => return without_answer(DispatchResult::Refused { why: error.to_string() }),
         };
-        let secret = match self.transport.secret(&message.channel) {
+        let secret = match self.transport.secret(&message.channel).await {
             Ok(secret) => secret,
             Err(why) => return without_answer(DispatchResult::NotSent { why, not_before: None }),
         };
@@ -246,14 +237,12 @@ impl LaneSender {
         };
         match reach {
             Destination::File { path } => {
-                without_answer(file::append_line(&self.transport.file(path), &body))
+                without_answer(self.transport.append(path, body, file::append_line).await)
             }
-            Destination::Webhook { url } => {
-                self.transport.post(url, timeout, adapter.in_flight_max, &attempt)
-            }
+            Destination::Webhook { url } => self.transport.post(url, timeout, &attempt).await,
             Destination::Kafka { brokers, topic } => {
                 let topic = Topic { brokers, name: topic, timeout };
-                without_answer(self.transport.publish(&topic, message.customer.as_str(), &attempt))
+                without_answer(self.transport.publish(&topic, message.customer.as_str(), &attempt).await)
             }
         }
     }
@@ -291,6 +280,12 @@ impl LaneSender {
     }
 }
 
+/// A node's share of a channel's rate: its share of the shards, in which customers lie evenly, so nodes need not
+/// coordinate. A node that has just handed over its last shard still has messages to send.
+fn own_part(rate: u32, owned: usize, shards: usize) -> f64 {
+    f64::from(rate) * owned.max(1) as f64 / shards.max(1) as f64
+}
+
 /// How many attempts may be under way. Another number counts from the next message on; attempts of the old
 /// count end by themselves.
 struct AttemptSlots {
@@ -305,5 +300,17 @@ impl AttemptSlots {
 
     fn resize(self, max: usize) -> Self {
         if self.max == max { self } else { AttemptSlots::new(max) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nodes_share_a_rate_as_they_share_customers() {
+        let parts: f64 = [20, 22, 22].iter().map(|owned| own_part(100, *owned, 64)).sum();
+        assert!((parts - 100.0).abs() < 1e-9);
+        assert!(own_part(100, 0, 64) > 0.0);
     }
 }

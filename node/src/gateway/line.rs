@@ -1,7 +1,7 @@
 //! Messages in line before a gateway: service first, marketing behind it, each in the order in which it came.
 //!
 //! Whatever a campaign adds, a notice that a customer waits for is next. Each of the two has room of its own, so that marketing never
-//! takes the last place. Leaves out how fast the line moves ([`super::pace`]).
+//! takes the last place. Leaves out how fast the line moves ([`super::lane`]).
 
 use super::QueuedMessage;
 use actors::decision::protection::is_service;

@@ -10,7 +10,8 @@ use crate::base::random::random;
 use actors::Value;
 use actors::command::send_and_retry::OutboundMessage;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
-use sha2::{Digest, Sha256};
+use bytes::Buf;
+use ring::digest::{SHA256, digest};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use storage::{Store, StoreError};
@@ -118,8 +119,7 @@ impl MessageLinks {
 
     /// The number of an address, given to it now if it has none.
     async fn number_of(&self, url: &str) -> Result<Option<u32>, StoreError> {
-        let [a, b, c, d, ..] = <[u8; 32]>::from(Sha256::digest(url));
-        let first = u32::from_be_bytes([a, b, c, d]);
+        let first = digest(&SHA256, url.as_bytes()).as_ref().get_u32();
         for number in (0..PLACES).map(|place| first.wrapping_add(place)) {
             let mut known = self.target(number).await?;
             if known.is_none() {

@@ -2,12 +2,22 @@
 //!
 //! The variables mean what they mean to other programs: `HTTPS_PROXY` is for `https` addresses, `HTTP_PROXY`
 //! for `http`, `ALL_PROXY` for those without one of their own, `NO_PROXY` lists hosts that are reached
-//! directly. Small letters count too. This machine needs no proxy. Leaves out the tunnel (ureq).
+//! directly. Small letters count too. This machine needs no proxy. The tunnel is in [`super::http_client`].
 
+use super::connection::Endpoint;
+use base64::prelude::{BASE64_STANDARD, Engine};
+use percent_encoding::percent_decode_str;
 use std::net::IpAddr;
 use tracing::{info, warn};
-use ureq::Proxy;
-use ureq::http::Uri;
+use ureq_proto::http::{HeaderValue, Uri};
+
+/// An HTTP proxy.
+#[derive(Clone, Debug)]
+pub(super) struct Proxy {
+    pub endpoint: Endpoint,
+    /// The value of `proxy-authorization`, if the proxy's URL has a user.
+    pub authorization: Option<HeaderValue>,
+}
 
 /// By which proxy an address is reached.
 #[derive(Clone, Debug, Default)]
@@ -19,6 +29,12 @@ pub struct Proxies {
 }
 
 impl Proxies {
+    /// The proxies of this process's environment.
+    #[must_use]
+    pub fn from_env() -> Self {
+        Proxies::read(|name| std::env::var(name).ok())
+    }
+
     /// Reads them by the names of their variables, and logs which are used and which can't be.
     pub fn read(variable: impl Fn(&str) -> Option<String>) -> Self {
         let set = |name: &str| {
@@ -29,7 +45,7 @@ impl Proxies {
             let (text, variable) = set(name).or_else(|| set("ALL_PROXY"))?;
             match parse(&text) {
                 Ok(proxy) => {
-                    let at = format!("{}:{}", proxy.host(), proxy.port());
+                    let at = proxy.endpoint.to_string();
                     info!(
                         addresses,
                         proxy = at,
@@ -54,27 +70,35 @@ impl Proxies {
     }
 
     /// The proxy for an address; `None`: it is reached directly.
-    #[must_use]
-    pub fn of_url(&self, url: &str) -> Option<Proxy> {
-        let proxy = if url.starts_with("https:") { &self.https } else { &self.http };
-        let proxy = proxy.as_ref()?;
-        let uri: Uri = url.parse().ok()?;
-        let host = uri.host()?.trim_matches(['[', ']']).to_lowercase();
+    pub(super) fn for_endpoint(&self, endpoint: &Endpoint) -> Option<&Proxy> {
+        let proxy = if endpoint.is_tls { &self.https } else { &self.http };
+        let (proxy, host) = (proxy.as_ref()?, endpoint.host.as_str());
         let address: Option<IpAddr> = host.parse().ok();
         let is_here = host == "localhost" || address.is_some_and(|address| address.is_loopback());
-        let is_direct = is_here || self.direct.iter().any(|listed| covers(listed, &host, address));
-        (!is_direct).then(|| proxy.clone())
+        let is_direct = is_here || self.direct.iter().any(|listed| covers(listed, host, address));
+        (!is_direct).then_some(proxy)
     }
 }
 
 fn parse(text: &str) -> Result<Proxy, &'static str> {
-    match Proxy::new(text) {
-        Ok(proxy) if matches!(proxy.protocol(), ureq::ProxyProtocol::Http | ureq::ProxyProtocol::Https) => {
-            Ok(proxy)
-        }
-        Ok(_) => Err("SOCKS is not supported"),
-        Err(_) => Err("it is no address of a proxy"),
+    const MALFORMED: &str = "it is no address of a proxy";
+    let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
+    if scheme.to_lowercase().starts_with("socks") {
+        return Err("SOCKS is not supported");
     }
+    let url: Uri = format!("{scheme}://{rest}").parse().map_err(|_| MALFORMED)?;
+    let user_info = url.authority().and_then(|authority| authority.as_str().rsplit_once('@'));
+    let authorization = user_info.and_then(|(user_info, _)| basic_authorization(user_info));
+    Ok(Proxy { endpoint: Endpoint::of(&url).ok_or(MALFORMED)?, authorization })
+}
+
+/// The header value for the percent-encoded `user:password` of a URL. `Debug` does not print it.
+fn basic_authorization(user_info: &str) -> Option<HeaderValue> {
+    let (user, password) = user_info.split_once(':').unwrap_or((user_info, ""));
+    let credentials: Vec<u8> = percent_decode_str(&format!("{user}:{password}")).collect();
+    let mut value = HeaderValue::try_from(format!("Basic {}", BASE64_STANDARD.encode(credentials))).ok()?;
+    value.set_sensitive(true);
+    Some(value)
 }
 
 /// Whether an entry of `NO_PROXY` covers a host: `*`, a host or domain with all that is below it, an address,
@@ -104,8 +128,9 @@ mod tests {
     fn check(variables: &[(&str, &str)], url: &str, expected: Option<&str>) {
         let find = |name: &str| variables.iter().find(|(known, _)| *known == name);
         let proxies = Proxies::read(|name| find(name).map(|(_, value)| (*value).to_owned()));
-        let proxy = proxies.of_url(url).map(|proxy| proxy.host().to_owned());
-        assert_eq!(proxy.as_deref(), expected, "{url} with {variables:?}");
+        let endpoint = Endpoint::of(&url.parse().expect("a URL")).expect("an endpoint");
+        let proxy = proxies.for_endpoint(&endpoint).map(|proxy| proxy.endpoint.host.as_str());
+        assert_eq!(proxy, expected, "{url} with {variables:?}");
     }
 
     #[test]

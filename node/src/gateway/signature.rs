@@ -1,30 +1,21 @@
 //! A webhook's signature: HMAC (RFC 2104) with SHA-256 over the time and the body, so that a gateway can tell
 //! our messages from others, and old ones sent again.
 
-use sha2::{Digest, Sha256};
-
-/// The block of SHA-256 in bytes.
-const BLOCK: usize = 64;
+use ring::hmac::{Context, HMAC_SHA256, Key, Tag};
 
 /// The value of the signature's header: `v1=` and 64 hexadecimal digits, over `TIME.BODY`.
 #[must_use]
 pub fn sign(secret: &[u8], time: &str, body: &[u8]) -> String {
     let mac = hmac_sha256(secret, &[time.as_bytes(), b".", body]);
-    mac.iter().fold("v1=".to_owned(), |text, byte| text + &format!("{byte:02x}"))
+    format!("v1={}", hex::encode(mac))
 }
 
-/// The code of some bytes, given in parts.
+/// HMAC-SHA-256 of the concatenated parts.
 #[must_use]
-pub fn hmac_sha256(secret: &[u8], parts: &[&[u8]]) -> [u8; 32] {
-    let mut key = [0; BLOCK];
-    match secret.len() <= BLOCK {
-        true => key[..secret.len()].copy_from_slice(secret),
-        false => key[..32].copy_from_slice(&Sha256::digest(secret)),
-    }
-    let padded = |pad: u8| key.map(|byte| byte ^ pad);
-    let inner =
-        parts.iter().fold(Sha256::new_with_prefix(padded(0x36)), |hash, part| hash.chain_update(part));
-    Sha256::new_with_prefix(padded(0x5c)).chain_update(inner.finalize()).finalize().into()
+pub fn hmac_sha256(secret: &[u8], parts: &[&[u8]]) -> Tag {
+    let mut context = Context::with_key(&Key::new(HMAC_SHA256, secret));
+    parts.iter().for_each(|part| context.update(part));
+    context.sign()
 }
 
 #[cfg(test)]
@@ -36,7 +27,7 @@ mod tests {
     fn the_codes_are_those_of_the_standard() {
         let check = |key: &[u8], text: &[u8], expected: &str| {
             let mac = hmac_sha256(key, &[text]);
-            assert_eq!(mac.iter().map(|byte| format!("{byte:02x}")).collect::<String>(), expected);
+            assert_eq!(hex::encode(mac), expected);
         };
         check(&[0x0b; 20], b"Hi There", "b0344c61d8db38535ca8afceaf0bf12b881dc200c9833da726e9376c2e32cff7");
         check(
@@ -55,7 +46,7 @@ mod tests {
     #[test]
     fn another_time_body_or_secret_has_another_signature() {
         let signed = sign(b"secret", "1", b"{}");
-        assert_eq!(signed.len(), 3 + 64);
+        assert_eq!(signed, "v1=1122767b193110cfec322b6f199b599edbf608ed087f2d27afb0b97d99523908");
         for other in [sign(b"secret", "2", b"{}"), sign(b"secret", "1", b"[]"), sign(b"other", "1", b"{}")] {
             assert_ne!(signed, other);
         }

@@ -1,18 +1,19 @@
-//! One way out: an HTTP client and a Kafka producer that are kept between attempts, with what the node's options say of secrets,
-//! files, proxies and authorities.
+//! The connections of one channel or feed: an HTTP client and a Kafka producer, with the node's settings for secrets,
+//! files, proxies and certificate authorities.
 //!
-//! A lane of messages has one, and so has a feed of facts. Leaves out when an attempt is made and what its result means.
+//! No call blocks its thread. Leaves out when an attempt is made and what its result means.
 
 use crate::gateway::GatewayOptions;
+use crate::gateway::http_client::HttpClient;
 use crate::gateway::kafka::{Kafka, Topic};
 use crate::gateway::message_headers::DeliveryAttempt;
 use crate::gateway::proxy::Proxies;
-use crate::gateway::secret;
-use crate::gateway::webhook::{self, WebhookOptions};
+use crate::gateway::{blocking, secret, webhook};
 use actors::command::dispatch_report::DispatchResult;
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::task::spawn_blocking;
 
 /// What all ways out of a node have in common.
 #[derive(Clone, Debug)]
@@ -25,7 +26,7 @@ impl TransportSettings {
     /// With the proxies that the environment names, which are logged.
     #[must_use]
     pub fn new(options: GatewayOptions) -> Self {
-        TransportSettings { options, proxies: Proxies::read(|name| std::env::var(name).ok()) }
+        TransportSettings { options, proxies: Proxies::from_env() }
     }
 
     pub(super) fn options(&self) -> &GatewayOptions {
@@ -33,68 +34,74 @@ impl TransportSettings {
     }
 }
 
-/// A way out. Its calls block.
+/// Sends to webhooks, files and Kafka topics, and keeps its connections between attempts.
 pub struct Transport {
     settings: Arc<TransportSettings>,
-    /// The HTTP client for these options. Another playbook may bring other options.
-    agent: Mutex<Option<(WebhookOptions, ureq::Agent)>>,
-    kafka: Kafka,
+    http: HttpClient,
+    kafka: Arc<Kafka>,
 }
 
 impl Transport {
-    /// One without connections yet.
+    /// Connects with the first attempt.
     #[must_use]
     pub fn new(settings: Arc<TransportSettings>) -> Self {
-        Transport { settings, agent: Mutex::default(), kafka: Kafka::default() }
+        let http = HttpClient::new(&settings.options.authorities, settings.proxies.clone());
+        Transport { settings, http, kafka: Arc::default() }
     }
 
-    /// The secret of a receiver, if it has one.
+    /// The signing secret of a receiver, if it has one.
     ///
     /// # Errors
     /// See [`secret::of_channel`].
-    pub fn secret(&self, name: &str) -> Result<Option<Vec<u8>>, String> {
-        secret::of_channel(name, self.settings.options.secrets_dir.as_deref())
+    pub async fn secret(&self, name: &str) -> Result<Option<Vec<u8>>, String> {
+        let Some(dir) = self.settings.options.secrets_dir.clone() else {
+            return secret::of_channel(name, None);
+        };
+        let name = name.to_owned();
+        spawn_blocking(move || secret::of_channel(&name, Some(&dir)))
+            .await
+            .map_err(|error| error.to_string())?
     }
 
-    /// Where a file of the playbook lies.
-    #[must_use]
-    pub fn file(&self, path: &str) -> PathBuf {
-        self.settings.options.data_dir.join(Path::new(path))
+    /// Appends to a file with one of the writers in [`super::file`]. A relative path begins at the data directory.
+    pub async fn append(
+        &self,
+        path: &str,
+        bytes: Vec<u8>,
+        write: fn(&Path, &[u8]) -> DispatchResult,
+    ) -> DispatchResult {
+        let path = self.settings.options.data_dir.join(path);
+        let written = spawn_blocking(move || write(&path, &bytes)).await;
+        written.unwrap_or_else(|error| DispatchResult::Doubtful { why: error.to_string() })
     }
 
-    /// Posts a body to an address, on one of so many connections. Beside the result, what was answered.
-    #[must_use]
-    pub fn post(
+    /// Posts to a webhook. Returns the result and the response body.
+    pub async fn post(
         &self,
         url: &str,
         timeout: Duration,
-        in_flight_max: usize,
         attempt: &DeliveryAttempt<'_>,
     ) -> (DispatchResult, Vec<u8>) {
-        let proxy = self.settings.proxies.of_url(url);
-        webhook::send(&self.agent(WebhookOptions { timeout, in_flight_max, proxy }), url, attempt)
+        webhook::send(&self.http, url, timeout, attempt).await
     }
 
-    /// Adds a record to a topic, under its customer.
-    #[must_use]
-    pub fn publish(
+    /// Adds a record to a topic, with its customer as the key. Occupies a thread until the brokers answer.
+    pub async fn publish(
         &self,
         topic: &Topic<'_>,
         customer: &str,
         attempt: &DeliveryAttempt<'_>,
     ) -> DispatchResult {
-        self.kafka.send(topic, customer, attempt)
-    }
-
-    fn agent(&self, options: WebhookOptions) -> ureq::Agent {
-        let mut kept = self.agent.lock().unwrap_or_else(PoisonError::into_inner);
-        match &*kept {
-            Some((known, agent)) if *known == options => agent.clone(),
-            _ => {
-                let agent = webhook::open_agent(options.clone(), &self.settings.options.authorities);
-                *kept = Some((options, agent.clone()));
-                agent
-            }
-        }
+        let (kafka, timeout) = (Arc::clone(&self.kafka), topic.timeout);
+        let [brokers, name, customer, key] =
+            [topic.brokers, topic.name, customer, attempt.key].map(str::to_owned);
+        let (body, secret) = (attempt.body.to_vec(), attempt.secret.map(<[u8]>::to_vec));
+        let DeliveryAttempt { content_type, epoch, attempt, is_test, now, .. } = *attempt;
+        let published = blocking::run(move || {
+            let (key, body, secret) = (key.as_str(), body.as_slice(), secret.as_deref());
+            let attempt = DeliveryAttempt { content_type, key, epoch, attempt, is_test, now, body, secret };
+            kafka.send(&Topic { brokers: &brokers, name: &name, timeout }, &customer, &attempt)
+        });
+        published.await.unwrap_or_else(|error| DispatchResult::Doubtful { why: error.to_string() })
     }
 }

@@ -1,81 +1,34 @@
 //! The webhook adapter: one HTTP POST a message, and what its answer means.
 //!
-//! `idempotency-key` is the contact's id: a gateway that hears a key again must not send again. Blocking;
-//! redirects are not followed. An `https` address has to show a certificate for its host that an authority of
-//! [`super::authorities`] signed.
+//! `idempotency-key` is the contact's id: a gateway that receives a key again must not send again.
 
-use crate::gateway::authorities::Authorities;
-use crate::gateway::connection::{self, NoConnection};
+use crate::gateway::http_client::{HeaderMap, HttpClient, HttpError, Request, RequestLimits};
 use crate::gateway::message_headers::DeliveryAttempt;
 use actors::base::timestamp::Timestamp;
 use actors::command::dispatch_report::DispatchResult;
-use std::io::Read;
-use std::sync::Arc;
 use std::time::Duration;
-use tokio_rustls::rustls::crypto::ring;
-use ureq::http::HeaderMap;
-use ureq::tls::{RootCerts, TlsConfig, TlsProvider};
-use ureq::{Agent, Error, Proxy};
 
 /// The longest wait that a gateway may ask for: one hour.
 const RETRY_AFTER_S_MAX: i64 = 3_600;
-/// How long a connection is kept for the next message. Many servers close theirs after 5 seconds: a message
-/// that is sent into a connection that is just being closed may or may not have arrived.
-const IDLE_CONNECTION_MAX: Duration = Duration::from_secs(4);
+/// The most that is read of a response body. A longer one costs its connection.
+const ANSWER_BYTES_MAX: usize = 64 << 10;
 
-/// Of what a gateway answers this much is read, bytes: a connection whose answer was read serves the next
-/// message, one with more than this on it is closed.
-const ANSWER_BYTES_MAX: u64 = 64 << 10;
-
-/// How a channel's requests are made.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct WebhookOptions {
-    /// How long a request may take.
-    pub timeout: Duration,
-    /// Requests at once at most; as many connections are kept open between requests.
-    pub in_flight_max: usize,
-    /// The proxy that leads to the gateway; `None`: it is reached directly, whatever the environment says.
-    pub proxy: Option<Proxy>,
-}
-
-/// How HTTP clients of this program speak TLS: with whom these authorities vouch for.
-#[must_use]
-pub fn tls_config(authorities: &Authorities) -> TlsConfig {
-    TlsConfig::builder()
-        .provider(TlsProvider::Rustls)
-        .root_certs(RootCerts::Specific(authorities.certificates()))
-        .unversioned_rustls_crypto_provider(Arc::new(ring::default_provider()))
-        .build()
-}
-
-/// An HTTP client that keeps its connections open between requests.
-#[must_use]
-pub fn open_agent(options: WebhookOptions, authorities: &Authorities) -> Agent {
-    let config = Agent::config_builder()
-        .http_status_as_error(false)
-        .max_redirects(0)
-        .proxy(options.proxy)
-        .max_idle_age(IDLE_CONNECTION_MAX)
-        .max_idle_connections(options.in_flight_max)
-        .max_idle_connections_per_host(options.in_flight_max);
-    connection::agent(
-        config.timeout_global(Some(options.timeout)).tls_config(tls_config(authorities)).build(),
-    )
-}
-
-/// Posts a message to an address. Blocks until the gateway has answered or the time is over. Beside the result, what
-/// the gateway answered.
-#[must_use]
-pub fn send(agent: &Agent, url: &str, attempt: &DeliveryAttempt<'_>) -> (DispatchResult, Vec<u8>) {
+/// Posts a message once. Returns the result and the response body.
+pub async fn send(
+    client: &HttpClient,
+    url: &str,
+    timeout: Duration,
+    attempt: &DeliveryAttempt<'_>,
+) -> (DispatchResult, Vec<u8>) {
     let request =
-        attempt.headers().fold(agent.post(url), |request, (name, value)| request.header(name, value));
-    match request.send(attempt.body) {
-        Ok(mut response) => {
-            let result = result_of_status(response.status().as_u16(), response.headers(), attempt.now);
-            // The status has said it all: an answer that breaks off costs its connection and nothing else.
-            let mut answer = Vec::new();
-            let _ = response.body_mut().as_reader().take(ANSWER_BYTES_MAX).read_to_end(&mut answer);
-            (result, answer)
+        attempt.headers().fold(Request::post(url), |request, (name, value)| request.header(name, value));
+    match client
+        .send(request, attempt.body, RequestLimits { timeout, body_bytes_max: ANSWER_BYTES_MAX })
+        .await
+    {
+        // The status decides, even if the body is incomplete.
+        Ok(response) => {
+            (result_of_status(response.status.as_u16(), &response.headers, attempt.now), response.body)
         }
         Err(error) => (result_of_error(&error), Vec::new()),
     }
@@ -103,30 +56,32 @@ fn retry_after(headers: &HeaderMap, now: Timestamp) -> Option<Timestamp> {
 }
 
 /// What an error says of the message: without a connection nothing of it has left.
-fn result_of_error(error: &Error) -> DispatchResult {
-    if let Some(reason) = NoConnection::of(error) {
-        return DispatchResult::NotSent { why: reason.to_string(), not_before: None };
-    }
+fn result_of_error(error: &HttpError) -> DispatchResult {
+    let not_sent = |why| DispatchResult::NotSent { why, not_before: None };
+    let doubtful = |why| DispatchResult::Doubtful { why };
     match error {
-        // There was no request to send.
-        Error::BadUri(_) | Error::Http(_) => {
-            DispatchResult::NotSent { why: error.to_string(), not_before: None }
+        HttpError::InvalidRequest(_) => not_sent(error.to_string()),
+        HttpError::NoConnection(cause) => not_sent(format!("no connection to the gateway: {cause}")),
+        HttpError::TimedOut => doubtful("the gateway did not answer in time".to_owned()),
+        HttpError::Interrupted(cause) => {
+            doubtful(format!("the connection to the gateway broke off: {cause}"))
         }
-        Error::Timeout(_) => {
-            DispatchResult::Doubtful { why: "the gateway did not answer in time".to_owned() }
-        }
-        _ => DispatchResult::Doubtful { why: format!("the connection to the gateway broke off: {error}") },
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::gateway::authorities::Authorities;
     use crate::gateway::message_headers::JSON;
-    use std::io::{BufRead, BufReader, Write};
+    use crate::gateway::proxy::Proxies;
+    use std::io::{BufRead, BufReader, Read, Write};
     use std::net::{TcpListener, TcpStream};
+    use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
-    use ureq::http::HeaderValue;
+
+    const HASTY: Duration = Duration::from_millis(300);
+    const PATIENT: Duration = Duration::from_secs(5);
 
     #[test]
     fn a_status_says_whether_the_message_was_taken() {
@@ -149,7 +104,7 @@ mod tests {
     fn a_gateway_may_ask_for_a_wait_within_reason() {
         let check = |header: &str, expected: Option<i64>| {
             let mut headers = HeaderMap::new();
-            headers.insert("retry-after", HeaderValue::from_str(header).expect("a header"));
+            headers.insert("retry-after", header.parse().expect("a header"));
             assert_eq!(retry_after(&headers, Timestamp::from_ms(0)).map(Timestamp::ms), expected, "{header}");
         };
         check("7", Some(7_000));
@@ -166,9 +121,9 @@ mod tests {
         address
     }
 
-    #[test]
-    fn without_a_connection_nothing_was_sent_and_with_one_something_may_have_been() {
-        let check = |url: &str, agent: &Agent, expected: &str, words: &str| {
+    #[tokio::test]
+    async fn without_a_connection_nothing_was_sent_and_with_one_something_may_have_been() {
+        let check = async |url: &str, timeout: Duration, expected: &str, words: &str| {
             let now = Timestamp::from_ms(0);
             let post = DeliveryAttempt {
                 content_type: JSON,
@@ -180,7 +135,7 @@ mod tests {
                 body: b"{}",
                 secret: None,
             };
-            let (outcome, why) = match send(agent, url, &post).0 {
+            let (outcome, why) = match send(&client(), url, timeout, &post).await.0 {
                 DispatchResult::NotSent { why, .. } => ("not sent", why),
                 DispatchResult::Doubtful { why } => ("doubtful", why),
                 other => panic!("{url}: {other:?}"),
@@ -189,31 +144,26 @@ mod tests {
             assert!(why.contains(words), "{url}: {why}");
         };
         let no_connection = "no connection to the gateway: ";
-        check("http://127.0.0.1:1/", &patient(), "not sent", &format!("{no_connection}Connection refused"));
+        check("http://127.0.0.1:1/", PATIENT, "not sent", &format!("{no_connection}Connection refused"))
+            .await;
         // No name is that long: no server is asked for it.
         let unknown = format!("http://{}.invalid/", "n".repeat(64));
-        check(&unknown, &patient(), "not sent", &format!("{no_connection}failed to lookup address"));
+        check(&unknown, PATIENT, "not sent", &format!("{no_connection}failed to lookup address")).await;
         let hangs_up = listener(|mut stream| {
             let _ = stream.read_exact(&mut [0; 1]);
         });
-        check(&format!("https://{hangs_up}/"), &patient(), "not sent", no_connection);
-        check(&format!("http://{hangs_up}/"), &patient(), "doubtful", "broke off");
+        check(&format!("https://{hangs_up}/"), PATIENT, "not sent", no_connection).await;
+        check(&format!("http://{hangs_up}/"), PATIENT, "doubtful", "broke off").await;
         let says_nothing = listener(|mut stream| {
             std::thread::spawn(move || std::io::copy(&mut stream, &mut std::io::sink()));
         });
         let in_time = format!("{no_connection}none came about in time");
-        check(&format!("https://{says_nothing}/"), &hasty(), "not sent", &in_time);
-        check(&format!("http://{says_nothing}/"), &hasty(), "doubtful", "did not answer in time");
+        check(&format!("https://{says_nothing}/"), HASTY, "not sent", &in_time).await;
+        check(&format!("http://{says_nothing}/"), HASTY, "doubtful", "did not answer in time").await;
     }
 
-    fn hasty() -> Agent {
-        let options = WebhookOptions { timeout: Duration::from_millis(300), in_flight_max: 2, proxy: None };
-        open_agent(options, &Authorities::default())
-    }
-
-    fn patient() -> Agent {
-        let options = WebhookOptions { timeout: Duration::from_secs(5), in_flight_max: 2, proxy: None };
-        open_agent(options, &Authorities::default())
+    fn client() -> HttpClient {
+        HttpClient::new(&Authorities::default(), Proxies::default())
     }
 
     /// Takes posts on as many connections as are made, one after the other, and answers each at some length.
@@ -240,14 +190,14 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_connection_serves_the_next_message_whatever_the_gateway_answered() {
+    #[tokio::test]
+    async fn a_connection_serves_the_next_message_whatever_the_gateway_answered() {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let url = format!("http://{}/", listener.local_addr().expect("an address"));
         let connections = Arc::new(AtomicUsize::new(0));
         let counted = Arc::clone(&connections);
         std::thread::spawn(move || gateway(&listener, &counted));
-        let agent = patient();
+        let client = client();
         for n in 0..5 {
             let (key, now) = (format!("c-{n}"), Timestamp::from_ms(0));
             let post = DeliveryAttempt {
@@ -261,7 +211,7 @@ mod tests {
                 secret: None,
             };
             let taken = (DispatchResult::Sent, b"taken, and thank you".to_vec());
-            assert_eq!(send(&agent, &url, &post), taken);
+            assert_eq!(send(&client, &url, PATIENT, &post).await, taken);
         }
         assert_eq!(connections.load(Ordering::SeqCst), 1);
     }

@@ -5,7 +5,6 @@
 
 use crate::access::caller::Caller;
 use crate::access::door::Door;
-use crate::access::pace::Allowance;
 use crate::access::rights::Right;
 use crate::access::token::KnownToken;
 use crate::access::token_book::NotGood;
@@ -28,6 +27,7 @@ use actix_web::http::header::{
 };
 use actix_web::middleware::Next;
 use actix_web::{FromRequest, HttpMessage, HttpRequest, HttpResponse, web};
+use actors::serving::rate_limiter::Allowance;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use std::borrow::Cow;
 use std::convert::Infallible;
@@ -98,9 +98,7 @@ pub async fn admit(services: &Services, request: &mut ServiceRequest) -> Result<
         None => return Err(ask_for_token(door).into()),
     };
     if let Some(token) = caller.token() {
-        if let Some(pace) = token.pace() {
-            let now_us = services.node.uptime_ms().saturating_mul(1000);
-            let allowance = pace.take(now_us);
+        if let Some(allowance) = token.limit_rate(services.node.uptime_ms()) {
             if !allowance.is_allowed {
                 return Err(too_fast(allowance).into());
             }

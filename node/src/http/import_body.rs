@@ -12,7 +12,7 @@ use crate::http::slow_clients::HeldBytes;
 use actix_web::http::StatusCode;
 use actix_web::web;
 use bytes::{Buf, Bytes, BytesMut};
-use sha2::{Digest, Sha256};
+use ring::digest::{Context, Digest, SHA256, digest};
 use std::fs::File;
 use std::io::{self, Cursor, Read, Seek, Write};
 use std::pin::Pin;
@@ -86,7 +86,7 @@ impl BegunBody {
     pub async fn keep(mut self, services: &Services) -> Result<KeptBody, Problem> {
         let mut part = self.next_part().await?;
         if self.ended {
-            let name = name_of(Sha256::new_with_prefix(&part));
+            let name = name_of(&digest(&SHA256, &part));
             return Ok(KeptBody { place: BodyPlace::Memory(part, self.held), name });
         }
         let place = take_place(services)?;
@@ -96,7 +96,7 @@ impl BegunBody {
             Problem::new(StatusCode::INSUFFICIENT_STORAGE, "no_room_on_disk", detail)
         };
         let file = services.long_work.run(move || tempfile::tempfile_in(folder)).await?;
-        let (mut file, mut hash, mut length) = (file.map_err(disk_problem)?, Sha256::new(), 0);
+        let (mut file, mut hash, mut length) = (file.map_err(disk_problem)?, Context::new(&SHA256), 0);
         while !part.is_empty() {
             hash.update(&part);
             length += part.len() as u64;
@@ -107,7 +107,7 @@ impl BegunBody {
             file = services.long_work.run(write).await?.map_err(disk_problem)?;
             part = self.next_part().await?;
         }
-        Ok(KeptBody { place: BodyPlace::Disk(file, place), name: name_of(hash) })
+        Ok(KeptBody { place: BodyPlace::Disk(file, place), name: name_of(&hash.finish()) })
     }
 
     /// A table that needs not be seen as a whole: its beginning, the rest as it comes, and the work that brings it.
@@ -175,8 +175,8 @@ fn too_large() -> Problem {
 }
 
 /// Names what a body holds: the same again has the same name.
-fn name_of(hash: Sha256) -> String {
-    hash.finalize()[..6].iter().map(|byte| format!("{byte:02x}")).collect()
+fn name_of(hash: &Digest) -> String {
+    hex::encode(&hash.as_ref()[..6])
 }
 
 /// A body that is there as a whole.

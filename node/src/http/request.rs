@@ -15,6 +15,7 @@ use actix_web::{HttpMessage, HttpRequest, web};
 use actors::base::customer_id::CustomerId;
 use bytes::{Buf, Bytes, BytesMut};
 use futures_util::StreamExt;
+use percent_encoding::percent_decode_str;
 use serde::de::{Deserialize, DeserializeOwned};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
@@ -298,19 +299,11 @@ fn segment(request: &HttpRequest, place: usize) -> Option<String> {
 /// Text with its `%XX` read; `None` when one is not two hexadecimal digits, or the result is no UTF-8.
 #[must_use]
 pub fn percent_decoded(text: &str) -> Option<String> {
-    let mut bytes = text.bytes();
-    let mut decoded = Vec::with_capacity(text.len());
-    while let Some(byte) = bytes.next() {
-        decoded.push(match byte {
-            b'%' => hex_digit(bytes.next()?)? << 4 | hex_digit(bytes.next()?)?,
-            other => other,
-        });
-    }
-    String::from_utf8(decoded).ok()
-}
-
-fn hex_digit(digit: u8) -> Option<u8> {
-    char::from(digit).to_digit(16).and_then(|value| u8::try_from(value).ok())
+    // The library passes a malformed escape through unchanged.
+    let is_escape =
+        |rest: &str| rest.as_bytes().get(..2).is_some_and(|pair| pair.iter().all(u8::is_ascii_hexdigit));
+    let decoded = percent_decode_str(text).decode_utf8().ok()?;
+    text.split('%').skip(1).all(is_escape).then(|| decoded.into_owned())
 }
 
 #[cfg(test)]

@@ -21,8 +21,8 @@ use actors::command::{Command, Reply};
 use actors::playbook::Playbook;
 use actors::{Name, Timestamp, Value};
 use bytes::Bytes;
+use ring::digest::SHA256;
 use serde_json::json;
-use sha2::{Digest, Sha256};
 use std::collections::HashMap;
 
 /// Written beside tags, and as the source of events.
@@ -134,7 +134,7 @@ fn read_calls(
 
 /// Names a call by its bytes.
 fn digest(body: &Bytes) -> String {
-    Sha256::digest(body).iter().take(16).map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&ring::digest::digest(&SHA256, body).as_ref()[..16])
 }
 
 /// What a playbook calls its events and tags, by the letters and digits of their names.

@@ -1,69 +1,27 @@
-//! When a certificate ends: the one thing about it that an operator has to know in time.
-//!
-//! Reads as little of X.509 (RFC 5280, 4.1) as leads to that field. Leaves out whether the certificate is good.
+//! The expiry date of an X.509 certificate (RFC 5280, 4.1). rustls validates certificates but does not expose it.
 
 use actors::Timestamp;
+use der::asn1::{AnyRef, GeneralizedTime, UtcTime};
+use der::{Decode, Reader, SliceReader, Tag, Tagged};
 
-const SEQUENCE: u8 = 0x30;
-const UTC_TIME: u8 = 0x17;
-const GENERALIZED_TIME: u8 = 0x18;
-/// The version stands in front where it is not the first.
-const VERSION: u8 = 0xa0;
-
-/// The end of a certificate in DER; `None` for bytes that are none.
+/// The `notAfter` of a certificate in DER; `None` for bytes that are no certificate.
 pub(crate) fn expires_at(certificate: &[u8]) -> Option<Timestamp> {
-    let signed = content(certificate, SEQUENCE)?;
-    let mut fields = content(signed, SEQUENCE)?;
-    if fields.first() == Some(&VERSION) {
-        fields = element(fields)?.rest;
-    }
-    // Its serial number, the algorithm and the issuer come first.
-    for _ in 0..3 {
-        fields = element(fields)?.rest;
-    }
-    let not_after = element(element(content(fields, SEQUENCE)?)?.rest)?;
-    time(not_after.tag, not_after.content)
-}
-
-struct Element<'a> {
-    tag: u8,
-    content: &'a [u8],
-    rest: &'a [u8],
-}
-
-fn content(bytes: &[u8], tag: u8) -> Option<&[u8]> {
-    element(bytes).filter(|element| element.tag == tag).map(|element| element.content)
-}
-
-/// The first element: its tag, its length in one byte or in as many as the first one says, its content.
-fn element(bytes: &[u8]) -> Option<Element<'_>> {
-    let (&[tag, first], rest) = bytes.split_first_chunk()?;
-    let (length, rest) = match first {
-        0..=0x7f => (usize::from(first), rest),
-        0x81..=0x84 => {
-            let (length, rest) = rest.split_at_checked(usize::from(first - 0x80))?;
-            (length.iter().fold(0, |sum, byte| (sum << 8) | usize::from(*byte)), rest)
-        }
-        _ => return None,
+    let signed = sequence(AnyRef::from_der(certificate).ok()?)?.next()?;
+    // The algorithm and the issuer are the only sequences before the validity.
+    let validity = sequence(signed)?.filter(|field| field.tag() == Tag::Sequence).nth(2)?;
+    let not_after = sequence(validity)?.nth(1)?;
+    let since_1970 = match not_after.tag() {
+        Tag::UtcTime => not_after.decode_as::<UtcTime>().ok()?.to_unix_duration(),
+        _ => not_after.decode_as::<GeneralizedTime>().ok()?.to_unix_duration(),
     };
-    let (content, rest) = rest.split_at_checked(length)?;
-    Some(Element { tag, content, rest })
+    i64::try_from(since_1970.as_millis()).ok().map(Timestamp::from_ms)
 }
 
-/// `YYMMDDHHMMSSZ` up to 2049, `YYYYMMDDHHMMSSZ` after it.
-fn time(tag: u8, text: &[u8]) -> Option<Timestamp> {
-    let digits = std::str::from_utf8(text).ok()?.strip_suffix('Z')?;
-    let digits = match tag {
-        UTC_TIME if digits.len() == 12 => format!("{}{digits}", if digits < "5" { "20" } else { "19" }),
-        GENERALIZED_TIME if digits.len() == 14 => digits.to_owned(),
-        _ => return None,
-    };
-    if !digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        return None;
-    }
-    let [year, month, day, hour, minute, second] =
-        [0..4, 4..6, 6..8, 8..10, 10..12, 12..14].map(|place| &digits[place]);
-    Timestamp::parse(&format!("{year}-{month}-{day}T{hour}:{minute}:{second}Z"))
+/// The elements of a sequence, up to the first malformed one.
+fn sequence(value: AnyRef<'_>) -> Option<impl Iterator<Item = AnyRef<'_>>> {
+    value.tag().assert_eq(Tag::Sequence).ok()?;
+    let mut reader = SliceReader::new(value.value()).ok()?;
+    Some(std::iter::from_fn(move || reader.decode().ok()))
 }
 
 #[cfg(test)]
@@ -93,6 +51,9 @@ mod tests {
             assert_eq!(expires_at(&whole[..end]), None, "cut at {end}");
         }
         assert_eq!(expires_at(&[0x30, 0x84, 0xff, 0xff, 0xff, 0xff, 0]), None);
-        assert_eq!(time(UTC_TIME, "2603090000é".as_bytes()), None);
+        let mut garbled = whole;
+        let date = garbled.windows(13).position(|text| text == b"300309000000Z").expect("the date");
+        garbled[date + 10..date + 12].copy_from_slice("é".as_bytes());
+        assert_eq!(expires_at(&garbled), None);
     }
 }

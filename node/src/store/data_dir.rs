@@ -2,6 +2,7 @@
 //! one node.
 
 use crate::base::error::NodeError;
+use crate::base::random::random;
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::path::Path;
@@ -31,7 +32,7 @@ impl DataDirectory {
         let mut text = String::new();
         file.read_to_string(&mut text).map_err(|error| store_error(&error))?;
         if text.is_empty() {
-            text = format!("{node} {}", random_hex().map_err(|error| store_error(&error))?);
+            text = format!("{node} {}", hex::encode(random::<16>().map_err(|error| store_error(&error))?));
             file.write_all(text.as_bytes())
                 .and_then(|()| file.sync_all())
                 .map_err(|error| store_error(&error))?;
@@ -46,13 +47,6 @@ impl DataDirectory {
             None => Err(store_error(&format!("{HOLDER_FILE} is damaged: delete it while no node runs here"))),
         }
     }
-}
-
-/// Sixteen bytes that nobody else has.
-fn random_hex() -> std::io::Result<String> {
-    let mut bytes = [0; 16];
-    File::open("/dev/urandom")?.read_exact(&mut bytes)?;
-    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 
 use crate::client::{CallError, Client, Problem, customer_path};
 use crate::error::Failure;
+use actors::serving::rate_limiter::RateLimiter;
 use serde_json::{Value, json};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
@@ -100,33 +101,21 @@ fn common_failure(answers: &[DecideOutcome]) -> Option<&Problem> {
 /// Keeps a bounded rate for all who ask together.
 pub struct RateLimit {
     began: Instant,
-    between: Duration,
-    next: Mutex<Duration>,
+    per_second: f64,
+    limiter: RateLimiter,
 }
 
 impl RateLimit {
     /// So many in a second at most.
     pub fn of(per_second: u32) -> Self {
-        let between = Duration::from_secs(1) / per_second.max(1);
-        RateLimit { began: Instant::now(), between, next: Mutex::default() }
+        let per_second = f64::from(per_second.max(1));
+        RateLimit { began: Instant::now(), per_second, limiter: RateLimiter::new(CATCH_UP) }
     }
 
     /// Waits until the next one may be asked.
     pub fn wait(&self) {
-        let now = self.began.elapsed();
-        let due = {
-            let mut next = locked(&self.next);
-            let due = due(*next, now);
-            *next = due + self.between;
-            due
-        };
-        thread::sleep(due.saturating_sub(now));
+        thread::sleep(self.limiter.reserve(self.began.elapsed(), self.per_second));
     }
-}
-
-/// When the next is asked, which was to be asked then.
-fn due(planned: Duration, now: Duration) -> Duration {
-    planned.max(now.saturating_sub(CATCH_UP))
 }
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -186,17 +175,6 @@ mod tests {
         };
         assert_eq!(answers.iter().map(told).collect::<Vec<_>>(), ["ann", "corrupt", "cut", "dee"]);
         assert_eq!(locked(&calls).iter().filter(|whose| *whose == "cut").count(), 2);
-    }
-
-    #[test]
-    fn the_rate_is_bounded_and_a_standstill_is_not_made_up_for() {
-        let check = |planned_ms: u64, now_ms: u64, expected_ms: u64| {
-            let due = due(Duration::from_millis(planned_ms), Duration::from_millis(now_ms));
-            assert_eq!(due, Duration::from_millis(expected_ms), "planned {planned_ms}, now {now_ms}");
-        };
-        check(10, 5, 10);
-        check(10, 500, 10);
-        check(10, 60_000, 59_000);
     }
 
     #[test]

@@ -3,11 +3,10 @@
 //! Only who began can end it, by a proof that never leaves the node and its browser (PKCE, RFC 7636). So the node needs no secret: its
 //! client at the provider is public, and is called like the audience. Leaves out the browser.
 
-use super::{SignOn, read_answer, read_provider};
+use super::SignOn;
+use crate::gateway::http_client::Request;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
-use serde_json::Value as Json;
-use sha2::{Digest, Sha256};
-use tokio::task::spawn_blocking;
+use ring::digest::{SHA256, digest};
 
 /// What a browser brings back from the provider.
 pub struct BroughtCode {
@@ -22,7 +21,7 @@ pub struct BroughtCode {
 /// What the provider may know of a proof beforehand.
 #[must_use]
 pub fn challenge(proof: &str) -> String {
-    BASE64_URL_SAFE_NO_PAD.encode(Sha256::digest(proof))
+    BASE64_URL_SAFE_NO_PAD.encode(digest(&SHA256, proof.as_bytes()))
 }
 
 impl SignOn {
@@ -44,7 +43,7 @@ impl SignOn {
     /// # Errors
     /// The provider can't be asked.
     pub async fn entrance(&self) -> Result<String, String> {
-        self.address("authorization_endpoint").await
+        self.discover("authorization_endpoint").await
     }
 
     /// The token for a code: of those that the provider gives the first that says a role.
@@ -52,21 +51,17 @@ impl SignOn {
     /// # Errors
     /// Why there is none.
     pub async fn token_for(&self, brought: BroughtCode) -> Result<String, String> {
-        let (address, agent) = (self.address("token_endpoint").await?, self.agent.clone());
-        let client = self.audience.clone();
-        let asked = spawn_blocking(move || {
-            let form = [
-                ("grant_type", "authorization_code"),
-                ("code", brought.code.as_str()),
-                ("redirect_uri", brought.back_to.as_str()),
-                ("client_id", client.as_str()),
-                ("code_verifier", brought.proof.as_str()),
-            ];
-            let answer =
-                agent.post(&address).send_form(form).map_err(|error| format!("{address}: {error}"))?;
-            read_answer(&address, answer)
-        });
-        let answer = asked.await.map_err(|error| error.to_string())??;
+        let url = self.discover("token_endpoint").await?;
+        let form = form_urlencoded::Serializer::new(String::new())
+            .append_pair("grant_type", "authorization_code")
+            .append_pair("code", &brought.code)
+            .append_pair("redirect_uri", &brought.back_to)
+            .append_pair("client_id", &self.audience)
+            .append_pair("code_verifier", &brought.proof)
+            .finish();
+        let request =
+            Request::builder().method("POST").header("content-type", "application/x-www-form-urlencoded");
+        let answer = self.fetch_json(&url, request, form.as_bytes()).await?;
         let mut why = "it gives no token".to_owned();
         for token in ["access_token", "id_token"].iter().filter_map(|kind| answer[*kind].as_str()) {
             match self.check(token).await {
@@ -76,13 +71,6 @@ impl SignOn {
             }
         }
         Err(why)
-    }
-
-    async fn address(&self, what: &'static str) -> Result<String, String> {
-        let (agent, issuer) = (self.agent.clone(), self.issuer.clone());
-        let about = spawn_blocking(move || read_provider(&agent, &issuer)).await;
-        let about: Json = about.map_err(|error| error.to_string())??;
-        about[what].as_str().map(str::to_owned).ok_or_else(|| format!("it does not say its {what}"))
     }
 }
 

@@ -71,7 +71,7 @@ impl SignedLink {
         bytes.extend(self.contact.to_be_bytes());
         bytes.extend(id);
         let signature = hmac_sha256(key, &[&bytes]);
-        bytes.extend(&signature[..SIGNATURE]);
+        bytes.extend(&signature.as_ref()[..SIGNATURE]);
         BASE64_URL_SAFE_NO_PAD.encode(bytes)
     }
 
@@ -80,7 +80,7 @@ impl SignedLink {
     pub fn read(text: &str, key: &[u8]) -> Option<SignedLink> {
         let bytes = BASE64_URL_SAFE_NO_PAD.decode(text).ok()?;
         let (said, signature) = bytes.split_at_checked(bytes.len().checked_sub(SIGNATURE)?)?;
-        let is_ours: bool = hmac_sha256(key, &[said])[..SIGNATURE].ct_eq(signature).into();
+        let is_ours: bool = hmac_sha256(key, &[said]).as_ref()[..SIGNATURE].ct_eq(signature).into();
         let (form, mut rest) = said.split_first().filter(|_| is_ours)?;
         let purpose = match form & 0x0f {
             0 => LinkPurpose::Preferences,
@@ -151,5 +151,10 @@ mod tests {
         let customer = CustomerId::new("+491700000001").expect("an id");
         let link = SignedLink { customer, contact: u64::MAX, purpose: LinkPurpose::Click { to: 7 } };
         assert_eq!(link.sign(b"key").len(), 36);
+        assert_eq!(
+            link.sign(b"key"),
+            "MQAAAAf__________0kXAAAAAXnJzn83iA8y",
+            "links that were sent stay valid"
+        );
     }
 }

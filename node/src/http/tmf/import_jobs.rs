@@ -157,7 +157,7 @@ async fn run(services: &Services, id: &str, url: String, mut job: Json) {
 
 async fn import(services: &Services, url: String, progress: &mut JobProgress) -> Result<(), Box<dyn Error>> {
     let authorities = Authorities::read(services.options.channel_authorities.as_deref())?;
-    let bytes = download(url, authorities, services.options.playbook_bytes_max).await?;
+    let bytes = download(&url, &authorities, services.options.playbook_bytes_max).await?;
     let read = move || ImportFile::read(&request::without_mark(bytes.into()));
     let mut file = services.long_work.run(read).await??;
     progress.mistakes = std::mem::take(&mut file.mistakes);

@@ -9,8 +9,8 @@ use crate::wire::time::Time;
 use actix_web::http::StatusCode;
 use actors::Timestamp;
 use actors::base::customer_id::CustomerId;
+use ring::digest::{SHA256, digest};
 use serde_json::{Map, Value as Json};
-use sha2::{Digest, Sha256};
 
 /// Customers of one message: each is a turn.
 const RECEIVERS_MAX: usize = 100;
@@ -61,14 +61,14 @@ pub async fn note_contacts(
     let at = sent_at(&Json::Object(message.clone()));
     // The same message again is one contact. One that does not say when it is sent may be meant anew on another day.
     let day = at.map_or_else(|| (now.ms() / DAY_MS).to_string(), |at| at.to_string());
-    let digest = Sha256::digest(format!("{day}{}", Json::Object(message.clone())));
+    let hash = digest(&SHA256, format!("{day}{}", Json::Object(message.clone())).as_bytes());
     let sender = &message["sender"];
     let report = ContactReport {
         source: text(sender.get("id"))
             .or_else(|| text(sender.get("name")))
             .unwrap_or_else(|| "tmf681".into())
             .into(),
-        id: digest.iter().take(16).map(|byte| format!("{byte:02x}")).collect(),
+        id: hex::encode(&hash.as_ref()[..16]),
         campaign: ["campaign", "productOfferingId"]
             .iter()
             .find_map(|name| characteristic(name))
