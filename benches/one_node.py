@@ -1,16 +1,23 @@
 """A node for the time of one measurement, and the calls that the scripts beside this file make to it."""
 
-import http.client, json, subprocess, sys, threading, time
+import http.client
+import json
+import subprocess
+import sys
+import threading
+import time
+from pathlib import Path
+from typing import Any, Self
 
 
 class Node:
     """Runs on loopback while a `with` lasts. Its files and its log are in `work`."""
 
-    def __init__(self, rapport, port, work, *flags):
+    def __init__(self, rapport: str, port: int, work: str | Path, *flags: str | Path) -> None:
         self.rapport, self.port, self.work, self.flags = rapport, port, work, flags
         self.server, self.own = f"http://127.0.0.1:{port}", threading.local()
 
-    def __enter__(self):
+    def __enter__(self) -> Self:
         log = open(f"{self.work}/log-{self.port}", "a")
         words = ["node", "--http", f"127.0.0.1:{self.port}", "--data-dir", f"{self.work}/data-{self.port}", *self.flags]
         self.process = subprocess.Popen([self.rapport, *words], stdout=log, stderr=log)
@@ -26,11 +33,11 @@ class Node:
         self.__exit__()
         sys.exit(f"the node does not get ready:\n{open(log.name).read()[-2_000:]}")
 
-    def __exit__(self, *_):
+    def __exit__(self, *_: object) -> None:
         self.process.terminate()
         self.process.wait()
 
-    def send(self, method, path, body=None):
+    def send(self, method: str, path: str, body: object = None) -> tuple[int, bytes]:
         """Status and bytes of the answer. A thread keeps its connection while it is busy."""
         if time.monotonic() - getattr(self.own, "used", -1) > 1:
             self.own.connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
@@ -41,21 +48,21 @@ class Node:
         self.own.used = time.monotonic()
         return answer.status, text
 
-    def call(self, method, path, body=None):
+    def call(self, method: str, path: str, body: object = None) -> Any:
         status, text = self.send(method, path, body)
         if status >= 300:
-            raise RuntimeError(f"{method} {path}: {status} {text[:300]}")
+            raise RuntimeError(f"{method} {path}: {status} {text[:300]!r}")
         return json.loads(text)
 
-    def command(self, *words):
+    def command(self, *words: object) -> bytes:
         return run(self.rapport, *words, "--server", self.server)
 
-    def load(self, *words):
+    def load(self, *words: object) -> dict[str, Any]:
         """What `rapport bench run` measures of 70 % events and 30 % decisions, by operation."""
         report = json.loads(self.command("bench", "run", "--json", "--mix", "event=70,inbound=30", *words))
         return {row["operation"]: row for row in report["operations"]}
 
-    def half_load(self, *words):
+    def half_load(self, *words: object) -> int:
         """Half of the calls that it answers in a second, once it is warm."""
         self.load("--seconds", 15, *words)
         rate = int(sum(row["a_second"] for row in self.load("--seconds", 15, *words).values()) / 2)
@@ -63,9 +70,9 @@ class Node:
         return rate
 
 
-def run(*words):
+def run(*words: object) -> bytes:
     return subprocess.run(list(map(str, words)), check=True, stdout=subprocess.PIPE).stdout
 
 
-def percentile(values, share):
+def percentile(values: list[float], share: float) -> float:
     return sorted(values)[min(len(values) - 1, int(len(values) * share))]

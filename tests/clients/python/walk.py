@@ -1,9 +1,17 @@
 """A walk of a client that openapi-python-client makes: from consent to erasure, errors included."""
 
 import sys
+from typing import Any
 
 from rapport import Client
-from rapport.api.customers import decide, erase_customer, explain_decision, patch_tags, post_response, put_consents
+from rapport.api.customers import (
+    decide,
+    erase_customer,
+    explain_decision,
+    patch_tags,
+    post_response,
+    put_consents,
+)
 from rapport.api.events import post_events
 from rapport.api.imports import import_tags
 from rapport.api.playbooks import post_playbook
@@ -29,12 +37,12 @@ ANN = "ann-python"
 client = Client(base_url=sys.argv[1])
 
 
-def done(answer):
+def done(answer: Any) -> Any:
     assert not isinstance(answer, ProblemAnswer), f"{answer.code}: {answer.detail}"
     return answer
 
 
-def refused(answer, code):
+def refused(answer: Any, code: ErrorCode) -> Any:
     assert isinstance(answer, ProblemAnswer) and answer.code == code, f"{code} was expected, not {answer}"
     return answer
 

@@ -4,13 +4,14 @@
 // A second click on a button is the same click for the node; this only says that the first was heard.
 document.addEventListener("submit", (event) => {
   const button = event.submitter;
-  if (event.defaultPrevented || !button || event.target.method !== "post") return;
+  if (event.defaultPrevented || !button || /** @type {HTMLFormElement} */ (event.target).method !== "post") return;
   button.setAttribute("aria-busy", "true");
 });
 
 // A part of a page that takes longer than the rest: it comes when the rest can be read already, and again from time to time.
+/** @param {HTMLElement} part */
 async function load(part) {
-  const answer = await fetch(part.dataset.load, { headers: { accept: "text/html" } }).catch(() => null);
+  const answer = await fetch(part.dataset.load ?? "", { headers: { accept: "text/html" } }).catch(() => null);
   if (answer && answer.ok && !answer.redirected) {
     const open = [...part.querySelectorAll("details")].map((one) => one.open);
     part.innerHTML = await answer.text();
@@ -22,7 +23,7 @@ async function load(part) {
   part.removeAttribute("aria-busy");
 }
 
-for (const part of document.querySelectorAll("[data-load]")) {
+for (const part of /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("[data-load]"))) {
   if (!part.hasAttribute("data-ready")) load(part);
   const every = Number(part.dataset.every);
   if (every) setInterval(() => { if (!document.hidden && !part.contains(document.activeElement)) load(part); }, every * 1000);
@@ -30,24 +31,27 @@ for (const part of document.querySelectorAll("[data-load]")) {
 
 // A long count comes in parts: each names the next.
 document.addEventListener("click", async (event) => {
-  const link = event.target.closest("[data-then] a");
-  if (!link || event.ctrlKey || event.metaKey) return;
+  const link = /** @type {HTMLAnchorElement | null} */ (/** @type {Element} */ (event.target).closest("[data-then] a"));
+  const part = link?.closest("[data-then]");
+  if (!link || !part || event.ctrlKey || event.metaKey) return;
   event.preventDefault();
-  const part = link.closest("[data-then]");
   for (let next = link.href; next;) {
     const answer = await fetch(next).catch(() => null);
     if (!answer || !answer.ok) return part.classList.add("old");
     part.innerHTML = await answer.text();
-    next = part.querySelector("[data-next]")?.dataset.next;
+    next = part.querySelector("[data-next]")?.getAttribute("data-next") ?? "";
   }
 });
 
 // Which values a condition may have is told as soon as its tag is chosen.
 document.addEventListener("change", (event) => {
-  const row = event.target.name === "tag" && event.target.closest(".condition");
+  const input = /** @type {HTMLInputElement} */ (event.target);
+  const row = input.name === "tag" && input.closest(".condition");
   if (!row) return;
-  const tag = [...document.querySelectorAll("#tags option")].find((one) => one.value === event.target.value);
+  const options = /** @type {NodeListOf<HTMLOptionElement>} */ (document.querySelectorAll("#tags option"));
+  const tag = [...options].find((one) => one.value === input.value);
   const values = (tag?.dataset.values ?? "").split("|").filter(Boolean);
-  row.querySelector("datalist").replaceChildren(...values.map((value) => new Option(value.replaceAll("_", " "))));
-  document.getElementById("hint").textContent = tag ? `${tag.value}: ${tag.dataset.hint}` : "Choose from the list that opens while you type.";
+  row.querySelector("datalist")?.replaceChildren(...values.map((value) => new Option(value.replaceAll("_", " "))));
+  const hint = document.getElementById("hint");
+  if (hint) hint.textContent = tag ? `${tag.value}: ${tag.dataset.hint}` : "Choose from the list that opens while you type.";
 });
