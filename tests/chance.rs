@@ -22,9 +22,7 @@ impl Chance {
             Ok(text) => text.parse().expect("RAPPORT_TEST_SEED is a whole number"),
             Err(_) => RandomState::new().build_hasher().finish(),
         };
-        println!(
-            "{story}: seed {seed}; again with RAPPORT_TEST_SEED={seed} cargo test -p tests --test it {story}"
-        );
+        println!("{story}: seed {seed}; again with RAPPORT_TEST_SEED={seed} ./tests/run --test it {story}");
         Chance(seed)
     }
 

@@ -123,8 +123,9 @@ fn a_store_from_before_is_closed_by_who_can_still_get_in() {
 
 /// Over one CQL server: what one node is told counts at the other.
 #[test]
+#[ignore = "needs cql"]
 fn a_token_that_is_revoked_at_one_node_ends_at_the_other() {
-    let Some((server, keyspace)) = keyspace() else { return };
+    let (server, keyspace) = keyspace();
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("admin-token");
     let home = |name: &'static str, join: &str| {

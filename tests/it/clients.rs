@@ -1,7 +1,6 @@
 //! Clients that others' tools make of `/openapi.json` do the whole walk, errors included.
 //!
-//! Each language has a folder in tests/clients: the walk, and a script that makes the client, builds both and walks. It ends with
-//! [`NO_TOOLS`] where the machine lacks its tools; `tests/run` tells of it at its end.
+//! Each language has a folder in tests/clients: the walk, and a script that makes the client, builds both and walks.
 
 use crate::console::browser::Browser;
 use crate::harness::site::serve_files;
@@ -10,25 +9,26 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-/// How a script ends that finds no tools of its language, or can't load them.
-const NO_TOOLS: i32 = 77;
-
 #[test]
+#[ignore = "needs npm, --long"]
 fn a_client_in_typescript_does_the_whole_walk() {
     walk("typescript");
 }
 
 #[test]
+#[ignore = "needs python3, --long"]
 fn a_client_in_python_does_the_whole_walk() {
     walk("python");
 }
 
 #[test]
+#[ignore = "needs mvn, --long"]
 fn a_client_in_java_does_the_whole_walk() {
     walk("java");
 }
 
 #[test]
+#[ignore = "needs go, --long"]
 fn a_client_in_go_does_the_whole_walk() {
     walk("go");
 }
@@ -43,11 +43,13 @@ offers: [{id: more, title: More, value: {clv: 1}}]
 "#;
 
 #[test]
+#[ignore = "needs npm"]
 fn calls_of_segments_sdk_for_node_arrive() {
     walk_on("segment-node", &home_for_segment(&[]));
 }
 
 #[test]
+#[ignore = "needs python3, --long"]
 fn calls_of_segments_sdk_for_python_arrive() {
     walk_on("segment-python", &home_for_segment(&[]));
 }
@@ -61,18 +63,16 @@ await analytics.page("Thank you");
 </script>"#;
 
 #[test]
+#[ignore = "needs browser"]
 fn calls_of_segments_sdk_for_web_pages_arrive() {
     let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
     let work = tests.join("../target/clients/segment-web");
     let fetched =
         Command::new(tests.join("clients/segment-web/fetch")).arg(&work).status().expect("the script runs");
-    if fetched.code() == Some(NO_TOOLS) && std::env::var_os("RAPPORT_TEST_BROWSER").is_none() {
-        return println!("SKIPPED: Segment's SDK for web pages can't be had");
-    }
     assert!(fetched.success(), "{fetched}");
     let pages = work.join("package/dist/umd");
     let site = serve_files(&pages);
-    let Some(browser) = Browser::start(&site) else { return };
+    let browser = Browser::start(&site);
     let home = home_for_segment(&[("RAPPORT_WEB_ORIGINS", &site)]);
     let node = home.start();
     fs::write(pages.join("shop.html"), SHOP.replace("NODE", node.server())).expect("written");
@@ -99,19 +99,10 @@ fn walk_on(language: &str, home: &Home) {
     let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
     let work = tests.join("../target/clients").join(language);
     fs::create_dir_all(&work).expect("a directory to work in");
-    let skipped = work.join("skipped");
-    let _ = fs::remove_file(&skipped);
     let node = home.start();
     let script = tests.join("clients").join(language).join("run");
     let ended =
         Command::new(script).arg(node.client().server()).arg(&work).output().expect("the script runs");
     let said = [ended.stdout, ended.stderr].map(|said| String::from_utf8_lossy(&said).into_owned()).concat();
-    match ended.status.code() {
-        Some(0) => {}
-        Some(NO_TOOLS) => {
-            println!("SKIPPED: no client in {language}: {said}");
-            fs::write(skipped, said).expect("a note");
-        }
-        _ => panic!("{language}: {}\n{said}", ended.status),
-    }
+    assert!(ended.status.success(), "{language}: {}\n{said}", ended.status);
 }

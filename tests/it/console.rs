@@ -1,7 +1,6 @@
 //! The console as people use it: in a real browser, with the customers of the demo.
 //!
-//! One story, because demo and browser take long to start: each part leaves the node ready for the next. Without a browser it says that
-//! it was skipped; RAPPORT_TEST_BROWSER makes it mandatory.
+//! One story, because demo and browser take long to start: each part leaves the node ready for the next.
 
 pub mod browser;
 mod demo;
@@ -14,9 +13,10 @@ use browser::Browser;
 use demo::Demo;
 
 #[test]
+#[ignore = "needs browser"]
 fn people_find_their_way_through_the_console() {
     let demo = Demo::start();
-    let Some(browser) = Browser::start(demo.client.server()) else { return };
+    let browser = Browser::start(demo.client.server());
     agent::answers_for_a_customer(&browser, &demo);
     agent::sees_words_of_people_as_text(&browser, &demo);
     operator::finds_out_why_events_are_refused(&browser, &demo);

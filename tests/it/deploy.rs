@@ -1,6 +1,4 @@
 //! The files of `deploy/`: what they tell nodes exists, and what they make is taken.
-//!
-//! Tools that a machine may lack check some of them: then a test says so and passes, unless RAPPORT_TEST_DEPLOY asks for them.
 
 mod building;
 mod monitoring;
@@ -26,21 +24,13 @@ fn text(file: &str) -> String {
     fs::read_to_string(deploy(file)).unwrap()
 }
 
-/// Says what was skipped for want of a tool or a right, where that is allowed.
-fn skip(what: &str) {
-    assert!(std::env::var_os("RAPPORT_TEST_DEPLOY").is_none(), "{what}, and RAPPORT_TEST_DEPLOY asks for it");
-    eprintln!("skipped: {what}");
-}
-
-/// What a tool says, which has to succeed; `None` where there is no such tool.
-fn run_tool(tool: &str, words: &[&str]) -> Option<String> {
-    let Ok(output) = Command::new(tool).args(words).current_dir(deploy(".")).output() else {
-        skip(&format!("{tool} is missing"));
-        return None;
-    };
+/// The output of a tool, which has to succeed.
+fn run_tool(tool: &str, words: &[&str]) -> String {
+    let output = Command::new(tool).args(words).current_dir(deploy(".")).output();
+    let output = output.unwrap_or_else(|error| panic!("{tool}: {error}"));
     let said = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(output.status.success(), "{tool} {words:?}: {said}{}", String::from_utf8_lossy(&output.stderr));
-    Some(said)
+    said
 }
 
 /// Everything that stands under `key`, anywhere in the documents.
@@ -220,8 +210,9 @@ fn the_image_is_built_from_sources_alone_and_can_reach_webhooks() {
 /// Two nodes over one CQL server that know each other by certificates, while one authority takes the place of another, and one
 /// whose certificate a third authority signed.
 #[test]
+#[ignore = "needs cql"]
 fn nodes_talk_with_the_certificates_that_are_made_for_them_and_with_no_others() {
-    let Some((server, keyspace)) = keyspace() else { return };
+    let (server, keyspace) = keyspace();
     let dir = tempfile::tempdir().unwrap();
     let [old, new, strangers] = ["old", "new", "strangers"].map(|authority| {
         let dir = dir.path().join(authority);

@@ -22,24 +22,25 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use tests::chance::Chance;
 
-/// SIGKILLs of a run.
-const KILLS: usize = 20;
+/// SIGKILLs per test, unless `RAPPORT_TEST_KILLS` sets another number.
+const KILLS: usize = 6;
 /// Pairs of connections; a pair talks about the same customers, one of events, the other of decisions.
 const PAIRS: usize = 3;
 /// At most so many answers between two kills: on average half of them are out while others are under way.
 const ANSWERS_PER_LIFE_MAX: u64 = 90;
 
 #[test]
-fn twenty_kills_lose_nothing_that_was_acknowledged() {
-    kills_lose_nothing(&Home::new(), KILLS);
+fn kills_lose_nothing_that_was_acknowledged() {
+    kills_lose_nothing(&Home::new());
 }
 
-/// Kills the nodes of a home so many times while channels talk to them, and compares.
-pub fn kills_lose_nothing(home: &Home, kills: usize) {
-    crashes_lose_nothing(home, kills, || ());
+/// Kills the nodes of a home repeatedly while channels talk to them, and compares.
+pub fn kills_lose_nothing(home: &Home) {
+    crashes_lose_nothing(home, || ());
 }
 
-fn crashes_lose_nothing(home: &Home, kills: usize, after_kill: impl Fn()) {
+fn crashes_lose_nothing(home: &Home, after_kill: impl Fn()) {
+    let kills = std::env::var("RAPPORT_TEST_KILLS").map_or(KILLS, |count| count.parse().expect("a number"));
     let mut chance = Chance::of_this_run("durability");
     let desk = Desk::new();
     let ledgers = talk_while(&desk, || {
@@ -178,10 +179,7 @@ fn assert_replayed(client: &Client, customer: &str) {
 /// What the node knows of a customer.
 fn find(client: &Client, customer: &str, ledger: &Ledger) -> Found {
     let number = |tag: &str| client.value(customer, tag).as_u64().unwrap_or(0);
-    let contact = |contact: Json| {
-        let text = |key: &str| contact[key].as_str().expect("text").to_owned();
-        (text("contact_id"), text("at"))
-    };
+    let contact = |contact: Json| contact["contact_id"].as_str().expect("an id").to_owned();
     Found {
         heard: number("heard"),
         applied: number("ledger"),

@@ -13,15 +13,13 @@ fn limit_files(node: &Node, bytes: &str) -> bool {
 }
 
 #[test]
+#[ignore = "needs prlimit"]
 fn a_node_without_room_applies_nothing_and_goes_on_by_itself() {
     let home = Home::new();
     let node = home.start();
     let client = node.client();
     assert_eq!(client.hear(&event("e1", "ann", 1)).accepted, 1);
-    if !limit_files(&node, "4096") {
-        println!("skipped: `prlimit` can't bound the files of a process here");
-        return;
-    }
+    assert!(limit_files(&node, "4096"));
     let dir = home.path().join("data").to_string_lossy().into_owned();
     let refused = client.json("POST", "/v1/events", &event("e2", "ann", 2));
     assert_eq!(refused.status, 503, "{refused}");

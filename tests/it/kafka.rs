@@ -1,7 +1,6 @@
 //! The ways out to Kafka and in from there: a node that was built for it, a real broker, and readers and writers of Kafka's own.
 //!
-//! `./tests/run` builds the node so, and sets RAPPORT_TEST_KAFKA, where there are a JDK and Maven. Without it the test here says that it
-//! was skipped. One story, because a broker takes long to start: each part leaves the node ready for the next.
+//! One story, because a broker takes long to start: each part leaves the node ready for the next.
 
 mod broker;
 mod sources;
@@ -19,8 +18,9 @@ use std::path::{Path, PathBuf};
 const NARROW: [&str; 2] = ["--config", "max.message.bytes=100"];
 
 #[test]
+#[ignore = "needs kafka"]
 fn every_contact_lies_under_its_customer_in_the_topic_though_the_broker_dies() {
-    let Some(broker) = Broker::start() else { return };
+    let broker = Broker::start();
     broker.make_topic("texts", &["--partitions", "3"]);
     broker.make_topic("letters", &NARROW);
     broker.make_topic("facts", &["--partitions", "3"]);
@@ -66,7 +66,7 @@ offers:
     prior: {{default: 0.03}}
     channels: [sms, letter, push]
     content: {{sms: {{text: "More data"}}, letter: {{text: "More data"}}, push: {{text: "More data"}}}}
-caps: [{{id: month4, match: "c.purpose == 'marketing'", subject: customer, limit: 4, window: {{calendar: month}}}}]
+caps: [{{id: month4, match: "c.purpose == 'marketing'", subject: customer, limit: 4, window: {{rolling: 30d}}}}]
 explore: {{start: 0, steady: 0, ramp: 1d}}
 channels: {{sms: {}, letter: {}, push: {}}}
 feeds: [{{id: dwh, kind: kafka, brokers: "{}", topic: facts, timeout: 3s, retry_most: 2s}}]

@@ -1,7 +1,7 @@
 //! Rapport as its users know it: the real binary in processes of its own, asked over HTTP and on the command line.
 //!
 //! One file, one story. What a customer does is tested beside the customer; here it has to come through the sockets,
-//! the store and the operating system. Build the binary first: `cargo build -p ops`.
+//! the store and the operating system. `./tests/run --test it` builds the binary and runs them.
 
 #![allow(clippy::unwrap_used, reason = "a test may stop at what it did not expect")]
 

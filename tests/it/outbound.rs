@@ -29,7 +29,7 @@ offers:
     prior: {{default: 0.03}}
     channels: [push, sms]
     content: {{sms: {{text: "More data"}}, push: {{text: "More data"}}}}
-caps: [{{id: month4, match: "c.purpose == 'marketing'", subject: customer, limit: 4, window: {{calendar: month}}}}]
+caps: [{{id: month4, match: "c.purpose == 'marketing'", subject: customer, limit: 4, window: {{rolling: 30d}}}}]
 suppress: [{{on: rejected, count: 1, scope: offer, then: forever}}]
 explore: {{start: 0, steady: 0, ramp: 1d}}
 channels:

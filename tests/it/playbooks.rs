@@ -319,6 +319,7 @@ fn a_use_case_skips_no_stage_on_its_way_into_force() {
 }
 
 #[test]
+#[ignore = "needs git"]
 fn files_that_lack_what_drafts_changed_are_refused_until_the_patch_is_applied() {
     let home = Home::new();
     let node = home.start();
@@ -350,10 +351,7 @@ fn files_that_lack_what_drafts_changed_are_refused_until_the_patch_is_applied() 
     let patch = say(&["patch"]).done().stdout;
     fs::write(ours.join("patch"), patch).expect("written");
     let applied = Command::new("git").args(["apply", "patch"]).current_dir(&ours).status();
-    if !applied.is_ok_and(|status| status.success()) {
-        println!("SKIPPED: there is no git");
-        return;
-    }
+    assert!(applied.expect("git runs").success());
     say(&["apply", dir]).done();
     let document = node.client().get("/v1/playbooks/active").ok()["document"].to_string();
     assert!(

@@ -1,9 +1,7 @@
-//! What a released version stored is opened by every later one: all customers are there whole, and go on.
+//! Every later version opens what a release stored: all customers are there whole, and go on.
 //!
-//! `tests/data/released/VERSION` holds a store of that version, embedded and over CQL, and what the version answered about each. A release
-//! adds its own, from the story in `released_store/story.rs`, and those before it stay:
-//!
-//!     RAPPORT_TEST_CQL=HOST:PORT cargo test -p tests --test it make_the_store_of_this_version -- --ignored
+//! `tests/data/released/README.md` lists the stores and how to add one. This file checks those of the story in
+//! `released_store/story.rs`, which touches every kind of state.
 //!
 //! The stores grow older every day, and a running node can't be told another time. So it is asked for what stays the same on any later day,
 //! and keeps rows for twenty years; what the customers are is compared without it, by a clock that stands still ([`at_its_time`]).
@@ -18,14 +16,10 @@ use crate::scylla::server::Cql;
 use crate::scylla::{keyspace, no_keyspace_yet};
 use answers::Answer;
 use at_its_time::assert_same;
-use cluster::{ClusterOptions, Epoch, Handle, Lease, NodeId, Placement, ShardCount};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use storage::scylla::Claimant;
-use storage::{Embedded, EmbeddedOptions, Scylla, ScyllaOptions};
 
 /// The embedded store's files that hold something.
 const FILES: [&str; 2] = ["store.db", "ownership.msgpack"];
@@ -43,48 +37,24 @@ const ROWS_LAST: [(&str, &str); 3] = [
 #[test]
 fn the_embedded_store_of_every_release_goes_on() {
     for version in versions() {
-        let answers = answers::read(&version.join("embedded.ndjson"));
+        let answers = answers::parse(&fs::read_to_string(version.join("embedded.ndjson")).unwrap());
         let home = embedded(&version);
-        let data_dir = home.path().join("data");
-        actix::System::new().block_on(async {
-            let store = Arc::new(Embedded::open(&data_dir, EmbeddedOptions::default()).unwrap());
-            let (node, shard_count) = (NodeId::new("n1").unwrap(), ShardCount::new(16_384).unwrap());
-            let owned = cluster::solo::claim(&data_dir, &ClusterOptions { node, shard_count }).unwrap();
-            at_its_time::compare(Arc::clone(&store) as _, owned, &answers).await;
-            store.close().unwrap();
-        });
+        at_its_time::compare_embedded(&home, &answers);
         a_node_goes_on(&home, &answers);
         what_waited_leaves(&embedded(&version), &version);
     }
 }
 
 #[test]
+#[ignore = "needs cql"]
 fn the_keyspace_of_every_release_goes_on() {
     for version in versions() {
-        let answers = answers::read(&version.join("cql.ndjson"));
-        let Some((server, keyspace)) = loaded(&version) else { return };
+        let answers = answers::parse(&fs::read_to_string(version.join("cql.ndjson")).unwrap());
+        let (server, keyspace) = loaded(&version);
         let home = over_cql(&server, &keyspace).playing_on();
-        actix::System::new().block_on(async {
-            let options = ScyllaOptions { hosts: vec![server.clone()], keyspace, ..ScyllaOptions::default() };
-            let store = Arc::new(Scylla::connect(options).await.unwrap());
-            let claimant = Claimant {
-                node: "n1".to_owned(),
-                holder: "the test".to_owned(),
-                shard_count: 16_384,
-                lease_ms: 1_000,
-                drift_margin_ms: 0,
-                at_ms: 0,
-            };
-            let claim = store.claim(&claimant).await.unwrap();
-            let (node, shard_count) =
-                (NodeId::new("n1").unwrap(), ShardCount::new(claim.shard_count).unwrap());
-            let placement = Placement::all_on(&node, Epoch(claim.epoch), shard_count);
-            let owned = Handle::new(node, placement, Lease::unshared());
-            at_its_time::compare(Arc::clone(&store) as _, owned, &answers).await;
-            store.release(&claim).await.unwrap();
-        });
+        at_its_time::compare_cql(&server, &keyspace, &answers);
         a_node_goes_on(&home, &answers);
-        let (server, keyspace) = loaded(&version).expect("as before");
+        let (server, keyspace) = loaded(&version);
         what_waited_leaves(&over_cql(&server, &keyspace).playing_on(), &version);
     }
 }
@@ -163,9 +133,10 @@ fn released() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("data/released")
 }
 
-/// The directory of each version.
+/// The directory of each version that has a store of the story.
 pub fn versions() -> Vec<PathBuf> {
-    let mut versions: Vec<_> = released().read_dir().unwrap().map(|entry| entry.unwrap().path()).collect();
+    let dirs = released().read_dir().unwrap().map(|entry| entry.unwrap().path());
+    let mut versions: Vec<_> = dirs.filter(|dir| dir.join(PLAYBOOK).exists()).collect();
     versions.sort();
     assert!(!versions.is_empty());
     versions
@@ -183,11 +154,15 @@ pub fn embedded(version: &Path) -> Home {
 }
 
 /// A keyspace with what a version's had, brought to this program's schema: the server, and its name.
-fn loaded(version: &Path) -> Option<(String, String)> {
-    let (server, name) = no_keyspace_yet()?;
-    rows::load(&Cql::at(&server), &name, &fs::read_to_string(version.join("store.cql")).unwrap());
+fn loaded(version: &Path) -> (String, String) {
+    load(&fs::read_to_string(version.join("store.cql")).unwrap())
+}
+
+fn load(statements: &str) -> (String, String) {
+    let (server, name) = no_keyspace_yet();
+    rows::load(&Cql::at(&server), &name, statements);
     rapport(&["store", "migrate", "--scylla", &server, "--keyspace", &name]).done();
-    Some((server, name))
+    (server, name)
 }
 
 fn over_cql(server: &str, keyspace: &str) -> Home {
@@ -196,9 +171,9 @@ fn over_cql(server: &str, keyspace: &str) -> Home {
 }
 
 #[test]
-#[ignore = "writes into the repository, once for each release"]
+#[ignore = "needs cql, RAPPORT_RELEASE"]
 fn make_the_store_of_this_version() {
-    let dir = released().join(env!("CARGO_PKG_VERSION"));
+    let dir = released().join(std::env::var("RAPPORT_RELEASE").expect("the name of the release"));
     fs::create_dir_all(&dir).unwrap();
     let now = node::base::clock::wall();
     let playbook = story::playbook(now());
@@ -209,12 +184,16 @@ fn make_the_store_of_this_version() {
     for file in FILES {
         fs::copy(data_dir.join(file), dir.join(file)).unwrap();
     }
-    answers::write(&dir.join("embedded.ndjson"), &answers::ask_all(embedded(&dir).start().client()));
+    fs::write(
+        dir.join("embedded.ndjson"),
+        answers::to_lines(&answers::ask_all(embedded(&dir).start().client())),
+    )
+    .unwrap();
 
-    let (server, keyspace) = keyspace().expect("RAPPORT_TEST_CQL names a CQL server");
+    let (server, keyspace) = keyspace();
     story::tell(over_cql(&server, &keyspace), &playbook, now());
     fs::write(dir.join("store.cql"), rows::dump(&Cql::at(&server), &keyspace)).unwrap();
-    let (server, keyspace) = loaded(&dir).expect("as before");
+    let (server, keyspace) = loaded(&dir);
     let home = over_cql(&server, &keyspace).playing_on();
-    answers::write(&dir.join("cql.ndjson"), &answers::ask_all(home.start().client()));
+    fs::write(dir.join("cql.ndjson"), answers::to_lines(&answers::ask_all(home.start().client()))).unwrap();
 }

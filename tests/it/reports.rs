@@ -79,11 +79,11 @@ fn reported(client: &Client, kind: &str, id: &str) -> BTreeMap<String, Recount> 
 }
 
 #[test]
-fn after_twenty_kills_reports_equal_a_recount_of_facts() {
+fn after_kills_reports_equal_a_recount_of_facts() {
     let home = Home::new();
     let dir = playbook(&home, OUTCOMES);
     let home = home.playing(dir);
-    kills_lose_nothing(&home, 20);
+    kills_lose_nothing(&home);
     let node = home.start();
     let expected = recount(&all_facts(node.client()));
     assert!(!expected.is_empty(), "something was counted");

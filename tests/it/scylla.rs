@@ -1,6 +1,4 @@
 //! A node that keeps its customers in ScyllaDB, or Cassandra: RAPPORT_TEST_CQL says where one runs, as host:port.
-//!
-//! Without it these tests print that they were skipped, unless RAPPORT_TEST_CQL_REQUIRED is set: then they fail.
 
 mod wire;
 pub mod server;
@@ -17,30 +15,22 @@ use crate::harness::wait::until;
 use crate::harness::{Home, event};
 use serde_json::json;
 use server::{Cql, workspace};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::hash::{BuildHasher, RandomState};
 use wire::Wire;
 
-/// SIGKILLs of a run: each start is a claim at the server.
-const KILLS: usize = 6;
-
 /// Where the server is, and the name of a keyspace that nobody has made yet.
-pub fn no_keyspace_yet() -> Option<(String, String)> {
-    static COUNT: AtomicU32 = AtomicU32::new(0);
-    let server = std::env::var("RAPPORT_TEST_CQL").ok().filter(|server| !server.is_empty());
-    let Some(server) = server else {
-        assert!(
-            std::env::var_os("RAPPORT_TEST_CQL_REQUIRED").is_none(),
-            "RAPPORT_TEST_CQL names no CQL server, and RAPPORT_TEST_CQL_REQUIRED asks for one"
-        );
-        eprintln!("skipped: RAPPORT_TEST_CQL names no CQL server");
-        return None;
-    };
-    Some((server, format!("it{}_{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed))))
+///
+/// A test that calls this is marked `#[ignore = "needs cql"]`.
+pub fn no_keyspace_yet() -> (String, String) {
+    let server = std::env::var("RAPPORT_TEST_CQL")
+        .expect("RAPPORT_TEST_CQL names a CQL server; ./tests/run starts one");
+    // Random, because a long run reuses process ids.
+    (server, format!("it{:x}", RandomState::new().hash_one(())))
 }
 
 /// Where the server is, and a keyspace of its own with tables.
-pub fn keyspace() -> Option<(String, String)> {
-    let (server, name) = no_keyspace_yet()?;
+pub fn keyspace() -> (String, String) {
+    let (server, name) = no_keyspace_yet();
     let migrate = ["store", "migrate", "--scylla", &server, "--keyspace", &name, "--replicas", "1", "--json"];
     let first = rapport(&migrate);
     if first.exit_code == 0 {
@@ -50,7 +40,7 @@ pub fn keyspace() -> Option<(String, String)> {
         until("the keyspace to be made", || (rapport(&migrate).exit_code == 0).then_some(()));
     }
     assert_eq!(rapport(&migrate).done().json()["applied"], json!([]), "again changes nothing");
-    Some((server, name))
+    (server, name)
 }
 
 fn home(server: &str, keyspace: &str) -> Home {
@@ -59,8 +49,9 @@ fn home(server: &str, keyspace: &str) -> Home {
 
 /// Leaves the name where `./tests/run` finds it: tests that passed with Cassandra say nothing of ScyllaDB.
 #[test]
+#[ignore = "needs cql"]
 fn the_server_tells_its_name_and_version() {
-    let Some((server, _)) = no_keyspace_yet() else { return };
+    let (server, _) = no_keyspace_yet();
     let product = Cql::at(&server).product();
     println!("the CQL server at {server} is {product}");
     assert!(product.chars().any(|c| c.is_ascii_digit()), "{product}");
@@ -68,14 +59,16 @@ fn the_server_tells_its_name_and_version() {
 }
 
 #[test]
+#[ignore = "needs cql"]
 fn kills_lose_nothing_that_was_acknowledged_in_scylla() {
-    let Some((server, keyspace)) = keyspace() else { return };
-    kills_lose_nothing(&home(&server, &keyspace), KILLS);
+    let (server, keyspace) = keyspace();
+    kills_lose_nothing(&home(&server, &keyspace));
 }
 
 #[test]
+#[ignore = "needs cql"]
 fn a_second_node_is_refused_while_the_first_lives_and_takes_over_when_it_has_stopped() {
-    let Some((server, keyspace)) = keyspace() else { return };
+    let (server, keyspace) = keyspace();
     let (first, second) = (home(&server, &keyspace), home(&server, &keyspace));
     let node = first.start();
     node.client().grant("ann");
@@ -98,8 +91,9 @@ fn a_second_node_is_refused_while_the_first_lives_and_takes_over_when_it_has_sto
 }
 
 #[test]
+#[ignore = "needs cql"]
 fn a_node_without_its_server_or_tables_says_what_to_do() {
-    let Some((server, _)) = keyspace() else { return };
+    let (server, _) = keyspace();
     let said_of = |server: &str, keyspace: &str| {
         let dir = tempfile::tempdir().unwrap();
         let started = command()
@@ -122,8 +116,9 @@ fn a_node_without_its_server_or_tables_says_what_to_do() {
 }
 
 #[test]
+#[ignore = "needs cql"]
 fn a_node_waits_for_its_server_and_serves_when_it_is_there() {
-    let Some((server, keyspace)) = keyspace() else { return };
+    let (server, keyspace) = keyspace();
     let wire = Wire::to(&server);
     wire.cut();
     let home = home(&wire.address, &keyspace);
@@ -151,8 +146,9 @@ fn a_node_waits_for_its_server_and_serves_when_it_is_there() {
 
 /// Between the node and its server stands a wire that can be cut.
 #[test]
+#[ignore = "needs cql"]
 fn readiness_goes_when_the_server_goes_and_comes_back_by_itself() {
-    let Some((server, keyspace)) = keyspace() else { return };
+    let (server, keyspace) = keyspace();
     let wire = Wire::to(&server);
     let home = home(&wire.address, &keyspace);
     let node = home.start();
@@ -177,8 +173,9 @@ fn readiness_goes_when_the_server_goes_and_comes_back_by_itself() {
 
 /// A pilot on the embedded store moves to a cluster, and back: everybody is the same in both, and goes on.
 #[test]
+#[ignore = "needs cql"]
 fn a_pilot_moves_to_a_cluster_and_back_without_loss() {
-    let Some((server, keyspace)) = keyspace() else { return };
+    let (server, keyspace) = keyspace();
     let pilot = Home::new();
     let node = pilot.start();
     for n in 0..40 {

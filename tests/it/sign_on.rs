@@ -2,15 +2,9 @@
 
 use crate::console::browser::Browser;
 use crate::harness::node::free_port;
-use crate::harness::{Client, Home, Node, Reply, until};
+use crate::harness::{Client, Home, Node, Reply, tools, until};
 use serde_json::Value as Json;
-use std::fs;
-use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::sync::Mutex;
-
-/// How the provider's script ends that can't load its tools.
-const NO_TOOLS: i32 = 77;
 
 /// A provider at work. Ends with the test.
 struct Provider {
@@ -27,37 +21,28 @@ impl Drop for Provider {
 }
 
 impl Provider {
-    /// Starts one that signs with a key of its own; `None`: its tools can't be had here.
-    fn start(port: u16) -> Option<Provider> {
+    /// Starts one that signs with a key of its own.
+    fn start(port: u16) -> Provider {
         Provider::start_for(port, "")
     }
 
     /// The same for people who sign in to the console of the node at this address.
-    fn start_for(port: u16, node: &str) -> Option<Provider> {
-        // One at a time: the second would find the tools that the first has half installed.
-        static STARTING: Mutex<()> = Mutex::new(());
-        let _alone = STARTING.lock();
-        let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
-        let work = tests.join("../target/sign-on");
-        fs::create_dir_all(&work).expect("a directory to work in");
-        let mut child = Command::new(tests.join("sign-on/run"))
+    fn start_for(port: u16, node: &str) -> Provider {
+        let child = Command::new("node")
+            .arg(tools::npm_install("sign-on").join("provider.js"))
             .arg(port.to_string())
-            .arg(&work)
             .arg(node)
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn()
-            .expect("the script runs");
+            .expect("Node.js runs");
         let client = Client::new(&format!("http://127.0.0.1:{port}"));
-        let is_there = until("the provider to answer", || match child.try_wait().expect("our own child") {
-            Some(ended) if ended.code() == Some(NO_TOOLS) => Some(false),
+        let mut provider = Provider { child, client };
+        until("the provider to answer", || match provider.child.try_wait().expect("our own child") {
             Some(ended) => panic!("the provider ended by itself, {ended}"),
-            None => client.try_get("/.well-known/openid-configuration").ok().map(|_| true),
+            None => provider.client.try_get("/.well-known/openid-configuration").ok(),
         });
-        if !is_there {
-            println!("SKIPPED: no provider of sign-ons");
-        }
-        is_there.then_some(Provider { child, client })
+        provider
     }
 
     /// Signs somebody in, for an audience.
@@ -80,9 +65,10 @@ fn detail(reply: &Reply) -> String {
 }
 
 #[test]
+#[ignore = "needs npm"]
 fn people_sign_in_at_a_provider_whose_keys_may_change() {
     let port = free_port();
-    let Some(provider) = Provider::start(port) else { return };
+    let provider = Provider::start(port);
     let issuer = provider.client.server().to_owned();
     let home = Home::with(&[("RAPPORT_ACCESS", "tokens"), ("RAPPORT_OIDC_ISSUER", &issuer)]);
     let node = home.start();
@@ -114,20 +100,21 @@ fn people_sign_in_at_a_provider_whose_keys_may_change() {
 
     // The provider begins to sign with another key, and the old one is gone.
     drop(provider);
-    let Some(provider) = Provider::start(port) else { return };
+    let provider = Provider::start(port);
     let next = provider.token("ann", "rapport");
     until("the new key to be known", || (ask(&node, "/v1/customers/c-1", &next).status == 200).then_some(()));
     assert_eq!(ask(&node, "/v1/customers/c-1", &ann).status, 401, "signed with a key that was withdrawn");
 }
 
 #[test]
+#[ignore = "needs npm, browser"]
 fn people_sign_in_to_the_console_at_their_provider() {
     let (port, http) = (free_port(), format!("127.0.0.1:{}", free_port()));
-    let Some(provider) = Provider::start_for(port, &http) else { return };
+    let provider = Provider::start_for(port, &http);
     let settings = [("RAPPORT_ACCESS", "tokens"), ("RAPPORT_OIDC_ISSUER", provider.client.server())];
     let home = Home::with(&settings).listening_at(http);
     let node = home.start();
-    let Some(browser) = Browser::start(node.server()) else { return };
+    let browser = Browser::start(node.server());
 
     browser.open("/console/customers/c-1");
     browser.press("Sign in with 127.0.0.1");

@@ -58,7 +58,7 @@ fn repeatable(scenario: &Scenario, with: &str) -> Report {
     let seed = scenario.seed;
     run(scenario, Breaks::default()).unwrap_or_else(|violation| {
         panic!(
-            "seed {seed}: {violation}\n  again: {with}RAPPORT_SIM_SEED={seed} cargo test -p tests --test sim one_seed -- --nocapture"
+            "seed {seed}: {violation}\n  again: {with}RAPPORT_SIM_SEED={seed} ./tests/run --test sim one_seed --nocapture"
         )
     })
 }
@@ -100,8 +100,9 @@ fn seeds_asked_for() -> Option<std::ops::Range<u64>> {
 }
 
 #[test]
+#[ignore = "needs RAPPORT_SIM_SEEDS"]
 fn many_seeds() {
-    let Some(seeds) = seeds_asked_for() else { return };
+    let seeds = seeds_asked_for().expect("RAPPORT_SIM_SEEDS is set");
     let failed: Vec<String> = seeds
         .filter_map(|seed| {
             run(&Scenario::of(seed), Breaks::default()).err().map(|why| format!("seed {seed}: {why}"))
@@ -111,8 +112,9 @@ fn many_seeds() {
 }
 
 #[test]
+#[ignore = "needs RAPPORT_SIM_SEED"]
 fn one_seed() {
-    let Ok(seed) = std::env::var("RAPPORT_SIM_SEED") else { return };
+    let seed = std::env::var("RAPPORT_SIM_SEED").expect("RAPPORT_SIM_SEED is set");
     let seed = seed.parse().expect("RAPPORT_SIM_SEED is a whole number");
     match std::env::var_os(STRAGGLING) {
         Some(_) => println!("{:#?}\n{:?}", Scenario::of_stragglers(seed), check_straggling(seed)),

@@ -68,6 +68,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs git"]
     fn git_applies_a_patch_whatever_files_are_called_and_end_with() {
         let before = files(&[
             ("offers/data m.yaml", "a: 1\r\nb: 2\r\n"),
@@ -87,10 +88,7 @@ mod tests {
         let file = dir.path().join("change.patch");
         fs::write(&file, patch(&before, &after)).unwrap();
         let git = Command::new("git").args(["apply", "change.patch"]).current_dir(dir.path()).status();
-        let Ok(applied) = git else {
-            println!("SKIPPED: there is no git");
-            return;
-        };
+        let applied = git.expect("git runs");
         assert!(applied.success(), "{}", fs::read_to_string(&file).unwrap());
         for (name, text) in &after {
             assert_eq!(fs::read_to_string(dir.path().join(name)).unwrap(), *text, "{name}");

@@ -183,7 +183,7 @@ pub fn all(client: &Client) -> Vec<Body> {
                 "/v1/imports/consents".into(),
                 json!({
                     "customer": "ann", "purpose": "profiling", "channel": "any", "state": "granted", "basis": "consent",
-                    "source": "shop", "text_version": "3", "at": "2026-01-01T00:00:00Z", "expires_at": "2030-01-01T00:00:00Z"
+                    "source": "shop", "text_version": "3", "at": "2026-01-01T00:00:00Z", "expires_at": "2130-01-01T00:00:00Z"
                 }),
                 &["basis", "source", "text_version", "at", "expires_at"],
             )
@@ -284,7 +284,7 @@ pub fn all(client: &Client) -> Vec<Body> {
             json!([
                 {"purpose": "marketing", "channel": "any", "state": "granted"},
                 {"purpose": "profiling", "channel": "any", "state": "granted", "basis": "consent", "source": "shop",
-                 "text_version": "3", "at": "2026-01-01T00:00:00Z", "expires_at": "2030-01-01T00:00:00Z"}
+                 "text_version": "3", "at": "2026-01-01T00:00:00Z", "expires_at": "2130-01-01T00:00:00Z"}
             ]),
             &["basis", "source", "text_version", "at", "expires_at"],
         ),
@@ -337,7 +337,7 @@ pub fn all(client: &Client) -> Vec<Body> {
             "/v1/campaigns".into(),
             json!({
                 "run": "spring", "segment": "t.age < 30", "channel": "sms", "purpose": "service", "offers": ["data-xl"],
-                "use_case": null, "rate": 10, "start": "2030-12-24T10:00", "end": "2030-12-31T10:00", "every": "7d",
+                "use_case": null, "rate": 10, "start": "2130-12-24T10:00", "end": "2130-12-31T10:00", "every": "7d",
                 "budget": 1000, "hours": ["09:00-18:00"], "days": ["mon"], "after": "42"
             }),
             &[

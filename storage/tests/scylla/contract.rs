@@ -5,8 +5,9 @@ use std::sync::Arc;
 use storage::contract::common;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn the_store_over_cql_keeps_the_contract() {
-    let Some(server) = server() else { return };
+    let server = server();
     for check in common() {
         println!("contract: {}", check.name);
         let options = keyspace(&server).await;

@@ -33,8 +33,9 @@ async fn counts(store: &Scylla) -> (usize, usize, usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn every_row_carries_the_time_to_live_of_its_kind_and_the_customer_has_none() {
-    let Some(server) = server() else { return };
+    let server = server();
     let options = keyspace(&server).await;
     connect(&options).await.save(turn(1)).await.unwrap();
     let session = session(&options).await;
@@ -58,8 +59,9 @@ async fn every_row_carries_the_time_to_live_of_its_kind_and_the_customer_has_non
 
 /// Cassandra refuses a write whose row would end in 2038 or later, and the customer with it.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn a_row_that_is_to_outlive_what_servers_can_note_is_taken_and_ends_before() {
-    let Some(server) = server() else { return };
+    let server = server();
     let twenty_years_s = 630_720_000;
     let options = ScyllaOptions { plan_row_ttl_s: twenty_years_s, ..keyspace(&server).await };
     let store = connect(&options).await;
@@ -73,8 +75,9 @@ async fn a_row_that_is_to_outlive_what_servers_can_note_is_taken_and_ends_before
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn rows_whose_time_is_over_are_gone_and_nothing_else_is() {
-    let Some(server) = server() else { return };
+    let server = server();
     let patient = keyspace(&server).await;
     let of_a_second = |options: &ScyllaOptions, kind: u8| match kind {
         0 => ScyllaOptions { contact_row_ttl_s: 1, ..options.clone() },

@@ -37,8 +37,9 @@ async fn settle_all(store: &Scylla) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn a_turn_that_was_cut_short_is_told_if_it_happened() {
-    let Some(server) = server() else { return };
+    let server = server();
     let options = keyspace(&server).await;
     let first = connect(&options).await;
     first.keep_fact_log("n1").await.unwrap();
@@ -83,8 +84,9 @@ async fn a_turn_that_was_cut_short_is_told_if_it_happened() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn a_turn_that_arrives_after_the_next_owner_read_the_customer_is_not_told() {
-    let Some(server) = server() else { return };
+    let server = server();
     let options = keyspace(&server).await;
     let (first, second) = (connect(&options).await, connect(&options).await);
     first.keep_fact_log("n1").await.unwrap();

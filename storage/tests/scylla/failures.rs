@@ -48,8 +48,9 @@ async fn back(store: &Scylla) -> Option<StoredCustomer> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn an_activation_is_one_request_and_so_is_a_save() {
-    let Some(server) = server() else { return };
+    let server = server();
     let (proxy, _, store) = behind_a_wire(&server).await;
     let mut before = None;
     for revision in 1..=20 {
@@ -73,8 +74,9 @@ async fn an_activation_is_one_request_and_so_is_a_save() {
 /// Turns of one customer, as an owner takes them, while the wire fails in every way it can. Afterwards what was
 /// acknowledged is there, in order, and no row belongs to a turn that is not.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn nothing_acknowledged_is_lost_however_the_wire_fails() {
-    let Some(server) = server() else { return };
+    let server = server();
     let (proxy, direct, store) = behind_a_wire(&server).await;
     let (mut author, mut unknown, mut refused) = (0, 0, 0);
     // Which author's turn made each revision that anybody was told of.
@@ -138,8 +140,9 @@ async fn nothing_acknowledged_is_lost_however_the_wire_fails() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn a_save_given_up_by_its_caller_is_in_doubt_and_does_not_come_back_later() {
-    let Some(server) = server() else { return };
+    let server = server();
     let (proxy, direct, store) = behind_a_wire(&server).await;
     store.save(turn(1, 1, None)).await.unwrap();
     let before = store.load(&customer(1)).await.unwrap();
@@ -163,8 +166,9 @@ async fn a_save_given_up_by_its_caller_is_in_doubt_and_does_not_come_back_later(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn a_server_that_is_gone_is_unavailable_and_comes_back_by_itself() {
-    let Some(server) = server() else { return };
+    let server = server();
     let (proxy, _, store) = behind_a_wire(&server).await;
     store.save(turn(1, 1, None)).await.unwrap();
     proxy.gone(true);
@@ -180,8 +184,9 @@ async fn a_server_that_is_gone_is_unavailable_and_comes_back_by_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn an_oversized_turn_is_refused_before_it_is_sent_and_says_what_to_do() {
-    let Some(server) = server() else { return };
+    let server = server();
     let options = ScyllaOptions { write_bytes_max: 10_000, ..keyspace(&server).await };
     let store = connect(&options).await;
     let mut large = turn(1, 1, None);
@@ -193,8 +198,9 @@ async fn an_oversized_turn_is_refused_before_it_is_sent_and_says_what_to_do() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn more_callers_than_bounds_allow_are_told_busy_and_the_others_are_served() {
-    let Some(server) = server() else { return };
+    let server = server();
     let options = ScyllaOptions { in_flight_max: 2, waiting_max: 4, ..keyspace(&server).await };
     let store = Arc::new(connect(&options).await);
     let mut saves = tokio::task::JoinSet::new();

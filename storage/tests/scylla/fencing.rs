@@ -67,8 +67,9 @@ fn named(author: &str, revisions: std::ops::RangeInclusive<u64>) -> impl Iterato
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn writes_of_a_former_owner_delivered_after_the_takeover_never_show() {
-    let Some(server) = server() else { return };
+    let server = server();
     // The former owner's late writes are a change, the last before a snapshot, and a whole snapshot.
     for last in [3, 14, 15] {
         let options = keyspace(&server).await;
@@ -92,8 +93,9 @@ async fn writes_of_a_former_owner_delivered_after_the_takeover_never_show() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn a_customer_only_looked_at_is_safe_from_the_former_owner_too() {
-    let Some(server) = server() else { return };
+    let server = server();
     let options = keyspace(&server).await;
     let (former, successor) = (connect(&options).await, connect(&options).await);
     let before = live(&former, "former", 4, 1..=3).await;
@@ -107,8 +109,9 @@ async fn a_customer_only_looked_at_is_safe_from_the_former_owner_too() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn a_former_owners_erasure_and_creation_come_too_late() {
-    let Some(server) = server() else { return };
+    let server = server();
     let options = keyspace(&server).await;
     let (former, successor) = (connect(&options).await, connect(&options).await);
     live(&former, "former", 4, 1..=2).await;
@@ -124,8 +127,9 @@ async fn a_former_owners_erasure_and_creation_come_too_late() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn a_takeover_that_was_interrupted_is_taken_over_in_turn() {
-    let Some(server) = server() else { return };
+    let server = server();
     let options = keyspace(&server).await;
     let former = connect(&options).await;
     let before = live(&former, "former", 4, 1..=5).await;
@@ -145,8 +149,9 @@ async fn a_takeover_that_was_interrupted_is_taken_over_in_turn() {
 /// This must not happen: two processes under one epoch. Even then nobody ever reads half of one and half of the other: a whole
 /// snapshot is the one or the other, and a change of one on a snapshot of the other is refused.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn writes_with_equal_marks_are_one_or_the_other_and_never_mixed() {
-    let Some(server) = server() else { return };
+    let server = server();
     for last in [1, 2, 15, 16, 17] {
         let options = keyspace(&server).await;
         let (one, other) = (connect(&options).await, connect(&options).await);

@@ -19,8 +19,9 @@ fn claimant(node: &str, lease_ms: u64) -> Claimant {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn every_claim_is_a_new_epoch_and_the_first_shard_count_stays() {
-    let Some(server) = server() else { return };
+    let server = server();
     let store = connect(&keyspace(&server).await).await;
     for epoch in 1..=3 {
         let mut ours = claimant("n1", 60_000);
@@ -37,8 +38,9 @@ async fn every_claim_is_a_new_epoch_and_the_first_shard_count_stays() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn a_holder_that_lives_keeps_the_shards_and_a_silent_one_loses_them() {
-    let Some(server) = server() else { return };
+    let server = server();
     let options = keyspace(&server).await;
     let (first, second) = (connect(&options).await, connect(&options).await);
     let mut claim = first.claim(&claimant("n1", 1_500)).await.unwrap();
@@ -67,8 +69,9 @@ async fn a_holder_that_lives_keeps_the_shards_and_a_silent_one_loses_them() {
 
 /// Otherwise a claimant sees the holder stand still, though it goes by the lease that it has just renewed.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn a_sign_of_life_that_was_taken_without_a_word_is_followed_by_another_one() {
-    let Some(server) = server() else { return };
+    let server = server();
     let direct = keyspace(&server).await;
     let proxy = Proxy::to(&server).await;
     let store = connect(&ScyllaOptions {
@@ -100,8 +103,9 @@ async fn a_sign_of_life_that_was_taken_without_a_word_is_followed_by_another_one
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn shards_given_back_are_taken_at_once() {
-    let Some(server) = server() else { return };
+    let server = server();
     let options = keyspace(&server).await;
     let (first, second) = (connect(&options).await, connect(&options).await);
     let claim = first.claim(&claimant("n1", 3_600_000)).await.unwrap();
@@ -110,8 +114,9 @@ async fn shards_given_back_are_taken_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn of_many_claimants_at_once_each_epoch_has_one() {
-    let Some(server) = server() else { return };
+    let server = server();
     let store = std::sync::Arc::new(connect(&keyspace(&server).await).await);
     let mut claims = tokio::task::JoinSet::new();
     for n in 0..6 {
@@ -128,8 +133,9 @@ async fn of_many_claimants_at_once_each_epoch_has_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn a_keyspace_that_a_cluster_was_founded_on_is_no_single_nodes_any_more() {
-    let Some(server) = server() else { return };
+    let server = server();
     let options = keyspace(&server).await;
     let store = connect(&options).await;
     let alone = store.claim(&claimant("n1", 60_000)).await.unwrap();

@@ -17,8 +17,9 @@ async fn refusal(options: &ScyllaOptions) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn a_migration_can_be_repeated_and_cut_short() {
-    let Some(server) = server() else { return };
+    let server = server();
     let options = options(&server);
     let first = migrate(&options, 1).await.unwrap();
     assert_eq!((first.from, first.to as usize), (0, first.applied.len()));
@@ -36,16 +37,18 @@ async fn a_migration_can_be_repeated_and_cut_short() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn a_keyspace_that_is_missing_or_empty_is_named_with_what_to_do() {
-    let Some(server) = server() else { return };
+    let server = server();
     let missing = options(&server);
     let text = refusal(&missing).await;
     assert!(text.contains(&missing.keyspace) && text.contains("rapport store migrate"), "{text}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn a_newer_schema_is_refused_by_both() {
-    let Some(server) = server() else { return };
+    let server = server();
     let options = keyspace(&server).await;
     type_in(&options, "INSERT INTO ks.schema_versions (one, version, name) VALUES ('all', 99, 'later')")
         .await;
@@ -55,8 +58,9 @@ async fn a_newer_schema_is_refused_by_both() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn all_stores_of_a_keyspace_stay_in_one_data_centre() {
-    let Some(server) = server() else { return };
+    let server = server();
     let options = keyspace(&server).await;
     connect(&options).await;
     let text = format!("SELECT name FROM {}.datacenter", options.keyspace);
@@ -73,8 +77,9 @@ async fn all_stores_of_a_keyspace_stay_in_one_data_centre() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn a_server_that_is_not_there_is_named() {
-    let Some(server) = server() else { return };
+    let server = server();
     let nobody = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
     let gone = ScyllaOptions { hosts: vec![nobody.clone()], connect_timeout_ms: 1000, ..options(&server) };
     let text = refusal(&gone).await;

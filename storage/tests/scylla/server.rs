@@ -2,30 +2,22 @@
 
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::hash::{BuildHasher, RandomState};
 use storage::scylla::migrate;
 use storage::{Scylla, ScyllaOptions};
 
 /// Servers under test share two cores with the tests.
 const PATIENCE_MS: u64 = 20_000;
 
-/// Where the server is; `None`, after saying so, when there is none.
-pub fn server() -> Option<String> {
-    let server = std::env::var("RAPPORT_TEST_CQL").ok().filter(|server| !server.is_empty());
-    if server.is_none() {
-        assert!(
-            std::env::var_os("RAPPORT_TEST_CQL_REQUIRED").is_none(),
-            "RAPPORT_TEST_CQL names no CQL server, and RAPPORT_TEST_CQL_REQUIRED asks for one"
-        );
-        eprintln!("skipped: RAPPORT_TEST_CQL names no CQL server");
-    }
-    server
+/// The server's address. A test that calls this is marked `#[ignore = "needs cql"]`.
+pub fn server() -> String {
+    std::env::var("RAPPORT_TEST_CQL").expect("RAPPORT_TEST_CQL names a CQL server; ./tests/run starts one")
 }
 
 /// Options with a keyspace of its own, not made yet.
 pub fn options(server: &str) -> ScyllaOptions {
-    static COUNT: AtomicU64 = AtomicU64::new(0);
-    let keyspace = format!("t{}_{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
+    // Random, because a long run reuses process ids.
+    let keyspace = format!("t{:x}", RandomState::new().hash_one(()));
     ScyllaOptions {
         hosts: vec![server.into()],
         keyspace,

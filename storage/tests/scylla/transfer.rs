@@ -202,8 +202,9 @@ async fn goes_on(store: &dyn Store, before: &[String]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn a_move_to_the_servers_that_is_cut_short_again_and_again_loses_nothing() {
-    let Some(server) = server() else { return };
+    let server = server();
     let dir = tempfile::tempdir().unwrap();
     let from = open(dir.path());
     fill(&from).await;
@@ -230,8 +231,9 @@ async fn a_move_to_the_servers_that_is_cut_short_again_and_again_loses_nothing()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn a_move_from_the_servers_that_is_cut_short_again_and_again_loses_nothing() {
-    let Some(server) = server() else { return };
+    let server = server();
     let (proxy, direct, wired) = wired(&server).await;
     let owner = connect(&direct).await;
     fill(&owner).await;

@@ -1,6 +1,8 @@
 """Trains two small models on made-up customers, and writes down what their own programs answer. Needs numpy, lightgbm and xgboost."""
 
-import lightgbm, numpy, xgboost
+import lightgbm
+import numpy
+import xgboost
 
 chance = numpy.random.default_rng(1)
 names = ["age", "spend", "plan__prepaid"]

@@ -16,8 +16,9 @@ const CUSTOMERS: usize = 200;
 const RATE: u64 = 25;
 
 #[test]
+#[ignore = "needs cql"]
 fn a_campaign_asks_contacts_and_counts_everybody_once_whichever_nodes_are_killed() {
-    let Some(mut fleet) = Fleet::of(&["n1", "n2", "n3"]) else { return };
+    let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
     let gateway = Gateway::new();
     let dir = fleet.home(0).path().join("campaign");
     fs::create_dir_all(&dir).unwrap();

@@ -12,8 +12,9 @@ fn copy(fleet: &Fleet, dir: &Path) -> Said {
 }
 
 #[test]
+#[ignore = "needs cql"]
 fn a_clusters_keyspace_is_copied_when_all_of_its_nodes_are_stopped() {
-    let Some(mut fleet) = Fleet::of(&["n1"]) else { return };
+    let mut fleet = Fleet::of(&["n1"]);
     for n in 0..20 {
         assert_eq!(fleet.node(0).client().hear(&event("e1", &format!("c{n}"), n)).accepted, 1);
     }

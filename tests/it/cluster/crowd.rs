@@ -5,7 +5,7 @@ use crate::durability::question;
 use crate::harness::client::{counts, grants};
 use crate::harness::wait::{Deadline, until};
 use crate::harness::{Client, Node, event};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::{JoinHandle, spawn};
@@ -14,7 +14,7 @@ use std::thread::{JoinHandle, spawn};
 const CHANNELS: usize = 4;
 /// Every so many events a contact is asked for: far more than the cap allows.
 const CONTACT_EVERY: i64 = 10;
-/// Contacts with a customer in a month, by the playbook of the tests.
+/// Contacts with a customer in 30 days, by the playbook of the tests.
 const CONTACTS_MAX: usize = 4;
 /// The customer of whom all channels want contacts.
 const SHARED: &str = "crowded";
@@ -173,13 +173,7 @@ impl Told {
 fn audit_contacts(node: &Client, customer: &str, promised: &BTreeSet<String>) {
     let contacts = node.contacts(customer);
     let ids: BTreeSet<&str> = contacts.iter().filter_map(|contact| contact["contact_id"].as_str()).collect();
-    // The playbook's zone is UTC: a month is the first seven letters of a time.
-    let mut months: BTreeMap<&str, usize> = BTreeMap::new();
-    for contact in &contacts {
-        *months.entry(&contact["at"].as_str().expect("a time")[..7]).or_default() += 1;
-    }
-    let most = months.into_values().max().unwrap_or(0);
-    assert!(most <= CONTACTS_MAX, "{customer}: a contact too many: {contacts:?}");
+    assert!(contacts.len() <= CONTACTS_MAX, "{customer}: a contact too many: {contacts:?}");
     let lost: Vec<&String> = promised.iter().filter(|id| !ids.contains(id.as_str())).collect();
     assert!(lost.is_empty(), "{customer}: promised and not there: {lost:?}, there are {contacts:?}");
 }

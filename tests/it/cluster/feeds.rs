@@ -5,8 +5,9 @@ use crate::feeds::{all_arrive, feed, playbook, webhook};
 use crate::harness::{Answer, Gateway, Node, rapport, until};
 
 #[test]
+#[ignore = "needs cql"]
 fn every_fact_arrives_in_order_though_the_node_that_sends_dies_twice() {
-    let Some(mut fleet) = Fleet::of(&["n1", "n2", "n3"]) else { return };
+    let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
     let gateway = Gateway::new();
     let dir = playbook(fleet.home(0).path(), &webhook(&gateway));
     let dir = dir.to_str().expect("a path");

@@ -9,8 +9,9 @@ use crate::harness::{Node, event, rapport};
 use std::collections::BTreeMap;
 
 #[test]
+#[ignore = "needs cql"]
 fn a_cluster_grows_loses_its_leader_and_falls_apart_and_loses_nothing_that_was_acknowledged() {
-    let Some(mut fleet) = Fleet::of(&["n1", "n2", "n3"]) else { return };
+    let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
     let owners = Owners::watch(&fleet);
     let crowd = Crowd::begin(fleet.running());
     crowd.answers(50);

@@ -29,9 +29,9 @@ pub struct Fleet {
 }
 
 impl Fleet {
-    /// Founds a cluster over a keyspace of its own; `None` without a CQL server.
-    pub fn of(names: &[&'static str]) -> Option<Fleet> {
-        let (server, keyspace) = keyspace()?;
+    /// Founds a cluster over a keyspace of its own.
+    pub fn of(names: &[&'static str]) -> Fleet {
+        let (server, keyspace) = keyspace();
         let cuts = Arc::default();
         let mut fleet =
             Fleet { server, keyspace, homes: Vec::new(), nodes: Vec::new(), wires: Vec::new(), cuts };
@@ -39,7 +39,7 @@ impl Fleet {
             fleet.add(name);
         }
         fleet.settle();
-        Some(fleet)
+        fleet
     }
 
     /// Starts one more node, which is let in by those that run; its place.

@@ -11,8 +11,9 @@ fn holds(node: &Node) -> usize {
 }
 
 #[test]
+#[ignore = "needs cql"]
 fn every_node_goes_by_a_hold_whoever_dies_and_what_is_released_is_sent_once() {
-    let Some(mut fleet) = Fleet::of(&["n1", "n2", "n3"]) else { return };
+    let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
     let mut gateway = Gateway::new();
     let dir = playbook(&gateway.url("sms"), "{kind: inbound}", fleet.home(0).path());
     let dir = dir.to_str().expect("a path");

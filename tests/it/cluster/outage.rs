@@ -20,8 +20,9 @@ fn until_told(fleet: &Fleet, ix: usize, words: &[&str]) {
 }
 
 #[test]
+#[ignore = "needs cql"]
 fn the_status_says_who_is_down_whether_there_is_a_majority_and_what_to_do() {
-    let Some(mut fleet) = Fleet::of(&["n1", "n2", "n3"]) else { return };
+    let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
     until_told(&fleet, 0, &["3 of 3 voters answer, a majority"]);
     assert!(!status(&fleet, 0).contains("down"), "{}", status(&fleet, 0));
 
@@ -62,8 +63,9 @@ fn the_status_says_who_is_down_whether_there_is_a_majority_and_what_to_do() {
 }
 
 #[test]
+#[ignore = "needs cql"]
 fn a_node_outside_the_cluster_says_how_it_gets_in_and_the_log_tells_of_each_change_once() {
-    let Some(fleet) = Fleet::of(&["n1", "n2"]) else { return };
+    let fleet = Fleet::of(&["n1", "n2"]);
     let newcomer = fleet.node(1);
     let taken = || newcomer.log().matches("took shards over").count();
     until("the newcomer to tell of its shards", || (taken() > 0).then_some(()));
@@ -82,8 +84,9 @@ fn a_node_outside_the_cluster_says_how_it_gets_in_and_the_log_tells_of_each_chan
 }
 
 #[test]
+#[ignore = "needs cql"]
 fn a_channel_is_answered_while_the_owner_is_gone_and_nobody_can_take_its_place() {
-    let Some(fleet) = Fleet::of(&["n1", "n2"]) else { return };
+    let fleet = Fleet::of(&["n1", "n2"]);
     let leader = fleet.leader();
     let client = fleet.node(1 - leader).client();
     let owned = client.get(&format!("/v1/cluster/shards?node={}", fleet.name(leader))).ok();

@@ -10,8 +10,9 @@ use serde_json::{Value as Json, json};
 use std::path::Path;
 
 #[test]
+#[ignore = "needs cql"]
 fn what_the_cluster_refused_never_comes_into_force() {
-    let Some(mut fleet) = Fleet::of(&["n1", "n2", "n3"]) else { return };
+    let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
     let first = active(fleet.node(0).client());
     let other = |name: &str, clv: &str| {
         let change = format!("value: {{clv: \"{clv}\"}}");

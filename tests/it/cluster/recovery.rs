@@ -6,8 +6,9 @@ use crate::harness::{event, rapport};
 use std::fs::remove_dir_all;
 
 #[test]
+#[ignore = "needs cql"]
 fn a_cluster_that_lost_most_voters_is_given_up_and_the_next_one_has_its_customers() {
-    let Some(mut fleet) = Fleet::of(&["n1", "n2", "n3"]) else { return };
+    let mut fleet = Fleet::of(&["n1", "n2", "n3"]);
     let crowd = Crowd::begin(fleet.running());
     crowd.answers(100);
     let told = crowd.end();

@@ -55,9 +55,10 @@ fn a_newer_node() -> String {
 }
 
 #[test]
+#[ignore = "needs cql"]
 fn who_may_not_join_is_told_why_and_what_to_do() {
-    let Some(mut fleet) = Fleet::of(&["n1"]) else { return };
-    let Some(mut other) = Fleet::of(&["m1"]) else { return };
+    let mut fleet = Fleet::of(&["n1"]);
+    let mut other = Fleet::of(&["m1"]);
     let server = fleet.node(0).server().to_owned();
     let refused = |words: &[&str], why: &str| {
         let said = rapport(&[words, &["--server", &server]].concat());

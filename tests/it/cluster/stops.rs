@@ -15,8 +15,9 @@ use std::net::TcpStream;
 const THREE: [&str; 3] = ["n1", "n2", "n3"];
 
 #[test]
+#[ignore = "needs cql"]
 fn any_node_answers_for_any_customer_and_a_planned_stop_fails_no_call() {
-    let Some(mut fleet) = Fleet::of(&THREE) else { return };
+    let mut fleet = Fleet::of(&THREE);
     forwarded_answers_are_the_owners(&fleet);
     lines_go_to_all_owners_and_count_once(&fleet);
 
@@ -40,8 +41,9 @@ fn any_node_answers_for_any_customer_and_a_planned_stop_fails_no_call() {
 }
 
 #[test]
+#[ignore = "needs cql"]
 fn a_node_that_is_killed_or_stands_still_loses_its_shards_and_nothing_else() {
-    let Some(mut fleet) = Fleet::of(&THREE) else { return };
+    let mut fleet = Fleet::of(&THREE);
     let owners = Owners::watch(&fleet);
     let crowd = Crowd::begin(fleet.running());
     crowd.answers(100);

@@ -11,8 +11,8 @@ use serde_json::Value as Json;
 const DRAIN_MS: &str = "600000";
 
 /// Homes of nodes that all have the same `--join`, which names them in this order.
-fn homes(names: &[&'static str]) -> Option<Vec<Home>> {
-    let (server, keyspace) = keyspace()?;
+fn homes(names: &[&'static str]) -> Vec<Home> {
+    let (server, keyspace) = keyspace();
     let addresses: Vec<String> = names.iter().map(|_| format!("127.0.0.1:{}", free_port())).collect();
     let home = |(name, address): (&&'static str, &String)| {
         Home::named(
@@ -29,7 +29,7 @@ fn homes(names: &[&'static str]) -> Option<Vec<Home>> {
             ],
         )
     };
-    Some(names.iter().zip(&addresses).map(home).collect())
+    names.iter().zip(&addresses).map(home).collect()
 }
 
 fn until_all_own_shards(nodes: &[Node]) {
@@ -44,8 +44,9 @@ fn until_all_own_shards(nodes: &[Node]) {
 }
 
 #[test]
+#[ignore = "needs cql"]
 fn nodes_that_start_together_found_one_cluster_and_stop_together_at_once() {
-    let Some(homes) = homes(&["n1", "n2", "n3"]) else { return };
+    let homes = homes(&["n1", "n2", "n3"]);
     let founder = homes[0].settings().find(|(name, _)| *name == "RAPPORT_PEER").unwrap().1.to_owned();
     // The one that founds the cluster is the last to come.
     let early: Vec<Node> = homes[1..].iter().map(|home| home.spawn().listening()).collect();

@@ -1,11 +1,10 @@
 //! Chromium, driven over WebDriver on loopback.
 
 use crate::harness::node::free_port;
-use crate::harness::{Client, until};
+use crate::harness::{Client, tools, until};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value as Json, json};
 use std::fs;
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use tempfile::TempDir;
@@ -43,7 +42,7 @@ pub struct Browser {
     client: Client,
     session: String,
     server: String,
-    checks: Option<String>,
+    checks: String,
     _profile: TempDir,
 }
 
@@ -57,22 +56,15 @@ impl Drop for Browser {
 }
 
 impl Browser {
-    /// Starts one that reads the pages of a node; `None`: there is no browser here.
-    pub fn start(server: &str) -> Option<Browser> {
+    /// Starts one that reads the pages of a node. A test that calls this is marked `#[ignore = "needs browser"]`.
+    pub fn start(server: &str) -> Browser {
         let port = free_port();
         let driver = Command::new("chromedriver")
             .arg(format!("--port={port}"))
             .stdout(Stdio::null())
             .stderr(Stdio::null())
-            .spawn();
-        let driver = match driver {
-            Err(error) if error.kind() == ErrorKind::NotFound => {
-                assert!(std::env::var_os("RAPPORT_TEST_BROWSER").is_none(), "there is no chromedriver");
-                println!("SKIPPED: no browser; install chromium and chromedriver");
-                return None;
-            }
-            driver => driver.expect("chromedriver runs"),
-        };
+            .spawn()
+            .expect("chromedriver runs");
         let client = Client::new(&format!("http://127.0.0.1:{port}"));
         until("chromedriver to answer", || {
             client.try_get("/status").ok().filter(|reply| reply.status == 200)
@@ -84,7 +76,7 @@ impl Browser {
         let session = client.json("POST", "/session", &wanted).ok();
         let session = format!("/session/{}", session["value"]["sessionId"].as_str().expect("a session"));
         let (server, checks) = (server.to_owned(), checks());
-        Some(Browser { driver, client, session, server, checks, _profile: profile })
+        Browser { driver, client, session, server, checks, _profile: profile }
     }
 
     fn ask(&self, method: &str, what: &str, body: &Json) -> Json {
@@ -185,12 +177,11 @@ impl Browser {
 
     /// What a public tool finds wrong for people who see, hear or move less: nothing serious.
     pub fn is_accessible(&self) {
-        let Some(checks) = &self.checks else { return };
         let script = "const done = arguments[arguments.length - 1];
             axe.run({resultTypes: ['violations']}).then(found => done(found.violations
               .filter(one => ['serious', 'critical'].includes(one.impact))
               .map(one => one.id + ': ' + one.nodes.map(node => node.html).join(' | '))));";
-        self.run(checks);
+        self.run(&self.checks);
         let found = self.ask("POST", "/execute/async", &json!({"script": script, "args": []}));
         assert_eq!(found, json!([]), "{}", self.place());
     }
@@ -226,17 +217,8 @@ impl Browser {
     }
 }
 
-/// The script of axe-core; `None`: it can't be had here.
-fn checks() -> Option<String> {
-    let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let work = tests.join("../target/browser");
-    fs::create_dir_all(&work).expect("a directory to work in");
-    let output = Command::new(tests.join("browser/fetch")).arg(&work).output().expect("the script runs");
-    let path = String::from_utf8(output.stdout).expect("a path");
-    let is_there = output.status.success();
-    assert!(is_there || std::env::var_os("RAPPORT_TEST_BROWSER").is_none(), "axe-core can't be had");
-    if !is_there {
-        println!("SKIPPED: checks of accessibility, axe-core can't be had");
-    }
-    is_there.then(|| fs::read_to_string(path.trim()).expect("the script of axe-core"))
+/// The script of axe-core.
+fn checks() -> String {
+    fs::read_to_string(tools::npm_install("browser").join("node_modules/axe-core/axe.min.js"))
+        .expect("axe-core")
 }

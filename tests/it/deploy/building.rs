@@ -1,6 +1,6 @@
 //! The guided build, with a small crate in the place of ours, and the work by which ours is guided.
 
-use super::{deploy, skip};
+use super::deploy;
 use crate::harness::binary::path;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -20,8 +20,8 @@ inherits = "release"
 "#;
 const MAIN: &str = r#"fn main() { print!("{} {}", cfg!(feature = "loud"), cfg!(debug_assertions)); }"#;
 
-/// Builds the small crate, trained by this line of shell. `None` where Rust lacks the tool for it.
-fn build_small(training: &str) -> Option<(TempDir, Output)> {
+/// Builds the small crate, trained by this line of shell.
+fn build_small(training: &str) -> (TempDir, Output) {
     let dir = tempfile::Builder::new().prefix("with a space").tempdir().unwrap();
     fs::create_dir(dir.path().join("src")).unwrap();
     fs::write(dir.path().join("Cargo.toml"), MANIFEST).unwrap();
@@ -35,11 +35,7 @@ fn build_small(training: &str) -> Option<(TempDir, Output)> {
         .current_dir(dir.path())
         .output()
         .unwrap();
-    if said(&built).contains("rustup component add llvm-tools") {
-        skip("llvm-tools of Rust are missing");
-        return None;
-    }
-    Some((dir, built))
+    (dir, built)
 }
 
 fn said(output: &Output) -> String {
@@ -51,8 +47,9 @@ fn is_empty(dir: &Path) -> bool {
 }
 
 #[test]
+#[ignore = "needs llvm-tools, --long"]
 fn a_guided_build_goes_by_the_counts_and_the_builders_options_and_counts_no_more() {
-    let Some((dir, built)) = build_small(r#""$1" > trained"#) else { return };
+    let (dir, built) = build_small(r#""$1" > trained"#);
     assert!(built.status.success() && said(&built).contains("-Cprofile-use="), "{}", said(&built));
     assert_eq!(fs::read_to_string(dir.path().join("trained")).unwrap(), "true true");
     let elsewhere = tempfile::tempdir().unwrap();
@@ -62,15 +59,17 @@ fn a_guided_build_goes_by_the_counts_and_the_builders_options_and_counts_no_more
 }
 
 #[test]
+#[ignore = "needs llvm-tools, --long"]
 fn a_training_that_fails_or_runs_nothing_leaves_no_program() {
     for training in [r#""$1"; exit 3"#, "true"] {
-        let Some((dir, built)) = build_small(training) else { return };
+        let (dir, built) = build_small(training);
         assert!(!built.status.success(), "{training}");
         assert!(!dir.path().join("target/dist").exists(), "{training}");
     }
 }
 
 #[test]
+#[ignore = "needs --long"]
 fn the_training_stays_away_from_the_builders_own_store_and_leaves_nothing() {
     let temporary = tempfile::tempdir().unwrap();
     let trained = Command::new(deploy("train"))

@@ -7,7 +7,7 @@ const CHART: &str = "helm/rapport";
 const KUBERNETES: &str = "1.31.0";
 
 /// The objects that the chart makes with these values.
-fn template(values: &[&str]) -> Option<String> {
+fn template(values: &[&str]) -> String {
     run_tool(
         "helm",
         &[&["template", "rapport", CHART, "--namespace", "care", "--kube-version", KUBERNETES], values]
@@ -25,8 +25,9 @@ fn chart_and_image_have_the_version_of_the_program() {
 }
 
 #[test]
+#[ignore = "needs helm"]
 fn the_chart_migrates_the_schema_and_starts_nodes_that_find_each_other() {
-    let Some(objects) = template(&[]) else { return };
+    let objects = template(&[]);
     let lines = words_in(&objects, "args");
     assert_eq!(check_flags(&lines), 2, "{lines:?}");
     let image = format!("rapport:{}", env!("CARGO_PKG_VERSION"));
@@ -37,9 +38,10 @@ fn the_chart_migrates_the_schema_and_starts_nodes_that_find_each_other() {
 }
 
 #[test]
+#[ignore = "needs helm"]
 fn values_reach_the_nodes_and_lint_finds_nothing() {
     let check = |values: &[&str], there: &[&str], gone: &[&str]| {
-        let Some(objects) = template(values) else { return };
+        let objects = template(values);
         check_variables(&objects);
         for part in there {
             assert!(objects.contains(part), "{values:?}: {part} is missing in {objects}");

@@ -1,6 +1,6 @@
 //! The Debian package, and the way from three empty machines to a decision as `deploy/README.md` has it.
 
-use super::{deploy, skip, text};
+use super::{deploy, text};
 use crate::cluster::DEADLINE_MS;
 use crate::harness::binary::path;
 use crate::scylla::no_keyspace_yet;
@@ -9,8 +9,6 @@ use std::os::unix::fs::symlink;
 use std::process::Command;
 
 const COMMANDS_MAX: usize = 10;
-/// What `tests/machines/run` says where no such machines can be made.
-const NO_MACHINES: i32 = 77;
 
 /// An upgrade keeps what the operator wrote and lets the node run; a removal keeps that and the customers.
 const UPGRADE: &str = r#"
@@ -31,6 +29,7 @@ ssh root@n1 test -f /etc/rapport/rapport.yaml -a -d /var/lib/rapport/cluster -a 
 "#;
 
 #[test]
+#[ignore = "needs cql, root, --long"]
 fn three_empty_machines_decide_after_ten_commands_and_keep_their_options_when_upgraded() {
     let readme = text("README.md");
     let (_, rest) = readme.split_once("## Install a cluster in ten commands").expect("the heading");
@@ -38,7 +37,7 @@ fn three_empty_machines_decide_after_ten_commands_and_keep_their_options_when_up
     let count = commands.replace("\\\n", "").lines().filter(|line| !line.is_empty()).count();
     assert!((5..=COMMANDS_MAX).contains(&count), "{commands}");
 
-    let Some((server, keyspace)) = no_keyspace_yet() else { return };
+    let (server, keyspace) = no_keyspace_yet();
     let dir = tempfile::tempdir().unwrap();
     let program = dir.path().join("target/dist/rapport");
     fs::create_dir_all(program.parent().unwrap()).unwrap();
@@ -59,9 +58,6 @@ fn three_empty_machines_decide_after_ten_commands_and_keep_their_options_when_up
         .env("DPKG_DEB_COMPRESSOR_TYPE", "none")
         .output()
         .unwrap();
-    if ran.status.code() == Some(NO_MACHINES) {
-        return skip("machines of a test's own need root and overlayfs");
-    }
     let said = [&ran.stdout, &ran.stderr].map(|said| String::from_utf8_lossy(said)).concat();
     assert!(ran.status.success(), "{said}");
     assert!(said.contains(r#""decision_id":"#) && said.contains(r#""rank":1"#), "{said}");

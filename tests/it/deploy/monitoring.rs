@@ -41,8 +41,9 @@ fn every_alert_says_what_it_means_and_leads_to_a_page_that_is_there() {
 }
 
 #[test]
+#[ignore = "needs promtool"]
 fn alerts_fire_when_they_should_and_the_dashboard_asks_what_prometheus_understands() {
-    let Some(_) = run_tool("promtool", &["check", "rules", ALERTS]) else { return };
+    run_tool("promtool", &["check", "rules", ALERTS]);
     run_tool("promtool", &["test", "rules", "monitoring/alerts.test.yaml"]);
 
     let dashboard: Value = serde_json::from_str(&text(DASHBOARD)).unwrap();

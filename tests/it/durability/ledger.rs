@@ -22,8 +22,8 @@ pub struct Found {
     pub heard: u64,
     /// Digit k of base 16: how often event k was applied.
     pub applied: u64,
-    /// Id and time of every contact.
-    pub contacts: Vec<(String, String)>,
+    /// The id of every contact.
+    pub contacts: Vec<String>,
     /// Answers to acknowledged requests, asked again.
     pub repeated: BTreeMap<String, Vec<u8>>,
 }
@@ -91,7 +91,7 @@ fn of_decisions(ledger: &Ledger, found: &Found) -> Vec<String> {
         }
     }
     let mut there = BTreeSet::new();
-    for (contact, _) in &found.contacts {
+    for contact in &found.contacts {
         if !there.insert(contact.clone()) {
             complaints.push(format!("contact {contact} is there twice"));
         }
@@ -106,14 +106,10 @@ fn of_decisions(ledger: &Ledger, found: &Found) -> Vec<String> {
     complaints
 }
 
-/// The zone of the tests' playbook is UTC: a month is the first seven letters of a time.
+/// The tests' playbook allows four contacts in 30 days.
 fn of_caps(found: &Found) -> Vec<String> {
-    let mut months: BTreeMap<&str, usize> = BTreeMap::new();
-    for (_, at) in &found.contacts {
-        *months.entry(&at[..7]).or_default() += 1;
-    }
-    let too_many = months.into_iter().filter(|(_, count)| *count > 4);
-    too_many.map(|(month, count)| format!("{count} marketing contacts in {month}")).collect()
+    let count = found.contacts.len();
+    (count > 4).then(|| format!("{count} marketing contacts")).into_iter().collect()
 }
 
 /// The contact that an answer reserved.
@@ -142,7 +138,7 @@ mod tests {
         Found {
             heard: 2,
             applied: 0x11,
-            contacts: vec![("k1".into(), "2026-11-02T00:00:00Z".into())],
+            contacts: vec!["k1".into()],
             repeated: BTreeMap::from([("r1".into(), answer("k1"))]),
         }
     }
@@ -154,31 +150,25 @@ mod tests {
             change(&mut found);
             assert_eq!(complaints("c", &ledger(), &found), expected);
         };
-        let contact = |id: &str, month: &str| (id.to_owned(), format!("2026-{month}-02T00:00:00Z"));
+        let contact = |id: &str| id.to_owned();
         check(&|_| {}, &[]);
         check(&|it| (it.heard, it.applied) = (3, 0x111), &[]);
         check(&|it| (it.heard, it.applied) = (1, 0x10), &["c: event 0 was acknowledged and is lost"]);
         check(&|it| (it.heard, it.applied) = (3, 0x12), &["c: event 0 was applied 2 times"]);
         check(&|it| it.heard = 5, &["c: 5 events are counted and 2 applied"]);
         check(&|it| it.contacts.clear(), &["c: contact k1 was promised and is lost"]);
-        check(&|it| it.contacts.push(contact("k1", "11")), &["c: contact k1 is there twice"]);
-        check(&|it| it.contacts.push(contact("k2", "11")), &[]);
+        check(&|it| it.contacts.push(contact("k1")), &["c: contact k1 is there twice"]);
+        check(&|it| it.contacts.push(contact("k2")), &[]);
         check(
-            &|it| it.contacts.extend([contact("k2", "11"), contact("k3", "12")]),
+            &|it| it.contacts.extend([contact("k2"), contact("k3")]),
             &["c: 2 contacts nobody was told of, with 1 requests unanswered"],
         );
         check(
             &|it| drop(it.repeated.insert("r1".into(), answer("k9"))),
             &["c: request r1 gets another answer than before"],
         );
-        let five = |months: [&'static str; 4]| {
-            let ids = ["k2", "k3", "k4", "k5"];
-            move |it: &mut Found| {
-                it.contacts.extend(ids.iter().zip(months).map(|(id, month)| contact(id, month)));
-            }
-        };
         let unexpected = "c: 4 contacts nobody was told of, with 1 requests unanswered";
-        check(&five(["11"; 4]), &[unexpected, "c: 5 marketing contacts in 2026-11"]);
-        check(&five(["11", "11", "11", "12"]), &[unexpected]);
+        let four_more = |it: &mut Found| it.contacts.extend(["k2", "k3", "k4", "k5"].map(contact));
+        check(&four_more, &[unexpected, "c: 5 marketing contacts"]);
     }
 }

@@ -17,7 +17,7 @@ fn losses_of_power_lose_nothing_that_was_acknowledged() {
         ("FLUSHED_TO", &disk.path().to_string_lossy()),
     ]);
     let data = home.path().join("data");
-    crashes_lose_nothing(&home, 10, || {
+    crashes_lose_nothing(&home, || {
         std::fs::remove_file(data.join("store.db-shm")).expect("the log's index");
         for name in ["store.db", "store.db-wal"] {
             std::fs::copy(disk.path().join(name), data.join(name)).expect("what was flushed");

@@ -9,11 +9,10 @@ use serde_json::Value as Json;
 use std::cell::Cell;
 use std::ffi::OsStr;
 use std::fs::{self, File};
-use std::net::TcpListener;
+use std::net::{TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
 use tempfile::TempDir;
 
 /// Lines of a node's log that are shown when a test fails.
@@ -244,16 +243,17 @@ impl Drop for Node {
 }
 
 /// A port below those that the system hands out by itself: a node that is started again finds it free.
+///
+/// Other tests, in this process or another, do not get it: the UDP port of that number stays bound as a reservation.
 pub fn free_port() -> u16 {
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    let begin = std::process::id().wrapping_mul(61);
-    loop {
-        let number = begin.wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed)) % 9_000;
-        let port = 10_000 + u16::try_from(number).expect("below 9,000");
-        if TcpListener::bind(("127.0.0.1", port)).is_ok() {
-            return port;
-        }
-    }
+    let mut ports = (10_000..19_000).cycle().skip(std::process::id() as usize * 61 % 9_000).take(9_000);
+    let reserve = |port: &u16| {
+        let reservation = UdpSocket::bind(("127.0.0.1", *port));
+        let is_free = reservation.is_ok() && TcpListener::bind(("127.0.0.1", *port)).is_ok();
+        std::mem::forget(reservation);
+        is_free
+    };
+    ports.find(reserve).expect("a free port")
 }
 
 #[test]

@@ -17,12 +17,8 @@ pub struct Broker {
 }
 
 impl Broker {
-    /// Starts one; `None`, after saying so, when the tests run without Kafka.
-    pub fn start() -> Option<Broker> {
-        if std::env::var_os("RAPPORT_TEST_KAFKA").is_none() {
-            eprintln!("skipped: RAPPORT_TEST_KAFKA is not set");
-            return None;
-        }
+    /// Starts one. A test that calls this is marked `#[ignore = "needs kafka"]`.
+    pub fn start() -> Broker {
         static STARTED: AtomicU32 = AtomicU32::new(0);
         let name = format!("broker-{}-{}", std::process::id(), STARTED.fetch_add(1, Ordering::Relaxed));
         let work = workspace().join("target/kafka").join(name);
@@ -30,7 +26,7 @@ impl Broker {
         broker.address = broker.serve();
         let (host, port) = broker.address.split_once(':').expect("host and port");
         broker.guarded = format!("{host}:{}", port.parse::<u16>().expect("a port") + 2);
-        Some(broker)
+        broker
     }
 
     /// SIGKILL; waits until it is gone.

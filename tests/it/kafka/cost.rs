@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! cargo build --release -p ops --features kafka
-//! RAPPORT_BIN=$PWD/target/release/rapport RAPPORT_KAFKA_COST=200000 ./tests/run cost_of_events -- --nocapture
+//! RAPPORT_BIN=$PWD/target/release/rapport RAPPORT_KAFKA_COST=200000 ./tests/run --nocapture cost_of_events
 //! ```
 
 use super::broker::Broker;
@@ -18,12 +18,10 @@ use std::time::Duration;
 const CUSTOMERS: usize = 2_000;
 
 #[test]
+#[ignore = "needs kafka, RAPPORT_KAFKA_COST"]
 fn cost_of_events_from_kafka_beside_http() {
-    let Some(count) = std::env::var("RAPPORT_KAFKA_COST").ok().and_then(|count| count.parse::<usize>().ok())
-    else {
-        return eprintln!("skipped: RAPPORT_KAFKA_COST is not set; it says how many events to measure with");
-    };
-    let Some(broker) = Broker::start() else { return };
+    let count: usize = std::env::var("RAPPORT_KAFKA_COST").unwrap().parse().expect("a number of events");
+    let broker = Broker::start();
     for topic in ["events", "plain"] {
         broker.make_topic(topic, &["--partitions", "4"]);
     }

@@ -12,8 +12,9 @@ const CUSTOMERS: usize = 12;
 const LOGIN: [(&str, &str); 1] = [("RAPPORT_SOURCE_SECRET_PLAIN", "s3cret")];
 
 #[test]
+#[ignore = "needs kafka"]
 fn every_event_of_a_topic_counts_once_though_readers_and_brokers_die() {
-    let Some(broker) = Broker::start() else { return };
+    let broker = Broker::start();
     for (topic, compression) in [("events", "compression.type=zstd"), ("plain", "compression.type=gzip")] {
         broker.make_topic(topic, &["--partitions", "4", "--config", compression]);
     }

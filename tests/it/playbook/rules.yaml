@@ -1,5 +1,6 @@
+# A rolling window: a calendar one would reset during a test that runs at the end of a month.
 caps:
-  - {id: month4, match: "c.purpose == 'marketing'", subject: customer, limit: 4, window: {calendar: month}, counts: reserved}
+  - {id: month4, match: "c.purpose == 'marketing'", subject: customer, limit: 4, window: {rolling: 30d}, counts: reserved}
 suppress:
   - {on: rejected, count: 1, scope: offer, then: forever}
 quiet_hours: []

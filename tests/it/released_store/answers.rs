@@ -3,7 +3,6 @@
 use crate::harness::Client;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
-use std::path::Path;
 
 /// Questions about all customers together.
 const ABOUT_ALL: [&str; 4] = ["/v1/playbooks", "/v1/playbooks/active", "/v1/plans", "/v1/learning"];
@@ -60,15 +59,13 @@ impl Answer {
     }
 }
 
-/// Writes a line for each.
-pub fn write(file: &Path, answers: &[Answer]) {
-    let lines: Vec<String> = answers.iter().map(|Answer { path, body }| format!("{path} {body}\n")).collect();
-    std::fs::write(file, lines.concat()).unwrap();
+/// One line for each.
+pub fn to_lines(answers: &[Answer]) -> String {
+    answers.iter().map(|Answer { path, body }| format!("{path} {body}\n")).collect()
 }
 
-/// What was written.
-pub fn read(file: &Path) -> Vec<Answer> {
-    let text = std::fs::read_to_string(file).unwrap();
+/// The inverse of [`to_lines`].
+pub fn parse(text: &str) -> Vec<Answer> {
     let answer = |line: &str| {
         let (path, body) = line.split_once(' ').expect("a path and an answer");
         Answer { path: path.to_owned(), body: serde_json::from_str(body).expect("JSON") }

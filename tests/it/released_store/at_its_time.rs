@@ -3,6 +3,7 @@
 //! Nothing has expired by it and no timer is due, so what they keep of a customer is the same to the last field.
 
 use super::answers::Answer;
+use crate::harness::Home;
 use actors::base::customer_id::CustomerId;
 use actors::base::timestamp::Timestamp;
 use actors::base::value::Value;
@@ -13,18 +14,59 @@ use actors::learning::active::ActivePlaybook;
 use actors::serving::call::{CustomerCall, Urgency};
 use actors::serving::options::{Clock, RegionOptions};
 use actors::serving::region::Region;
-use cluster::Handle;
+use cluster::{ClusterOptions, Epoch, Handle, Lease, NodeId, Placement, ShardCount};
 use node::playbooks::Playbooks;
 use node::wire::customer::CustomerAnswer;
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
-use storage::Store;
+use storage::scylla::Claimant;
+use storage::{Embedded, EmbeddedOptions, Scylla, ScyllaOptions, Store};
 use tokio::time::Instant;
 
-/// Compares every customer with what was answered, and says an event again that was heard then.
-pub async fn compare(store: Arc<dyn Store>, owned: Handle, answers: &[Answer]) {
+const SHARD_COUNT: u32 = 16_384;
+/// The story's customer whose event is sent again.
+const HAS_EVENTS: &str = "events";
+
+/// Compares every customer of a stopped node's embedded store with the answers.
+pub fn compare_embedded(home: &Home, answers: &[Answer]) {
+    let data_dir = home.path().join("data");
+    actix::System::new().block_on(async {
+        let store = Arc::new(Embedded::open(&data_dir, EmbeddedOptions::default()).unwrap());
+        let (node, shard_count) = (NodeId::new("n1").unwrap(), ShardCount::new(SHARD_COUNT).unwrap());
+        let owned = cluster::solo::claim(&data_dir, &ClusterOptions { node, shard_count }).unwrap();
+        compare(Arc::clone(&store) as _, owned, answers).await;
+        store.close().unwrap();
+    });
+}
+
+/// Compares every customer of a keyspace that no node serves with the answers.
+pub fn compare_cql(server: &str, keyspace: &str, answers: &[Answer]) {
+    actix::System::new().block_on(async {
+        let options = ScyllaOptions {
+            hosts: vec![server.into()],
+            keyspace: keyspace.into(),
+            ..ScyllaOptions::default()
+        };
+        let store = Arc::new(Scylla::connect(options).await.unwrap());
+        let claimant = Claimant {
+            node: "n1".to_owned(),
+            holder: "the test".to_owned(),
+            shard_count: SHARD_COUNT,
+            lease_ms: 1_000,
+            drift_margin_ms: 0,
+            at_ms: 0,
+        };
+        let claim = store.claim(&claimant).await.unwrap();
+        let (node, shard_count) = (NodeId::new("n1").unwrap(), ShardCount::new(claim.shard_count).unwrap());
+        let placement = Placement::all_on(&node, Epoch(claim.epoch), shard_count);
+        compare(Arc::clone(&store) as _, Handle::new(node, placement, Lease::unshared()), answers).await;
+        store.release(&claim).await.unwrap();
+    });
+}
+
+async fn compare(store: Arc<dyn Store>, owned: Handle, answers: &[Answer]) {
     let now_ms = Arc::new(AtomicI64::new(0));
     let told = Arc::clone(&now_ms);
     let clock: Clock = Arc::new(move || Timestamp::from_ms(told.load(Ordering::Relaxed)));
@@ -43,7 +85,9 @@ pub async fn compare(store: Arc<dyn Store>, owned: Handle, answers: &[Answer]) {
         count += 1;
     }
     assert!(count > 0);
-    heard_before(&region).await;
+    if answers.iter().any(|answer| answer.exported() == Some(HAS_EVENTS)) {
+        heard_before(&region).await;
+    }
     assert_eq!(region.drain(5_000).await, 0);
 }
 
@@ -63,7 +107,7 @@ async fn heard_before(region: &Region) {
         at: None,
         data: Value::Null,
     };
-    let (reply, _) = call(region, "events", Command::Events(vec![event])).await;
+    let (reply, _) = call(region, HAS_EVENTS, Command::Events(vec![event])).await;
     assert_eq!(reply, Reply::Events(vec![EventOutcome::Duplicate]));
 }
 

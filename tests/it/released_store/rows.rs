@@ -25,7 +25,7 @@ const fn table(name: &'static str, key: &'static [&'static str], cells: &'static
 }
 
 /// All but `signs` and what a customer's writes declared dead, which is written by [`dead_spans`].
-const TABLES: [Table; 15] = [
+const TABLES: [Table; 19] = [
     table("schema_versions", &["one", "version"], &["name"]),
     Table { select: "SELECT DISTINCT", ..table("customers", &["id"], &CUSTOMER_CELLS) },
     table("customers", &["id", "kind", "at", "key"], &["body"]),
@@ -41,6 +41,10 @@ const TABLES: [Table; 15] = [
     table("due_hours", &["shard", "hour"], &["noted"]),
     table("totals", &["name"], &["granted"]),
     table("datacenter", &["one"], &["name"]),
+    table("facts", &["log", "hour", "place"], &["customer", "personal", "body"]),
+    table("fact_hours", &["log", "hour"], &[]),
+    table("fact_logs", &["log"], &["node", "readable", "state"]),
+    table("notes", &["name"], &["text"]),
 ];
 
 /// The table that says how far the schema has come; the others are made by the files of the schema.
@@ -51,6 +55,8 @@ pub fn dump(cql: &Cql, keyspace: &str) -> String {
     let schema = Path::new(env!("CARGO_MANIFEST_DIR")).join("../storage/src/scylla/schema");
     let mut files: Vec<_> = schema.read_dir().unwrap().map(|file| file.unwrap().path()).collect();
     files.sort();
+    // The keyspace may be an earlier release's.
+    files.truncate(cql.rows(&format!("SELECT version FROM {keyspace}.schema_versions")).len());
     let files: String = files.iter().map(|file| std::fs::read_to_string(file).unwrap()).collect();
     let without_comments = files.lines().filter(|line| !line.starts_with("--"));
     let mut text = without_comments.fold(VERSIONS.to_owned(), |text, line| text + line + "\n");

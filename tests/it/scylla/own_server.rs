@@ -15,13 +15,14 @@ const OF_A_CLUSTER: &str = "guarded_together";
 const AHEAD_S: &str = "172800";
 
 #[test]
+#[ignore = "needs cassandra"]
 fn a_server_that_forbids_stands_still_or_dies_is_told_of_and_loses_nothing() {
     let settings = [
         ("RAPPORT_TEST_CQL_PASSWORDS", "1"),
         ("RAPPORT_TEST_CQL_AHEAD_S", AHEAD_S),
         ("RAPPORT_TEST_CQL_HEAP", "400m"),
     ];
-    let Some(server) = OwnServer::start("own", &settings) else { return };
+    let server = OwnServer::start("own", &settings);
     let root = Cql::logged_in(&server.address, "cassandra", "cassandra");
     nobody_gets_in_without_a_password_or_rights(&server, &root);
 

@@ -38,8 +38,9 @@ fn says(text: &str, words: &[&str]) {
 }
 
 #[test]
+#[ignore = "needs cql"]
 fn a_schema_that_is_older_newer_or_half_there_is_refused_with_the_way_out() {
-    let Some((server, name)) = keyspace() else { return };
+    let (server, name) = keyspace();
     let cql = Cql::at(&server);
     let versions = format!("{name}.schema_versions");
     let last = migrate(&server, &name).done().json()["to"].as_u64().unwrap();
@@ -68,8 +69,9 @@ fn a_schema_that_is_older_newer_or_half_there_is_refused_with_the_way_out() {
 }
 
 #[test]
+#[ignore = "needs cql"]
 fn a_keyspace_of_somebody_else_is_neither_served_from_nor_migrated() {
-    let Some((server, ours)) = keyspace() else { return };
+    let (server, ours) = keyspace();
     let (cql, theirs) = (Cql::at(&server), format!("{ours}_theirs"));
     let replication = "{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}";
     cql.run(&format!("CREATE KEYSPACE {theirs} WITH replication = {replication}"));
@@ -89,8 +91,9 @@ fn a_keyspace_of_somebody_else_is_neither_served_from_nor_migrated() {
 }
 
 #[test]
+#[ignore = "needs cql"]
 fn more_copies_than_servers_are_refused_with_what_fits_before_anything_is_made() {
-    let Some((server, name)) = no_keyspace_yet() else { return };
+    let (server, name) = no_keyspace_yet();
     let said = rapport(&["store", "migrate", "--scylla", &server, "--keyspace", &name]);
     assert_eq!(said.exit_code, 1, "{said:?}");
     says(&said.stderr, &["1 server can't keep 3 copies", "add --replicas 1", "Nothing was made"]);

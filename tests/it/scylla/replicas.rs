@@ -1,6 +1,6 @@
 //! Three servers that each hold everything: one may be gone, two may not, and what was acknowledged is in any two of them.
 //!
-//! Three Cassandras are much for a small machine, so this runs only where RAPPORT_TEST_CQL_REPLICAS is set.
+//! Three Cassandras are much for a small machine, so this belongs to the long run.
 
 use super::server::OwnServer;
 use crate::harness::binary::rapport;
@@ -17,12 +17,9 @@ const TOKENS: [&str; 3] = ["-6148914691236517206", "0", "6148914691236517206"];
 const STEADY: u32 = 20;
 
 #[test]
+#[ignore = "needs cassandra, --long"]
 fn one_of_three_replicas_may_be_gone_and_two_gone_are_never_an_acknowledgement() {
-    if std::env::var_os("RAPPORT_TEST_CQL_REPLICAS").is_none() {
-        eprintln!("skipped: RAPPORT_TEST_CQL_REPLICAS is not set");
-        return;
-    }
-    let Some(servers) = three() else { return };
+    let servers = three();
     let hosts = servers.iter().map(|server| server.address.as_str()).collect::<Vec<_>>().join(",");
     // Servers hear of each other by gossip: until then there are not enough for three copies.
     until("three servers that agree", || {
@@ -61,9 +58,9 @@ fn one_of_three_replicas_may_be_gone_and_two_gone_are_never_an_acknowledgement()
     assert_eq!(Talk { client: node.client(), heard: 0 }.view(), view);
 }
 
-fn three() -> Option<Vec<OwnServer>> {
+fn three() -> Vec<OwnServer> {
     let heap = ("RAPPORT_TEST_CQL_HEAP", "400m");
-    let first = OwnServer::start("replica-1", &[heap, ("RAPPORT_TEST_CQL_TOKEN", TOKENS[0])])?;
+    let first = OwnServer::start("replica-1", &[heap, ("RAPPORT_TEST_CQL_TOKEN", TOKENS[0])]);
     let port = first.address.rsplit(':').next().expect("host:port").to_owned();
     let mut servers = vec![first];
     for (number, token) in (2..=3).zip(&TOKENS[1..]) {
@@ -75,9 +72,9 @@ fn three() -> Option<Vec<OwnServer>> {
             ("RAPPORT_TEST_CQL_SEED", "127.0.0.1"),
             ("RAPPORT_TEST_CQL_TOKEN", token),
         ];
-        servers.push(OwnServer::start(&format!("replica-{number}"), &settings)?);
+        servers.push(OwnServer::start(&format!("replica-{number}"), &settings));
     }
-    Some(servers)
+    servers
 }
 
 /// Somebody who tells of one event after the other, each until it is taken.

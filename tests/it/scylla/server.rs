@@ -1,6 +1,6 @@
 //! CQL servers of a test's own: to be stopped, killed and started again, with passwords or a clock that is wrong.
 //!
-//! `tests/cassandra/serve` starts them; its libraries have to be there already (`./tests/run` fetches them). Each costs a start of
+//! `tests/cassandra/serve` starts them, and a test that does is marked `#[ignore = "needs cassandra"]`. Each costs a start of
 //! some ten seconds, so few tests have one. Also here: what somebody at cqlsh would type.
 
 use crate::harness::wait::{Deadline, until};
@@ -18,22 +18,13 @@ pub struct OwnServer {
 }
 
 impl OwnServer {
-    /// Starts one with these variables of `tests/cassandra/serve`; `None`, after saying so, where there is no Cassandra to start.
-    pub fn start(name: &str, settings: &[(&'static str, &str)]) -> Option<OwnServer> {
-        if !libraries().join("complete").is_file() {
-            assert!(
-                std::env::var_os("RAPPORT_TEST_CQL_REQUIRED").is_none(),
-                "{} holds no Cassandra, and RAPPORT_TEST_CQL_REQUIRED asks for one: run ./tests/run with a JDK and Maven",
-                libraries().display()
-            );
-            eprintln!("skipped: {} holds no Cassandra", libraries().display());
-            return None;
-        }
+    /// Starts one with these variables of `tests/cassandra/serve`.
+    pub fn start(name: &str, settings: &[(&'static str, &str)]) -> OwnServer {
         let work = workspace().join(format!("target/cassandra/{name}-{}", std::process::id()));
         let settings = settings.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
         let mut server = OwnServer { address: String::new(), work, settings };
         server.address = server.serve(&[]);
-        Some(server)
+        server
     }
 
     /// Lets the process stand still, or go on: `-STOP`, `-CONT`.
