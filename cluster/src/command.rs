@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// The version of all that nodes say to each other, calls included. Nodes of another one are refused at the greeting, so it is
 /// raised only for what an older node could not bear.
-pub const PROTOCOL: u16 = 1;
+pub const PROTOCOL: u16 = 2;
 /// The version of what members agree on and keep on their disks. Who raises it reads the older ones as well.
 pub const FORMAT: u16 = 1;
 

@@ -88,7 +88,7 @@ impl Catalogue {
                 return Ok(outcomes);
             }
             let text = serde_json::to_string(&entries).map_err(unreadable)?;
-            if self.store.replace_note(&note_name(known.number() + 1), None, &text).await? {
+            if self.store.compare_and_set(&note_name(known.number() + 1), None, &text).await? {
                 Arc::make_mut(&mut known).advance(entries);
                 return Ok(outcomes);
             }
@@ -106,7 +106,7 @@ impl Catalogue {
         while edition.number() < last {
             let numbers = edition.number() + 1..=last.min(edition.number() + count);
             let names: Vec<String> = numbers.map(note_name).collect();
-            for note in try_join_all(names.iter().map(|name| self.store.note(name))).await? {
+            for note in try_join_all(names.iter().map(|name| self.store.value(name))).await? {
                 let Some(text) = note else { return Ok(()) };
                 let entries =
                     spawn_blocking(move || serde_json::from_str(&text)).await.map_err(unreadable)?;

@@ -1,10 +1,11 @@
-//! Facts on their way out: read by whoever asks ([`reader`]), and sent on to the playbook's feeds.
+//! Facts on their way out: read from the log ([`consumer`]) by whoever asks ([`reader`]), and sent on to the playbook's feeds.
 //!
 //! Each feed is sent by one node, the owner of the shard that the feed's name falls into. When that changes, the next one goes on from the
 //! stored position ([`feed_state`]); for a moment two may send, and then some facts come twice. A feed has a reader, a thread and a
 //! connection of its own ([`feed_sender`], [`delivery`]), so that a receiver that hangs holds up neither another feed nor a decision.
 //! Leaves out who writes facts, and how the store keeps them.
 
+pub mod consumer;
 pub mod reader;
 pub mod feed_state;
 pub mod hubs;

@@ -1,9 +1,9 @@
 //! Learns who likes what: reads outcomes from the log of facts, and has all nodes decide by what they teach.
 //!
-//! One node learns at a time, the owner of the shard that the note's name falls into. It waits until an outcome is ripe (`awaited`), reads
+//! One node learns at a time, the owner of the shard that its key falls into. It waits until an outcome is ripe (`awaited`), reads
 //! the decision with the tags as they were then, keeps the latest outcomes (`lessons`) and some customers' histories
 //! (`histories`), judges the rungs (`rungs`) and freezes
-//! tables of them ([`shared`]). All nodes read the table that the note names. When the learner's node is gone the next one reads on from the
+//! tables of them ([`shared`]). All nodes read the table that its state names. When the learner's node is gone the next one reads on from the
 //! stored position, and until then everybody decides by the last table. Leaves out what is learned ([`actors::learning`]).
 
 pub mod news;
@@ -16,8 +16,10 @@ pub mod old_tables;
 pub mod model_files;
 
 use crate::base::metrics;
+use crate::facts::consumer::{Checkpoint, Consumer};
 use crate::facts::feed_state;
 use crate::routing::NodeState;
+use crate::store::kv::Revision;
 use actors::Timestamp;
 use actors::learning::active::Active;
 use actors::learning::rungs::RungFault;
@@ -28,10 +30,10 @@ use awaited::{Awaited, Showing};
 use histories::{Histories, apart};
 use lessons::Lessons;
 use rungs::Gates;
-use shared::{LEARNER, LearnerNote};
+use shared::{LEARNER, LearnerState};
 use std::sync::Arc;
 use std::time::Duration;
-use storage::{FactPlace, Store, StoreError};
+use storage::{Store, StoreError};
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
@@ -129,9 +131,9 @@ impl Learner {
         else {
             return Ok(());
         };
-        let (_, note) = LearnerNote::read(&*self.store).await?;
+        let state = LearnerState::document(&*self.store).get_or_default().await?;
         let known = active.interactions.as_ref().map(|table| table.id());
-        let Some(id) = note.table.filter(|id| Some(id) != known) else { return Ok(()) };
+        let Some(id) = state.table.filter(|id| Some(id) != known) else { return Ok(()) };
         match shared::find_table(&*self.store, &id).await? {
             Ok(table) => self.teach(Arc::new(table)).await,
             Err((fault, error)) => {
@@ -182,10 +184,8 @@ impl Learner {
 /// A learner at work.
 struct Learning<'a> {
     learner: &'a Learner,
-    /// The note as it is stored.
-    stored: Option<String>,
-    note: LearnerNote,
-    read: Option<FactPlace>,
+    revision: Revision,
+    consumer: Consumer,
     /// Up to when all facts are heard.
     heard_until: Timestamp,
     awaited: Awaited,
@@ -206,12 +206,12 @@ struct Learning<'a> {
 
 impl<'a> Learning<'a> {
     async fn begin(learner: &'a Learner) -> Result<Self, StoreError> {
-        let (stored, note) = LearnerNote::read(&*learner.store).await?;
+        let (state, revision) = LearnerState::document(&*learner.store).read().await?;
         let table = learner.node.playbook().and_then(|active| active.interactions);
         Ok(Learning {
             learner,
-            stored,
-            read: note.place(),
+            revision,
+            consumer: Consumer::new(LEARNER, state.and_then(|state| state.from).unwrap_or_default()),
             heard_until: Timestamp::MIN,
             awaited: Awaited::default(),
             histories: Histories::default(),
@@ -223,19 +223,19 @@ impl<'a> Learning<'a> {
             learned: 0,
             learned_at: Instant::now(),
             pause: BETWEEN_TABLES,
-            note,
         })
     }
 
     /// Hears the next facts; whether there are others that happened a while ago.
     async fn read_on(&mut self, active: &Active) -> Result<bool, StoreError> {
         let now = (self.learner.clock)();
-        let page = self.learner.store.facts(self.read, TURNS_AT_ONCE).await?;
-        let mut after = self.read.unwrap_or_default();
+        let mut after = self.consumer.checkpoint().place().unwrap_or_default();
+        let turns = self.consumer.poll(&*self.learner.store, TURNS_AT_ONCE).await?;
+        let next = self.consumer.checkpoint().place().unwrap_or_default();
         // By the clock, a showing of last week would be ripe before the page with its yes is read.
-        self.heard_until = if page.next > after { Timestamp::from_ms(page.next.at_us / 1_000) } else { now };
+        self.heard_until = if next > after { Timestamp::from_ms(next.at_us / 1_000) } else { now };
         let is_central = active.playbook.learning.model() == ModelChoice::Central;
-        for turn in &page.turns {
+        for turn in &turns {
             let Some(customer) = &turn.customer else { continue };
             for news in news::news_of(turn, &active.playbook) {
                 self.awaited.hear(customer, &news, after);
@@ -245,11 +245,8 @@ impl<'a> Learning<'a> {
             }
             after = turn.place;
         }
-        if page.next > FactPlace::default() {
-            self.read = Some(page.next);
-        }
         let behind_us = now.ms().saturating_sub(BEHIND_MS).saturating_mul(1_000);
-        Ok(page.turns.last().is_some_and(|last| last.place.at_us < behind_us))
+        Ok(turns.last().is_some_and(|last| last.place.at_us < behind_us))
     }
 
     /// Learns from the showings whose time to answer is over.
@@ -332,11 +329,12 @@ impl<'a> Learning<'a> {
             .into_iter()
             .flatten()
             .min();
-        let note = LearnerNote::new(&table, oldest.or(self.read));
-        let Some(stored) = note.replace(&*self.learner.store, self.stored.as_deref()).await? else {
+        let from =
+            oldest.map_or_else(|| self.consumer.checkpoint().clone(), |oldest| Checkpoint::at(Some(oldest)));
+        let state = LearnerState { table: Some(table.id().clone()), from: Some(from) };
+        if !LearnerState::document(&*self.learner.store).replace(&mut self.revision, &state).await? {
             return Ok(false);
-        };
-        (self.stored, self.note) = (Some(stored), note);
+        }
         self.learner.teach(Arc::new(table)).await?;
         (self.learned, self.learned_at) = (self.lessons.heard(), Instant::now());
         self.pause = BETWEEN_TABLES.max(began.elapsed() * WORK_PART);

@@ -5,13 +5,13 @@
 //!
 //! Reading order: the store itself (here), who owns its shards ([`claim`]), the data directory beside a
 //! shared store (`data_dir`), what is removed by age ([`retention`]), whether the disk takes writes
-//! ([`writable`]), lists in notes ([`note_list`]), and what an operator does while no node runs ([`offline`]).
+//! ([`writable`]), shared documents ([`kv`]), and what an operator does while no node runs ([`offline`]).
 
 pub(crate) mod claim;
 mod data_dir;
 pub(crate) mod retention;
 pub(crate) mod writable;
-pub(crate) mod note_list;
+pub mod kv;
 pub mod offline;
 
 use crate::base::error::NodeError;
@@ -23,8 +23,8 @@ use std::time::Duration;
 use storage::{Embedded, EmbeddedOptions, Scylla, Store, StoreError};
 use tracing::warn;
 
-/// The note with who may do what. It goes with the customers when they are copied: a store that asks for tokens does so everywhere.
-pub(crate) const ACCESS_NOTE: &str = "access";
+/// The record with the API tokens. It goes with the customers when they are copied: a store that asks for tokens does so everywhere.
+pub(crate) const ACCESS_KEY: &str = "access";
 
 /// Clocks that differ by more than this were not set by the same time service, milliseconds.
 const CLOCKS_APART_MS: u64 = 5_000;

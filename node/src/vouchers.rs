@@ -1,16 +1,16 @@
 //! Pools of voucher codes: filled by operators, counted, and emptied one code a promise.
 //!
-//! A pool stands in the notes that all nodes share: one that counts, and chunks of codes. A chunk holds its codes and the orders that
+//! A pool stands in records that all nodes share: one that counts, and chunks of codes. A chunk holds its codes and the orders that
 //! got them, in the same order, and is replaced by compare-and-set: so no code has two orders, whichever nodes give at once and whenever
 //! one is killed. Codes are never changed or taken out. Leaves out what a customer does with a code (the crate `actors`) and who hears
 //! that a pool is nearly empty ([`watch`]).
 
 pub mod watch;
 
+use crate::store::kv::Document;
 use actors::Timestamp;
 use actors::base::timestamp::HOUR_MS;
 use futures_util::future::try_join_all;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ const CHUNK_CODES: usize = 200;
 pub const POOL_CODES_MAX: u64 = 1_000_000;
 /// Chunks read at once.
 const READS_AT_ONCE: u64 = 32;
-/// Tries to change a note against other nodes that change it meanwhile.
+/// Tries to change a chunk against other nodes that change it meanwhile.
 const TRIES_MAX: usize = 100;
 /// Clocks of two nodes differ by less than this.
 const CLOCKS_DIFFER_MS: i64 = HOUR_MS;
@@ -109,12 +109,6 @@ struct CodeChunk {
     since_ms: i64,
 }
 
-/// A note and its text, as it was read.
-struct NoteText<T> {
-    value: T,
-    text: Option<String>,
-}
-
 impl VoucherPools {
     /// Pools in this store.
     #[must_use]
@@ -138,24 +132,26 @@ impl VoucherPools {
             return Ok(Some(code));
         }
         for _ in 0..TRIES_MAX {
-            let count = self.count(pool).await?;
-            if count.value.open >= count.value.chunks {
+            let count = self.count(pool).get_or_default().await?;
+            if count.open >= count.chunks {
                 return Ok(None);
             }
-            let name = chunk_name(pool, count.value.open);
-            let NoteText { value: mut chunk, text } = self.read::<CodeChunk>(&name).await?;
+            let (chunk, mut revision) = self.chunk(pool, count.open).read().await?;
+            let mut chunk = chunk.unwrap_or_default();
             let Some(code) = chunk.codes.get(chunk.given.len()).cloned() else {
-                let codes = chunk.codes.len() as u64;
-                let next =
-                    PoolCount { open: count.value.open + 1, given: count.value.given + codes, ..count.value };
-                self.replace(&count_name(pool), count.text.as_deref(), &next).await?;
+                let open_next = |now: &mut PoolCount| {
+                    if now.open == count.open {
+                        (now.open, now.given) = (now.open + 1, now.given + chunk.codes.len() as u64);
+                    }
+                };
+                self.count(pool).update(open_next).await?;
                 continue;
             };
             if chunk.given.is_empty() {
                 chunk.since_ms = now.ms();
             }
             chunk.given.push(order.key.to_owned());
-            if self.replace(&name, text.as_deref(), &chunk).await? {
+            if self.chunk(pool, count.open).replace(&mut revision, &chunk).await? {
                 return Ok(Some(code));
             }
         }
@@ -164,10 +160,10 @@ impl VoucherPools {
 
     /// The code that an order got by an earlier attempt. Looks back as far as the order is old.
     async fn given_before(&self, pool: &str, order: CodeOrder<'_>) -> Result<Option<String>, StoreError> {
-        let count = self.count(pool).await?.value;
+        let count = self.count(pool).get_or_default().await?;
         let last = count.open.min(count.chunks.saturating_sub(1));
         for number in (0..=last).rev() {
-            let chunk = self.read::<CodeChunk>(&chunk_name(pool, number)).await?.value;
+            let chunk = self.chunk(pool, number).get_or_default().await?;
             if let Some(place) = chunk.given.iter().position(|key| *key == *order.key) {
                 return Ok(chunk.codes.get(place).cloned());
             }
@@ -196,13 +192,18 @@ impl VoucherPools {
             if new.is_empty() {
                 break;
             }
-            let count = self.count(pool).await?.value;
+            let count = self.count(pool).get_or_default().await?;
             if added.added == 0 && count.codes + new.len() as u64 > POOL_CODES_MAX {
                 return Err(FillError::Full);
             }
             let rest = new.split_off(new.len().min(CHUNK_CODES));
             let chunk = CodeChunk { codes: new, ..CodeChunk::default() };
-            if self.replace(&chunk_name(pool, compared), None, &chunk).await? {
+            let create = |stored: &mut Option<CodeChunk>| {
+                let is_new = stored.is_none();
+                stored.get_or_insert_with(|| chunk.clone());
+                Ok::<_, StoreError>(is_new)
+            };
+            if self.chunk(pool, compared).update_option(create).await? {
                 added.added += chunk.codes.len() as u64;
                 new = rest;
             } else {
@@ -224,15 +225,9 @@ impl VoucherPools {
     ) -> Result<u64, StoreError> {
         loop {
             let numbers = from..from + READS_AT_ONCE;
-            let read = numbers.map(|number| async move {
-                let name = chunk_name(pool, number);
-                self.read::<CodeChunk>(&name).await
-            });
-            for chunk in try_join_all(read).await? {
-                if chunk.text.is_none() {
-                    return Ok(from);
-                }
-                let known: HashSet<&str> = chunk.value.codes.iter().map(String::as_str).collect();
+            for chunk in try_join_all(numbers.map(|number| self.chunk(pool, number).get())).await? {
+                let Some(chunk) = chunk else { return Ok(from) };
+                let known: HashSet<&str> = chunk.codes.iter().map(String::as_str).collect();
                 new.retain(|code| !known.contains(&**code));
                 self.count_in(pool, from, known.len() as u64).await?;
                 from += 1;
@@ -242,17 +237,12 @@ impl VoucherPools {
 
     /// Counts a chunk, if it is not counted yet: whoever wrote it may have been killed before.
     async fn count_in(&self, pool: &str, number: u64, codes: u64) -> Result<(), StoreError> {
-        for _ in 0..TRIES_MAX {
-            let count = self.count(pool).await?;
-            if count.value.chunks > number {
-                return Ok(());
+        let add = |count: &mut PoolCount| {
+            if count.chunks <= number {
+                (count.chunks, count.codes) = (number + 1, count.codes + codes);
             }
-            let next = PoolCount { chunks: number + 1, codes: count.value.codes + codes, ..count.value };
-            if self.replace(&count_name(pool), count.text.as_deref(), &next).await? {
-                return Ok(());
-            }
-        }
-        Err(StoreError::Unavailable(format!("too many change pool {pool} at once")))
+        };
+        self.count(pool).update(add).await
     }
 
     /// How full a pool is.
@@ -260,46 +250,28 @@ impl VoucherPools {
     /// # Errors
     /// Those of the store.
     pub async fn level(&self, pool: &str) -> Result<PoolLevel, StoreError> {
-        let count = self.count(pool).await?.value;
+        let count = self.count(pool).get_or_default().await?;
         let open = match count.open < count.chunks {
-            true => self.read::<CodeChunk>(&chunk_name(pool, count.open)).await?.value.given.len() as u64,
+            true => self.chunk(pool, count.open).get_or_default().await?.given.len() as u64,
             false => 0,
         };
         Ok(PoolLevel { codes: count.codes, given: count.given + open })
     }
 
-    async fn count(&self, pool: &str) -> Result<NoteText<PoolCount>, StoreError> {
-        self.read(&count_name(pool)).await
+    fn count(&self, pool: &str) -> Document<'_, PoolCount> {
+        Document::new(&*self.store, &format!("voucher-pool:{pool}"))
     }
 
-    async fn read<T: DeserializeOwned + Default>(&self, name: &str) -> Result<NoteText<T>, StoreError> {
-        let text = self.store.note(name).await?;
-        let value = match &text {
-            None => T::default(),
-            Some(text) => serde_json::from_str(text)
-                .map_err(|error| StoreError::Corrupt(format!("the note {name:?} can't be read: {error}")))?,
-        };
-        Ok(NoteText { value, text })
+    /// The number comes first in the key: a pool's id may end like one.
+    fn chunk(&self, pool: &str, number: u64) -> Document<'_, CodeChunk> {
+        Document::new(&*self.store, &format!("voucher-codes:{number}:{pool}"))
     }
-
-    async fn replace(&self, name: &str, from: Option<&str>, to: &impl Serialize) -> Result<bool, StoreError> {
-        let to = serde_json::to_string(to).map_err(|error| StoreError::Corrupt(error.to_string()))?;
-        self.store.replace_note(name, from, &to).await
-    }
-}
-
-fn count_name(pool: &str) -> String {
-    format!("voucher-pool:{pool}")
-}
-
-/// The number comes first: a pool's id may end like one.
-fn chunk_name(pool: &str, number: u64) -> String {
-    format!("voucher-codes:{number}:{pool}")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::store::kv::Revision;
     use storage::memory::Memory;
 
     fn now() -> Timestamp {
@@ -358,7 +330,7 @@ mod tests {
     async fn a_pool_has_an_end() {
         let pools = pools();
         let count = PoolCount { chunks: 0, codes: POOL_CODES_MAX, open: 0, given: 0 };
-        assert!(pools.replace(&count_name("p"), None, &count).await.unwrap());
+        assert!(pools.count("p").replace(&mut Revision::default(), &count).await.unwrap());
         assert_eq!(pools.add("p", codes(0..1)).await, Err(FillError::Full));
     }
 }

@@ -10,6 +10,7 @@ mod races;
 mod history;
 mod walks;
 mod playbooks;
+mod records;
 mod totals;
 mod evidence;
 mod due;
@@ -78,8 +79,10 @@ pub fn common() -> Vec<Check> {
         playbooks::nothing_is_activated_behind_what_the_caller_has_not_seen,
         playbooks::only_a_stored_playbook_becomes_active,
         playbooks::the_dictionary_grows_by_one_version,
-        playbooks::holds_are_replaced_version_by_version,
-        playbooks::a_note_is_replaced_only_by_who_has_read_it,
+        records::a_record_changes_only_from_the_expected_value,
+        records::a_scan_returns_the_keys_with_its_prefix_in_order,
+        records::a_record_expires_by_the_callers_clock,
+        records::the_listener_is_called_for_applied_writes_only,
         totals::a_total_is_granted_up_to_its_limit,
         totals::units_given_back_are_granted_again,
         totals::totals_are_told_apart_by_their_names,
@@ -115,6 +118,7 @@ pub fn comparisons() -> Vec<Check> {
         comparisons::an_erasure_needs_the_revision_that_was_read,
         comparisons::a_contacts_row_moves_with_its_time,
         comparisons::an_entry_of_the_ledger_is_never_replaced,
+        records::expired_records_are_purged,
         races::one_of_many_racers_wins,
         facts::who_has_missed_expired_facts_is_told,
     ]

@@ -26,6 +26,7 @@ mod readers;
 mod checkpoint;
 mod calls;
 
+use crate::key_value::ChangeListener;
 use crate::retention::Horizon;
 use crate::{EmbeddedOptions, StoreError};
 use checkpoint::Checkpoints;
@@ -53,6 +54,7 @@ pub struct Embedded {
     reads: Arc<Queue<QueuedRead>>,
     checkpoints: Arc<Checkpoints>,
     horizon: Arc<Horizon>,
+    listener: ChangeListener,
     marker: Arc<ErasureMarker>,
     disk: Arc<Disk>,
     /// The main file.
@@ -186,6 +188,7 @@ impl Embedded {
             reads: self.reads.clone(),
             checkpoints: self.checkpoints.clone(),
             horizon: self.horizon.clone(),
+            listener: self.listener.clone(),
             marker: self.marker.clone(),
             disk: self.disk.clone(),
             file: self.file.clone(),
@@ -206,6 +209,7 @@ impl Embedded {
             reads: Arc::new(Queue::new(options.waiting_reads_max)),
             checkpoints: Arc::new(Checkpoints::new(options)),
             horizon: Arc::default(),
+            listener: ChangeListener::default(),
             marker: Arc::new(ErasureMarker::of(directory.path())),
             disk: Arc::new(Disk::of(directory.path(), options.free_bytes_min)),
             file: directory.file(),

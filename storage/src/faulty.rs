@@ -4,12 +4,13 @@
 //! says exactly which call fails and how. Without faults every call passes through. Leaves out chance: a test that
 //! wants random faults draws them from its own seed.
 
+use crate::key_value::ChangeListener;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerStore, DecisionLog, DecisionRow, DoubtfulFacts, DueIndex,
-    DueRow, Erasure, EvidenceStore, FactLog, FactPage, FactPlace, Fence, Forgotten, HoldStore, NoteStore,
-    Page, PlanRow, PlaybookRow, PlaybookStore, RowsBefore, Save, ShardEvidence, Store, StoreError,
-    StoreFuture, StoredCustomer, StoredDictionary, StoredFacts, StoredHolds, TotalLease, TotalStore,
-    WalkPage, WalkPlace,
+    DueRow, Erasure, EvidenceStore, FactLog, FactPage, FactPlace, Fence, Forgotten, KeyValueStore, Page,
+    PlanRow, PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, ShardEvidence, Store,
+    StoreError, StoreFuture, StoredCustomer, StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage,
+    WalkPlace,
 };
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -38,8 +39,6 @@ pub enum Operation {
     Activations,
     PutDictionary,
     Dictionary,
-    PutHolds,
-    Holds,
     LeaseTotal,
     GiveBackTotal,
     GrantedTotal,
@@ -56,8 +55,9 @@ pub enum Operation {
     Due,
     Facts,
     RestoreFacts,
-    Note,
-    ReplaceNote,
+    Record,
+    WriteRecord,
+    ScanKeys,
     KeepFactLog,
     EndFactLog,
     DoubtfulFacts,
@@ -69,7 +69,7 @@ pub enum Operation {
 pub struct Call<'a> {
     /// What is asked.
     pub operation: Operation,
-    /// Of whom; `None` for playbooks, the dictionary and holds.
+    /// Of whom; `None` for playbooks, the dictionary and records.
     pub customer: Option<&'a CustomerKey>,
     /// The fence of a save or an erasure.
     pub fence: Option<Fence>,
@@ -145,6 +145,7 @@ type Decide = dyn FnMut(&Call<'_>) -> Fault + Send;
 pub struct Faulty {
     inner: Arc<dyn Store>,
     script: Mutex<Script>,
+    listener: ChangeListener,
 }
 
 #[derive(Default)]
@@ -157,7 +158,7 @@ struct Script {
 impl Faulty {
     /// Wraps `inner`; nothing fails until asked for.
     pub fn new(inner: Arc<dyn Store>) -> Faulty {
-        Faulty { inner, script: Mutex::default() }
+        Faulty { inner, script: Mutex::default(), listener: ChangeListener::default() }
     }
 
     /// The next call of `operation` that has no fault queued yet suffers `fault`.
@@ -341,16 +342,6 @@ impl PlaybookStore for Faulty {
     }
 }
 
-impl HoldStore for Faulty {
-    fn put_holds(&self, holds: StoredHolds) -> StoreFuture<'_, ()> {
-        self.suffer(of_all(Operation::PutHolds), self.inner.put_holds(holds))
-    }
-
-    fn holds(&self) -> StoreFuture<'_, Option<StoredHolds>> {
-        self.suffer(of_all(Operation::Holds), self.inner.holds())
-    }
-}
-
 impl EvidenceStore for Faulty {
     fn put_evidence(&self, evidence: ShardEvidence) -> StoreFuture<'_, ()> {
         let call = Call { operation: Operation::PutEvidence, customer: None, fence: Some(evidence.fence) };
@@ -408,22 +399,27 @@ impl FactLog for Faulty {
     }
 }
 
-impl NoteStore for Faulty {
-    fn note<'a>(&'a self, name: &'a str) -> StoreFuture<'a, Option<String>> {
-        self.suffer(of_all(Operation::Note), self.inner.note(name))
+impl KeyValueStore for Faulty {
+    fn record<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<Record>> {
+        self.suffer(of_all(Operation::Record), self.inner.record(key))
     }
 
-    fn note_names(&self) -> StoreFuture<'_, Vec<String>> {
-        self.suffer(of_all(Operation::Note), self.inner.note_names())
+    fn write_record<'a>(&'a self, write: RecordWrite<'a>) -> StoreFuture<'a, bool> {
+        let written = self.suffer(of_all(Operation::WriteRecord), self.inner.write_record(write));
+        Box::pin(async move { self.listener.notify(write.key, written.await) })
     }
 
-    fn replace_note<'a>(
+    fn scan_keys<'a>(
         &'a self,
-        name: &'a str,
-        from: Option<&'a str>,
-        to: &'a str,
-    ) -> StoreFuture<'a, bool> {
-        self.suffer(of_all(Operation::ReplaceNote), self.inner.replace_note(name, from, to))
+        prefix: &'a str,
+        after: Option<&'a str>,
+        limit: usize,
+    ) -> StoreFuture<'a, Vec<String>> {
+        self.suffer(of_all(Operation::ScanKeys), self.inner.scan_keys(prefix, after, limit))
+    }
+
+    fn on_record_change(&self, listener: Box<dyn Fn(&str) + Send + Sync>) {
+        self.listener.set(listener);
     }
 }
 

@@ -1,10 +1,10 @@
-//! What is remembered: customers, their contacts and decisions, what happened, the playbooks, and what is not to be sent.
+//! What is remembered: customers, their contacts and decisions, what happened, the playbooks, and key-value records.
 //!
 //! Knows no business rule: a snapshot is bytes, and the epoch arrives as a [`Fence`]. Knows nothing of who owns
 //! a customer.
 //!
 //! Reading order: the contracts first ([`customer_store`], [`decision_log`], [`playbook_store`],
-//! [`hold_store`], [`evidence_store`], [`total_store`], [`fact_log`], [`note_store`]), then the stores
+//! [`evidence_store`], [`total_store`], [`fact_log`], [`key_value`]), then the stores
 //! that keep them: [`memory`] (for tests), [`faulty`] (a store that fails on demand), [`embedded`] (SQLite, one
 //! machine), [`scylla`] (what a cluster shares). `contract` (feature of the same name) is the suite every store has to
 //! pass.
@@ -13,12 +13,11 @@ pub mod customer_store;
 pub mod decision_log;
 pub mod retention;
 pub mod playbook_store;
-pub mod hold_store;
 pub mod evidence_store;
 pub mod due_index;
 pub mod total_store;
 pub mod fact_log;
-pub mod note_store;
+pub mod key_value;
 pub mod error;
 mod compare_and_set;
 pub mod memory;
@@ -43,9 +42,8 @@ pub use error::StoreError;
 pub use evidence_store::{EvidenceStore, ShardEvidence};
 pub use fact_log::{DoubtfulFacts, FactLog, FactPage, FactPlace, FactRow, OwnerCheck, StoredFacts};
 pub use faulty::Faulty;
-pub use hold_store::{HoldStore, StoredHolds};
+pub use key_value::{KeyValueStore, Record, RecordWrite, Ttl};
 pub use memory::Memory;
-pub use note_store::NoteStore;
 pub use options::{EmbeddedOptions, ScyllaOptions};
 pub use playbook_store::{Activation, PlaybookRow, PlaybookStore, StoredDictionary};
 pub use retention::{Forgotten, RowsBefore};
@@ -59,15 +57,7 @@ pub type StoreFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>>
 
 /// Everything a node needs from its store.
 pub trait Store:
-    CustomerStore
-    + DecisionLog
-    + PlaybookStore
-    + HoldStore
-    + EvidenceStore
-    + DueIndex
-    + TotalStore
-    + FactLog
-    + NoteStore
+    CustomerStore + DecisionLog + PlaybookStore + EvidenceStore + DueIndex + TotalStore + FactLog + KeyValueStore
 {
 }
 
@@ -75,11 +65,10 @@ impl<S> Store for S where
     S: CustomerStore
         + DecisionLog
         + PlaybookStore
-        + HoldStore
         + EvidenceStore
         + DueIndex
         + TotalStore
         + FactLog
-        + NoteStore
+        + KeyValueStore
 {
 }

@@ -5,12 +5,13 @@
 use crate::compare_and_set::{
     StoredVersion, admit_activation, admit_erase, admit_fence, admit_next, admit_restore, admit_save,
 };
+use crate::key_value::{ChangeListener, scan_start};
 use crate::retention::Horizon;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerStore, DecisionLog, DecisionRow, DueIndex, DueRow, Erasure,
-    EvidenceStore, FactLog, FactPage, FactPlace, FactRow, Fence, Forgotten, HoldStore, NoteStore, Page,
-    PlanRow, PlaybookRow, PlaybookStore, RowsBefore, Save, ShardEvidence, StoreError, StoreFuture,
-    StoredCustomer, StoredDictionary, StoredFacts, StoredHolds, TotalLease, TotalStore, WalkPage, WalkPlace,
+    EvidenceStore, FactLog, FactPage, FactPlace, FactRow, Fence, Forgotten, KeyValueStore, Page, PlanRow,
+    PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, ShardEvidence, StoreError,
+    StoreFuture, StoredCustomer, StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage, WalkPlace,
     grantable,
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +23,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 pub struct Memory {
     tables: Mutex<Tables>,
     horizon: Horizon,
+    listener: ChangeListener,
 }
 
 #[derive(Default)]
@@ -32,7 +34,6 @@ struct Tables {
     playbooks: BTreeMap<String, PlaybookRow>,
     activations: Vec<Activation>,
     dictionary: Option<StoredDictionary>,
-    holds: Option<StoredHolds>,
     totals: BTreeMap<String, u64>,
     evidence: BTreeMap<u32, ShardEvidence>,
     evidence_tables: BTreeMap<String, Arc<[u8]>>,
@@ -41,7 +42,7 @@ struct Tables {
     /// The last place given to facts, and the last that has expired.
     last_fact: i64,
     last_expired_fact: i64,
-    notes: BTreeMap<String, String>,
+    records: BTreeMap<String, Record>,
 }
 
 struct CustomerRows {
@@ -167,12 +168,6 @@ impl Tables {
         self.dictionary = Some(dictionary);
         Ok(())
     }
-
-    fn put_holds(&mut self, holds: StoredHolds) -> Result<(), StoreError> {
-        admit_next(self.holds.as_ref().map_or(0, |stored| stored.version), holds.version)?;
-        self.holds = Some(holds);
-        Ok(())
-    }
 }
 
 /// A row replaces the one with the same id, whatever its time.
@@ -293,6 +288,7 @@ impl DecisionLog for Memory {
         Box::pin(async move {
             let before = self.horizon.raise(before);
             let mut tables = self.tables();
+            tables.records.retain(|_, record| !record.is_expired(before.records_ms));
             let mut forgotten =
                 Forgotten { facts: tables.remove_facts(before.facts_ms), ..Forgotten::default() };
             for customer in tables.customers.values_mut() {
@@ -352,16 +348,6 @@ impl PlaybookStore for Memory {
     }
 }
 
-impl HoldStore for Memory {
-    fn put_holds(&self, holds: StoredHolds) -> StoreFuture<'_, ()> {
-        Box::pin(async { self.tables().put_holds(holds) })
-    }
-
-    fn holds(&self) -> StoreFuture<'_, Option<StoredHolds>> {
-        Box::pin(async { Ok(self.tables().holds.clone()) })
-    }
-}
-
 impl EvidenceStore for Memory {
     fn put_evidence(&self, evidence: ShardEvidence) -> StoreFuture<'_, ()> {
         Box::pin(async { self.tables().put_evidence(evidence) })
@@ -415,29 +401,45 @@ impl FactLog for Memory {
     }
 }
 
-impl NoteStore for Memory {
-    fn note<'a>(&'a self, name: &'a str) -> StoreFuture<'a, Option<String>> {
-        Box::pin(async move { Ok(self.tables().notes.get(name).cloned()) })
+impl KeyValueStore for Memory {
+    fn record<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<Record>> {
+        Box::pin(async move { Ok(self.tables().records.get(key).cloned()) })
     }
 
-    fn note_names(&self) -> StoreFuture<'_, Vec<String>> {
-        Box::pin(async move { Ok(self.tables().notes.keys().cloned().collect()) })
-    }
-
-    fn replace_note<'a>(
-        &'a self,
-        name: &'a str,
-        from: Option<&'a str>,
-        to: &'a str,
-    ) -> StoreFuture<'a, bool> {
+    fn write_record<'a>(&'a self, write: RecordWrite<'a>) -> StoreFuture<'a, bool> {
         Box::pin(async move {
+            let RecordWrite { key, expected, value, ttl } = write;
             let mut tables = self.tables();
-            let is_there = tables.notes.get(name).map(String::as_str) == from;
-            if is_there {
-                tables.notes.insert(name.to_owned(), to.to_owned());
+            if tables.records.get(key).map(|record| &*record.value) != expected {
+                return Ok(false);
             }
-            Ok(is_there)
+            let expires_at_ms = ttl.map(|ttl| ttl.expires_at_ms());
+            match value {
+                Some(value) => {
+                    tables.records.insert(key.to_owned(), Record { value: value.to_owned(), expires_at_ms })
+                }
+                None => tables.records.remove(key),
+            };
+            drop(tables);
+            self.listener.notify(key, Ok(true))
         })
+    }
+
+    fn scan_keys<'a>(
+        &'a self,
+        prefix: &'a str,
+        after: Option<&'a str>,
+        limit: usize,
+    ) -> StoreFuture<'a, Vec<String>> {
+        Box::pin(async move {
+            let tables = self.tables();
+            let keys = tables.records.range(scan_start(prefix, after)?..).map(|(key, _)| key);
+            Ok(keys.take_while(|key| key.starts_with(prefix)).take(limit).cloned().collect())
+        })
+    }
+
+    fn on_record_change(&self, listener: Box<dyn Fn(&str) + Send + Sync>) {
+        self.listener.set(listener);
     }
 }
 

@@ -17,6 +17,8 @@ pub struct RowsBefore {
     pub plans_ms: i64,
     /// Of facts.
     pub facts_ms: i64,
+    /// The current time: key-value records whose TTL has ended by then are removed.
+    pub records_ms: i64,
 }
 
 /// What one step of letting go removed.
@@ -59,6 +61,7 @@ impl Horizon {
             decisions_ms: raise(&self.decisions_ms, before.decisions_ms),
             plans_ms: raise(&self.plans_ms, before.plans_ms),
             facts_ms: raise(&self.facts_ms, before.facts_ms),
+            records_ms: before.records_ms,
         }
     }
 
@@ -69,6 +72,7 @@ impl Horizon {
             decisions_ms: self.decisions_ms.load(Ordering::Acquire),
             plans_ms: self.plans_ms.load(Ordering::Acquire),
             facts_ms: self.facts_ms.load(Ordering::Acquire),
+            records_ms: i64::MIN,
         }
     }
 }

@@ -8,7 +8,7 @@
 //! Leaves out TLS (use a private network), materialized views and everything else that only one of the two servers has.
 //!
 //! Reading order: the order of writes (`write_timestamp`), what is written (`cell`) and for how long (`lifetime`), how (`datacenter`, `copies`, `link`,
-//! `statements`, `outcome`), customers (`customer_store`, `decision_log`, `walk`), what happened to all of them (`fact_places`, `fact_writer`, `fact_logs`, `fact_log`), what all share (`playbook_store`, `ownership`, `recovery`), and
+//! `statements`, `outcome`), customers (`customer_store`, `decision_log`, `walk`), what happened to all of them (`fact_places`, `fact_writer`, `fact_logs`, `fact_log`), what all share (`playbook_store`, `key_value`, `ownership`, `recovery`), and
 //! how the tables come about (`migrate`).
 
 mod write_timestamp;
@@ -30,11 +30,13 @@ mod fact_writer;
 mod fact_logs;
 mod fact_log;
 mod total_store;
-mod note_store;
+mod key_value;
 mod ownership;
 mod recovery;
 pub(crate) mod migrate;
+mod migrate_records;
 
+use crate::key_value::ChangeListener;
 use crate::retention::Horizon;
 use crate::{ScyllaOptions, StoreError};
 use due_index::HourLocks;
@@ -65,6 +67,7 @@ pub struct Scylla {
     hour_locks: HourLocks,
     facts: FactWriter,
     horizon: Horizon,
+    listener: ChangeListener,
     clock: ServerClock,
     options: ScyllaOptions,
 }
@@ -87,6 +90,7 @@ impl Scylla {
             hour_locks: HourLocks::new(),
             facts: FactWriter::default(),
             horizon: Horizon::default(),
+            listener: ChangeListener::default(),
             clock,
             options,
         };

@@ -4,9 +4,10 @@
 //! over. Every step can be repeated: what is there already, and the same, is left alone; what is there and different is
 //! an error. Leaves out how the two stores are opened and who makes sure that nobody serves.
 
+use crate::key_value::all_keys;
 use crate::{
-    ContactRow, CustomerKey, DecisionRow, DueRow, Fence, Page, PlanRow, Save, ShardEvidence, Store,
-    StoreError, StoredCustomer, StoredDictionary, StoredHolds, TotalLease,
+    ContactRow, CustomerKey, DecisionRow, DueRow, Fence, Page, PlanRow, RecordWrite, Save, ShardEvidence,
+    Store, StoreError, StoredCustomer, StoredDictionary, TotalLease, Ttl,
 };
 use std::sync::Arc;
 
@@ -54,7 +55,7 @@ pub trait Customers {
     fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Option<DueRow>, StoreError>;
 }
 
-/// Copies `from` into `to`. `told` hears of every lot.
+/// Copies `from` into `to`. `told` hears of every lot. Records that have expired by `now_ms` are left out.
 ///
 /// What is due is not copied but told by `customers`: their states say when they wait for something, and the shards of the
 /// two stores need not be the same.
@@ -64,13 +65,13 @@ pub async fn copy(
     from: &dyn Store,
     to: &dyn Store,
     customers: &dyn Customers,
+    now_ms: i64,
     mut told: impl FnMut(&Copied),
 ) -> Result<Copied, StoreError> {
     let mut copied = Copied::default();
     copy_playbooks(from, to, &mut copied).await?;
     copy_dictionary(from, to).await?;
-    copy_holds(from, to).await?;
-    copy_notes(from, to).await?;
+    copy_records(from, to, now_ms).await?;
     copy_evidence(from, to, &mut copied).await?;
     copy_totals(from, to, &mut copied).await?;
     let mut after = None;
@@ -204,22 +205,15 @@ async fn copy_dictionary(from: &dyn Store, to: &dyn Store) -> Result<(), StoreEr
     Ok(())
 }
 
-/// What is stopped here is stopped there, before a first customer is.
-async fn copy_holds(from: &dyn Store, to: &dyn Store) -> Result<(), StoreError> {
-    let Some(theirs) = from.holds().await? else { return Ok(()) };
-    let ours = to.holds().await?;
-    if ours.as_ref().is_some_and(|ours| ours.body == theirs.body) {
-        return Ok(());
-    }
-    let version = ours.map_or(0, |ours| ours.version) + 1;
-    to.put_holds(StoredHolds { version, body: theirs.body }).await
-}
-
-/// Where readers of facts and sources are, which playbook is to be active when, which codes are given.
-async fn copy_notes(from: &dyn Store, to: &dyn Store) -> Result<(), StoreError> {
-    for name in from.note_names().await? {
-        let Some(theirs) = from.note(&name).await? else { continue };
-        if !to.replace_note(&name, None, &theirs).await? && to.note(&name).await? != Some(theirs) {
+/// Before the first customer: sending that is paused here is paused there.
+async fn copy_records(from: &dyn Store, to: &dyn Store, now_ms: i64) -> Result<(), StoreError> {
+    for key in &all_keys(from, "").await? {
+        let Some(record) = from.record(key).await?.filter(|record| !record.is_expired(now_ms)) else {
+            continue;
+        };
+        let ttl = record.expires_at_ms.map(|at_ms| Ttl { now_ms, duration_ms: at_ms.saturating_sub(now_ms) });
+        let write = RecordWrite { key, expected: None, value: Some(&record.value), ttl };
+        if !to.write_record(write).await? && to.value(key).await? != Some(record.value) {
             return Err(StoreError::Conflict { stored: 1, expected: 0 });
         }
     }
@@ -303,9 +297,13 @@ mod tests {
             store.save(save).await.unwrap();
         }
         assert_eq!(store.lease_total(lease("phones", 40)).await, Ok(40));
-        let held = StoredHolds { version: 1, body: b"sms".as_slice().into() };
-        assert_eq!(store.put_holds(held).await, Ok(()));
-        assert_eq!(store.replace_note("feed:dwh", None, "17").await, Ok(true));
+        for (key, duration_ms) in [("holds", None), ("/a/live", Some(200)), ("/a/expired", Some(100))] {
+            let ttl = duration_ms.map(|duration_ms| Ttl { now_ms: 0, duration_ms });
+            assert_eq!(
+                store.write_record(RecordWrite { key, expected: None, value: Some("v"), ttl }).await,
+                Ok(true)
+            );
+        }
         store.give_back_total("phones", 3).await.unwrap();
         assert_eq!(store.lease_total(lease("quota 2026-11", 9)).await, Ok(9));
     }
@@ -314,17 +312,19 @@ mod tests {
     async fn moves(from: &dyn Store, to: &dyn Store) {
         fill(from).await;
         for _ in 0..2 {
-            let copied = copy(from, to, &Hours, |_| {}).await.unwrap();
+            let copied = copy(from, to, &Hours, 100, |_| {}).await.unwrap();
             assert_eq!((copied.customers, copied.totals, copied.due), (3, 2, 2));
             assert_eq!(to.totals().await.unwrap(), from.totals().await.unwrap());
-            assert_eq!(to.holds().await.unwrap(), from.holds().await.unwrap());
-            assert_eq!(to.note("feed:dwh").await, Ok(Some("17".to_owned())));
+            assert_eq!(all_keys(to, "").await.unwrap(), ["/a/live", "holds"]);
+            for key in ["/a/live", "holds"] {
+                assert_eq!(to.record(key).await, from.record(key).await);
+            }
             let due = to.due(3, i64::MAX, 10).await.unwrap();
             let due: Vec<_> = due.iter().map(|row| (row.at_ms / 3_600_000, &*row.customer)).collect();
             assert_eq!(due, [(5, "cyd"), (7, "ann")]);
         }
         assert_eq!(to.lease_total(lease("phones", 100)).await, Ok(63), "what is left, and no unit more");
-        let conflict = copy(from, to, &Hours, |_| {}).await;
+        let conflict = copy(from, to, &Hours, 100, |_| {}).await;
         assert_eq!(conflict, Err(StoreError::Conflict { stored: 100, expected: 37 }), "the copy is in use");
     }
 

@@ -434,7 +434,8 @@ async fn rows_that_are_past_leave_the_file_a_bounded_step_at_a_time() {
     let row = |n: i64| DecisionRow { decision_id: format!("d{n}"), at_ms: 1, body: Arc::from([0; 40]) };
     long.decisions = (0..2_000).map(row).collect();
     store.save(long).await.unwrap();
-    let before = RowsBefore { contacts_ms: 3, decisions_ms: 2, plans_ms: i64::MIN, facts_ms: i64::MIN };
+    let before =
+        RowsBefore { contacts_ms: 3, decisions_ms: 2, plans_ms: i64::MIN, facts_ms: i64::MIN, records_ms: 0 };
     let (mut sum, mut steps) = (Forgotten::default(), 0);
     loop {
         let step = store.forget(before).await.unwrap();
@@ -469,6 +470,7 @@ async fn decisions_from_before_an_upgrade_are_read_replaced_forgotten_and_erased
         pragma secure_delete = on;
         insert into older_decisions select * from decisions;
         drop view all_decisions; drop table decisions; alter table older_decisions rename to decisions;
+        drop table records; create table notes(name text primary key, text text not null) strict, without rowid;
         pragma user_version = 5;";
     rusqlite::Connection::open(dir.path().join("store.db")).unwrap().execute_batch(layout_5).unwrap();
     let store = Embedded::open(dir.path(), EmbeddedOptions::default()).unwrap();
@@ -488,8 +490,13 @@ async fn decisions_from_before_an_upgrade_are_read_replaced_forgotten_and_erased
     }
 
     store.save(with_rows(117, 4)).await.unwrap();
-    let before =
-        RowsBefore { contacts_ms: i64::MIN, decisions_ms: 2, plans_ms: i64::MIN, facts_ms: i64::MIN };
+    let before = RowsBefore {
+        contacts_ms: i64::MIN,
+        decisions_ms: 2,
+        plans_ms: i64::MIN,
+        facts_ms: i64::MIN,
+        records_ms: 0,
+    };
     assert_eq!(store.forget(before).await.unwrap().decisions, 2);
     assert_eq!(store.erase(&customer(117), Fence(1), 4).await.unwrap().decisions, 3);
     assert_eq!(files_with(dir.path(), "customer-117"), Vec::<String>::new());

@@ -68,6 +68,8 @@ pub struct Client {
     /// The node's wall clock, milliseconds.
     wall_ms: Box<dyn Fn() -> u64 + Send + Sync>,
     state: Mutex<State>,
+    /// Key-value records are local to the node: no invariant depends on them.
+    records: Memory,
 }
 
 #[derive(Default)]
@@ -94,7 +96,7 @@ enum Answer {
 
 impl Client {
     pub fn new(breaks: Breaks, wall_ms: impl Fn() -> u64 + Send + Sync + 'static) -> Client {
-        Client { breaks, wall_ms: Box::new(wall_ms), state: Mutex::default() }
+        Client { breaks, wall_ms: Box::new(wall_ms), state: Mutex::default(), records: Memory::new() }
     }
 
     /// What was wished for since the last time, with its number.
@@ -281,16 +283,6 @@ impl PlaybookStore for Client {
     }
 }
 
-impl HoldStore for Client {
-    fn put_holds(&self, _: StoredHolds) -> StoreFuture<'_, ()> {
-        unused()
-    }
-
-    fn holds(&self) -> StoreFuture<'_, Option<StoredHolds>> {
-        unused()
-    }
-}
-
 impl EvidenceStore for Client {
     fn put_evidence(&self, _: ShardEvidence) -> StoreFuture<'_, ()> {
         taken()
@@ -331,17 +323,26 @@ impl FactLog for Client {
     }
 }
 
-impl NoteStore for Client {
-    fn note<'a>(&'a self, _: &'a str) -> StoreFuture<'a, Option<String>> {
-        none()
+impl KeyValueStore for Client {
+    fn record<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<Record>> {
+        self.records.record(key)
     }
 
-    fn note_names(&self) -> StoreFuture<'_, Vec<String>> {
-        none()
+    fn write_record<'a>(&'a self, write: RecordWrite<'a>) -> StoreFuture<'a, bool> {
+        self.records.write_record(write)
     }
 
-    fn replace_note<'a>(&'a self, _: &'a str, _: Option<&'a str>, _: &'a str) -> StoreFuture<'a, bool> {
-        none()
+    fn scan_keys<'a>(
+        &'a self,
+        prefix: &'a str,
+        after: Option<&'a str>,
+        limit: usize,
+    ) -> StoreFuture<'a, Vec<String>> {
+        self.records.scan_keys(prefix, after, limit)
+    }
+
+    fn on_record_change(&self, listener: Box<dyn Fn(&str) + Send + Sync>) {
+        self.records.on_record_change(listener);
     }
 }
 

@@ -7,6 +7,7 @@ use crate::base::timestamp::{DAY_MS, Timestamp};
 use crate::base::value::Name;
 use crate::learning::difference::{base_of, difference, whole};
 use std::collections::BTreeSet;
+use storage::key_value::{Change, all_keys, update};
 use storage::{Store, StoreError};
 
 /// Begins the name of a day's note.
@@ -15,8 +16,6 @@ const NOTE: &str = "tables-";
 const PURGED: &str = "tables-purged";
 /// Differences one upon the other at most: an explanation reads all of them.
 const DEEP_MAX: usize = 24;
-/// Tries to replace a note that others write as well.
-const TRIES_MAX: usize = 20;
 /// Days purged at once: the rest comes with the next round.
 const DAYS_AT_ONCE: i64 = 40;
 
@@ -110,20 +109,12 @@ pub async fn read(store: &dyn Store, id: &str) -> Result<Option<Vec<u8>>, StoreE
 
 /// Notes that decisions of today may name these tables.
 async fn note_used(store: &dyn Store, tables: &[Name], now: Timestamp) -> Result<(), StoreError> {
-    let name = note_of(day(now));
-    for _ in 0..TRIES_MAX {
-        let noted = store.note(&name).await?;
-        let before = named(noted.as_deref());
-        let all: BTreeSet<&str> = before.iter().copied().chain(tables.iter().map(|table| &**table)).collect();
-        if all.len() == before.len() {
-            return Ok(());
-        }
-        let text = all.into_iter().collect::<Vec<_>>().join("\n");
-        if store.replace_note(&name, noted.as_deref(), &text).await? {
-            return Ok(());
-        }
-    }
-    Err(StoreError::Unavailable(format!("the note {name} is written all the time")))
+    let mut add = |noted: Option<&str>| {
+        let mut all = named(noted);
+        all.extend(tables.iter().map(|table| &**table));
+        Ok(if all.is_empty() { Change::Keep } else { Change::Set(Vec::from_iter(all).join("\n")) })
+    };
+    update(store, &note_of(day(now)), None, &mut add).await
 }
 
 /// Deletes tables that no decision after `before` can name. How many.
@@ -131,15 +122,19 @@ async fn note_used(store: &dyn Store, tables: &[Name], now: Timestamp) -> Result
 /// # Errors
 /// Those of the store.
 pub async fn purge(store: &dyn Store, before: Timestamp, now: Timestamp) -> Result<usize, StoreError> {
-    let purged = store.note(PURGED).await?;
-    let first = match purged.as_deref().and_then(|day| day.parse().ok()) {
-        Some(first) => first,
+    let purged = match store.value(PURGED).await? {
+        Some(purged) => purged,
         None => {
-            let names = store.note_names().await?;
-            let days = names.iter().filter_map(|name| name.strip_prefix(NOTE)?.parse::<i64>().ok());
-            days.min().unwrap_or(day(now))
+            // Reads all keys, once in the life of a store.
+            let keys = all_keys(store, "").await?;
+            let days = keys.iter().filter_map(|key| key.strip_prefix(NOTE)?.parse::<i64>().ok());
+            let first = days.fold(day(now) - 1, i64::min).to_string();
+            store.compare_and_set(PURGED, None, &first).await?;
+            first
         }
     };
+    let unreadable = |error| StoreError::Corrupt(format!("the record {PURGED:?} can't be read: {error}"));
+    let first: i64 = purged.parse().map_err(unreadable)?;
     // A decision of the last second of a day may name a table for a moment longer.
     let end = (day(before) - 1).min(first + DAYS_AT_ONCE);
     if first >= end {
@@ -147,14 +142,14 @@ pub async fn purge(store: &dyn Store, before: Timestamp, now: Timestamp) -> Resu
     }
     let mut expired = BTreeSet::new();
     for day in first..end {
-        let noted = store.note(&note_of(day)).await?;
+        let noted = store.value(&note_of(day)).await?;
         expired.extend(named(noted.as_deref()).into_iter().map(str::to_owned));
     }
     for day in end..=day(now) + 1 {
         if expired.is_empty() {
             break;
         }
-        let noted = store.note(&note_of(day)).await?;
+        let noted = store.value(&note_of(day)).await?;
         for table in named(noted.as_deref()) {
             expired.remove(table);
         }
@@ -163,11 +158,11 @@ pub async fn purge(store: &dyn Store, before: Timestamp, now: Timestamp) -> Resu
         store.delete_evidence_table(table).await?;
     }
     for day in first..end {
-        if let Some(noted) = store.note(&note_of(day)).await?.filter(|noted| !noted.is_empty()) {
-            store.replace_note(&note_of(day), Some(&noted), "").await?;
+        if let Some(noted) = store.value(&note_of(day)).await? {
+            store.compare_and_delete(&note_of(day), &noted).await?;
         }
     }
-    store.replace_note(PURGED, purged.as_deref(), &end.to_string()).await?;
+    store.compare_and_set(PURGED, Some(&purged), &end.to_string()).await?;
     Ok(expired.len())
 }
 
@@ -187,7 +182,7 @@ fn named(note: Option<&str>) -> BTreeSet<&str> {
 mod tests {
     use super::*;
     use storage::memory::Memory;
-    use storage::{EvidenceStore, NoteStore};
+    use storage::{EvidenceStore, KeyValueStore};
 
     fn at(day: i64) -> Timestamp {
         Timestamp::from_ms(day * DAY_MS)
@@ -218,7 +213,7 @@ mod tests {
             assert_eq!(read(&store, &format!("t{hour}")).await, Ok(Some(table(hour))), "{hour}");
         }
         keep(&store, &"t59".into(), at(500)).await.expect("noted");
-        while store.note("tables-purged").await.expect("read").as_deref() != Some("499") {
+        while store.value("tables-purged").await.expect("read").as_deref() != Some("499") {
             purge(&store, at(500), at(500)).await.expect("purged");
         }
         assert_eq!(read(&store, "t59").await, Ok(Some(table(59))), "it is still in use");

@@ -66,8 +66,13 @@ async fn what_rules_need_outlives_the_rows() {
     first.call("ann", Command::Respond(no)).await.expect("heard");
     let before = protected(&first).await;
     assert_eq!(before, (false, vec!["refused".to_owned()]));
-    let all =
-        RowsBefore { contacts_ms: i64::MAX, decisions_ms: i64::MAX, plans_ms: i64::MAX, facts_ms: i64::MAX };
+    let all = RowsBefore {
+        contacts_ms: i64::MAX,
+        decisions_ms: i64::MAX,
+        plans_ms: i64::MAX,
+        facts_ms: i64::MAX,
+        records_ms: 0,
+    };
     let gone = first.store.forget(all).await.expect("let go");
     assert!(gone.contacts == 4 && gone.decisions >= 6, "{gone:?}");
     let ann = crate::fixture::id("ann");

@@ -1,6 +1,6 @@
 //! The tokens of a store, as all its nodes know them.
 //!
-//! They are one note that is replaced by compare-and-set. Every node looks at it again and again, so that a token that is revoked at
+//! They are one document that is replaced by compare-and-set. Every node looks at it again and again, so that a token that is revoked at
 //! one of them ends everywhere within seconds. Leaves out what a token may do ([`super::rights`]).
 
 use crate::access::door::Door;
@@ -8,7 +8,8 @@ use crate::access::token::{
     KnownToken, SecretHash, StoredToken, hash_of, key_of, new_id, new_secret, write_hash,
 };
 use crate::base::options::AccessMode;
-use crate::store::ACCESS_NOTE as NOTE;
+use crate::store::ACCESS_KEY;
+use crate::store::kv::Document;
 use crate::wire::access::TokenWish;
 use actors::Timestamp;
 use actors::serving::options::Clock;
@@ -24,8 +25,6 @@ use tracing::{debug, info};
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// Tokens at most, over ones included: what all nodes read every second stays below half a megabyte.
 const TOKENS_MAX: usize = 1_000;
-/// How often a change is begun anew because somebody else changed something meanwhile.
-const TRIES_MAX: usize = 10;
 /// How long a token that is replaced goes on beside its successor: a working day for every program to take the new one.
 pub const OVERLAP_MS: i64 = 24 * 3_600_000;
 
@@ -49,9 +48,6 @@ pub enum AccessError {
     /// The store did not answer. The same again may make a second token.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// What is stored can't be understood; an operator has to look.
-    #[error("the list of tokens can't be read: {0}")]
-    Unreadable(String),
 }
 
 /// A token that was just made. Nobody can read its secret again.
@@ -78,7 +74,7 @@ pub enum NotGood {
 
 /// What all nodes share.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-struct AccessNote {
+struct TokenList {
     /// Counts the changes.
     version: u64,
     /// Whether whoever reaches a node from elsewhere needs a token. A store from before there were tokens asks for none.
@@ -86,10 +82,10 @@ struct AccessNote {
     tokens: Vec<StoredToken>,
 }
 
-/// The note as a node goes by it.
+/// The tokens as a node applies them.
 #[derive(Default)]
 struct KnownTokens {
-    note: AccessNote,
+    list: TokenList,
     by_key: HashMap<u64, Arc<KnownToken>>,
 }
 
@@ -112,9 +108,9 @@ impl TokenBook {
     /// Reads the tokens. A store without any playbook has never served anybody, and asks for tokens from the first day.
     ///
     /// # Errors
-    /// [`AccessError::Store`], [`AccessError::Unreadable`].
+    /// [`AccessError::Store`].
     pub async fn begin(&self) -> Result<(), AccessError> {
-        let is_new = self.store.note(NOTE).await?.is_none() && self.store.playbooks().await?.is_empty();
+        let is_new = self.document().get().await?.is_none() && self.store.playbooks().await?.is_empty();
         match is_new || self.mode == AccessMode::Tokens {
             true => self.close().await,
             false => self.look().await,
@@ -124,7 +120,7 @@ impl TokenBook {
     /// Who may come without a token.
     #[must_use]
     pub fn door(&self) -> Door {
-        Door::of(self.mode, self.known().note.is_closed, self.is_loopback)
+        Door::of(self.mode, self.known().list.is_closed, self.is_loopback)
     }
 
     /// What an operator should know of the door; `None`: nothing.
@@ -145,8 +141,7 @@ impl TokenBook {
 
     /// Reads the tokens and goes by them.
     async fn look(&self) -> Result<(), AccessError> {
-        let note = read(self.store.note(NOTE).await?.as_deref())?;
-        self.go_by(note);
+        self.go_by(self.document().get_or_default().await?);
         self.end_those_over();
         Ok(())
     }
@@ -181,14 +176,14 @@ impl TokenBook {
             let known = known.by_key.values().find(|known| known.stored.id == token.id);
             known.and_then(|known| known.used_at())
         };
-        Ok(known.note.tokens.iter().map(|token| (token.clone(), used_at(token))).collect())
+        Ok(known.list.tokens.iter().map(|token| (token.clone(), used_at(token))).collect())
     }
 
     /// Whether somebody can hand out tokens.
     #[must_use]
     pub fn has_admin(&self) -> bool {
         let now = (self.clock)();
-        self.known().note.tokens.iter().any(|token| token.is_good_admin(now))
+        self.known().list.tokens.iter().any(|token| token.is_good_admin(now))
     }
 
     /// Makes a token.
@@ -198,7 +193,7 @@ impl TokenBook {
     pub async fn create(&self, wish: TokenWish, by: &str) -> Result<NewToken, AccessError> {
         let secret = new_secret().map_err(AccessError::NoChance)?;
         let stored = self.stored_token(wish, by, &hash_of(&secret))?;
-        self.change(|note, now| note.add(stored.clone(), now)).await?;
+        self.change(&mut |list, now| list.add(stored.clone(), now)).await?;
         info!(token = stored.id, role = stored.role, "made a token");
         Ok(NewToken { stored, secret })
     }
@@ -212,22 +207,22 @@ impl TokenBook {
         self.look().await?;
         let now = (self.clock)();
         let found =
-            self.known().note.tokens.iter().find(|token| token.id == id && token.is_good(now)).cloned();
+            self.known().list.tokens.iter().find(|token| token.id == id && token.is_good(now)).cloned();
         let old = found.ok_or_else(|| AccessError::Unknown(id.to_owned()))?;
         let StoredToken { name, role, channels, team, rate, .. } = old;
         let expires_at = old.expires_at.map(|end| now.plus_ms(end.since_ms(old.created_at)));
         let secret = new_secret().map_err(AccessError::NoChance)?;
         let wish = TokenWish { name, role, channels, team, rate, expires_at };
         let stored = self.stored_token(wish, by, &hash_of(&secret))?;
-        let change = |note: &mut AccessNote, now: Timestamp| {
-            note.add(stored.clone(), now)?;
+        let mut change = |list: &mut TokenList, now: Timestamp| {
+            list.add(stored.clone(), now)?;
             let end = now.plus_ms(OVERLAP_MS);
-            for old in note.tokens.iter_mut().filter(|token| token.id == id) {
+            for old in list.tokens.iter_mut().filter(|token| token.id == id) {
                 old.expires_at = Some(old.expires_at.map_or(end, |before| before.min(end)));
             }
             Ok(())
         };
-        self.change(change).await?;
+        self.change(&mut change).await?;
         info!(token = stored.id, replaced = id, "made a token in the place of another");
         Ok(NewToken { stored, secret })
     }
@@ -255,10 +250,10 @@ impl TokenBook {
     /// [`AccessError::Unknown`], [`AccessError::LastAdmin`], those of the store.
     pub async fn revoke(&self, id: &str) -> Result<StoredToken, AccessError> {
         let mut revoked = None;
-        let change = |note: &mut AccessNote, now: Timestamp| {
+        let mut change = |list: &mut TokenList, now: Timestamp| {
             let is_other_admin = |token: &StoredToken| token.id != id && token.is_good_admin(now);
-            let has_other_admin = note.tokens.iter().any(is_other_admin);
-            let found = note.tokens.iter_mut().find(|token| token.id == id);
+            let has_other_admin = list.tokens.iter().any(is_other_admin);
+            let found = list.tokens.iter_mut().find(|token| token.id == id);
             let token = found.ok_or_else(|| AccessError::Unknown(id.to_owned()))?;
             if token.is_good_admin(now) && !has_other_admin {
                 return Err(AccessError::LastAdmin(id.to_owned()));
@@ -267,7 +262,7 @@ impl TokenBook {
             revoked = Some(token.clone());
             Ok(())
         };
-        self.change(change).await?;
+        self.change(&mut change).await?;
         info!(token = id, "revoked a token");
         revoked.ok_or_else(|| AccessError::Unknown(id.to_owned()))
     }
@@ -277,8 +272,8 @@ impl TokenBook {
     /// # Errors
     /// Those of the store.
     pub async fn close(&self) -> Result<(), AccessError> {
-        self.change(|note, _| {
-            note.is_closed = true;
+        self.change(&mut |list, _| {
+            list.is_closed = true;
             Ok(())
         })
         .await
@@ -297,56 +292,45 @@ impl TokenBook {
         let wish = TokenWish { name, role, channels: None, team: None, rate: None, expires_at: None };
         let stored = self.stored_token(wish, "the start of a node", &hash)?;
         let mut is_good = false;
-        let change = |note: &mut AccessNote, now: Timestamp| {
-            let known = note.tokens.iter().find(|token| token.hash == stored.hash);
+        let mut change = |list: &mut TokenList, now: Timestamp| {
+            let known = list.tokens.iter().find(|token| token.hash == stored.hash);
             is_good = match known {
                 Some(known) => known.is_good_admin(now),
-                None => !(only_first && note.tokens.iter().any(|token| token.is_good_admin(now))),
+                None => !(only_first && list.tokens.iter().any(|token| token.is_good_admin(now))),
             };
             match known.is_none() && is_good {
-                true => note.add(stored.clone(), now),
+                true => list.add(stored.clone(), now),
                 false => Ok(()),
             }
         };
-        self.change(change).await?;
+        self.change(&mut change).await?;
         Ok(is_good)
     }
 
     /// `edit` may be asked several times.
     async fn change(
         &self,
-        mut edit: impl FnMut(&mut AccessNote, Timestamp) -> Result<(), AccessError>,
+        edit: &mut (dyn FnMut(&mut TokenList, Timestamp) -> Result<(), AccessError> + Send),
     ) -> Result<(), AccessError> {
-        for _ in 0..TRIES_MAX {
-            let stored = self.store.note(NOTE).await?;
-            let before = read(stored.as_deref())?;
-            let mut after = before.clone();
-            edit(&mut after, (self.clock)())?;
-            if after == before {
-                self.go_by(after);
-                return Ok(());
-            }
-            after.version += 1;
-            let text =
-                serde_json::to_string(&after).map_err(|error| AccessError::Unreadable(error.to_string()))?;
-            match self.store.replace_note(NOTE, stored.as_deref(), &text).await {
-                Ok(true) => {
-                    self.go_by(after);
-                    self.end_those_over();
-                    return Ok(());
-                }
-                // Read again: that tells what there is now.
-                Ok(false) | Err(StoreError::MaybeApplied(_)) => {}
-                Err(error) => return Err(error.into()),
-            }
-        }
-        Err(StoreError::Unavailable("other nodes keep changing tokens at this moment".into()).into())
+        let change = |tokens: &mut TokenList| {
+            let before = tokens.clone();
+            edit(tokens, (self.clock)())?;
+            tokens.version += u64::from(*tokens != before);
+            Ok::<_, AccessError>(tokens.clone())
+        };
+        self.go_by(self.document().try_update(change).await?);
+        self.end_those_over();
+        Ok(())
+    }
+
+    fn document(&self) -> Document<'_, TokenList> {
+        Document::new(&*self.store, ACCESS_KEY)
     }
 
     /// What was read earlier and arrives later changes nothing.
-    fn go_by(&self, note: AccessNote) {
+    fn go_by(&self, list: TokenList) {
         let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
-        if note.version <= known.note.version {
+        if list.version <= known.list.version {
             return;
         }
         let before: HashMap<&str, &Arc<KnownToken>> =
@@ -355,9 +339,9 @@ impl TokenBook {
             KnownToken::of(stored.clone(), before.get(&*stored.id).map(|known| &***known)).map(Arc::new)
         };
         let by_key: HashMap<u64, Arc<KnownToken>> =
-            note.tokens.iter().filter_map(token).map(|token| (token.key(), token)).collect();
+            list.tokens.iter().filter_map(token).map(|token| (token.key(), token)).collect();
         known.by_key.iter().filter(|(key, _)| !by_key.contains_key(key)).for_each(|(_, gone)| gone.end());
-        *known = Arc::new(KnownTokens { note, by_key });
+        *known = Arc::new(KnownTokens { list, by_key });
     }
 
     /// What is under way by a token that is over ends.
@@ -371,12 +355,8 @@ impl TokenBook {
     }
 }
 
-impl AccessNote {
+impl TokenList {
     fn add(&mut self, token: StoredToken, now: Timestamp) -> Result<(), AccessError> {
-        // Begun anew after a write that nobody confirmed.
-        if self.tokens.iter().any(|known| known.id == token.id) {
-            return Ok(());
-        }
         if self.tokens.len() >= TOKENS_MAX {
             let over = self.tokens.iter().position(|known| !known.is_good(now));
             self.tokens.remove(over.ok_or(AccessError::TooMany)?);
@@ -384,11 +364,6 @@ impl AccessNote {
         self.tokens.push(token);
         Ok(())
     }
-}
-
-fn read(note: Option<&str>) -> Result<AccessNote, AccessError> {
-    let note = note.map_or(Ok(AccessNote::default()), serde_json::from_str);
-    note.map_err(|error| AccessError::Unreadable(error.to_string()))
 }
 
 #[cfg(test)]
@@ -437,8 +412,8 @@ mod tests {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
         let made =
             open(&store, AccessMode::Auto, true).await.create(wish("admin"), "ann").await.expect("made");
-        let note = store.note(NOTE).await.expect("read").expect("a note");
-        assert!(note.contains(&made.stored.id) && !note.contains(&made.secret));
+        let list = store.value(ACCESS_KEY).await.expect("read").expect("a list");
+        assert!(list.contains(&made.stored.id) && !list.contains(&made.secret));
     }
 
     #[tokio::test]
@@ -484,7 +459,7 @@ mod tests {
         let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
         let book = open(&(Arc::clone(&store) as Arc<dyn Store>), AccessMode::Auto, true).await;
         for fault in [Fault::ApplyThenUnknown, Fault::SkipThenUnknown] {
-            store.queue(Operation::ReplaceNote, fault);
+            store.queue(Operation::WriteRecord, fault);
             let made = book.create(wish("ingest"), "ann").await.expect("made");
             assert!(book.check(&made.secret).is_ok());
         }

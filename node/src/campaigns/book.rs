@@ -1,13 +1,12 @@
-//! All runs of a store: a note for each, and a list of their names. Notes are replaced by compare-and-set, so that whoever changes a
-//! run changes what the others see.
+//! The registry of campaign runs: a document for each, and one that lists their names.
 
 use super::run::{CampaignRun, RunPace, RunState};
-use serde::de::DeserializeOwned;
+use crate::store::kv::Document;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use storage::{Store, StoreError};
 
-/// The note with the names of all runs.
+/// The key of the list with the names of all runs.
 const LIST: &str = "campaigns";
 /// Runs that are not over, at most: each is looked after by some node all the time.
 pub const OPEN_MAX: usize = 64;
@@ -15,8 +14,6 @@ pub const OPEN_MAX: usize = 64;
 const LISTED_MAX: usize = 200;
 /// Customers named of those whom a run could not decide for.
 pub const REJECTS_MAX: usize = 1_000;
-/// How often a change is begun anew because somebody else changed the same meanwhile.
-const TRIES_MAX: usize = 50;
 
 /// Why a run was not read or changed.
 #[derive(Debug, thiserror::Error)]
@@ -36,9 +33,6 @@ pub enum RunError {
     /// The store did not answer. The same again does no harm.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// What is stored can't be understood; an operator has to look.
-    #[error("the stored run can't be read: {0}")]
-    Unreadable(String),
 }
 
 /// A run in the list.
@@ -75,20 +69,19 @@ impl RunBook {
     /// A run.
     ///
     /// # Errors
-    /// [`RunError::Unknown`], [`RunError::Store`], [`RunError::Unreadable`].
+    /// [`RunError::Unknown`], [`RunError::Store`].
     pub async fn get(&self, run: &str) -> Result<CampaignRun, RunError> {
-        let found: Option<CampaignRun> = self.read(&note_of(run)).await?;
-        found.ok_or_else(|| RunError::Unknown(run.to_owned()))
+        self.run(run).get().await?.ok_or_else(|| RunError::Unknown(run.to_owned()))
     }
 
     /// All runs, the newest first.
     ///
     /// # Errors
-    /// [`RunError::Store`], [`RunError::Unreadable`].
+    /// [`RunError::Store`].
     pub async fn all(&self) -> Result<Vec<CampaignRun>, RunError> {
         let mut runs = Vec::new();
         for listed in self.list().await?.iter().rev() {
-            runs.extend(self.read::<CampaignRun>(&note_of(&listed.run)).await?);
+            runs.extend(self.run(&listed.run).get().await?);
         }
         Ok(runs)
     }
@@ -96,7 +89,7 @@ impl RunBook {
     /// Names of the runs that somebody has to look after.
     ///
     /// # Errors
-    /// [`RunError::Store`], [`RunError::Unreadable`].
+    /// [`RunError::Store`].
     pub async fn open(&self) -> Result<Vec<String>, RunError> {
         Ok(self.list().await?.into_iter().filter(|one| !one.is_over).map(|one| one.run).collect())
     }
@@ -105,43 +98,47 @@ impl RunBook {
     /// over stays as it is.
     ///
     /// # Errors
-    /// [`RunError::Taken`], [`RunError::TooMany`], [`RunError::Store`], [`RunError::Unreadable`].
+    /// [`RunError::Taken`], [`RunError::TooMany`], [`RunError::Store`].
     pub async fn begin(&self, wanted: CampaignRun, pace: &RunPace) -> Result<CampaignRun, RunError> {
         let name = wanted.run.clone();
-        let known = self.read::<CampaignRun>(&note_of(&name)).await?;
+        let known = self.run(&name).get().await?;
         let open = self.open().await?;
         if known.is_none() && open.len() >= OPEN_MAX {
             return Err(RunError::TooMany);
         }
-        let edit = |known: Option<CampaignRun>| match known {
-            None => Ok(wanted.clone()),
-            Some(known) if known.question != wanted.question => Err(RunError::Taken(name.clone())),
-            Some(known) if known.state == RunState::Ended => Ok(known),
-            Some(known) => Ok(known.at_pace(pace.clone(), wanted.created_at)),
+        let edit = |stored: &mut Option<CampaignRun>| {
+            let begun = match stored.take() {
+                None => wanted.clone(),
+                Some(known) if known.question != wanted.question => {
+                    return Err(RunError::Taken(name.clone()));
+                }
+                Some(known) if known.state == RunState::Ended => known,
+                Some(known) => known.at_pace(pace.clone(), wanted.created_at),
+            };
+            Ok(stored.insert(begun).clone())
         };
-        let begun = self.change_note(&note_of(&name), edit).await?;
-        // Also after a crash between the two notes: whoever begins the run again finds it missing in the list.
-        self.note_listed(&name, begun.state == RunState::Ended).await?;
+        let begun = self.run(&name).update_option(edit).await?;
+        // Also after a crash between the two writes: whoever begins the run again finds it missing in the list.
+        self.set_listed(&name, begun.state == RunState::Ended).await?;
         Ok(begun)
     }
 
     /// Changes a run; `edit` may be asked several times.
     ///
     /// # Errors
-    /// Those of `edit`, [`RunError::Unknown`], [`RunError::Store`], [`RunError::Unreadable`].
+    /// Those of `edit`, [`RunError::Unknown`], [`RunError::Store`].
     pub async fn change(
         &self,
         run: &str,
-        edit: impl Fn(&mut CampaignRun) -> Result<(), RunError>,
+        edit: impl Fn(&mut CampaignRun) -> Result<(), RunError> + Sync,
     ) -> Result<CampaignRun, RunError> {
-        let changed = |known: Option<CampaignRun>| {
-            let mut known = known.ok_or_else(|| RunError::Unknown(run.to_owned()))?;
-            edit(&mut known)?;
-            Ok(known)
+        let change = |stored: &mut Option<CampaignRun>| {
+            let known = stored.as_mut().ok_or_else(|| RunError::Unknown(run.to_owned()))?;
+            edit(known).map(|()| known.clone())
         };
-        let changed = self.change_note(&note_of(run), changed).await?;
+        let changed = self.run(run).update_option(change).await?;
         if changed.state == RunState::Ended {
-            self.note_listed(run, true).await?;
+            self.set_listed(run, true).await?;
         }
         Ok(changed)
     }
@@ -149,42 +146,36 @@ impl RunBook {
     /// Customers for whom nothing was decided, as many as are named.
     ///
     /// # Errors
-    /// [`RunError::Store`], [`RunError::Unreadable`].
+    /// [`RunError::Store`].
     pub async fn rejects(&self, run: &str) -> Result<Vec<RejectedCustomer>, RunError> {
-        Ok(self.read(&rejects_of(run)).await?.unwrap_or_default())
+        Ok(Document::new(&*self.0, &rejects_of(run)).get_or_default().await?)
     }
 
     /// Names more of them. One who is named already is not named twice.
     ///
     /// # Errors
-    /// [`RunError::Store`], [`RunError::Unreadable`].
+    /// [`RunError::Store`].
     pub async fn reject(&self, run: &str, more: &[RejectedCustomer]) -> Result<(), RunError> {
         if more.is_empty() {
             return Ok(());
         }
-        let edit = |known: Option<Vec<RejectedCustomer>>| {
-            let mut known = known.unwrap_or_default();
+        let edit = |known: &mut Vec<RejectedCustomer>| {
             for one in more {
                 if known.len() < REJECTS_MAX && !known.contains(one) {
                     known.push(one.clone());
                 }
             }
-            Ok(known)
         };
-        self.change_note(&rejects_of(run), edit).await.map(drop)
+        Ok(Document::new(&*self.0, &rejects_of(run)).update(edit).await?)
     }
 
     async fn list(&self) -> Result<Vec<ListedRun>, RunError> {
-        Ok(self.read(LIST).await?.unwrap_or_default())
+        Ok(Document::new(&*self.0, LIST).get_or_default().await?)
     }
 
-    async fn note_listed(&self, run: &str, is_over: bool) -> Result<(), RunError> {
+    async fn set_listed(&self, run: &str, is_over: bool) -> Result<(), RunError> {
         let listed = ListedRun { run: run.to_owned(), is_over };
-        if self.list().await?.contains(&listed) {
-            return Ok(());
-        }
-        let edit = |known: Option<Vec<ListedRun>>| {
-            let mut known = known.unwrap_or_default();
+        let edit = |known: &mut Vec<ListedRun>| {
             match known.iter_mut().find(|one| one.run == run) {
                 Some(known) => known.is_over = is_over,
                 None => known.push(listed.clone()),
@@ -195,47 +186,17 @@ impl RunBook {
                 spare -= usize::from(is_forgotten);
                 !is_forgotten
             });
-            Ok(known)
         };
-        self.change_note(LIST, edit).await.map(drop)
+        Ok(Document::new(&*self.0, LIST).update(edit).await?)
     }
 
-    async fn read<T: DeserializeOwned>(&self, note: &str) -> Result<Option<T>, RunError> {
-        read(self.0.note(note).await?.as_deref())
+    fn run(&self, run: &str) -> Document<'_, CampaignRun> {
+        Document::new(&*self.0, &format!("campaign:{run}"))
     }
-
-    async fn change_note<T: DeserializeOwned + Serialize + PartialEq + Clone>(
-        &self,
-        note: &str,
-        edit: impl Fn(Option<T>) -> Result<T, RunError>,
-    ) -> Result<T, RunError> {
-        for _ in 0..TRIES_MAX {
-            let before = self.0.note(note).await?;
-            let known: Option<T> = read(before.as_deref())?;
-            let after = edit(known.clone())?;
-            if known.as_ref() == Some(&after) {
-                return Ok(after);
-            }
-            let text =
-                serde_json::to_string(&after).map_err(|error| RunError::Unreadable(error.to_string()))?;
-            if self.0.replace_note(note, before.as_deref(), &text).await? {
-                return Ok(after);
-            }
-        }
-        Err(StoreError::Unavailable(format!("others keep changing {note}")).into())
-    }
-}
-
-fn note_of(run: &str) -> String {
-    format!("campaign:{run}")
 }
 
 fn rejects_of(run: &str) -> String {
     format!("campaign rejects:{run}")
-}
-
-fn read<T: DeserializeOwned>(text: Option<&str>) -> Result<Option<T>, RunError> {
-    text.map(serde_json::from_str).transpose().map_err(|error| RunError::Unreadable(error.to_string()))
 }
 
 #[cfg(test)]

@@ -6,10 +6,11 @@
 
 use crate::base::metrics;
 use crate::facts::delivery::{Delivery, FactLine, FeedAttempt, PostForm};
-use crate::facts::feed_state::{FeedState, FeedTrouble, reader_name};
+use crate::facts::feed_state::{self, FeedState, FeedTrouble};
 use crate::facts::hubs::Hub;
 use crate::facts::reader::{FactReadError, FactReader};
 use crate::gateway::transport::Transport;
+use crate::store::kv::{Document, Revision};
 use crate::wire::fact::{FactPosition, WantedFacts};
 use actors::base::timestamp::Timestamp;
 use actors::playbook::{Destination, Feed};
@@ -95,12 +96,11 @@ impl FeedSender {
     }
 
     async fn send_from_stored(&self, pause: &mut GrowingPause) -> Result<Infallible, Interruption> {
-        let text = self.store.note(&reader_name(&self.feed.id)).await?;
-        let state = FeedState::read(text.as_deref());
+        let (state, revision) = self.document().read().await?;
         let mut run = FeedRun {
             sender: self,
             reader: self.reader(None),
-            known: KnownState { text, state },
+            known: KnownState { revision, state: state.unwrap_or_default() },
             batch: Vec::new(),
             facts_max: FACTS_MAX,
             attempts: 0,
@@ -112,6 +112,10 @@ impl FeedSender {
             Err(Interruption::Stopped(error)) => run.stand_still(error).await,
             ended => ended,
         }
+    }
+
+    fn document(&self) -> Document<'_, FeedState> {
+        feed_state::document(&*self.store, &self.feed.id)
     }
 
     fn reader(&self, position: Option<FactPosition>) -> FactReader {
@@ -132,7 +136,7 @@ impl FeedSender {
 
 /// The state as this node has read or written it last.
 struct KnownState {
-    text: Option<String>,
+    revision: Revision,
     state: FeedState,
 }
 
@@ -196,6 +200,7 @@ impl FeedRun<'_> {
 
     fn begin_at_stored(&mut self) -> Result<(), Interruption> {
         let position = self.known.state.position().map_err(Interruption::Stopped)?;
+        let position = self.sender.hub.as_ref().map_or(position, |hub| hub.resume_at(position));
         (self.reader, self.batch) = (self.sender.reader(position), Vec::new());
         Ok(())
     }
@@ -261,16 +266,9 @@ impl FeedRun<'_> {
 
     /// Keeps a state. Tries until the store answers: to send the facts once more would help nobody.
     async fn keep(&mut self, state: FeedState) -> Result<(), Interruption> {
-        let (name, text) = (reader_name(&self.sender.feed.id), state.text());
         let mut pause = self.sender.pause();
-        while self.known.text.as_ref() != Some(&text) {
-            let store = &*self.sender.store;
-            let moved = match store.replace_note(&name, self.known.text.as_deref(), &text).await {
-                // An earlier try may have done it, and its answer was lost.
-                Ok(false) => store.note(&name).await.map(|now| now.as_ref() == Some(&text)),
-                moved => moved,
-            };
-            match moved {
+        loop {
+            match self.sender.document().replace(&mut self.known.revision, &state).await {
                 Ok(true) => break,
                 Ok(false) => return Err(Interruption::Moved),
                 Err(error) => {
@@ -279,7 +277,7 @@ impl FeedRun<'_> {
                 }
             }
         }
-        self.known = KnownState { text: Some(text), state };
+        self.known.state = state;
         Ok(())
     }
 
@@ -328,8 +326,8 @@ impl FeedRun<'_> {
     }
 
     async fn check_unmoved(&self) -> Result<(), Interruption> {
-        let now = self.sender.store.note(&reader_name(&self.sender.feed.id)).await?;
-        if now == self.known.text { Ok(()) } else { Err(Interruption::Moved) }
+        let (_, now) = self.sender.document().read().await?;
+        if now == self.known.revision { Ok(()) } else { Err(Interruption::Moved) }
     }
 
     fn note_waiting(&self) {

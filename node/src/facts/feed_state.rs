@@ -3,11 +3,13 @@
 //! Both stand in one text, which is changed by compare-and-set. So every node can tell how a feed is, whoever sends it back is noticed
 //! by the node that sends, and of two nodes that send at once only one moves the position.
 
+use crate::store::kv::Document;
 use crate::wire::fact::FactPosition;
 use actors::base::customer_id::CustomerId;
 use actors::base::timestamp::Timestamp;
 use cluster::{Handle, Route};
 use serde::{Deserialize, Serialize};
+use storage::key_value::UPDATE_ATTEMPTS_MAX;
 use storage::{Store, StoreError};
 
 /// What is known of a feed.
@@ -60,23 +62,12 @@ impl FeedState {
         let read = self.after.as_deref().map(FactPosition::read_text).transpose();
         read.map_err(|_| format!("the stored position {:?} can't be read", self.after))
     }
+}
 
-    /// As it is stored.
-    #[must_use]
-    pub fn text(&self) -> String {
-        serde_json::to_string(self).unwrap_or_default()
-    }
-
-    /// What [`text`](Self::text) wrote. Anything else is a trouble that a replay ends.
-    #[must_use]
-    pub fn read(text: Option<&str>) -> Self {
-        let Some(text) = text else { return FeedState::default() };
-        serde_json::from_str(text).unwrap_or_else(|error| {
-            let error = format!("the stored state can't be read: {error}");
-            let trouble = FeedTrouble { error, since_ms: 0, is_stopped: true };
-            FeedState { after: Some(text.to_owned()), trouble: Some(trouble), replays: None }
-        })
-    }
+/// The stored state of a feed.
+#[must_use]
+pub fn document<'a>(store: &'a dyn Store, feed: &str) -> Document<'a, FeedState> {
+    Document::new(store, &reader_name(feed))
 }
 
 /// Under which name the store keeps a feed's state.
@@ -91,9 +82,6 @@ pub fn owner(feed: &str, ownership: &Handle) -> Route {
     ownership.route(CustomerId::hash_of(&reader_name(feed)))
 }
 
-/// Tries to send a feed back, or on, against a node that moves it meanwhile.
-const REPLAY_TRIES_MAX: usize = 50;
-
 /// Has a feed go on from another position. Whether it does: a feed that moves without a pause may be missed every time.
 ///
 /// # Errors
@@ -103,61 +91,48 @@ pub async fn replay(
     feed: &str,
     position: Option<FactPosition>,
 ) -> Result<bool, StoreError> {
-    let name = reader_name(feed);
-    for _ in 0..REPLAY_TRIES_MAX {
-        let stored = store.note(&name).await?;
-        let replays = FeedState::read(stored.as_deref()).replays.unwrap_or(0).wrapping_add(1);
-        let text = FeedState { replays: Some(replays), ..FeedState::after(position) }.text();
-        if store.replace_note(&name, stored.as_deref(), &text).await? {
-            return Ok(true);
-        }
+    let mut attempts = 0;
+    let replay = |state: &mut FeedState| {
+        attempts += 1;
+        *state = FeedState {
+            replays: Some(state.replays.unwrap_or(0).wrapping_add(1)),
+            ..FeedState::after(position)
+        };
+    };
+    match document(store, feed).update(replay).await {
+        Err(StoreError::Unavailable(_)) if attempts == UPDATE_ATTEMPTS_MAX => Ok(false),
+        replayed => replayed.map(|()| true),
     }
-    Ok(false)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use storage::NoteStore;
-    use storage::memory::Memory;
-
-    #[test]
-    fn a_state_is_read_as_it_was_written_and_damage_stops_the_feed() {
-        let trouble = FeedTrouble { error: "no".into(), since_ms: 7, is_stopped: true };
-        let position = FactPosition::default().text();
-        for state in [
-            FeedState::default(),
-            FeedState { after: Some(position.clone()), trouble: None, replays: Some(2) },
-            FeedState { after: Some(position), trouble: Some(trouble), replays: None },
-        ] {
-            assert_eq!(FeedState::read(Some(&state.text())), state);
-            assert!(state.position().is_ok());
-        }
-        assert_eq!(FeedState::read(None), FeedState::default());
-        let damaged = FeedState::read(Some("17"));
-        assert!(damaged.trouble.is_some_and(|trouble| trouble.is_stopped));
-    }
+    use storage::{KeyValueStore, Memory};
 
     #[tokio::test]
-    async fn a_replay_ends_a_trouble() {
+    async fn a_replay_ends_a_failure_but_overwrites_no_unreadable_state() {
         let store = Memory::default();
-        let trouble = Some(FeedTrouble { is_stopped: true, ..FeedTrouble::default() });
-        let stopped = FeedState { after: None, trouble, replays: None }.text();
-        assert!(store.replace_note("feed:dwh", None, &stopped).await.expect("a store"));
-        assert!(replay(&store, "dwh", Some(FactPosition::default())).await.expect("a store"));
-        let now = store.note("feed:dwh").await.expect("a store");
-        let now = FeedState::read(now.as_deref());
+        let stopped = r#"{"trouble":{"error":"no","since_ms":7,"is_stopped":true}}"#;
+        store.compare_and_set("feed:dwh", None, stopped).await.unwrap();
+        assert!(document(&store, "dwh").get_or_default().await.unwrap().trouble.unwrap().is_stopped);
+        assert_eq!(replay(&store, "dwh", Some(FactPosition::default())).await, Ok(true));
+        let now = document(&store, "dwh").get_or_default().await.unwrap();
         assert_eq!((now.position(), now.trouble), (Ok(Some(FactPosition::default())), None));
+
+        store.compare_and_set("feed:crm", None, "17").await.unwrap();
+        assert!(matches!(replay(&store, "crm", None).await, Err(StoreError::Corrupt(_))));
+        assert_eq!(store.value("feed:crm").await.unwrap().as_deref(), Some("17"));
     }
 
     #[tokio::test]
     async fn a_sender_can_not_keep_its_position_over_a_replay_to_the_stored_one() {
         let store = Memory::default();
         for _ in 0..3 {
-            let known = store.note("feed:dwh").await.expect("a store");
-            assert!(replay(&store, "dwh", None).await.expect("a store"));
-            let next = FeedState::after(Some(FactPosition::default())).text();
-            assert!(!store.replace_note("feed:dwh", known.as_deref(), &next).await.expect("a store"));
+            let (_, mut known) = document(&store, "dwh").read().await.unwrap();
+            assert_eq!(replay(&store, "dwh", None).await, Ok(true));
+            let next = FeedState::after(Some(FactPosition::default()));
+            assert_eq!(document(&store, "dwh").replace(&mut known, &next).await, Ok(false));
         }
     }
 }

@@ -1,12 +1,11 @@
 //! Hubs: addresses of clients of the TM Forum's APIs that want to be told of what happens.
 //!
 //! To the sender of facts a hub is a feed, which a request has made and not the playbook: it gets a notification for each fact, from its
-//! beginning on. All nodes share the list, which is a note of the store. Leaves out who may have one.
+//! beginning on. All nodes share the list, which is a document of the store. Leaves out who may have one.
 
 use crate::facts::delivery::FactLine;
-use crate::facts::feed_state::replay;
 use crate::facts::notices;
-use crate::store::note_list;
+use crate::store::kv::Document;
 use crate::wire::fact::{FactAnswer, FactPosition};
 use crate::wire::time::Time;
 use actors::base::timestamp::Timestamp;
@@ -18,9 +17,7 @@ use storage::{FactPlace, Store, StoreError};
 
 /// Each is a sender with a thread now and then, on one of the nodes.
 pub const HUBS_MAX: usize = 32;
-const NOTE: &str = "tmf-hubs";
-/// How often the list is written anew when others were faster.
-const TRIES: usize = 50;
+const KEY: &str = "tmf-hubs";
 /// How long a client may take for a notification.
 const TIMEOUT_MS: i64 = 5_000;
 const RETRY_FIRST_MS: i64 = 1_000;
@@ -64,6 +61,9 @@ pub struct Hub {
     pub callback: String,
     /// Scheme and host under which its client knows the node.
     pub origin: String,
+    /// When it was registered: it gets no earlier facts. `None` for hubs of earlier releases, which set the feed's position instead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since: Option<Timestamp>,
 }
 
 /// The names of the events that an API tells; none: there is no such API.
@@ -79,7 +79,7 @@ pub fn event_types(api: &str) -> Vec<String> {
 /// # Errors
 /// Those of the store.
 pub async fn all(store: &dyn Store) -> Result<Vec<Hub>, StoreError> {
-    Ok(read(store.note(NOTE).await?.as_deref()))
+    Document::new(store, KEY).get_or_default().await
 }
 
 /// Adds a hub that is told of what happens from now on. `None`: there are too many. Its slot is found here.
@@ -87,21 +87,12 @@ pub async fn all(store: &dyn Store) -> Result<Vec<Hub>, StoreError> {
 /// # Errors
 /// Those of the store.
 pub async fn add(store: &dyn Store, hub: Hub, now: Timestamp) -> Result<Option<Hub>, StoreError> {
-    for _ in 0..TRIES {
-        let text = store.note(NOTE).await?;
-        let mut hubs = read(text.as_deref());
-        let Some(slot) = (0..HUBS_MAX).find(|slot| hubs.iter().all(|hub| hub.slot != *slot)) else {
-            return Ok(None);
-        };
-        let hub = Hub { slot, ..hub.clone() };
-        let begin = FactPosition::behind(FactPlace { at_us: now.ms() * 1_000, log: 0 });
-        replay(store, &hub.feed().id, Some(begin)).await?;
-        hubs.push(hub.clone());
-        if replace(store, text.as_deref(), &hubs).await? {
-            return Ok(Some(hub));
-        }
-    }
-    Ok(None)
+    let add = |hubs: &mut Vec<Hub>| {
+        let slot = (0..HUBS_MAX).find(|slot| hubs.iter().all(|hub| hub.slot != *slot))?;
+        hubs.push(Hub { slot, since: Some(now), ..hub.clone() });
+        hubs.last().cloned()
+    };
+    Document::new(store, KEY).update(add).await
 }
 
 /// Ends a hub. Whether there was one.
@@ -112,19 +103,18 @@ pub async fn remove(store: &dyn Store, api: &str, id: &str) -> Result<bool, Stor
     let take = |hubs: &mut Vec<Hub>| {
         hubs.iter().position(|hub| hub.id == id && hub.api == api).map(|place| hubs.remove(place))
     };
-    let Some(hub) = note_list::change(store, NOTE, take).await? else { return Ok(false) };
+    let Some(hub) = Document::new(store, KEY).update(take).await? else { return Ok(false) };
     notices::remove(store, &hub, |notice| notice.hub == id).await.map(|()| true)
 }
 
-fn read(text: Option<&str>) -> Vec<Hub> {
-    text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
-}
-
-async fn replace(store: &dyn Store, from: Option<&str>, hubs: &[Hub]) -> Result<bool, StoreError> {
-    store.replace_note(NOTE, from, &serde_json::to_string(hubs).unwrap_or_default()).await
-}
-
 impl Hub {
+    /// Where its feed resumes. The stored position may be that of an earlier hub in the same slot.
+    #[must_use]
+    pub fn resume_at(&self, stored: Option<FactPosition>) -> Option<FactPosition> {
+        let since = self.since.map(|since| FactPlace { at_us: since.ms() * 1_000, log: 0 });
+        if since > stored.map(FactPosition::after) { since.map(FactPosition::behind) } else { stored }
+    }
+
     /// The same to the sender of facts.
     #[must_use]
     pub fn feed(&self) -> Feed {
@@ -209,4 +199,36 @@ pub fn message_state(state: &str) -> &'static str {
 pub fn percent_encoded(text: &str) -> String {
     const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
     utf8_percent_encode(text, RESERVED).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use storage::{KeyValueStore, Memory};
+
+    fn hub() -> Hub {
+        let released =
+            json!({"id": "h", "slot": 0, "api": "a", "event_types": [], "callback": "c", "origin": "o"});
+        serde_json::from_value(released).unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_new_hub_gets_no_facts_from_before_its_registration() {
+        let added = add(&Memory::new(), hub(), Timestamp::from_ms(5)).await.unwrap().unwrap();
+        let at = |at_us| Some(FactPosition::behind(FactPlace { at_us, log: 0 }));
+        assert_eq!(
+            [None, at(1), at(9_000)].map(|stored| added.resume_at(stored)),
+            [at(5_000), at(5_000), at(9_000)]
+        );
+        assert_eq!(hub().resume_at(at(1)), at(1));
+    }
+
+    #[tokio::test]
+    async fn an_unreadable_list_of_hubs_is_not_overwritten() {
+        let store = Memory::new();
+        store.compare_and_set(KEY, None, "[{").await.unwrap();
+        assert!(all(&store).await.is_err() && remove(&store, "a", "h").await.is_err());
+        assert!(add(&store, hub(), Timestamp::from_ms(0)).await.is_err());
+        assert_eq!(store.value(KEY).await.unwrap().as_deref(), Some("[{"));
+    }
 }

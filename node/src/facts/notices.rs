@@ -1,11 +1,11 @@
-//! Notifications of what is no fact, such as a new offering: they wait for their hub in notes of the store, until it has taken them.
+//! Notifications of what is no fact, such as a new offering: they wait for their hub in documents of the store, until it has taken them.
 //!
-//! Those of one resource stand in one note, in their order. A hub that is away for long loses the oldest. Leaves out what they say.
+//! Those of one resource stand in one bucket, in their order. A hub that is away for long loses the oldest. Leaves out what they say.
 
 use crate::facts::delivery::{Delivery, FactLine};
 use crate::facts::feed_sender::FeedSender;
 use crate::facts::hubs::Hub;
-use crate::store::note_list;
+use crate::store::kv::Document;
 use actors::Timestamp;
 use actors::base::customer_id::CustomerId;
 use futures_util::future::try_join_all;
@@ -16,17 +16,17 @@ use storage::{Store, StoreError};
 use tokio::time::sleep;
 use tracing::warn;
 
-/// Notes of one hub: so many requests add to them at once without hindering each other.
-const BOARDS: u64 = 8;
-/// Bytes of the notifications in a note: some 400 of customers or products.
-const BOARD_BYTES_MAX: usize = 128 << 10;
+/// Buckets of one hub: so many requests add to them at once without hindering each other.
+const BUCKETS: u64 = 8;
+/// Bytes of the notifications in a bucket: some 400 of customers or products.
+const BUCKET_BYTES_MAX: usize = 128 << 10;
 /// How often a hub that has everything is looked after.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// A notification that waits.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HubNotice {
-    /// For which hub: a later one has the same notes.
+    /// For which hub: a later one has the same buckets.
     pub hub: String,
     /// The id of the event.
     pub id: String,
@@ -51,12 +51,12 @@ pub async fn add(store: &dyn Store, hub: &Hub, notice: &HubNotice) -> Result<(),
         let mut bytes = 0;
         let last_lost = waiting.iter().rposition(|one| {
             bytes += one.json.len();
-            bytes > BOARD_BYTES_MAX
+            bytes > BUCKET_BYTES_MAX
         });
         last_lost.map(|last| waiting.drain(..=last).count())
     };
-    let name = board(hub, CustomerId::hash_of(&notice.resource) % BOARDS);
-    if let Some(lost) = note_list::change(store, &name, add).await? {
+    let number = CustomerId::hash_of(&notice.resource) % BUCKETS;
+    if let Some(lost) = bucket(store, hub, number).update(add).await? {
         warn!(hub = hub.id, lost, "a hub is too far behind, and loses its oldest notifications");
     }
     Ok(())
@@ -69,10 +69,10 @@ pub async fn add(store: &dyn Store, hub: &Hub, notice: &HubNotice) -> Result<(),
 pub async fn remove(
     store: &dyn Store,
     hub: &Hub,
-    is_meant: impl Fn(&HubNotice) -> bool,
+    is_meant: impl Fn(&HubNotice) -> bool + Sync,
 ) -> Result<(), StoreError> {
     let remove = |waiting: &mut Vec<HubNotice>| waiting.retain(|one| !is_meant(one));
-    try_join_all(boards(hub).iter().map(|name| note_list::change(store, name, remove))).await.map(drop)
+    try_join_all((0..BUCKETS).map(|number| bucket(store, hub, number).update(remove))).await.map(drop)
 }
 
 /// Sends what waits for a hub, until it is dropped.
@@ -94,7 +94,7 @@ pub async fn send(sender: &FeedSender, hub: &Hub) {
 
 async fn send_waiting(sender: &FeedSender, hub: &Hub, attempt: u32) -> Result<(), String> {
     let store = &*sender.store;
-    let read = try_join_all(boards(hub).iter().map(|name| note_list::read::<HubNotice>(store, name))).await;
+    let read = try_join_all((0..BUCKETS).map(|number| bucket(store, hub, number).get_or_default())).await;
     let waiting = read.map_err(|error| error.to_string())?.into_iter().flatten();
     let line = |HubNotice { id, at, resource, json, .. }| FactLine {
         customer: resource,
@@ -118,10 +118,6 @@ async fn send_waiting(sender: &FeedSender, hub: &Hub, attempt: u32) -> Result<()
     }
 }
 
-fn boards(hub: &Hub) -> Vec<String> {
-    (0..BOARDS).map(|number| board(hub, number)).collect()
-}
-
-fn board(hub: &Hub, number: u64) -> String {
-    format!("tmf-notices-{}-{number}", hub.slot)
+fn bucket<'a>(store: &'a dyn Store, hub: &Hub, number: u64) -> Document<'a, Vec<HubNotice>> {
+    Document::new(store, &format!("tmf-notices-{}-{number}", hub.slot))
 }

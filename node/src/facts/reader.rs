@@ -1,9 +1,10 @@
 //! Reads what happened from a position on, for whoever asks and for feeds.
 
+use crate::facts::consumer::{Checkpoint, Consumer};
 use crate::wire::fact::{FactAnswer, FactPosition, WantedFacts, lines_of};
 use actors::base::unreadable::Unreadable;
 use std::sync::Arc;
-use storage::{FactPlace, Store, StoreError};
+use storage::{Store, StoreError};
 
 /// Reads on from where it is.
 pub struct FactReader {
@@ -49,25 +50,19 @@ impl FactReader {
         facts_max: usize,
     ) -> Result<Vec<FactAnswer>, FactReadError> {
         let from = self.position;
-        let page = self.store.facts(from.map(FactPosition::after), turns_max).await?;
-        if page.has_gap {
-            return Err(FactReadError::Expired);
-        }
-        let (mut facts, mut position) = (Vec::new(), from);
-        for turn in &page.turns {
+        let mut consumer = Consumer::new("reader", Checkpoint::at(from.map(FactPosition::after)));
+        let turns = consumer.poll_complete(&*self.store, turns_max).await?.ok_or(FactReadError::Expired)?;
+        let mut facts = Vec::new();
+        for turn in &turns {
             facts.extend(lines_of(turn, from, &self.wanted, facts_max - facts.len())?);
             if facts.len() == facts_max {
                 // Behind the last one, which may stand in the middle of a turn.
                 let last = facts.last().and_then(|last| FactPosition::read_text(&last.position).ok());
-                self.position = last.or(position);
+                self.position = last.or(from);
                 return Ok(facts);
             }
-            position = Some(FactPosition::behind(turn.place));
         }
-        if page.next > FactPlace::default() {
-            position = Some(FactPosition::behind(page.next));
-        }
-        self.position = position;
+        self.position = consumer.checkpoint().place().map(FactPosition::behind);
         Ok(facts)
     }
 }

@@ -1,17 +1,18 @@
 //! The switch that stops sending: which holds there are, agreed on through the store, and followed by every node.
 //!
-//! Holds are one document that is replaced by compare-and-set. They stand in the store that all nodes share and not in the log of the
-//! cluster: a member of an older version has to end at a command that it can't read, and the switch has to work while a
-//! cluster is being upgraded. Leaves out what a held message does ([`actors::command::send_and_retry`]).
+//! Holds are one key-value document. They are in the shared store and not in the Raft log, so that the switch works without a
+//! leader. Leaves out what a held message does ([`actors::command::send_and_retry`]).
 
 use crate::routing::NodeState;
+use crate::store::kv::{Document, Format};
 use actors::base::held_customers::HeldCustomers;
 use actors::base::hold::{HOLDS_MAX, Hold, HoldMarks, Holds};
-use actors::base::unreadable::Unreadable;
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use storage::{Store, StoreError, StoredHolds};
+use storage::key_value::HOLDS_KEY;
+use storage::{Store, StoreError};
 use tokio::time::sleep;
 use tracing::{debug, info};
 
@@ -19,8 +20,6 @@ use tracing::{debug, info};
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// Customers whom a hold can name: 16 million take 128 MB.
 const HELD_CUSTOMERS_MAX: usize = 16_000_000;
-/// How often a change is begun anew because somebody else changed something meanwhile.
-const TRIES_MAX: usize = 10;
 
 /// Why holds were not changed or read.
 #[derive(Debug, thiserror::Error)]
@@ -50,10 +49,28 @@ pub enum HoldError {
     /// The store did not answer. The same again does no harm.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// What is stored can't be understood; an operator has to look.
-    #[error(transparent)]
-    Unreadable(#[from] Unreadable),
 }
+
+/// The document with all holds.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+struct StoredHolds {
+    /// Counts the changes.
+    version: u64,
+    holds: Holds,
+}
+
+/// Format version 1 is what the store's migration makes of the holds of earlier releases: MessagePack in hexadecimal.
+const FORMAT: Format<StoredHolds> = Format {
+    version: 2,
+    encode: Format::JSON.encode,
+    decode: |version, text| match version {
+        1 => {
+            let bytes = hex::decode(text).map_err(|error| error.to_string())?;
+            Ok(StoredHolds { version: 1, holds: Holds::decode(&bytes).map_err(|error| error.to_string())? })
+        }
+        _ => (Format::JSON.decode)(version, text),
+    },
+};
 
 /// The holds of a store, as this node knows them.
 pub struct HoldBook {
@@ -108,10 +125,9 @@ impl HoldBook {
     /// Reads the holds and lets this node go by them.
     ///
     /// # Errors
-    /// [`HoldError::Store`], [`HoldError::Unreadable`].
+    /// [`HoldError::Store`].
     pub async fn look(&self, node: &NodeState) -> Result<Arc<Holds>, HoldError> {
-        let (version, holds) = self.read().await?;
-        Ok(self.go_by(version, holds, node))
+        Ok(self.go_by(self.document().get_or_default().await?, node))
     }
 
     /// Looks again and again, as long as it is polled.
@@ -130,7 +146,7 @@ impl HoldBook {
     /// [`HoldError`]; whether it is held is not known then, and the same call again settles it.
     pub async fn hold(&self, hold: &Hold, node: &NodeState) -> Result<Hold, HoldError> {
         let id = hold.id();
-        let edit = |holds: &mut Holds| match holds.get(&id) {
+        let mut edit = |holds: &mut Holds| match holds.get(&id) {
             Some(known) => Ok(known.clone()),
             None if holds.is_full() => Err(HoldError::TooMany),
             None => {
@@ -138,7 +154,7 @@ impl HoldBook {
                 Ok(hold.clone())
             }
         };
-        let held = self.change(edit, node).await?;
+        let held = self.change(&mut edit, node).await?;
         info!(hold = id, by = &*held.by, reason = &*held.reason, "sending is held");
         Ok(held)
     }
@@ -148,53 +164,38 @@ impl HoldBook {
     /// # Errors
     /// As [`HoldBook::hold`]; [`HoldError::Unknown`].
     pub async fn release(&self, id: &str, node: &NodeState) -> Result<Hold, HoldError> {
-        let mut released = None;
-        let edit = |holds: &mut Holds| {
-            // An earlier try may have released it without being told.
-            released = holds.release(id).or(released.take());
-            released.clone().ok_or_else(|| HoldError::Unknown { id: id.to_owned(), there_are: listed(holds) })
+        let mut edit = |holds: &mut Holds| {
+            holds
+                .release(id)
+                .ok_or_else(|| HoldError::Unknown { id: id.to_owned(), there_are: listed(holds) })
         };
-        let released = self.change(edit, node).await?;
+        let released = self.change(&mut edit, node).await?;
         info!(hold = id, "sending is released");
         Ok(released)
     }
 
-    async fn change<T>(
+    async fn change(
         &self,
-        mut edit: impl FnMut(&mut Holds) -> Result<T, HoldError>,
+        edit: &mut (dyn FnMut(&mut Holds) -> Result<Hold, HoldError> + Send),
         node: &NodeState,
-    ) -> Result<T, HoldError> {
-        for _ in 0..TRIES_MAX {
-            let (version, before) = self.read().await?;
-            let mut holds = before.clone();
-            let told = edit(&mut holds)?;
-            if holds == before {
-                self.go_by(version, holds, node);
-                return Ok(told);
-            }
-            let next = StoredHolds { version: version + 1, body: holds.encode().into() };
-            match self.store.put_holds(next).await {
-                Ok(()) => {
-                    self.go_by(version + 1, holds, node);
-                    return Ok(told);
-                }
-                // Read again: that tells what there is now.
-                Err(StoreError::Conflict { .. } | StoreError::MaybeApplied(_)) => {}
-                Err(error) => return Err(error.into()),
-            }
-        }
-        Err(StoreError::Unavailable("other nodes keep changing holds at this moment".into()).into())
+    ) -> Result<Hold, HoldError> {
+        let change = |stored: &mut StoredHolds| {
+            let before = stored.holds.clone();
+            let hold = edit(&mut stored.holds)?;
+            stored.version += u64::from(stored.holds != before);
+            Ok::<_, HoldError>((hold, stored.clone()))
+        };
+        let (hold, stored) = self.document().try_update(change).await?;
+        self.go_by(stored, node);
+        Ok(hold)
     }
 
-    async fn read(&self) -> Result<(u64, Holds), HoldError> {
-        match self.store.holds().await? {
-            None => Ok((0, Holds::default())),
-            Some(stored) => Ok((stored.version, Holds::decode(&stored.body)?)),
-        }
+    fn document(&self) -> Document<'_, StoredHolds> {
+        Document::with_format(&*self.store, HOLDS_KEY, FORMAT)
     }
 
     /// What was read earlier and arrives later changes nothing.
-    fn go_by(&self, version: u64, holds: Holds, node: &NodeState) -> Arc<Holds> {
+    fn go_by(&self, StoredHolds { version, holds }: StoredHolds, node: &NodeState) -> Arc<Holds> {
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         if version > known.version {
             known.version = version;
@@ -337,14 +338,31 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn holds_of_an_earlier_release_stay_active_and_damage_lifts_none() {
+        let store: Arc<dyn Store> = Arc::new(Memory::default());
+        // `[{scope: Channel, subject: sms, reason: "wrong price", by: ann, at: 0}]`, as the releases encoded it.
+        let migrated = "9185A573636F7065A74368616E6E656CA77375626A656374A3736D73A6726561736F6EAB77726F6E67207072696365A26279A3616E6EA2617400";
+        assert_eq!(store.compare_and_set(HOLDS_KEY, None, migrated).await, Ok(true));
+        let (book, n1) = (HoldBook::new(Arc::clone(&store)), node());
+        assert_eq!(*book.look(&n1).await.expect("read"), Holds::of(vec![hold("sms", "ann")]));
+        book.hold(&hold("email", "bob"), &n1).await.expect("held");
+        assert_eq!(HoldBook::new(Arc::clone(&store)).look(&node()).await.expect("read").iter().count(), 2);
+
+        let stored = store.value(HOLDS_KEY).await.expect("read");
+        assert_eq!(store.compare_and_set(HOLDS_KEY, stored.as_deref(), "91").await, Ok(true));
+        assert!(book.look(&n1).await.is_err() && book.hold(&hold("push", "bob"), &n1).await.is_err());
+        assert_eq!(n1.holds().iter().count(), 2);
+    }
+
+    #[tokio::test]
     async fn a_change_whose_answer_was_lost_has_one_effect() {
         let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
         let (book, node) = (HoldBook::new(Arc::clone(&store) as _), node());
         for fault in [Fault::ApplyThenUnknown, Fault::SkipThenUnknown] {
-            store.queue(Operation::PutHolds, fault.clone());
+            store.queue(Operation::WriteRecord, fault.clone());
             book.hold(&hold("sms", "ann"), &node).await.expect("held");
             assert_eq!(node.holds().iter().count(), 1, "{fault:?}");
-            store.queue(Operation::PutHolds, fault.clone());
+            store.queue(Operation::WriteRecord, fault.clone());
             book.release("channel:sms", &node).await.expect("released");
             assert!(node.holds().is_empty(), "{fault:?}");
         }

@@ -113,7 +113,7 @@ impl MessageLinks {
         if let Some(known) = self.known(number) {
             return Ok(Some(known));
         }
-        let Some(found) = self.store.note(&note(number)).await? else { return Ok(None) };
+        let Some(found) = self.store.value(&note(number)).await? else { return Ok(None) };
         Ok(Some(self.keep(number, &found)))
     }
 
@@ -128,7 +128,7 @@ impl MessageLinks {
                     return Ok(None);
                 }
                 // Whoever was quicker has perhaps written another one.
-                known = match self.store.replace_note(&note(number), None, url).await? {
+                known = match self.store.compare_and_set(&note(number), None, url).await? {
                     true => Some(self.keep(number, url)),
                     false => self.target(number).await?,
                 };
@@ -143,14 +143,14 @@ impl MessageLinks {
     /// The key of all nodes.
     async fn key(&self) -> Result<Vec<u8>, StoreError> {
         let read = || async {
-            if let Some(known) = self.store.note(KEY_NOTE).await? {
+            if let Some(known) = self.store.value(KEY_NOTE).await? {
                 return Ok(known.into_bytes());
             }
             let made = random::<32>().map_err(StoreError::Unavailable)?;
             let made = BASE64_URL_SAFE_NO_PAD.encode(made);
-            self.store.replace_note(KEY_NOTE, None, &made).await?;
+            self.store.compare_and_set(KEY_NOTE, None, &made).await?;
             // Of two nodes that made one, the first has written it.
-            let known = self.store.note(KEY_NOTE).await?;
+            let known = self.store.value(KEY_NOTE).await?;
             known
                 .map(String::into_bytes)
                 .ok_or_else(|| StoreError::Unavailable("the key of links".to_owned()))

@@ -114,7 +114,6 @@ impl From<AccessError> for Problem {
             AccessError::LastAdmin(_) => Problem::new(StatusCode::CONFLICT, "last_admin", text),
             AccessError::NoChance(_) => Problem::ours("internal", text),
             AccessError::Store(error) => error.into(),
-            AccessError::Unreadable(_) => Problem::ours("corrupt", text),
         }
     }
 }

@@ -373,7 +373,6 @@ impl From<RunError> for Problem {
             RunError::Over(_) => Problem::new(StatusCode::CONFLICT, "run_over", text),
             RunError::TooMany => Problem::new(StatusCode::CONFLICT, "too_many_runs", text),
             RunError::Store(error) => error.into(),
-            RunError::Unreadable(_) => Problem::ours("corrupt", text),
         }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Every node tells of all feeds: their positions and troubles stand in the store.
 
-use crate::facts::feed_state::{FeedState, owner, reader_name, replay};
+use crate::facts::feed_state::{self, FeedState, FeedTrouble, owner, replay};
 use crate::facts::reader::FactReader;
 use crate::http::error::Problem;
 use crate::http::facts::read_problem;
@@ -16,6 +16,7 @@ use actors::Timestamp;
 use actors::playbook::text::or_nearest;
 use actors::playbook::{Destination, Feed, Playbook};
 use std::sync::Arc;
+use storage::StoreError;
 
 /// Turns that are looked through at once for the first fact that a feed wants.
 const TURNS_AT_ONCE: usize = 500;
@@ -66,8 +67,14 @@ fn find<'a>(id: &str, playbook: &'a Playbook) -> Result<&'a Feed, Problem> {
 }
 
 async fn answer(feed: &Feed, services: &Services) -> Result<FeedAnswer, Problem> {
-    let stored = services.store.note(&reader_name(&feed.id)).await?;
-    let state = FeedState::read(stored.as_deref());
+    let state = match feed_state::document(&*services.store, &feed.id).get_or_default().await {
+        // One damaged feed must not hide the others.
+        Err(StoreError::Corrupt(error)) => FeedState {
+            trouble: Some(FeedTrouble { error, since_ms: 0, is_stopped: true }),
+            ..FeedState::default()
+        },
+        state => state?,
+    };
     let waiting_since = match state.position() {
         Ok(position) => match first_waiting(feed, position, services).await {
             // Its trouble says so.

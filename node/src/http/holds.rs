@@ -133,7 +133,6 @@ impl From<HoldError> for Problem {
                 Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "too_many_customers", text)
             }
             HoldError::Store(error) => error.into(),
-            HoldError::Unreadable(error) => error.into(),
         }
     }
 }

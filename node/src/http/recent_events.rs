@@ -1,10 +1,11 @@
 //! The last events that nodes were sent, for whoever wants to know whether theirs arrive, and why not.
 //!
 //! A node remembers all that it refused lately and some of what it accepted, in memory and bounded. The nodes of a cluster leave this as
-//! notes in the store that they share, so that each can tell of all. Customers are remembered by their pseudonyms alone.
+//! expiring documents in the store that they share, so that each can tell of all. Customers are remembered by their pseudonyms alone.
 
 use crate::http::error::Problem;
 use crate::http::{Services, reply};
+use crate::store::kv::Document;
 use crate::wire::recent_event::{RecentEvent, RecentEventsAnswer, RecentEventsQuery};
 use crate::wire::time::Time;
 use actix_web::{HttpResponse, web};
@@ -15,7 +16,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use storage::{Store, StoreError};
+use storage::{StoreError, Ttl};
 use tokio::time::sleep;
 use tracing::debug;
 
@@ -27,8 +28,8 @@ const KEPT_FOR_MS: i64 = 3_600_000;
 const ACCEPTED_EVERY_MS: i64 = 20;
 /// How often a node tells the others what is new.
 const SHARE_EVERY: Duration = Duration::from_secs(2);
-/// How the names of these notes begin; the node's follows.
-const NOTE: &str = "recent-events/";
+/// The collection with a document for each node.
+const COLLECTION: &str = "/recent-events/";
 
 /// What one node remembers of its events.
 pub struct RecentEvents {
@@ -123,7 +124,7 @@ fn push(events: &mut VecDeque<RecentEvent>, event: RecentEvent) {
 
 /// Leaves what this node remembers for the others, as long as it is polled.
 pub async fn share(services: Arc<Services>) {
-    let (store, name) = (&*services.store, format!("{NOTE}{}", services.recent_events.node));
+    let (store, name) = (&*services.store, format!("{COLLECTION}{}", services.recent_events.node));
     let mut told = None;
     loop {
         sleep(SHARE_EVERY).await;
@@ -132,33 +133,24 @@ pub async fn share(services: Arc<Services>) {
         if told.as_ref() == Some(&text) {
             continue;
         }
-        match replace(store, &name, &text).await {
-            Ok(()) => told = Some(text),
+        let ttl = Ttl { now_ms: (services.clock)().ms(), duration_ms: KEPT_FOR_MS };
+        let replace = |stored: &mut Option<KeptEvents>| Ok::<_, StoreError>(stored.replace(kept.clone()));
+        match Document::new(store, &name).with_ttl(ttl).update_option(replace).await {
+            Ok(_) => told = Some(text),
             // The next look tries again.
             Err(error) => debug!(%error, "the last events were not told to other nodes"),
         }
     }
 }
 
-async fn replace(store: &dyn Store, name: &str, text: &str) -> Result<(), StoreError> {
-    let before = store.note(name).await?;
-    store.replace_note(name, before.as_deref(), text).await.map(|_| ())
-}
-
 /// What the other nodes have left.
 async fn of_others(services: &Services, now: Timestamp) -> Result<Vec<KeptEvents>, StoreError> {
-    let own = format!("{NOTE}{}", services.recent_events.node);
-    let names = services.store.note_names().await?;
+    let own = format!("{COLLECTION}{}", services.recent_events.node);
     let mut found = Vec::new();
-    for name in names.iter().filter(|name| name.starts_with(NOTE) && **name != own) {
-        // One that can't be read was left by another version.
-        let note = services.store.note(name).await?;
-        if let Some(mut kept) = note.and_then(|text| serde_json::from_str::<KeptEvents>(&text).ok()) {
-            kept.forget_old(now);
-            // A node that is gone leaves its note behind.
-            if !kept.accepted.is_empty() || !kept.refused.is_empty() {
-                found.push(kept);
-            }
+    for (key, mut kept) in Document::<KeptEvents>::scan(&*services.store, COLLECTION, now.ms()).await? {
+        kept.forget_old(now);
+        if key != own && !(kept.accepted.is_empty() && kept.refused.is_empty()) {
+            found.push(kept);
         }
     }
     Ok(found)

@@ -169,6 +169,5 @@ fn days_asked(services: &Services, from: Option<&str>, to: Option<&str>) -> Resu
 }
 
 fn counted_until(state: &CounterState) -> Option<Time> {
-    let position = state.until.as_deref().and_then(|text| FactPosition::read_text(text).ok());
-    position.map(|position| Time(position.at()))
+    Some(Time(FactPosition::behind(state.until.as_ref()?.place()?).at()))
 }

@@ -1,21 +1,20 @@
 //! Who handed a playbook in, and who has approved it since.
 //!
-//! Where the playbook in force asks for approvals, none follows it that only its author has seen. The list is a note in the store,
+//! Where the playbook in force asks for approvals, none follows it that only its author has seen. The list is a document in the store,
 //! so every node goes by the same one.
 
 use super::editions::written_id;
 use super::{PlaybookError, Playbooks};
+use crate::store::kv::Document;
 use actors::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::{HashMap, HashSet};
-use storage::{Activation, StoreError};
+use storage::Activation;
 
-/// The note with the list.
-const NOTE: &str = "approvals of playbooks";
+/// The key of the list.
+const KEY: &str = "approvals of playbooks";
 /// Playbooks in the list, the last that were handed in. Of an older one nobody knows the author, so one more person has to approve it.
 const LISTED_MAX: usize = 1_000;
-/// How often a change is begun anew because somebody else changed the list meanwhile.
-const TRIES_MAX: usize = 10;
 
 /// Somebody who has shown a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,7 +33,7 @@ impl Person {
 }
 
 /// One approval.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Approval {
     /// Whose it is.
     pub by: Person,
@@ -43,7 +42,7 @@ pub struct Approval {
 }
 
 /// A playbook that was handed in.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct HandedIn {
     /// The playbook.
     pub id: String,
@@ -97,7 +96,7 @@ impl Playbooks {
         let in_force = in_force.map(written_id);
         let mut was_in_force: HashSet<String> = noted.iter().map(|one| one.playbook_id.clone()).collect();
         was_in_force.extend(in_force.map(str::to_owned));
-        let handed_in = read(self.store.note(NOTE).await?.as_deref())?;
+        let handed_in: Vec<HandedIn> = Document::new(&*self.store, KEY).get_or_default().await?;
         Ok(Approvals {
             needed: match in_force {
                 Some(in_force) => self.approvals_needed(in_force, noted).await?,
@@ -113,7 +112,7 @@ impl Playbooks {
     /// # Errors
     /// Those of the store.
     pub async fn note_author(&self, id: &str, author: &Person) -> Result<(), PlaybookError> {
-        self.change_handed_in(id, |playbook| {
+        self.change_handed_in(id, &|playbook| {
             let is_new = playbook.by.is_none() && !playbook.approvals.iter().any(|one| one.by.is(author));
             if is_new {
                 playbook.by = Some(author.clone());
@@ -131,7 +130,7 @@ impl Playbooks {
         let id = written_id(id);
         self.by_id(id).await?;
         let at = (self.clock)();
-        self.change_handed_in(id, |playbook| {
+        self.change_handed_in(id, &|playbook| {
             if playbook.by.as_ref().is_some_and(|author| author.is(person)) {
                 return Err(PlaybookError::OwnPlaybook(person.name.to_string()));
             }
@@ -167,25 +166,19 @@ impl Playbooks {
     async fn change_handed_in(
         &self,
         id: &str,
-        change: impl Fn(&mut HandedIn) -> Result<bool, PlaybookError>,
+        change: &(dyn Fn(&mut HandedIn) -> Result<bool, PlaybookError> + Sync),
     ) -> Result<(), PlaybookError> {
-        for _ in 0..TRIES_MAX {
-            let before = self.store.note(NOTE).await?;
-            let mut list = read(before.as_deref())?;
-            let known = list.iter().position(|one| one.id == id).map(|place| list.remove(place));
+        let edit = |list: &mut Vec<HandedIn>| {
+            let known = list.iter().find(|one| one.id == id).cloned();
             let mut playbook = known.unwrap_or_else(|| HandedIn { id: id.to_owned(), ..HandedIn::default() });
-            if !change(&mut playbook)? {
-                return Ok(());
+            if change(&mut playbook)? {
+                list.retain(|one| one.id != id);
+                list.push(playbook);
+                list.drain(..list.len().saturating_sub(LISTED_MAX));
             }
-            list.push(playbook);
-            list.drain(..list.len().saturating_sub(LISTED_MAX));
-            let after =
-                serde_json::to_string(&list).map_err(|error| PlaybookError::Unreadable(error.to_string()))?;
-            if self.store.replace_note(NOTE, before.as_deref(), &after).await? {
-                return Ok(());
-            }
-        }
-        Err(StoreError::Unavailable("others keep handing in playbooks at this moment".into()).into())
+            Ok(())
+        };
+        Document::new(&*self.store, KEY).try_update(edit).await
     }
 }
 
@@ -202,9 +195,4 @@ pub fn who_has_to(missing: usize) -> String {
 #[must_use]
 pub fn beginning(id: &str) -> String {
     id.chars().take(12).collect()
-}
-
-fn read(note: Option<&str>) -> Result<Vec<HandedIn>, PlaybookError> {
-    let list = note.map_or(Ok(Vec::new()), serde_json::from_str);
-    list.map_err(|error| PlaybookError::Unreadable(error.to_string()))
 }

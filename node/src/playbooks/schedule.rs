@@ -1,24 +1,22 @@
 //! Playbooks that come into force at a set time.
 //!
-//! The list is a note in the store. One node activates what is due: the owner of the first shard. All nodes compile a playbook
+//! The list is a document in the store. One node activates what is due: the owner of the first shard. All nodes compile a playbook
 //! some minutes before, so that they go by it at the same moment. One that can't be activated stays in the list and says why.
 
 use super::compiling::check_build;
 use super::editions::written_id;
 use super::{PlaybookError, Playbooks};
 use crate::routing::NodeState;
+use crate::store::kv::Document;
 use actors::Timestamp;
 use actors::base::timestamp::MINUTE_MS;
 use serde::{Deserialize, Serialize};
-use storage::StoreError;
 use tracing::{error, info, warn};
 
-/// The note with the list.
-const NOTE: &str = "scheduled playbooks";
+/// The key of the list.
+const KEY: &str = "scheduled playbooks";
 /// Playbooks in the list at most.
 const SCHEDULED_MAX: usize = 64;
-/// How often a change is begun anew because somebody else changed the list meanwhile.
-const TRIES_MAX: usize = 10;
 /// Compiled so long before its time: the largest take seconds.
 const PREPARED_MS: i64 = 5 * MINUTE_MS;
 
@@ -38,9 +36,9 @@ impl Playbooks {
     /// What is to be activated, in the order of time.
     ///
     /// # Errors
-    /// [`PlaybookError::Store`], [`PlaybookError::Unreadable`].
+    /// [`PlaybookError::Store`].
     pub async fn scheduled(&self) -> Result<Vec<ScheduledPlaybook>, PlaybookError> {
-        read(self.store.note(NOTE).await?.as_deref())
+        Ok(self.schedule_document().get_or_default().await?)
     }
 
     /// Has a stored playbook activated at a time, instead of the time it had before.
@@ -57,9 +55,9 @@ impl Playbooks {
             }
             list.push(ScheduledPlaybook { id: id.to_owned(), at, error: None });
             list.sort_by_key(|one| one.at);
-            Ok(true)
+            Ok(())
         };
-        self.change_schedule(change).await.map(drop)
+        self.schedule_document().try_update(change).await
     }
 
     /// Calls a playbook off; false when it was not in the list.
@@ -70,9 +68,9 @@ impl Playbooks {
         let change = |list: &mut Vec<ScheduledPlaybook>| {
             let count = list.len();
             list.retain(|one| one.id != id);
-            Ok(list.len() < count)
+            list.len() < count
         };
-        self.change_schedule(change).await
+        Ok(self.schedule_document().update(change).await?)
     }
 
     /// Activates what is due, and compiles what soon will be. Asked every second or so; a node that is not to activate only compiles.
@@ -99,41 +97,21 @@ impl Playbooks {
                 Err(why) if passes(&why) => warn!(playbook = due.id, %why, "a scheduled playbook waits"),
                 Err(why) => {
                     error!(playbook = due.id, %why, "a scheduled playbook can't be activated");
-                    let note = |list: &mut Vec<ScheduledPlaybook>| {
-                        let failed = list.iter_mut().find(|one| **one == due);
-                        Ok(failed.map(|one| one.error = Some(why.to_string())).is_some())
+                    let mark_failed = |list: &mut Vec<ScheduledPlaybook>| {
+                        list.iter_mut()
+                            .filter(|one| **one == due)
+                            .for_each(|one| one.error = Some(why.to_string()));
                     };
-                    self.change_schedule(note).await?;
+                    self.schedule_document().update(mark_failed).await?;
                 }
             }
         }
         Ok(())
     }
 
-    /// Whether `change` changed anything; it may be asked several times.
-    async fn change_schedule(
-        &self,
-        change: impl Fn(&mut Vec<ScheduledPlaybook>) -> Result<bool, PlaybookError>,
-    ) -> Result<bool, PlaybookError> {
-        for _ in 0..TRIES_MAX {
-            let before = self.store.note(NOTE).await?;
-            let mut list = read(before.as_deref())?;
-            if !change(&mut list)? {
-                return Ok(false);
-            }
-            let after =
-                serde_json::to_string(&list).map_err(|error| PlaybookError::Unreadable(error.to_string()))?;
-            if self.store.replace_note(NOTE, before.as_deref(), &after).await? {
-                return Ok(true);
-            }
-        }
-        Err(StoreError::Unavailable("others keep changing the list of scheduled playbooks".into()).into())
+    fn schedule_document(&self) -> Document<'_, Vec<ScheduledPlaybook>> {
+        Document::new(&*self.store, KEY)
     }
-}
-
-fn read(note: Option<&str>) -> Result<Vec<ScheduledPlaybook>, PlaybookError> {
-    let list = note.map_or(Ok(Vec::new()), serde_json::from_str);
-    list.map_err(|error| PlaybookError::Unreadable(error.to_string()))
 }
 
 /// Whether the same may succeed a moment later.

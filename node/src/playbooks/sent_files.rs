@@ -4,6 +4,7 @@
 
 use super::editions::written_id;
 use super::{PlaybookError, PlaybookFiles, Playbooks, compiling::run_blocking};
+use crate::store::kv::{Document, Format, Revision, unreadable};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use flate2::Compression;
 use flate2::read::GzDecoder;
@@ -11,10 +12,10 @@ use flate2::write::GzEncoder;
 use serde::{Deserialize, Serialize};
 use std::io::{Read, Write};
 
-/// How the names of these notes begin; the playbook's id follows.
-const NOTE: &str = "playbook-files/";
-/// A note is one value of the store. Of larger files only the canonical form is kept.
-const NOTE_BYTES_MAX: usize = 4 << 20;
+/// The key of a playbook's files, before its id.
+const KEY_PREFIX: &str = "playbook-files/";
+/// A record is one value of the store. Of larger files only the canonical form is kept.
+const RECORD_BYTES_MAX: usize = 4 << 20;
 
 /// What the author of a playbook sent.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -37,10 +38,14 @@ impl Playbooks {
     /// # Errors
     /// [`PlaybookError::Store`], [`PlaybookError::Unreadable`].
     pub async fn sent_files(&self, id: &str) -> Result<Option<SentFiles>, PlaybookError> {
-        let id = written_id(id);
-        let Some(note) = self.store.note(&format!("{NOTE}{id}")).await? else { return Ok(None) };
-        let read = run_blocking(move || unpack(&note)).await?;
-        read.map(Some).map_err(PlaybookError::Unreadable)
+        Ok(self.read_sent_files(&format!("{KEY_PREFIX}{}", written_id(id))).await?.0)
+    }
+
+    /// Decodes on a blocking thread, so the document itself is plain text.
+    async fn read_sent_files(&self, key: &str) -> Result<(Option<SentFiles>, Revision), PlaybookError> {
+        let (packed, revision) = Document::with_format(&*self.store, key, Format::TEXT).read().await?;
+        let files = run_blocking(move || packed.as_deref().map(unpack).transpose()).await?;
+        Ok((files.map_err(|why| unreadable(key, &why))?, revision))
     }
 
     /// Keeps the files of a playbook. The last ones with the same id count.
@@ -51,13 +56,13 @@ impl Playbooks {
         let sent = SentFiles { began_from: sent.began_from.map(|id| written_id(&id).to_owned()), ..sent };
         let packed = run_blocking(move || pack(&sent)).await?;
         let packed = packed.map_err(|error| PlaybookError::Unreadable(error.to_string()))?;
-        if packed.len() > NOTE_BYTES_MAX {
+        if packed.len() > RECORD_BYTES_MAX {
             return Ok(());
         }
-        let name = format!("{NOTE}{id}");
-        let before = self.store.note(&name).await?;
+        let key = format!("{KEY_PREFIX}{id}");
+        let (_, mut revision) = self.read_sent_files(&key).await?;
         // Somebody who replaced it at this moment has sent the same playbook.
-        self.store.replace_note(&name, before.as_deref(), &packed).await?;
+        Document::with_format(&*self.store, &key, Format::TEXT).replace(&mut revision, &packed).await?;
         Ok(())
     }
 }
@@ -68,8 +73,8 @@ fn pack(sent: &SentFiles) -> Result<String, std::io::Error> {
     Ok(BASE64_STANDARD.encode(packer.finish()?))
 }
 
-fn unpack(note: &str) -> Result<SentFiles, String> {
-    let packed = BASE64_STANDARD.decode(note).map_err(|error| error.to_string())?;
+fn unpack(text: &str) -> Result<SentFiles, String> {
+    let packed = BASE64_STANDARD.decode(text).map_err(|error| error.to_string())?;
     let mut text = Vec::new();
     GzDecoder::new(packed.as_slice()).read_to_end(&mut text).map_err(|error| error.to_string())?;
     serde_json::from_slice(&text).map_err(|error| error.to_string())

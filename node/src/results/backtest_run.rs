@@ -3,6 +3,7 @@
 //! One at a time, since it takes a share of the machine. The log of facts tells which decisions there are, their own rows what the customer
 //! was then. Leaves out what is counted ([`actors::decision::backtest`]).
 
+use crate::facts::consumer::{Checkpoint, Consumer};
 use actors::base::customer_id::CustomerId;
 use actors::customer::fact::decode;
 use actors::decision::backtest::{Backtest, BacktestResult};
@@ -191,10 +192,11 @@ fn take(
 async fn read_facts(store: &dyn Store, span: DecisionSpan) -> Result<LoggedSpan, StoreError> {
     let mut found = LoggedSpan::default();
     // A turn's place is never before its time.
-    let mut after = Some(FactPlace { at_us: span.from.ms().saturating_mul(1_000), log: 0 });
+    let from = FactPlace { at_us: span.from.ms().saturating_mul(1_000), log: 0 };
+    let mut consumer = Consumer::new("backtest", Checkpoint::at(Some(from)));
     loop {
-        let page = store.facts(after, TURNS_AT_ONCE).await?;
-        for turn in &page.turns {
+        let turns = consumer.poll(store, TURNS_AT_ONCE).await?;
+        for turn in &turns {
             let Ok(facts) = decode::<DecisionFact>(&turn.body, &turn.personal) else { continue };
             for fact in facts {
                 let Some(id) = fact.personal.and_then(|personal| personal.decision_id) else { continue };
@@ -214,9 +216,8 @@ async fn read_facts(store: &dyn Store, span: DecisionSpan) -> Result<LoggedSpan,
                 }
             }
         }
-        if page.turns.is_empty() {
+        if turns.is_empty() {
             return Ok(found);
         }
-        after = Some(page.next);
     }
 }

@@ -4,14 +4,16 @@
 //! what is stored: see [`rows`](super::rows) for why nothing counts twice. Rows are written together every second, or less often when
 //! that takes long. Leaves out what is made of the counts.
 
+use crate::facts::consumer::{Checkpoint, Consumer};
 use crate::facts::feed_state;
 use crate::results::counts::{Activity, CountEntry, CountedBody};
-use crate::results::rows::{COUNTER, CountRow, CounterState, MonthOfGroups, RowName, parse, place_of};
+use crate::results::rows::{COUNTER, CountRow, CounterState, MonthOfGroups, RowName};
 use crate::routing::NodeState;
-use crate::wire::fact::FactPosition;
+use crate::store::kv::{Document, Revision};
 use actors::base::day::{Day, TimeZone};
 use actors::customer::fact::{ToldFact, decode};
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -91,11 +93,9 @@ pub fn counting_zone(node: &NodeState) -> Option<TimeZone> {
 pub struct Counting {
     store: Arc<dyn Store>,
     zone: TimeZone,
-    /// The state as it is stored.
-    stored: Option<String>,
+    revision: Revision,
     state: CounterState,
-    /// How far the log was read.
-    read: Option<FactPlace>,
+    consumer: Consumer,
     groups: BTreeMap<RowName, KnownRow<MonthOfGroups>>,
     days: BTreeMap<RowName, KnownRow<Activity>>,
     kept_at: Instant,
@@ -103,11 +103,8 @@ pub struct Counting {
 
 /// A row in memory.
 struct KnownRow<T> {
-    /// As it is stored.
-    stored: Option<String>,
-    /// The last place that it had counted when it was read.
-    until: FactPlace,
-    counts: T,
+    revision: Revision,
+    row: CountRow<T>,
     is_changed: bool,
 }
 
@@ -117,13 +114,11 @@ impl Counting {
     /// # Errors
     /// Those of the store; [`StoreError::Corrupt`] for a state that can't be read.
     pub async fn begin(store: Arc<dyn Store>, zone: TimeZone) -> Result<Self, StoreError> {
-        let stored = store.note(COUNTER).await?;
-        let state: CounterState = match &stored {
-            Some(text) => parse(COUNTER, text)?,
-            None => CounterState::default(),
-        };
+        let (state, revision) = Document::<CounterState>::new(&*store, COUNTER).read().await?;
+        let state = state.unwrap_or_default();
+        let consumer = Consumer::new(COUNTER, state.until.clone().unwrap_or_default());
         let (groups, days, kept_at) = (BTreeMap::new(), BTreeMap::new(), Instant::now());
-        Ok(Counting { store, zone, stored, read: state.place(), state, groups, days, kept_at })
+        Ok(Counting { store, zone, revision, consumer, state, groups, days, kept_at })
     }
 
     /// Adds the next facts; whether there may be more.
@@ -131,18 +126,12 @@ impl Counting {
     /// # Errors
     /// Those of the store. What was added stays added, and is not stored.
     pub async fn read_on(&mut self) -> Result<bool, StoreError> {
-        let page = self.store.facts(self.read, TURNS_AT_ONCE).await?;
-        if page.has_gap && !self.state.has_gap {
-            warn!("facts were removed before they were counted: reports lack them");
-            self.state.has_gap = true;
-        }
-        for turn in &page.turns {
+        let turns = self.consumer.poll(&*self.store, TURNS_AT_ONCE).await?;
+        self.state.has_gap |= self.consumer.has_gap();
+        for turn in &turns {
             self.add(turn).await?;
         }
-        if page.next > FactPlace::default() {
-            self.read = Some(page.next);
-        }
-        Ok(!page.turns.is_empty())
+        Ok(!turns.is_empty())
     }
 
     async fn add(&mut self, turn: &StoredFacts) -> Result<(), StoreError> {
@@ -157,7 +146,7 @@ impl Counting {
         for fact in &facts {
             let day = Day::of(fact.at, &self.zone).to_string();
             let known = known(&*self.store, &mut self.days, RowName::Activity(day.clone())).await?;
-            if known.until < turn.place && known.counts.add(&fact.kind, &fact.body) {
+            if !known.row.until.covers(turn.place) && known.row.counts.add(&fact.kind, &fact.body) {
                 known.is_changed = true;
                 self.state.note_day(&day);
             }
@@ -173,8 +162,8 @@ impl Counting {
         let name =
             RowName::Groups { kind: entry.kind.clone(), id: entry.id.clone(), month: month.to_owned() };
         let known = known(&*self.store, &mut self.groups, name).await?;
-        if known.until < place {
-            let groups = known.counts.entry(entry.day.clone()).or_default();
+        if !known.row.until.covers(place) {
+            let groups = known.row.counts.entry(entry.day.clone()).or_default();
             let channels = groups.entry(entry.group.clone()).or_default();
             channels.entry(entry.channel.clone()).or_default().add(entry);
             known.is_changed = true;
@@ -188,11 +177,12 @@ impl Counting {
     /// # Errors
     /// Those of the store. Begin anew then, too: some rows may be stored.
     pub async fn write(&mut self) -> Result<bool, StoreError> {
-        let Some(read) = self.read else { return Ok(true) };
-        let until = FactPosition::behind(read).text();
+        let until = self.consumer.checkpoint().clone();
         let has_counted =
             self.groups.values().any(|row| row.is_changed) || self.days.values().any(|row| row.is_changed);
-        if self.state.until.as_ref() == Some(&until) || !has_counted && self.kept_at.elapsed() < KEEP_EVERY {
+        if self.state.until.clone().unwrap_or_default() == until
+            || !has_counted && self.kept_at.elapsed() < KEEP_EVERY
+        {
             return Ok(true);
         }
         let is_kept = write_rows(&*self.store, &mut self.groups, &until).await?
@@ -202,11 +192,10 @@ impl Counting {
         }
         // Last: it promises that all rows have counted so far.
         self.state.until = Some(until);
-        let text = text_of(&self.state)?;
-        if !replace(&*self.store, COUNTER, self.stored.as_deref(), &text).await? {
+        if !Document::new(&*self.store, COUNTER).replace(&mut self.revision, &self.state).await? {
             return Ok(false);
         }
-        (self.stored, self.kept_at) = (Some(text), Instant::now());
+        self.kept_at = Instant::now();
         if self.groups.len() + self.days.len() > ROWS_MAX {
             self.groups.clear();
             self.days.clear();
@@ -216,47 +205,29 @@ impl Counting {
 }
 
 /// The row in memory, read when it is not there.
-async fn known<'a, T: serde::de::DeserializeOwned + Default>(
+async fn known<'a, T: Serialize + DeserializeOwned + Default>(
     store: &dyn Store,
     rows: &'a mut BTreeMap<RowName, KnownRow<T>>,
     name: RowName,
 ) -> Result<&'a mut KnownRow<T>, StoreError> {
     if !rows.contains_key(&name) {
-        let text = name.text();
-        let stored = store.note(&text).await?;
-        let row: CountRow<T> = match &stored {
-            Some(stored) => parse(&text, stored)?,
-            None => CountRow::default(),
-        };
-        let until = place_of(&row.until);
-        rows.insert(name.clone(), KnownRow { stored, until, counts: row.counts, is_changed: false });
+        let (row, revision) = Document::new(store, &name.text()).read().await?;
+        rows.insert(name.clone(), KnownRow { revision, row: row.unwrap_or_default(), is_changed: false });
     }
     Ok(rows.get_mut(&name).expect("just put there"))
 }
 
-async fn write_rows<T: Serialize + Clone>(
+async fn write_rows<T: Serialize + DeserializeOwned>(
     store: &dyn Store,
     rows: &mut BTreeMap<RowName, KnownRow<T>>,
-    until: &str,
+    until: &Checkpoint,
 ) -> Result<bool, StoreError> {
-    for (name, row) in rows.iter_mut().filter(|(_, row)| row.is_changed) {
-        let text = text_of(&CountRow { until: until.to_owned(), counts: &row.counts })?;
-        if !replace(store, &name.text(), row.stored.as_deref(), &text).await? {
+    for (name, known) in rows.iter_mut().filter(|(_, known)| known.is_changed) {
+        known.row.until.clone_from(until);
+        if !Document::new(store, &name.text()).replace(&mut known.revision, &known.row).await? {
             return Ok(false);
         }
-        (row.stored, row.is_changed) = (Some(text), false);
+        known.is_changed = false;
     }
     Ok(true)
-}
-
-/// Replaces a row. Whoever did so and did not hear it finds it done.
-async fn replace(store: &dyn Store, name: &str, from: Option<&str>, to: &str) -> Result<bool, StoreError> {
-    if store.replace_note(name, from, to).await? {
-        return Ok(true);
-    }
-    Ok(store.note(name).await?.as_deref() == Some(to))
-}
-
-fn text_of(row: &impl Serialize) -> Result<String, StoreError> {
-    serde_json::to_string(row).map_err(|error| StoreError::Corrupt(error.to_string()))
 }

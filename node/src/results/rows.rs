@@ -4,12 +4,12 @@
 //! again passes over what a row has, so every fact counts once, whatever crashes between two rows. Rows stay for ever: each takes a few
 //! kilobytes.
 
+use crate::facts::consumer::Checkpoint;
 use crate::results::counts::{Activity, GroupsOfDay};
-use crate::wire::fact::FactPosition;
-use serde::de::DeserializeOwned;
+use crate::store::kv::Document;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use storage::{FactPlace, Store, StoreError};
+use storage::{Store, StoreError};
 
 /// Under which name the counter keeps how far it has come; its owner counts.
 pub const COUNTER: &str = "results";
@@ -17,8 +17,8 @@ pub const COUNTER: &str = "results";
 /// Counts, and up to where.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct CountRow<T> {
-    /// The last place that is counted.
-    pub until: String,
+    /// What is counted.
+    pub until: Checkpoint,
     /// The counts.
     pub counts: T,
 }
@@ -58,7 +58,7 @@ impl RowName {
 #[serde(default)]
 pub struct CounterState {
     /// Every row has counted all facts up to here that concern it.
-    pub until: Option<String>,
+    pub until: Option<Checkpoint>,
     /// The first day that anything is counted for.
     pub first_day: Option<String>,
     /// The last one.
@@ -69,12 +69,6 @@ pub struct CounterState {
 }
 
 impl CounterState {
-    /// Where to read on.
-    #[must_use]
-    pub fn place(&self) -> Option<FactPlace> {
-        self.until.as_deref().map(place_of)
-    }
-
     /// Notes a day for which something is counted.
     pub fn note_day(&mut self, day: &str) {
         if self.first_day.as_deref().is_none_or(|first| day < first) {
@@ -84,12 +78,6 @@ impl CounterState {
             self.last_day = Some(day.to_owned());
         }
     }
-}
-
-/// A place as it is written; what is none stands before all.
-#[must_use]
-pub fn place_of(text: &str) -> FactPlace {
-    FactPosition::read_text(text).map(FactPosition::after).unwrap_or_default()
 }
 
 /// What was counted of something in these months.
@@ -105,7 +93,9 @@ pub async fn months_of(
     let mut found = Vec::new();
     for month in months {
         let name = RowName::Groups { kind: kind.into(), id: id.into(), month: month.clone() };
-        found.extend(read_row::<MonthOfGroups>(store, &name).await?.map(|row| row.counts));
+        found.extend(
+            Document::<CountRow<MonthOfGroups>>::new(store, &name.text()).get().await?.map(|row| row.counts),
+        );
     }
     Ok(found)
 }
@@ -115,7 +105,7 @@ pub async fn months_of(
 /// # Errors
 /// As [`months_of`].
 pub async fn activity_of(store: &dyn Store, day: &str) -> Result<Option<Activity>, StoreError> {
-    let row = read_row::<Activity>(store, &RowName::Activity(day.into())).await?;
+    let row = Document::<CountRow<Activity>>::new(store, &RowName::Activity(day.into()).text()).get().await?;
     Ok(row.map(|row| row.counts))
 }
 
@@ -124,22 +114,5 @@ pub async fn activity_of(store: &dyn Store, day: &str) -> Result<Option<Activity
 /// # Errors
 /// As [`months_of`].
 pub async fn counter_state(store: &dyn Store) -> Result<CounterState, StoreError> {
-    let text = store.note(COUNTER).await?;
-    text.map_or_else(|| Ok(CounterState::default()), |text| parse(COUNTER, &text))
-}
-
-async fn read_row<T: DeserializeOwned>(
-    store: &dyn Store,
-    name: &RowName,
-) -> Result<Option<CountRow<T>>, StoreError> {
-    let name = name.text();
-    store.note(&name).await?.map(|text| parse(&name, &text)).transpose()
-}
-
-/// Reads a row.
-///
-/// # Errors
-/// [`StoreError::Corrupt`] for what is none.
-pub fn parse<T: DeserializeOwned>(name: &str, text: &str) -> Result<T, StoreError> {
-    serde_json::from_str(text).map_err(|error| StoreError::Corrupt(format!("the counts {name}: {error}")))
+    Document::new(store, COUNTER).get_or_default().await
 }

@@ -88,9 +88,9 @@ async fn counts_equal_a_recount_though_every_third_write_fails() {
     let faulty = Arc::new(Faulty::new(Arc::clone(&inner)));
     let mut chance = Draws(12);
     faulty.decide_by(move |call| match (call.operation, chance.below(9)) {
-        (Operation::ReplaceNote, 0) => Fault::FailBefore(StoreError::Unavailable("away".into())),
-        (Operation::ReplaceNote, 1) => Fault::ApplyThenUnknown,
-        (Operation::ReplaceNote, 2) => Fault::SkipThenUnknown,
+        (Operation::WriteRecord, 0) => Fault::FailBefore(StoreError::Unavailable("away".into())),
+        (Operation::WriteRecord, 1) => Fault::ApplyThenUnknown,
+        (Operation::WriteRecord, 2) => Fault::SkipThenUnknown,
         _ => Fault::Pass,
     });
     let store: Arc<dyn Store> = faulty;

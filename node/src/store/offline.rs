@@ -2,7 +2,7 @@
 //! one store to the other, and giving up a cluster that can't agree any more.
 
 use crate::base::options::NodeOptions;
-use crate::store::ACCESS_NOTE;
+use crate::store::ACCESS_KEY;
 use crate::store::claim::{DRIFT_MARGIN_MS, LEASE_MS, RENEW_EVERY};
 use actors::base::customer_id::CustomerId;
 use actors::serving::shard::due_row;
@@ -10,6 +10,7 @@ use cluster::ShardCount;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+use storage::key_value::{Change, HOLDS_KEY, update};
 use storage::scylla::{Claim, Claimant, Signs, migrate};
 use storage::transfer::{Copied, Customers, copy};
 use storage::{DueRow, Embedded, EmbeddedOptions, Scylla, StoreError};
@@ -239,20 +240,17 @@ async fn copy_customers(
 ) -> Result<Copied, StoreError> {
     let unfit = || StoreError::Unavailable("shard_count must be a power of two up to 65536".to_owned());
     let shard_count = ShardCount::new(shard_count).ok_or_else(unfit)?;
-    copy_access(from, to).await?;
-    copy(from, to, &CustomerKeys { shard_count }, |copied| progress(copied.customers)).await
+    overwrite(from, to, ACCESS_KEY).await?;
+    overwrite(from, to, HOLDS_KEY).await?;
+    let now_ms = (crate::base::clock::wall())().ms();
+    copy(from, to, &CustomerKeys { shard_count }, now_ms, |copied| progress(copied.customers)).await
 }
 
-/// Before all other notes, which are copied only where there are none: a first start of the target may have made tokens of its own.
-async fn copy_access(from: &dyn storage::Store, to: &dyn storage::Store) -> Result<(), StoreError> {
-    let Some(theirs) = from.note(ACCESS_NOTE).await? else { return Ok(()) };
-    let ours = to.note(ACCESS_NOTE).await?;
-    match ours.as_ref() == Some(&theirs) || to.replace_note(ACCESS_NOTE, ours.as_deref(), &theirs).await? {
-        true => Ok(()),
-        false => Err(StoreError::Unavailable(
-            "somebody changes the tokens of the target: is a node running on it?".into(),
-        )),
-    }
+/// Overwrites a record in the target. Others are copied only where there is none, but a first start of the target may have made tokens
+/// of its own, and holds may have changed since an interrupted copy.
+async fn overwrite(from: &dyn storage::Store, to: &dyn storage::Store, key: &str) -> Result<(), StoreError> {
+    let Some(theirs) = from.value(key).await? else { return Ok(()) };
+    update(to, key, None, &mut |_| Ok(Change::Set(theirs.clone()))).await
 }
 
 /// The keys by which nodes will find the customers in the target.

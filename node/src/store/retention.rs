@@ -31,6 +31,7 @@ pub fn expiry(options: &NodeOptions, now: Timestamp) -> RowsBefore {
         decisions_ms: before(options.decision_rows_days),
         plans_ms: before(options.plan_rows_days),
         facts_ms: before(options.facts_days),
+        records_ms: now.ms(),
     }
 }
 

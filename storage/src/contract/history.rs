@@ -167,7 +167,7 @@ async fn found(store: &SharedStore, n: u64) -> [Vec<i64>; 3] {
 
 pub(super) async fn what_is_past_is_found_no_more_and_the_rest_is_as_it_was(store: SharedStore) {
     three_with_rows(&store).await;
-    let before = RowsBefore { contacts_ms: 20, decisions_ms: 21, plans_ms: 10, facts_ms: 0 };
+    let before = RowsBefore { contacts_ms: 20, decisions_ms: 21, plans_ms: 10, facts_ms: 0, records_ms: 0 };
     let_go(&store, before).await;
     for n in 1..=3 {
         assert_eq!(found(&store, n).await, [vec![30, 20], vec![30], vec![30, 20, 10]], "customer {n}");
@@ -182,7 +182,8 @@ pub(super) async fn what_is_past_is_found_no_more_and_the_rest_is_as_it_was(stor
 
 pub(super) async fn what_was_let_go_never_comes_back(store: SharedStore) {
     three_with_rows(&store).await;
-    let all = |ms: i64| RowsBefore { contacts_ms: ms, decisions_ms: ms, plans_ms: ms, facts_ms: ms };
+    let all =
+        |ms: i64| RowsBefore { contacts_ms: ms, decisions_ms: ms, plans_ms: ms, facts_ms: ms, records_ms: 0 };
     let_go(&store, all(25)).await;
     let_go(&store, all(5)).await;
     let mut late = save(&customer(1), 1, 2);

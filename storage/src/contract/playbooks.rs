@@ -1,8 +1,8 @@
-//! Playbooks, which was active when, the tag dictionary, and holds.
+//! Playbooks, which was active when, and the tag dictionary.
 
 use super::SharedStore;
 use super::samples::bytes;
-use crate::{Activation, PlaybookRow, StoreError, StoredDictionary, StoredHolds};
+use crate::{Activation, PlaybookRow, StoreError, StoredDictionary};
 
 fn playbook(id: &str, stored_at_ms: i64) -> PlaybookRow {
     PlaybookRow { id: id.into(), stored_at_ms, body: bytes(&format!("body of {id}")) }
@@ -58,30 +58,4 @@ pub(super) async fn the_dictionary_grows_by_one_version(store: SharedStore) {
     assert_eq!(store.put_dictionary(dictionary(2)).await, Ok(()));
     assert_eq!(store.put_dictionary(dictionary(4)).await, conflict(2, 3));
     assert_eq!(store.dictionary().await, Ok(Some(dictionary(2))));
-}
-
-pub(super) async fn holds_are_replaced_version_by_version(store: SharedStore) {
-    let holds = |version| StoredHolds { version, body: bytes(&format!("holds {version}")) };
-    let conflict = |stored, expected| Err(StoreError::Conflict { stored, expected });
-    assert_eq!(store.holds().await, Ok(None));
-    assert_eq!(store.put_holds(holds(2)).await, conflict(0, 1));
-    assert_eq!(store.put_holds(holds(1)).await, Ok(()));
-    assert_eq!(store.put_holds(holds(1)).await, conflict(1, 0));
-    assert_eq!(store.put_holds(holds(2)).await, Ok(()));
-    assert_eq!(store.holds().await, Ok(Some(holds(2))));
-    assert_eq!(store.dictionary().await, Ok(None), "kept apart");
-}
-
-pub(super) async fn a_note_is_replaced_only_by_who_has_read_it(store: SharedStore) {
-    let said = async || store.note("one").await.unwrap_or_else(|e| panic!("{e}"));
-    let replaced = async |from: Option<&str>, to: &str| {
-        store.replace_note("one", from, to).await.unwrap_or_else(|e| panic!("{e}"))
-    };
-    assert_eq!(said().await, None);
-    assert!(!replaced(Some("a"), "b").await && replaced(None, "a").await && !replaced(None, "b").await);
-    assert_eq!(said().await.as_deref(), Some("a"));
-    assert!(replaced(Some("a"), "b").await && !replaced(Some("a"), "c").await);
-    assert_eq!(said().await.as_deref(), Some("b"));
-    assert_eq!(store.note("other").await, Ok(None));
-    assert_eq!(store.note_names().await, Ok(vec!["one".to_owned()]));
 }

@@ -7,12 +7,12 @@ use super::queue::{PutError, Urgency};
 use super::readers::Reader;
 use super::schema::not_applied;
 use super::writer::{QueuedWrite, Write, WriteOutcome};
+use crate::key_value::scan_start;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerStore, DecisionLog, DecisionRow, DueIndex, DueRow, Erasure,
-    EvidenceStore, FactLog, FactPage, FactPlace, Fence, Forgotten, HoldStore, NoteStore, Page, PlanRow,
-    PlaybookRow, PlaybookStore, RowsBefore, Save, ShardEvidence, Store, StoreError, StoreFuture,
-    StoredCustomer, StoredDictionary, StoredFacts, StoredHolds, TotalLease, TotalStore, WalkPage, WalkPlace,
-    metrics,
+    EvidenceStore, FactLog, FactPage, FactPlace, Fence, Forgotten, KeyValueStore, Page, PlanRow, PlaybookRow,
+    PlaybookStore, Record, RecordWrite, RowsBefore, Save, ShardEvidence, Store, StoreError, StoreFuture,
+    StoredCustomer, StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage, WalkPlace, metrics,
 };
 use std::sync::Arc;
 use tokio::sync::oneshot;
@@ -174,16 +174,6 @@ impl PlaybookStore for Embedded {
     }
 }
 
-impl HoldStore for Embedded {
-    fn put_holds(&self, holds: StoredHolds) -> StoreFuture<'_, ()> {
-        Box::pin(async { self.write(Write::PutHolds(holds)).await.map(drop) })
-    }
-
-    fn holds(&self) -> StoreFuture<'_, Option<StoredHolds>> {
-        Box::pin(self.read(|reader| reader.holds()))
-    }
-}
-
 impl EvidenceStore for Embedded {
     fn put_evidence(&self, evidence: ShardEvidence) -> StoreFuture<'_, ()> {
         Box::pin(async { self.write(Write::PutEvidence(evidence)).await.map(drop) })
@@ -230,25 +220,39 @@ impl FactLog for Embedded {
     }
 }
 
-impl NoteStore for Embedded {
-    fn note<'a>(&'a self, name: &'a str) -> StoreFuture<'a, Option<String>> {
-        let name = name.to_owned();
-        Box::pin(self.read(move |reader| reader.note(&name)))
+impl KeyValueStore for Embedded {
+    fn record<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<Record>> {
+        let key = key.to_owned();
+        Box::pin(self.read(move |reader| reader.record(&key)))
     }
 
-    fn note_names(&self) -> StoreFuture<'_, Vec<String>> {
-        Box::pin(self.read(|reader| reader.note_names()))
+    fn write_record<'a>(&'a self, write: RecordWrite<'a>) -> StoreFuture<'a, bool> {
+        let RecordWrite { key, expected, value, ttl } = write;
+        let expires_at_ms = ttl.map(|ttl| ttl.expires_at_ms());
+        let record = value.map(|value| Record { value: value.to_owned(), expires_at_ms });
+        let write = Write::Record { key: key.to_owned(), expected: expected.map(str::to_owned), record };
+        Box::pin(async move {
+            let outcome = self.write(write).await.map(|outcome| outcome == WriteOutcome::Written);
+            self.listener.notify(key, outcome)
+        })
     }
 
-    fn replace_note<'a>(
+    fn scan_keys<'a>(
         &'a self,
-        name: &'a str,
-        from: Option<&'a str>,
-        to: &'a str,
-    ) -> StoreFuture<'a, bool> {
-        let (name, from, to) = (name.to_owned(), from.map(str::to_owned), to.to_owned());
-        let write = Write::ReplaceNote { name, from, to };
-        Box::pin(async { Ok(self.write(write).await? == WriteOutcome::Written) })
+        prefix: &'a str,
+        after: Option<&'a str>,
+        limit: usize,
+    ) -> StoreFuture<'a, Vec<String>> {
+        Box::pin(async move {
+            let start = scan_start(prefix, after)?;
+            let mut keys = self.read(move |reader| reader.keys_from(&start, limit)).await?;
+            keys.retain(|key| key.starts_with(prefix));
+            Ok(keys)
+        })
+    }
+
+    fn on_record_change(&self, listener: Box<dyn Fn(&str) + Send + Sync>) {
+        self.listener.set(listener);
     }
 }
 

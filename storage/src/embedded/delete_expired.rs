@@ -20,6 +20,7 @@ pub(super) struct Purge<'c> {
     older_decisions: TablePurge<'c>,
     plans: TablePurge<'c>,
     facts: FactPurge<'c>,
+    records: Statement<'c>,
 }
 
 struct TablePurge<'c> {
@@ -37,6 +38,9 @@ impl<'c> Purge<'c> {
             older_decisions: TablePurge::prepare(conn, "older_decisions")?,
             plans: TablePurge::prepare(conn, "plans")?,
             facts: FactPurge::prepare(conn)?,
+            records: conn.prepare(&format!(
+                "delete from records where key in (select key from records where expires_at_ms <= ?1 limit {ROWS_MAX})"
+            ))?,
         })
     }
 
@@ -53,7 +57,9 @@ impl<'c> Purge<'c> {
         let (older, older_left) = self.older_decisions.step(before.decisions_ms)?;
         let (plans, plans_left) = self.plans.step(before.plans_ms)?;
         let (facts, facts_left) = self.facts.step(before.facts_ms)?;
-        let has_more = contacts_left || decisions_left || older_left || plans_left || facts_left;
+        let records_left = self.records.execute([before.records_ms])? == ROWS_MAX;
+        let has_more =
+            contacts_left || decisions_left || older_left || plans_left || facts_left || records_left;
         Ok(Forgotten { contacts, decisions: decisions + older, plans, facts, has_more })
     }
 }

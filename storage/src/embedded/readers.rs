@@ -6,10 +6,10 @@ use super::facts::FactReader;
 use super::latest::LatestStates;
 use super::queue::{AbandonAtEnd, Queue};
 use super::schema::slots;
-use super::statements::NOTE;
+use super::statements::RECORD;
 use crate::{
-    Activation, ContactRow, CustomerKey, DecisionRow, DueRow, Fence, Page, PlanRow, PlaybookRow,
-    ShardEvidence, StoredCustomer, StoredDictionary, StoredHolds, WalkPage, WalkPlace,
+    Activation, ContactRow, CustomerKey, DecisionRow, DueRow, Fence, Page, PlanRow, PlaybookRow, Record,
+    ShardEvidence, StoredCustomer, StoredDictionary, WalkPage, WalkPlace,
 };
 use rusqlite::{Connection, OptionalExtension, Result, Row, Statement, params};
 use std::sync::Arc;
@@ -45,15 +45,14 @@ pub(super) struct Reader<'c> {
     playbooks: Statement<'c>,
     activations: Statement<'c>,
     dictionary: Statement<'c>,
-    holds: Statement<'c>,
     granted_total: Statement<'c>,
     totals: Statement<'c>,
     evidence: Statement<'c>,
     evidence_table: Statement<'c>,
     evidence_tables: Statement<'c>,
     due: Statement<'c>,
-    note: Statement<'c>,
-    note_names: Statement<'c>,
+    record: Statement<'c>,
+    keys_from: Statement<'c>,
     pub(super) facts: FactReader<'c>,
 }
 
@@ -89,7 +88,6 @@ impl<'c> Reader<'c> {
             playbooks: conn.prepare("select id, stored_at_ms from playbooks order by stored_at_ms, id")?,
             activations: conn.prepare("select playbook_id, at_ms from activations order by number")?,
             dictionary: conn.prepare("select version, body from dictionary")?,
-            holds: conn.prepare("select version, body from holds")?,
             granted_total: conn.prepare("select granted from totals where name = ?1")?,
             totals: conn.prepare("select name, granted from totals order by name")?,
             evidence: conn
@@ -100,8 +98,8 @@ impl<'c> Reader<'c> {
                  order by at_ms, customer, key limit ?3",
             )?,
             evidence_tables: conn.prepare("select id from evidence_tables order by id")?,
-            note: conn.prepare(NOTE)?,
-            note_names: conn.prepare("select name from notes")?,
+            record: conn.prepare(RECORD)?,
+            keys_from: conn.prepare("select key from records where key >= ?1 order by key limit ?2")?,
             facts: FactReader::prepare(conn)?,
         })
     }
@@ -220,12 +218,15 @@ impl<'c> Reader<'c> {
         self.due.query_map(params![shard, until_ms, limit], row)?.collect()
     }
 
-    pub(super) fn note(&mut self, name: &str) -> Result<Option<String>> {
-        self.note.query_row([name], |row| row.get(0)).optional()
+    pub(super) fn record(&mut self, key: &str) -> Result<Option<Record>> {
+        self.record
+            .query_row([key], |row| Ok(Record { value: row.get(0)?, expires_at_ms: row.get(1)? }))
+            .optional()
     }
 
-    pub(super) fn note_names(&mut self) -> Result<Vec<String>> {
-        self.note_names.query_map([], |row| row.get(0))?.collect()
+    pub(super) fn keys_from(&mut self, start: &str, limit: usize) -> Result<Vec<String>> {
+        let limit = i64::try_from(limit).unwrap_or(i64::MAX);
+        self.keys_from.query_map(params![start, limit], |row| row.get(0))?.collect()
     }
 
     pub(super) fn evidence_tables(&mut self) -> Result<Vec<String>> {
@@ -250,12 +251,6 @@ impl<'c> Reader<'c> {
             Ok(StoredDictionary { version: row.get::<_, i64>(0)? as u64, body: bytes(row, 1)? })
         };
         self.dictionary.query_row([], row).optional()
-    }
-
-    pub(super) fn holds(&mut self) -> Result<Option<StoredHolds>> {
-        let row =
-            |row: &Row<'_>| Ok(StoredHolds { version: row.get::<_, i64>(0)? as u64, body: bytes(row, 1)? });
-        self.holds.query_row([], row).optional()
     }
 }
 

@@ -30,8 +30,15 @@ pub(super) const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 const READER_PATIENCE: Duration = Duration::from_millis(20);
 
 /// From nothing to layout 1, from 1 to 2, and so on. A step is never changed once files have taken it.
-const STEPS: [&str; 6] =
-    [CUSTOMERS_AND_PLAYBOOKS, EVIDENCE_TOTALS_AND_TIMERS, PLANS, FACTS, CHANGES, DECISIONS_AS_THEY_COME];
+const STEPS: [&str; 7] = [
+    CUSTOMERS_AND_PLAYBOOKS,
+    EVIDENCE_TOTALS_AND_TIMERS,
+    PLANS,
+    FACTS,
+    CHANGES,
+    DECISIONS_AS_THEY_COME,
+    RECORDS,
+];
 
 const CUSTOMERS_AND_PLAYBOOKS: &str = "
 create table customers(
@@ -94,14 +101,22 @@ create view all_decisions as
         select 1 from decisions where customer = older.customer and at_ms = older.at_ms and id = older.id);
 ";
 
-/// What older programs can do without, and so no step: a file that has it stays theirs as well. Made at every opening.
-const ADDED: &str = "
-create table if not exists holds(
-    one integer primary key check(one = 1), version integer not null, body blob not null) strict;
+/// Notes become key-value records; an empty one stood for a deleted one, and recent events are a copy of a running node's memory.
+/// The holds, whose table older programs created outside any step, become a record: hexadecimal is version 1 of their document.
+const RECORDS: &str = "
+alter table notes rename to records;
+alter table records rename column name to key;
+alter table records rename column text to value;
+alter table records add column expires_at_ms integer;
+create index records_by_expiry on records(expires_at_ms) where expires_at_ms is not null;
+delete from records where value = '' or key glob 'recent-events/*';
+create table if not exists holds(body blob);
+insert into records(key, value) select 'holds', hex(body) from holds;
+drop table holds;
 ";
 
 /// Writes a page of the file as it is: the version of the layout again. A test compares the two numbers.
-pub(super) const PROBE: &str = "pragma user_version = 6";
+pub(super) const PROBE: &str = "pragma user_version = 7";
 
 /// How many customers can share a hash (all but its low three bits). Even two are not expected in a lifetime.
 const SLOTS: i64 = 8;
@@ -159,9 +174,7 @@ fn prepare(conn: &Connection, file: &Path) -> Result<(), StoreError> {
         .map_err(|error| unusable(file, &error))?;
     let is_empty = table_count(conn).map_err(|error| unusable(file, &error))? == 0;
     if is_empty && version == 0 {
-        return take_steps(conn, 0)
-            .and_then(|()| conn.execute_batch(ADDED))
-            .map_err(|error| unusable(file, &error));
+        return take_steps(conn, 0).map_err(|error| unusable(file, &error));
     }
     if application != APPLICATION_ID {
         return Err(StoreError::Corrupt(format!("{} is a database of another program", file.display())));
@@ -172,7 +185,7 @@ fn prepare(conn: &Connection, file: &Path) -> Result<(), StoreError> {
             file.display()
         )));
     }
-    take_steps(conn, version).and_then(|()| conn.execute_batch(ADDED)).map_err(|error| unusable(file, &error))
+    take_steps(conn, version).map_err(|error| unusable(file, &error))
 }
 
 fn table_count(conn: &Connection) -> rusqlite::Result<i64> {
@@ -260,6 +273,33 @@ mod tests {
         let kept = Connection::open(&old).unwrap();
         let kept: i64 = kept.query_row("select count(*) from playbooks", [], |row| row.get(0)).unwrap();
         assert_eq!(kept, 1);
+    }
+
+    #[test]
+    fn holds_and_notes_of_both_releases_become_records() {
+        let holds = ("holds", "91A0");
+        let notes =
+            "insert into notes values('feed:dwh', '{}'), ('tables-1', ''), ('recent-events/n1', '{}');";
+        for (version, notes, expected) in [(3, "", vec![holds]), (6, notes, vec![("feed:dwh", "{}"), holds])]
+        {
+            let dir = tempfile::tempdir().unwrap();
+            let file = dir.path().join("store.db");
+            let released = format!(
+                "{} {notes} pragma application_id = {APPLICATION_ID}; pragma user_version = {version};
+                 create table holds(one integer primary key check(one = 1), version integer not null, body blob not null) strict;
+                 insert into holds values(1, 4, x'91a0');",
+                STEPS[..version].concat()
+            );
+            connect(&file, 1 << 20).unwrap().execute_batch(&released).unwrap();
+            let conn = connect_writer(&file, 1 << 20).unwrap();
+            let mut all = conn.prepare("select key, value from records order by key").unwrap();
+            let found: Vec<(String, String)> = all
+                .query_map([], |row| Ok((row.get(0)?, row.get(1)?)))
+                .unwrap()
+                .map(Result::unwrap)
+                .collect();
+            assert_eq!(found.iter().map(|(key, value)| (&**key, &**value)).collect::<Vec<_>>(), expected);
+        }
     }
 
     #[test]

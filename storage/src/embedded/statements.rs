@@ -14,12 +14,12 @@ use crate::compare_and_set::{
 };
 use crate::{
     Activation, CustomerKey, DueRow, Erasure, Fence, PlaybookRow, Save, ShardEvidence, StoreError,
-    StoredDictionary, StoredHolds, TotalLease, grantable,
+    StoredDictionary, TotalLease, grantable,
 };
 use rusqlite::{Connection, OptionalExtension, Result, Statement, params};
 
-/// What stands under a name.
-pub(super) const NOTE: &str = "select text from notes where name = ?1";
+/// Reads a key-value record.
+pub(super) const RECORD: &str = "select value, expires_at_ms from records where key = ?1";
 
 /// Prepared once per connection.
 pub(super) struct WriterStatements<'c> {
@@ -33,8 +33,9 @@ pub(super) struct WriterStatements<'c> {
     put_decision: Statement<'c>,
     put_plan: Statement<'c>,
     facts: FactStatements<'c>,
-    note: Statement<'c>,
-    put_note: Statement<'c>,
+    record: Statement<'c>,
+    put_record: Statement<'c>,
+    delete_record: Statement<'c>,
     delete: Statement<'c>,
     delete_contacts: Statement<'c>,
     delete_decisions: Statement<'c>,
@@ -46,8 +47,6 @@ pub(super) struct WriterStatements<'c> {
     count_activations: Statement<'c>,
     find_dictionary: Statement<'c>,
     put_dictionary: Statement<'c>,
-    find_holds: Statement<'c>,
-    put_holds: Statement<'c>,
     find_total: Statement<'c>,
     put_total: Statement<'c>,
     give_back_total: Statement<'c>,
@@ -104,8 +103,10 @@ impl<'c> WriterStatements<'c> {
             put_plan: conn
                 .prepare("insert or ignore into plans(customer, at_ms, id, body) values(?1,?2,?3,?4)")?,
             facts: FactStatements::prepare(conn)?,
-            note: conn.prepare(NOTE)?,
-            put_note: conn.prepare("insert or replace into notes(name, text) values(?1, ?2)")?,
+            record: conn.prepare(RECORD)?,
+            put_record: conn
+                .prepare("insert or replace into records(key, value, expires_at_ms) values(?1,?2,?3)")?,
+            delete_record: conn.prepare("delete from records where key = ?1")?,
             delete: conn.prepare("delete from customers where key = ?1")?,
             delete_contacts: conn.prepare("delete from contacts where customer = ?1")?,
             delete_decisions: conn.prepare("delete from decisions where customer = ?1")?,
@@ -122,8 +123,6 @@ impl<'c> WriterStatements<'c> {
             find_dictionary: conn.prepare("select version from dictionary")?,
             put_dictionary: conn
                 .prepare("insert or replace into dictionary(one, version, body) values(1,?1,?2)")?,
-            find_holds: conn.prepare("select version from holds")?,
-            put_holds: conn.prepare("insert or replace into holds(one, version, body) values(1,?1,?2)")?,
             find_total: conn.prepare("select granted from totals where name = ?1")?,
             put_total: conn.prepare("insert or replace into totals(name, granted) values(?1,?2)")?,
             give_back_total: conn
@@ -153,7 +152,6 @@ impl<'c> WriterStatements<'c> {
             Write::PutPlaybook(row) => self.put_playbook(row),
             Write::Activate { activation, noted_count } => self.activate(activation, *noted_count),
             Write::PutDictionary(dictionary) => self.put_dictionary(dictionary),
-            Write::PutHolds(holds) => self.put_holds(holds),
             Write::LeaseTotal(lease) => self.lease_total(lease),
             Write::GiveBackTotal { name, units } => {
                 let units = i64::try_from(*units).unwrap_or(i64::MAX);
@@ -161,12 +159,16 @@ impl<'c> WriterStatements<'c> {
                 Ok(Ok(WriteOutcome::Written))
             }
             Write::PutEvidence(evidence) => self.put_evidence(evidence),
-            Write::ReplaceNote { name, from, to } => {
-                let stored: Option<String> = self.note.query_row([name], |row| row.get(0)).optional()?;
-                if stored != *from {
-                    return Ok(Ok(WriteOutcome::Kept));
-                }
-                self.put_note.execute([name, to]).map(|_| Ok(WriteOutcome::Written))
+            Write::Record { key, expected, record } => {
+                let stored: Option<String> = self.record.query_row([key], |row| row.get(0)).optional()?;
+                match record {
+                    _ if stored != *expected => return Ok(Ok(WriteOutcome::Kept)),
+                    Some(record) => {
+                        self.put_record.execute(params![key, record.value, record.expires_at_ms])?
+                    }
+                    None => self.delete_record.execute([key])?,
+                };
+                Ok(Ok(WriteOutcome::Written))
             }
             Write::RestoreFacts(turns) => {
                 self.facts.restore(turns)?;
@@ -323,15 +325,6 @@ impl<'c> WriterStatements<'c> {
             return Ok(Err(refusal));
         }
         self.put_dictionary.execute(params![dictionary.version as i64, &dictionary.body[..]])?;
-        Ok(Ok(WriteOutcome::Written))
-    }
-
-    fn put_holds(&mut self, holds: &StoredHolds) -> Result<Result<WriteOutcome, StoreError>> {
-        let stored = self.find_holds.query_row([], |row| row.get::<_, i64>(0)).optional()?;
-        if let Err(refusal) = admit_next(stored.map_or(0, |version| version as u64), holds.version) {
-            return Ok(Err(refusal));
-        }
-        self.put_holds.execute(params![holds.version as i64, &holds.body[..]])?;
         Ok(Ok(WriteOutcome::Written))
     }
 

@@ -10,10 +10,11 @@ use super::erasure_marker::ErasureMarker;
 use super::queue::{AbandonAtEnd, Queue};
 use super::schema::{PAGE_BYTES, not_applied};
 use super::statements::WriterStatements;
+use crate::key_value::HOLDS_KEY;
 use crate::metrics::{self, Stopwatch};
 use crate::{
-    Activation, CustomerKey, DueRow, Erasure, Fence, Forgotten, PlaybookRow, RowsBefore, Save, ShardEvidence,
-    StoreError, StoredDictionary, StoredFacts, StoredHolds, TotalLease,
+    Activation, CustomerKey, DueRow, Erasure, Fence, Forgotten, PlaybookRow, Record, RowsBefore, Save,
+    ShardEvidence, StoreError, StoredDictionary, StoredFacts, TotalLease,
 };
 use rusqlite::{Connection, ErrorCode, ffi};
 use std::sync::Arc;
@@ -47,7 +48,6 @@ pub(super) enum Write {
         noted_count: u64,
     },
     PutDictionary(StoredDictionary),
-    PutHolds(StoredHolds),
     LeaseTotal(TotalLease),
     GiveBackTotal {
         name: String,
@@ -55,10 +55,11 @@ pub(super) enum Write {
     },
     PutEvidence(ShardEvidence),
     RestoreFacts(Vec<StoredFacts>),
-    ReplaceNote {
-        name: String,
-        from: Option<String>,
-        to: String,
+    /// Without a `record` it deletes.
+    Record {
+        key: String,
+        expected: Option<String>,
+        record: Option<Record>,
     },
     PutDue(Vec<DueRow>),
     RemoveDue(Vec<DueRow>),
@@ -87,10 +88,9 @@ impl Write {
             Write::PutPlaybook(_)
             | Write::Activate { .. }
             | Write::PutDictionary(_)
-            | Write::PutHolds(_)
             | Write::PutEvidence(_)
             | Write::RestoreFacts(_)
-            | Write::ReplaceNote { .. }
+            | Write::Record { .. }
             | Write::PutDue(_)
             | Write::RemoveDue(_)
             | Write::LeaseTotal(_)
@@ -112,8 +112,8 @@ impl Write {
                 | Write::Erase { .. }
                 | Write::PutPlaybook(_)
                 | Write::Activate { .. }
-                | Write::PutHolds(_)
-        )
+                | Write::Record { record: None, .. }
+        ) || matches!(self, Write::Record { key, .. } if key == HOLDS_KEY)
     }
 }
 

@@ -1,15 +1,16 @@
 //! The schema: files applied in order, each noted once it is whole, none ever taken back.
 //!
-//! Every statement can be repeated, so a migration that was cut short is simply run again. Leaves out moving data:
-//! cells say their own form.
+//! Every statement can be repeated, so a migration that was cut short is simply run again. Only version 9 moves
+//! data (`migrate_records`).
 
 use super::link::Link;
+use super::migrate_records::{self, Phase};
 use super::statements::Statements;
 use super::{copies, outcome};
 use crate::{ScyllaOptions, StoreError};
 
 /// The files, in the order of their versions: the first one makes version 1.
-const FILES: [(&str, &str); 8] = [
+const FILES: [(&str, &str); 9] = [
     ("0001_customers", include_str!("schema/0001_customers.cql")),
     ("0002_ownership", include_str!("schema/0002_ownership.cql")),
     ("0003_evidence", include_str!("schema/0003_evidence.cql")),
@@ -18,7 +19,13 @@ const FILES: [(&str, &str); 8] = [
     ("0006_datacenter", include_str!("schema/0006_datacenter.cql")),
     ("0007_signs", include_str!("schema/0007_signs.cql")),
     ("0008_facts", include_str!("schema/0008_facts.cql")),
+    ("0009_records", include_str!("schema/0009_records.cql")),
 ];
+
+/// The version of the first release.
+const FIRST_RELEASED: u32 = 7;
+/// The version that moves data into `records`.
+const RECORDS: u32 = 9;
 
 const VERSIONS: &str = "CREATE TABLE IF NOT EXISTS ks.schema_versions (one text, version int, name text, \
     PRIMARY KEY ((one), version))";
@@ -41,7 +48,7 @@ pub struct Migrated {
 /// existing keyspace keeps its replication. Running it again changes nothing.
 ///
 /// Errors: [`Unavailable`](StoreError::Unavailable) when no server answers or the role may not, there are too few servers for the
-/// copies, or the keyspace holds tables of somebody else; [`Corrupt`](StoreError::Corrupt) when the keyspace is newer than this program.
+/// copies, the keyspace holds tables of somebody else, or a node runs that must be stopped first; [`Corrupt`](StoreError::Corrupt) when the keyspace is newer than this program.
 pub async fn migrate(options: &ScyllaOptions, replicas: u32) -> Result<Migrated, StoreError> {
     let link = Link::connect(options).await?;
     if keyspace_exists(&link).await? {
@@ -54,10 +61,18 @@ pub async fn migrate(options: &ScyllaOptions, replicas: u32) -> Result<Migrated,
     run(&link, VERSIONS).await?;
     let from = version(&link).await?.unwrap_or(0);
     refuse_newer(&link, from)?;
+    let moves_records = (FIRST_RELEASED..RECORDS).contains(&from);
+    if moves_records {
+        Box::pin(migrate_records::require_stopped(&link)).await?;
+    }
     let mut applied = Vec::new();
     for (number, (name, text)) in (1..).zip(FILES).filter(|(number, _)| *number > from) {
         for statement in statements(text) {
             run(&link, &with_keyspace(&statement)).await?;
+        }
+        if number == RECORDS && moves_records {
+            Box::pin(migrate_records::move_notes(&link, Phase::Copy)).await?;
+            Box::pin(migrate_records::copy_holds(&link)).await?;
         }
         run(&link, &insert_version(number, name)).await?;
         applied.push(name);
@@ -67,6 +82,7 @@ pub async fn migrate(options: &ScyllaOptions, replicas: u32) -> Result<Migrated,
     let prepared = prepared.map_err(|error| other_tables(&link, &error))?;
     // A keyspace that refuses these would be found out by the first node, at its claim.
     link.compare_and_set(&prepared.renew, (0_i64, NO_EPOCH)).await?;
+    Box::pin(migrate_records::move_notes(&link, Phase::Remove)).await?;
     Ok(Migrated { from, to: FILES.len() as u32, applied })
 }
 

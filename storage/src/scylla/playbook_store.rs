@@ -1,20 +1,16 @@
-//! Playbooks, activations, the tag dictionary and holds: few, some large, and written by compare-and-set.
+//! Playbooks, activations and the tag dictionary: few, some large, and written by compare-and-set.
 //!
 //! A body is cut into pieces named by what they hold and written first; the row that makes it count comes after, by LWT. A
 //! crash in between leaves pieces that nobody names, and the next try writes the same ones again.
 
 use super::{Scylla, outcome};
 use crate::compare_and_set::{admit_activation, admit_next};
-use crate::{
-    Activation, HoldStore, PlaybookRow, PlaybookStore, StoreError, StoreFuture, StoredDictionary, StoredHolds,
-};
-use std::sync::Arc;
+use crate::{Activation, PlaybookRow, PlaybookStore, StoreError, StoreFuture, StoredDictionary};
 
 /// One piece: far below what a server takes in one request, large enough that a playbook of 128 MB is 512 of them.
 const PIECE_BYTES: usize = 256 << 10;
-/// The rows of the table `dictionary`. It began with the first alone; older programs pass the others over.
+/// The row of the table `dictionary`.
 const DICTIONARY: &str = "all";
-const HOLDS: &str = "holds";
 
 impl Scylla {
     pub(super) async fn put_body(&self, id: &str, body: &[u8]) -> Result<i32, StoreError> {
@@ -89,37 +85,31 @@ impl Scylla {
         rows.map(activation).collect()
     }
 
-    async fn document_head(&self, name: &str) -> Result<Option<(i64, String, i32)>, StoreError> {
-        let answer = self.link.read(&self.statements.dictionary, (name,)).await?;
+    async fn dictionary_head(&self) -> Result<Option<(i64, String, i32)>, StoreError> {
+        let answer = self.link.read(&self.statements.dictionary, (DICTIONARY,)).await?;
         answer.maybe_first_row::<(i64, String, i32)>().map_err(|error| outcome::of_shape(&error))
     }
 
-    async fn document(&self, name: &str) -> Result<Option<(u64, Arc<[u8]>)>, StoreError> {
-        let Some((version, body_id, pieces)) = self.document_head(name).await? else { return Ok(None) };
-        Ok(Some((version as u64, self.body(&body_id, pieces).await?.into())))
-    }
-
-    async fn put_next_document(&self, name: &str, version: u64, body: &[u8]) -> Result<(), StoreError> {
-        let stored = self.document_head(name).await?.map_or(0, |(version, ..)| version as u64);
+    async fn put_next_dictionary(&self, version: u64, body: &[u8]) -> Result<(), StoreError> {
+        let stored = self.dictionary_head().await?.map_or(0, |(version, ..)| version as u64);
         admit_next(stored, version)?;
-        let kind = if name == DICTIONARY { "dictionary" } else { name };
-        let body_id = format!("{kind}-{version}-{:032x}", xxhash_rust::xxh3::xxh3_128(body));
+        let body_id = format!("dictionary-{version}-{:032x}", xxhash_rust::xxh3::xxh3_128(body));
         let pieces = self.put_body(&body_id, body).await?;
         let next = version as i64;
         let applied = match stored {
             0 => {
-                let values = (name, next, &*body_id, pieces);
+                let values = (DICTIONARY, next, &*body_id, pieces);
                 self.link.compare_and_set(&self.statements.put_first_dictionary, values).await?
             }
             stored => {
-                let values = (next, &*body_id, pieces, name, stored as i64);
+                let values = (next, &*body_id, pieces, DICTIONARY, stored as i64);
                 self.link.compare_and_set(&self.statements.put_dictionary, values).await?
             }
         };
         match applied {
             true => Ok(()),
             false => {
-                let stored = self.document_head(name).await?.map_or(0, |(version, ..)| version as u64);
+                let stored = self.dictionary_head().await?.map_or(0, |(version, ..)| version as u64);
                 Err(StoreError::Conflict { stored, expected: version - 1 })
             }
         }
@@ -148,28 +138,16 @@ impl PlaybookStore for Scylla {
     }
 
     fn put_dictionary(&self, dictionary: StoredDictionary) -> StoreFuture<'_, ()> {
-        Box::pin(
-            async move { self.put_next_document(DICTIONARY, dictionary.version, &dictionary.body).await },
-        )
+        Box::pin(async move { self.put_next_dictionary(dictionary.version, &dictionary.body).await })
     }
 
     fn dictionary(&self) -> StoreFuture<'_, Option<StoredDictionary>> {
         Box::pin(async {
-            let stored = self.document(DICTIONARY).await?;
-            Ok(stored.map(|(version, body)| StoredDictionary { version, body }))
-        })
-    }
-}
-
-impl HoldStore for Scylla {
-    fn put_holds(&self, holds: StoredHolds) -> StoreFuture<'_, ()> {
-        Box::pin(async move { self.put_next_document(HOLDS, holds.version, &holds.body).await })
-    }
-
-    fn holds(&self) -> StoreFuture<'_, Option<StoredHolds>> {
-        Box::pin(async {
-            let stored = self.document(HOLDS).await?;
-            Ok(stored.map(|(version, body)| StoredHolds { version, body }))
+            let Some((version, body_id, pieces)) = self.dictionary_head().await? else { return Ok(None) };
+            Ok(Some(StoredDictionary {
+                version: version as u64,
+                body: self.body(&body_id, pieces).await?.into(),
+            }))
         })
     }
 }

@@ -19,7 +19,7 @@ const EPOCHS: &str = "epochs";
 /// that time.
 const EPOCHS_UNNOTED_MAX: u64 = 10_000;
 /// Who gives no sign of life for so many seconds is not there. Members give one a second; one that waits for a slow store may miss several.
-const SILENCE_S: u32 = 12;
+pub(super) const SILENCE_S: u32 = 12;
 
 /// The members that ever gave a sign of life, and when by the servers' clock, in seconds since 1970 in UTC. One that lives has given another
 /// one a few seconds later.

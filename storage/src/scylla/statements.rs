@@ -72,10 +72,12 @@ pub(super) struct Statements {
     pub move_fact_log: PreparedStatement,
     pub close_fact_log: PreparedStatement,
     pub fact_log: PreparedStatement,
-    pub put_first_note: PreparedStatement,
-    pub replace_note: PreparedStatement,
-    pub note: PreparedStatement,
-    pub note_names: PreparedStatement,
+    pub put_record: PreparedStatement,
+    pub delete_record: PreparedStatement,
+    pub record: PreparedStatement,
+    pub record_keys: PreparedStatement,
+    pub first_record_keys: PreparedStatement,
+    pub next_record_keys: PreparedStatement,
     pub put_sign: PreparedStatement,
     pub signs: PreparedStatement,
     pub server_clock: PreparedStatement,
@@ -246,10 +248,16 @@ impl Statements {
             move_fact_log: write("UPDATE ks.fact_logs SET readable = ?, state = ? WHERE log = ? IF state = ?").await?,
             close_fact_log: write("UPDATE ks.fact_logs SET state = ? WHERE log = ? IF state = ? AND readable = ?")
                 .await?,
-            put_first_note: write("INSERT INTO ks.notes (name, text) VALUES (?, ?) IF NOT EXISTS").await?,
-            replace_note: write("UPDATE ks.notes SET text = ? WHERE name = ? IF text = ?").await?,
-            note: serial(read("SELECT text FROM ks.notes WHERE name = ?").await?),
-            note_names: read("SELECT name FROM ks.notes").await?,
+            // Never an INSERT: its row marker would outlive the TTL of a later value.
+            put_record: write(
+                "UPDATE ks.records USING TTL ? SET value = ?, expires_at = ? WHERE part = ? AND key = ? IF value = ?",
+            )
+            .await?,
+            delete_record: write("DELETE FROM ks.records WHERE part = ? AND key = ? IF value = ?").await?,
+            record: serial(read("SELECT value, expires_at FROM ks.records WHERE part = ? AND key = ?").await?),
+            record_keys: read("SELECT key FROM ks.records WHERE part = ? AND key >= ? LIMIT ?").await?,
+            first_record_keys: read("SELECT key FROM ks.records LIMIT ?").await?,
+            next_record_keys: read("SELECT key FROM ks.records WHERE token(part) > token(?) LIMIT ?").await?,
             fact_log: serial(read("SELECT node, readable, state FROM ks.fact_logs WHERE log = ?").await?),
             put_datacenter,
             datacenter,
@@ -273,8 +281,9 @@ mod tests {
     use std::collections::BTreeMap;
 
     /// Reads of a whole table: pages for walks, and small tables that only a transfer reads. Nothing that serves a call.
-    const OF_WHOLE_TABLES: [&str; 5] = [
-        "SELECT name FROM ks.notes",
+    const OF_WHOLE_TABLES: [&str; 6] = [
+        "SELECT key FROM ks.records LIMIT ?",
+        "FROM ks.records WHERE token(part) > token(?) LIMIT ?",
         "FROM ks.customers WHERE token(id) > ? LIMIT ?",
         "SELECT id FROM ks.evidence_tables",
         "SELECT name FROM ks.totals",

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::contract::{customer, save};
 use storage::{
-    ContactRow, CustomerStore, DecisionLog, DecisionRow, Erasure, Fence, Page, PlanRow, Save, Scylla,
-    ScyllaOptions,
+    ContactRow, CustomerStore, DecisionLog, DecisionRow, Erasure, Fence, KeyValueStore, Page, PlanRow,
+    RecordWrite, Save, Scylla, ScyllaOptions, Ttl,
 };
 use tokio::time::{Instant, sleep};
 
@@ -103,4 +103,24 @@ async fn rows_whose_time_is_over_are_gone_and_nothing_else_is() {
     let erased = reader.erase(&customer(1), Fence(3), 4).await;
     assert_eq!(erased, Ok(Erasure { snapshots: 1, contacts: 3, decisions: 3, plans: 3 }));
     drop_keyspace(&patient).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_servers_remove_an_expired_record() {
+    let Some(server) = server() else { return };
+    let options = keyspace(&server).await;
+    let store = connect(&options).await;
+    assert_eq!(store.compare_and_set("/a/k", None, "1").await, Ok(true));
+    let ttl = Some(Ttl { now_ms: 0, duration_ms: 1 });
+    assert_eq!(
+        store.write_record(RecordWrite { key: "/a/k", expected: Some("1"), value: Some("2"), ttl }).await,
+        Ok(true)
+    );
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while !store.scan_keys("/a/", None, 1).await.unwrap().is_empty() {
+        assert!(Instant::now() < deadline, "the record is still there");
+        sleep(Duration::from_millis(200)).await;
+    }
+    assert_eq!(store.compare_and_set("/a/k", None, "3").await, Ok(true));
+    drop_keyspace(&options).await;
 }

@@ -1,8 +1,10 @@
 //! The schema: made, made again, refused when it is not ours; and what an operator is told.
 
-use crate::server::{connect, keyspace, options, server, session};
+use crate::server::{connect, drop_keyspace, keyspace, options, server, session};
+use std::time::Duration;
+use storage::key_value::all_keys;
 use storage::scylla::migrate;
-use storage::{Scylla, ScyllaOptions, StoreError};
+use storage::{KeyValueStore, Scylla, ScyllaOptions, StoreError};
 
 /// A statement as an operator might type it.
 async fn type_in(options: &ScyllaOptions, text: &str) {
@@ -84,4 +86,85 @@ async fn a_server_that_is_not_there_is_named() {
     let gone = ScyllaOptions { hosts: vec![nobody.clone()], connect_timeout_ms: 1000, ..options(&server) };
     let text = refusal(&gone).await;
     assert!(text.contains(&nobody) && text.contains("check that the server runs"), "{text}");
+}
+
+/// A keyspace at a released version, with holds in two pieces.
+async fn released(server: &str, version: u32) -> ScyllaOptions {
+    let options = keyspace(server).await;
+    for text in [
+        "DROP TABLE ks.records",
+        &format!("DELETE FROM ks.schema_versions WHERE one = 'all' AND version > {version}"),
+        "INSERT INTO ks.bodies (id, piece, body) VALUES ('holds-4', 0, 0x91)",
+        "INSERT INTO ks.bodies (id, piece, body) VALUES ('holds-4', 1, 0xa0)",
+        "INSERT INTO ks.dictionary (one, version, body_id, pieces) VALUES ('holds', 4, 'holds-4', 2) IF NOT EXISTS",
+    ] {
+        type_in(&options, text).await;
+    }
+    options
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn holds_and_notes_of_both_releases_become_records() {
+    let Some(server) = server() else { return };
+    for (version, note_count) in [(7, 0), (8, 70)] {
+        let options = released(&server, version).await;
+        let session = session(&options).await;
+        let insert =
+            format!("INSERT INTO {}.notes (name, text) VALUES (?, ?) IF NOT EXISTS", options.keyspace);
+        for n in 0..note_count {
+            let text = if n == 0 { String::new() } else { format!("text {n}") };
+            session.query_unpaged(&*insert, (format!("key {n}"), text)).await.unwrap();
+        }
+        if version == 7 {
+            type_in(&options, "DROP TABLE ks.notes").await;
+        }
+        assert_eq!(migrate(&options, 1).await.unwrap().from, version);
+        let store = connect(&options).await;
+        for n in 1..note_count {
+            assert_eq!(store.value(&format!("key {n}")).await, Ok(Some(format!("text {n}"))));
+        }
+        assert_eq!(
+            all_keys(&store, "").await.unwrap().len(),
+            note_count.max(1),
+            "the holds, and no empty note"
+        );
+        let left = session.query_unpaged(format!("SELECT name FROM {}.notes", options.keyspace), ()).await;
+        assert_eq!(left.unwrap().into_rows_result().unwrap().rows_num(), 0);
+
+        assert_eq!(store.compare_and_set("holds", Some("91A0"), "later").await, Ok(true));
+        type_in(&options, "DELETE FROM ks.schema_versions WHERE one = 'all' AND version = 9").await;
+        migrate(&options, 1).await.unwrap();
+        assert_eq!(
+            store.value("holds").await,
+            Ok(Some("later".to_owned())),
+            "a repeated copy undoes nothing"
+        );
+        drop_keyspace(&options).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn records_are_not_migrated_while_a_node_runs() {
+    let Some(server) = server() else { return };
+    let options = released(&server, 8).await;
+    type_in(&options, "INSERT INTO ks.ownership (one, epoch, beat, holder) VALUES ('all', 1, 0, 'n1')").await;
+    let session = session(&options).await;
+    for heartbeat in ["ownership SET beat = ? WHERE one = 'all'", "signs SET at = ? WHERE node = 'n1'"] {
+        let node = async {
+            for beat in 1..600_i64 {
+                session
+                    .query_unpaged(format!("UPDATE {}.{heartbeat}", options.keyspace), (beat,))
+                    .await
+                    .unwrap();
+                tokio::time::sleep(Duration::from_millis(200)).await;
+            }
+        };
+        let refused = tokio::select! {
+            migrated = Box::pin(migrate(&options, 1)) => migrated.unwrap_err().to_string(),
+            () = Box::pin(node) => panic!("the migration did not end"),
+        };
+        assert!(refused.contains("stop all nodes"), "{refused}");
+    }
+    assert_eq!(migrate(&options, 1).await.unwrap().from, 8, "the node has stopped");
+    drop_keyspace(&options).await;
 }

@@ -169,7 +169,7 @@ async fn cut_short(
         std::future::pending::<()>().await;
     };
     let copied = tokio::select! {
-        copied = copy(from, to, &Hours, |_| {}) => copied,
+        copied = copy(from, to, &Hours, 0, |_| {}) => copied,
         () = cut => unreachable!("a cut wire ends the copy"),
     };
     proxy.gone(false);
@@ -218,14 +218,14 @@ async fn a_move_to_the_servers_that_is_cut_short_again_and_again_loses_nothing()
     assert!(failed >= 4, "the wire was cut {failed} times");
     let to = connect(&direct).await;
     for _ in 0..2 {
-        let copied = copy(&from, &to, &Hours, |_| {}).await.unwrap();
+        let copied = copy(&from, &to, &Hours, 0, |_| {}).await.unwrap();
         assert_eq!((copied.customers, copied.due), (CUSTOMERS, waiting().len() as u64));
         assert_eq!(everything(&to).await, before);
         assert_eq!(due(&to).await.len(), waiting().len());
         assert!(due(&to).await.iter().all(|row| waiting().contains(row)));
     }
     goes_on(&connect(&direct).await, &before).await;
-    let again = copy(&from, &to, &Hours, |_| {}).await;
+    let again = copy(&from, &to, &Hours, 0, |_| {}).await;
     assert!(matches!(again, Err(StoreError::Conflict { .. })), "what went on is not copied over: {again:?}");
     drop_keyspace(&direct).await;
 }
@@ -248,7 +248,7 @@ async fn a_move_from_the_servers_that_is_cut_short_again_and_again_loses_nothing
     assert!(failed >= 4, "the wire was cut {failed} times");
     let (from, to) = (connect(&direct).await, open(dir.path()));
     for _ in 0..2 {
-        let copied = copy(&from, &to, &Hours, |_| {}).await.unwrap();
+        let copied = copy(&from, &to, &Hours, 0, |_| {}).await.unwrap();
         assert_eq!((copied.customers, copied.due), (CUSTOMERS, waiting().len() as u64));
         assert_eq!(everything(&to).await, before);
         let mut found = due(&to).await;

@@ -1,33 +1,33 @@
-//! Where entries lie: notes of the shared store, by node, day and number.
+//! Where entries lie: records of the shared store, by node, day and number.
 //!
-//! A day of a node without entries has no note, so a quiet year is read in a moment. Leaves out who writes them.
+//! A day of a node without entries has no record, so a quiet year is read in a moment. Leaves out who writes them.
 
+use crate::store::kv::Document;
 use crate::wire::audit::AuditEntry;
 use actors::base::timestamp::DAY_MS;
 use std::sync::Arc;
+use storage::key_value::{Change, update};
 use storage::{Store, StoreError};
 
-/// The note with the names of all nodes that ever wrote an entry, one a line.
+/// The record with the names of all nodes that ever wrote an entry, one a line.
 const NODES: &str = "audit nodes";
-/// The note with the first day that is still kept.
+/// The record with the first day that is still kept.
 const KEPT_SINCE: &str = "audit kept since";
-/// How often a change is begun anew because somebody else changed something meanwhile.
-const TRIES_MAX: usize = 10;
 /// Digits of a place's milliseconds: enough until the year 2286.
 const TIME_DIGITS: usize = 13;
 
-/// The notes of all nodes.
+/// The records of all nodes.
 #[derive(Clone)]
 pub(super) struct AuditPages {
     store: Arc<dyn Store>,
 }
 
-/// A note, and what it says.
+/// A record, and what it says.
 #[derive(Clone, Debug, Default)]
 pub(super) struct OpenPage {
     pub day: i64,
     pub number: u32,
-    /// Empty: there is no such note yet.
+    /// Empty: there is no such record yet.
     pub text: String,
 }
 
@@ -38,23 +38,21 @@ impl AuditPages {
 
     /// All nodes that ever wrote an entry.
     pub async fn nodes(&self) -> Result<Vec<String>, StoreError> {
-        let note = self.store.note(NODES).await?;
+        let note = self.store.value(NODES).await?;
         Ok(note.unwrap_or_default().lines().map(str::to_owned).collect())
     }
 
     /// Makes a node one of them.
     pub async fn add_node(&self, node: &str) -> Result<(), StoreError> {
-        for _ in 0..TRIES_MAX {
-            let before = self.store.note(NODES).await?;
-            let known = before.clone().unwrap_or_default();
-            if known.lines().any(|known| known == node) {
-                return Ok(());
-            }
-            if self.store.replace_note(NODES, before.as_deref(), &format!("{known}{node}\n")).await? {
-                return Ok(());
-            }
-        }
-        Err(StoreError::Unavailable("other nodes keep changing the list of nodes in the audit".into()))
+        let mut add = |known: Option<&str>| {
+            let known = known.unwrap_or_default();
+            Ok(if known.lines().any(|known| known == node) {
+                Change::Keep
+            } else {
+                Change::Set(format!("{known}{node}\n"))
+            })
+        };
+        update(&*self.store, NODES, None, &mut add).await
     }
 
     /// The last page of a node's day, to go on with.
@@ -81,8 +79,8 @@ impl AuditPages {
         let name = name(node, page.day, page.number);
         let text = format!("{}{lines}", page.text);
         let before = Some(&*page.text).filter(|text| !text.is_empty());
-        let is_written = match self.store.replace_note(&name, before, &text).await {
-            Err(StoreError::MaybeApplied(_)) => self.store.note(&name).await?.as_deref() == Some(&text),
+        let is_written = match self.store.compare_and_set(&name, before, &text).await {
+            Err(StoreError::MaybeApplied(_)) => self.store.value(&name).await?.as_deref() == Some(&text),
             written => written?,
         };
         if is_written {
@@ -113,11 +111,12 @@ impl AuditPages {
         }
     }
 
-    /// Empties the pages of all days before `until`, beginning where it was done last. The very first time there is nothing older than
+    /// Deletes the pages of all days before `until`, beginning where it was done last. The very first time there is nothing older than
     /// `today`.
     pub async fn purge(&self, until: i64, today: i64) -> Result<(), StoreError> {
-        let before = self.store.note(KEPT_SINCE).await?;
-        let kept_since = before.as_deref().and_then(|day| day.parse().ok()).unwrap_or(today);
+        let document = || Document::<i64>::new(&*self.store, KEPT_SINCE);
+        let (kept_since, mut revision) = document().read().await?;
+        let kept_since = kept_since.unwrap_or(today);
         for day in kept_since..until {
             for node in self.nodes().await? {
                 for number in 0.. {
@@ -125,19 +124,15 @@ impl AuditPages {
                     if text.is_empty() {
                         break;
                     }
-                    self.store.replace_note(&name(&node, day, number), Some(&text), "").await?;
+                    self.store.compare_and_delete(&name(&node, day, number), &text).await?;
                 }
             }
         }
-        let now = kept_since.max(until).to_string();
-        if before.as_deref() != Some(&*now) {
-            self.store.replace_note(KEPT_SINCE, before.as_deref(), &now).await?;
-        }
-        Ok(())
+        document().replace(&mut revision, &kept_since.max(until)).await.map(drop)
     }
 
     async fn text(&self, node: &str, day: i64, number: u32) -> Result<String, StoreError> {
-        Ok(self.store.note(&name(node, day, number)).await?.unwrap_or_default())
+        Ok(self.store.value(&name(node, day, number)).await?.unwrap_or_default())
     }
 }
 

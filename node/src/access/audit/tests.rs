@@ -104,7 +104,7 @@ async fn an_entry_is_kept_once_whatever_the_store_answers() {
         Fault::Busy,
     ];
     for (number, fault) in (1..).zip(faults) {
-        store.queue(Operation::ReplaceNote, fault);
+        store.queue(Operation::WriteRecord, fault);
         log.keep(entry("ann", now, number)).await;
     }
     // The last ones may still wait for their next try.

@@ -37,6 +37,7 @@ pub async fn create(
         event_types: chosen(query, known)?,
         callback: callback.to_owned(),
         origin: ids::origin(&request),
+        since: None,
     };
     let Some(hub) = hubs::add(&*services.store, hub, (services.clock)()).await? else {
         let detail = format!("there are {HUBS_MAX} hubs already; delete one that nobody needs");

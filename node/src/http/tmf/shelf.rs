@@ -1,13 +1,13 @@
 //! Resources as their clients sent them, the latest ones: what a customer's state has no place for, such as a sender's name or a message
 //! that was for nobody.
 //!
-//! What counts is never only here: consents, contacts and tags are the customer's own. All nodes share the shelves, which are notes of the
+//! What counts is never only here: consents, contacts and tags are the customer's own. All nodes share the shelves, which are documents of the
 //! store, each a few resources long. An erasure takes a customer's resources from all of them. Leaves out how a resource looks.
 
 use crate::facts::{hubs, notices};
 use crate::http::Services;
 use crate::http::error::Problem;
-use crate::store::note_list::{change, read};
+use crate::store::kv::Document;
 use actix_web::http::StatusCode;
 use actors::Timestamp;
 use actors::base::customer_id::CustomerId;
@@ -15,12 +15,12 @@ use futures_util::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-/// Notes of one shelf: so many nodes may write at once without hindering each other much.
-const BOARDS: u64 = 32;
-/// Resources of a note; the oldest makes room.
+/// Buckets of one shelf: so many nodes may write at once without hindering each other much.
+const BUCKETS: u64 = 32;
+/// Resources of a bucket; the oldest makes room.
 const RESOURCES_MAX: usize = 32;
-/// Bytes of a note, but for a single resource.
-const BOARD_BYTES_MAX: usize = 256 << 10;
+/// Bytes of a bucket, but for a single resource.
+const BUCKET_BYTES_MAX: usize = 256 << 10;
 /// Bytes of a resource.
 const RESOURCE_BYTES_MAX: usize = 64 << 10;
 
@@ -62,7 +62,7 @@ impl Shelf {
     /// # Errors
     /// Those of the store.
     pub async fn find(self, services: &Services, id: &str) -> Result<Option<KeptResource>, Problem> {
-        let resources: Vec<KeptResource> = read(&*services.store, &self.board(id)).await?;
+        let resources = self.bucket_of(services, id).get_or_default().await?;
         Ok(resources.into_iter().find(|one| one.id == id))
     }
 
@@ -71,8 +71,8 @@ impl Shelf {
     /// # Errors
     /// Those of the store.
     pub async fn all(self, services: &Services) -> Result<Vec<KeptResource>, Problem> {
-        let names: Vec<String> = (0..BOARDS).map(|number| self.name(number)).collect();
-        let boards = try_join_all(names.iter().map(|name| read(&*services.store, name))).await?;
+        let boards =
+            try_join_all((0..BUCKETS).map(|number| self.bucket(services, number).get_or_default())).await?;
         let mut all: Vec<KeptResource> = boards.into_iter().flatten().collect();
         all.sort_by(|a, b| (b.at_ms, &b.id).cmp(&(a.at_ms, &a.id)));
         Ok(all)
@@ -119,12 +119,12 @@ impl Shelf {
             resources.push(kept.clone());
             let bytes = |one: &KeptResource| one.body.to_string().len();
             while resources.len() > RESOURCES_MAX
-                || resources.len() > 1 && resources.iter().map(bytes).sum::<usize>() > BOARD_BYTES_MAX
+                || resources.len() > 1 && resources.iter().map(bytes).sum::<usize>() > BUCKET_BYTES_MAX
             {
                 resources.remove(0);
             }
         };
-        Ok(change(&*services.store, &self.board(id), put).await?)
+        Ok(self.bucket_of(services, id).update(put).await?)
     }
 
     /// Takes a resource away.
@@ -133,15 +133,15 @@ impl Shelf {
     /// As [`Shelf::put`].
     pub async fn remove(self, services: &Services, id: &str) -> Result<(), Problem> {
         let remove = |resources: &mut Vec<KeptResource>| resources.retain(|one| one.id != id);
-        Ok(change(&*services.store, &self.board(id), remove).await?)
+        Ok(self.bucket_of(services, id).update(remove).await?)
     }
 
-    fn board(self, id: &str) -> String {
-        self.name(CustomerId::hash_of(id) % BOARDS)
+    fn bucket_of<'a>(self, services: &'a Services, id: &str) -> Document<'a, Vec<KeptResource>> {
+        self.bucket(services, CustomerId::hash_of(id) % BUCKETS)
     }
 
-    fn name(self, number: u64) -> String {
-        format!("tmf-{}-{number}", self.0)
+    fn bucket(self, services: &Services, number: u64) -> Document<'_, Vec<KeptResource>> {
+        Document::new(&*services.store, &format!("tmf-{}-{number}", self.0))
     }
 }
 
@@ -156,9 +156,8 @@ pub async fn forget(services: &Services, ids: &[CustomerId]) -> Result<(), Probl
         notices::remove(&*services.store, &hub, |notice| is_about(&notice.customers)).await?;
     }
     for shelf in ALL {
-        let names: Vec<String> = (0..BOARDS).map(|number| shelf.name(number)).collect();
         let forget = |resources: &mut Vec<KeptResource>| resources.retain(|one| !is_about(&one.customers));
-        try_join_all(names.iter().map(|name| change(&*services.store, name, forget))).await?;
+        try_join_all((0..BUCKETS).map(|number| shelf.bucket(services, number).update(forget))).await?;
     }
     Ok(())
 }

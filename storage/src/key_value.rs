@@ -1,0 +1,270 @@
+//! The contract for key-value records: small texts that all nodes share and change by compare-and-set.
+//!
+//! For state that belongs to no customer, such as tokens, holds and checkpoints. Leaves out what a value means.
+//!
+//! A key of the form `/collection/name` belongs to a collection, and can be found by a prefix scan. Any other key is found only by
+//! its name; in exchange it has a CQL partition to itself, so its writers never contend with those of other keys.
+
+use crate::{StoreError, StoreFuture};
+use std::sync::{Arc, PoisonError, RwLock};
+use std::time::Duration;
+
+/// The record with the holds (sending pauses). Migrations write it, and it may use the disk space that the embedded store reserves.
+pub const HOLDS_KEY: &str = "holds";
+/// Attempts of [`update`]. The pause after each grows by a millisecond, to 1.2 s in total.
+pub const UPDATE_ATTEMPTS_MAX: u64 = 50;
+/// Keys that [`all_keys`] reads at once.
+const KEYS_PER_PAGE: usize = 256;
+
+/// A stored value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Record {
+    /// As written.
+    pub value: String,
+    /// When its time to live ends, milliseconds since 1970 in UTC by the writer's clock.
+    pub expires_at_ms: Option<i64>,
+}
+
+impl Record {
+    /// Whether it counts as deleted. Stores have no clock and remove records late, so the reader of a record with a TTL checks this.
+    #[must_use]
+    pub fn is_expired(&self, now_ms: i64) -> bool {
+        self.expires_at_ms.is_some_and(|at_ms| at_ms <= now_ms)
+    }
+}
+
+/// A time to live. The embedded store removes expired records in [`forget`](crate::DecisionLog::forget), CQL servers by themselves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Ttl {
+    /// The current time, milliseconds since 1970 in UTC.
+    pub now_ms: i64,
+    /// How long the record lives from then on.
+    pub duration_ms: i64,
+}
+
+impl Ttl {
+    /// When it ends.
+    #[must_use]
+    pub fn expires_at_ms(self) -> i64 {
+        self.now_ms.saturating_add(self.duration_ms)
+    }
+}
+
+/// A conditional write or delete.
+#[derive(Clone, Copy, Debug)]
+pub struct RecordWrite<'a> {
+    /// Not empty.
+    pub key: &'a str,
+    /// The value that must be stored, expired or not; `None`: there must be no record.
+    pub expected: Option<&'a str>,
+    /// The new value; `None` deletes the record.
+    pub value: Option<&'a str>,
+    /// Replaces the record's former TTL; `None`: it never expires.
+    pub ttl: Option<Ttl>,
+}
+
+/// Stores key-value records.
+pub trait KeyValueStore: Send + Sync {
+    /// The record under a key. Linearizable: it also settles a write whose outcome was unknown.
+    fn record<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<Record>>;
+
+    /// Applies a write if the expected value is stored, and returns whether it did. Of concurrent writers one succeeds.
+    fn write_record<'a>(&'a self, write: RecordWrite<'a>) -> StoreFuture<'a, bool>;
+
+    /// The next `limit` keys with a prefix after the key `after`, in byte order. An empty page is the end.
+    ///
+    /// The prefix names a collection (`/collection/` or longer); others are refused. Only the empty prefix is allowed too: it reads
+    /// the whole table in an order of the store's own, and is not for serving requests.
+    fn scan_keys<'a>(
+        &'a self,
+        prefix: &'a str,
+        after: Option<&'a str>,
+        limit: usize,
+    ) -> StoreFuture<'a, Vec<String>>;
+
+    /// Sets the one listener of this handle, replacing any other. It is called with the key after each write or delete through
+    /// this handle that succeeded or has an unknown outcome. It must not block.
+    fn on_record_change(&self, listener: Box<dyn Fn(&str) + Send + Sync>);
+
+    /// The value of a record that has no TTL.
+    fn value<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<String>> {
+        let record = self.record(key);
+        Box::pin(async { Ok(record.await?.map(|record| record.value)) })
+    }
+
+    /// [`write_record`](Self::write_record) without a TTL.
+    fn compare_and_set<'a>(
+        &'a self,
+        key: &'a str,
+        expected: Option<&'a str>,
+        value: &'a str,
+    ) -> StoreFuture<'a, bool> {
+        self.write_record(RecordWrite { key, expected, value: Some(value), ttl: None })
+    }
+
+    /// Deletes a record if it has this value, and returns whether it did.
+    fn compare_and_delete<'a>(&'a self, key: &'a str, expected: &'a str) -> StoreFuture<'a, bool> {
+        self.write_record(RecordWrite { key, expected: Some(expected), value: None, ttl: None })
+    }
+}
+
+/// What [`update`] does with a record.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// Writes nothing.
+    Keep,
+    /// Stores this value.
+    Set(String),
+    /// Deletes the record.
+    Delete,
+}
+
+/// Decides on a change from the current value. An error ends the update without a write.
+pub type Edit<'a> = dyn FnMut(Option<&str>) -> Result<Change, StoreError> + Send + 'a;
+
+/// Read-modify-write: the one compare-and-set loop. `edit` is called again whenever another writer came first. With a `ttl`, an
+/// expired record counts as missing, and a write starts the TTL anew.
+///
+/// After a write with an unknown outcome the record is read again. The new value counts as success, and the old one is retried.
+///
+/// Errors: those of `edit` and the store; [`MaybeApplied`](StoreError::MaybeApplied) when that read shows a third value;
+/// [`Unavailable`](StoreError::Unavailable) after [`UPDATE_ATTEMPTS_MAX`] attempts.
+pub fn update<'a>(
+    store: &'a dyn KeyValueStore,
+    key: &'a str,
+    ttl: Option<Ttl>,
+    edit: &'a mut Edit<'a>,
+) -> StoreFuture<'a, ()> {
+    Box::pin(async move {
+        for attempt in 0..UPDATE_ATTEMPTS_MAX {
+            if attempt > 1 {
+                tokio::time::sleep(Duration::from_millis(attempt)).await;
+            }
+            let stored = store.record(key).await?;
+            let expected = stored.as_ref().map(|record| &*record.value);
+            let is_expired =
+                stored.as_ref().zip(ttl).is_some_and(|(record, ttl)| record.is_expired(ttl.now_ms));
+            let change = edit(expected.filter(|_| !is_expired))?;
+            let value = match &change {
+                Change::Keep => return Ok(()),
+                Change::Set(value) => Some(&**value),
+                Change::Delete => None,
+            };
+            if value == expected && (value.is_none() || ttl.is_none()) {
+                return Ok(());
+            }
+            match store.write_record(RecordWrite { key, expected, value, ttl }).await {
+                Ok(true) => return Ok(()),
+                Ok(false) => {}
+                Err(unknown @ StoreError::MaybeApplied(_)) => match store.value(key).await {
+                    Ok(found) if found.as_deref() == expected => {}
+                    Ok(found) if found.as_deref() == value => return Ok(()),
+                    _ => return Err(unknown),
+                },
+                Err(error) => return Err(error),
+            }
+        }
+        Err(StoreError::Unavailable(format!("too many concurrent changes of the record {key:?}; try again")))
+    })
+}
+
+/// All pages of [`KeyValueStore::scan_keys`].
+///
+/// Errors: those of the store.
+pub async fn all_keys(store: &dyn KeyValueStore, prefix: &str) -> Result<Vec<String>, StoreError> {
+    let mut keys: Vec<String> = Vec::new();
+    loop {
+        let page = store.scan_keys(prefix, keys.last().map(String::as_str), KEYS_PER_PAGE).await?;
+        if page.is_empty() {
+            return Ok(keys);
+        }
+        keys.extend(page);
+    }
+}
+
+/// The collection of a key or a prefix.
+pub(crate) fn collection(key: &str) -> Option<&str> {
+    Some(key.strip_prefix('/')?.split_once('/')?.0)
+}
+
+/// The smallest key that a scan can return. Refuses a prefix that CQL could serve only by reading the whole table.
+pub(crate) fn scan_start(prefix: &str, after: Option<&str>) -> Result<String, StoreError> {
+    if !prefix.is_empty() && collection(prefix).is_none() {
+        return Err(StoreError::Unavailable(format!(
+            "cannot scan {prefix:?}: a prefix must start with /collection/"
+        )));
+    }
+    Ok(after.map_or_else(String::new, |after| format!("{after}\0")).max(prefix.to_owned()))
+}
+
+type Listener = Box<dyn Fn(&str) + Send + Sync>;
+
+/// The listener of a store handle. Clones share it.
+#[derive(Clone, Default)]
+pub(crate) struct ChangeListener(Arc<RwLock<Option<Listener>>>);
+
+impl ChangeListener {
+    pub fn set(&self, listener: Listener) {
+        *self.0.write().unwrap_or_else(PoisonError::into_inner) = Some(listener);
+    }
+
+    /// Passes on the outcome of a write, and calls the listener if the record may have changed.
+    pub fn notify(&self, key: &str, outcome: Result<bool, StoreError>) -> Result<bool, StoreError> {
+        if matches!(outcome, Ok(true) | Err(StoreError::MaybeApplied(_)))
+            && let Some(listener) = &*self.0.read().unwrap_or_else(PoisonError::into_inner)
+        {
+            listener(key);
+        }
+        outcome
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::faulty::{Fault, Gate, Operation};
+    use crate::{Faulty, Memory};
+
+    async fn append(store: &Faulty) -> Result<(), StoreError> {
+        update(store, "k", None, &mut |value| Ok(Change::Set(format!("{}x", value.unwrap_or_default()))))
+            .await
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_update_with_an_unknown_outcome_is_applied_once() {
+        let store = Faulty::new(Arc::new(Memory::new()));
+        for (fault, expected) in [(Fault::ApplyThenUnknown, "x"), (Fault::SkipThenUnknown, "xx")] {
+            store.queue(Operation::WriteRecord, fault);
+            assert_eq!(append(&store).await, Ok(()));
+            assert_eq!(store.value("k").await.unwrap().as_deref(), Some(expected));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_unknown_outcome_that_another_writer_hides_is_reported_and_not_repeated() {
+        let inner = Arc::new(Memory::new());
+        let (store, gate) = (Faulty::new(inner.clone()), Gate::new());
+        store.queue(Operation::WriteRecord, Fault::ApplyThenUnknown);
+        store.queue(Operation::Record, Fault::Pass);
+        store.queue(Operation::Record, Fault::HoldBefore(gate.clone()));
+        let other = async {
+            gate.arrival().await;
+            assert_eq!(inner.compare_and_set("k", Some("x"), "xy").await, Ok(true));
+            gate.open();
+        };
+        let (outcome, ()) = tokio::join!(append(&store), other);
+        assert!(matches!(outcome, Err(StoreError::MaybeApplied(_))), "{outcome:?}");
+        assert_eq!(inner.value("k").await.unwrap().as_deref(), Some("xy"));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn retries_are_bounded() {
+        let store = Faulty::new(Arc::new(Memory::new()));
+        store.decide_by(|call| match call.operation {
+            Operation::WriteRecord => Fault::SkipThenUnknown,
+            _ => Fault::Pass,
+        });
+        assert!(matches!(append(&store).await, Err(StoreError::Unavailable(text)) if text.contains("\"k\"")));
+        assert_eq!(store.calls(Operation::WriteRecord), UPDATE_ATTEMPTS_MAX);
+    }
+}

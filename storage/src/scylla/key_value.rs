@@ -1,0 +1,109 @@
+//! Key-value records over CQL, written by lightweight transactions.
+//!
+//! The records of a collection are spread over [`BUCKETS`] partitions, each sorted by key. A prefix scan merges one slice of each,
+//! and reads nothing of other collections. Every other record is a partition of its own.
+
+use super::{Scylla, outcome};
+use crate::key_value::{collection, scan_start};
+use crate::{KeyValueStore, Record, RecordWrite, StoreError, StoreFuture};
+use futures_util::future::try_join_all;
+use scylla::response::query_result::QueryRowsResult;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// Partitions of a collection: transactions on one partition contend, and a scan reads all of them. Part of the stored format.
+const BUCKETS: u64 = 16;
+
+/// The partition of a key.
+pub(super) fn partition(key: &str) -> String {
+    collection(key).map_or_else(|| key.to_owned(), |name| bucket(name, xxh3_64(key.as_bytes()) % BUCKETS))
+}
+
+fn bucket(collection: &str, number: u64) -> String {
+    format!("/{collection}/{number}")
+}
+
+pub(super) fn keys(answer: &QueryRowsResult) -> Result<Vec<String>, StoreError> {
+    let rows = answer.rows::<(String,)>().map_err(|error| outcome::of_shape(&error))?;
+    rows.map(|row| row.map(|(key,)| key).map_err(|error| outcome::of_shape(&error))).collect()
+}
+
+impl Scylla {
+    async fn keys_from(&self, partition: String, start: &str, limit: i32) -> Result<Vec<String>, StoreError> {
+        keys(&self.link.read(&self.statements.record_keys, (partition, start, limit)).await?)
+    }
+
+    /// In token order: the rest of the partition of `after`, or else the partitions that follow it.
+    async fn keys_of_table(
+        &self,
+        after: Option<&str>,
+        start: &str,
+        limit: i32,
+    ) -> Result<Vec<String>, StoreError> {
+        let Some(partition) = after.map(partition) else {
+            return keys(&self.link.read(&self.statements.first_record_keys, (limit,)).await?);
+        };
+        let rest = self.keys_from(partition.clone(), start, limit).await?;
+        if !rest.is_empty() {
+            return Ok(rest);
+        }
+        keys(&self.link.read(&self.statements.next_record_keys, (partition, limit)).await?)
+    }
+}
+
+impl KeyValueStore for Scylla {
+    fn record<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<Record>> {
+        Box::pin(async move {
+            let answer = self.link.read(&self.statements.record, (partition(key), key)).await?;
+            let row = answer
+                .maybe_first_row::<(String, Option<i64>)>()
+                .map_err(|error| outcome::of_shape(&error))?;
+            Ok(row.map(|(value, expires_at_ms)| Record { value, expires_at_ms }))
+        })
+    }
+
+    fn write_record<'a>(&'a self, write: RecordWrite<'a>) -> StoreFuture<'a, bool> {
+        Box::pin(async move {
+            let RecordWrite { key, expected, value, ttl } = write;
+            let outcome = match value {
+                None => {
+                    self.link
+                        .compare_and_set(&self.statements.delete_record, (partition(key), key, expected))
+                        .await
+                }
+                Some(value) => {
+                    // Servers count whole seconds: two more, so that they never remove a record before it has expired.
+                    let seconds = |ms: i64| i32::try_from(ms.max(0) / 1_000 + 2).unwrap_or(i32::MAX);
+                    let ttl_s = ttl.map_or(0, |ttl| self.clock.ttl_s(seconds(ttl.duration_ms)));
+                    let values =
+                        (ttl_s, value, ttl.map(|ttl| ttl.expires_at_ms()), partition(key), key, expected);
+                    self.link.compare_and_set(&self.statements.put_record, values).await
+                }
+            };
+            self.listener.notify(key, outcome)
+        })
+    }
+
+    fn scan_keys<'a>(
+        &'a self,
+        prefix: &'a str,
+        after: Option<&'a str>,
+        limit: usize,
+    ) -> StoreFuture<'a, Vec<String>> {
+        Box::pin(async move {
+            let (start, rows_max) = (scan_start(prefix, after)?, i32::try_from(limit).unwrap_or(i32::MAX));
+            let Some(name) = collection(prefix) else {
+                return self.keys_of_table(after, &start, rows_max).await;
+            };
+            let slices = (0..BUCKETS).map(|number| self.keys_from(bucket(name, number), &start, rows_max));
+            let mut keys = try_join_all(slices).await?.concat();
+            keys.retain(|key| key.starts_with(prefix));
+            keys.sort_unstable();
+            keys.truncate(limit);
+            Ok(keys)
+        })
+    }
+
+    fn on_record_change(&self, listener: Box<dyn Fn(&str) + Send + Sync>) {
+        self.listener.set(listener);
+    }
+}
