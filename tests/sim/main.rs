@@ -130,6 +130,7 @@ fn a_seed_repeats_to_the_last_message() {
 }
 
 #[test]
+#[ignore = "needs --long"]
 fn fifty_nodes_join_share_lose_some_and_serve() {
     let report = run(&Scenario::fifty(), Breaks::default())
         .unwrap_or_else(|violation| panic!("fifty nodes: {violation}"));
@@ -178,17 +179,20 @@ fn noticed(breaks: Breaks, seeds: std::ops::Range<u64>, scenario: fn(u64) -> Sce
 }
 
 #[test]
+#[ignore = "needs --long"]
 fn a_reply_without_a_look_at_the_lease_is_noticed() {
     noticed(Breaks { no_lease_check: true, ..Breaks::default() }, 0..NOTICED_WITHIN, Scenario::of);
 }
 
 #[test]
+#[ignore = "needs --long"]
 fn a_message_that_leaves_without_a_look_at_the_lease_is_noticed() {
     let breaks = Breaks { no_lease_check_of_messages: true, ..Breaks::default() };
     noticed(breaks, 0..NOTICED_WITHIN, Scenario::of);
 }
 
 #[test]
+#[ignore = "needs --long"]
 fn a_leader_that_does_not_wait_for_leases_is_noticed() {
     let mut breaks = Breaks::default();
     breaks.flaws.no_wait_for_leases = true;
@@ -196,6 +200,7 @@ fn a_leader_that_does_not_wait_for_leases_is_noticed() {
 }
 
 #[test]
+#[ignore = "needs --long"]
 fn a_new_leader_that_does_not_wait_is_noticed() {
     let mut breaks = Breaks::default();
     breaks.flaws.no_wait_of_new_leaders = true;
@@ -203,6 +208,7 @@ fn a_new_leader_that_does_not_wait_is_noticed() {
 }
 
 #[test]
+#[ignore = "needs --long"]
 fn leases_granted_without_asking_a_majority_are_noticed() {
     let mut breaks = Breaks::default();
     breaks.flaws.grants_without_majority = true;
@@ -218,6 +224,7 @@ fn a_first_touch_without_a_write_back_is_noticed() {
 }
 
 #[test]
+#[ignore = "needs --long"]
 fn marks_made_of_the_wall_clock_are_noticed() {
     noticed(Breaks { marks_by_clock: true, ..Breaks::default() }, 0..NOTICED_WITHIN, Scenario::of);
 }

@@ -106,8 +106,9 @@ async fn rows_whose_time_is_over_are_gone_and_nothing_else_is() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn the_servers_remove_an_expired_record() {
-    let Some(server) = server() else { return };
+    let server = server();
     let options = keyspace(&server).await;
     let store = connect(&options).await;
     assert_eq!(store.compare_and_set("/a/k", None, "1").await, Ok(true));

@@ -104,8 +104,9 @@ async fn released(server: &str, version: u32) -> ScyllaOptions {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn holds_and_notes_of_both_releases_become_records() {
-    let Some(server) = server() else { return };
+    let server = server();
     for (version, note_count) in [(7, 0), (8, 70)] {
         let options = released(&server, version).await;
         let session = session(&options).await;
@@ -144,8 +145,9 @@ async fn holds_and_notes_of_both_releases_become_records() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
 async fn records_are_not_migrated_while_a_node_runs() {
-    let Some(server) = server() else { return };
+    let server = server();
     let options = released(&server, 8).await;
     type_in(&options, "INSERT INTO ks.ownership (one, epoch, beat, holder) VALUES ('all', 1, 0, 'n1')").await;
     let session = session(&options).await;
