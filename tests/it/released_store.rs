@@ -1,7 +1,7 @@
 //! Every later version opens what a release stored: all customers are there whole, and go on.
 //!
 //! `tests/data/released/README.md` lists the stores and how to add one. This file checks those of the story in
-//! `released_store/story.rs`, which touches every kind of state.
+//! `released_store/story.rs`, which touches every kind of state; [`demo`] checks those that `rapport demo` made.
 //!
 //! The stores grow older every day, and a running node can't be told another time. So it is asked for what stays the same on any later day,
 //! and keeps rows for twenty years; what the customers are is compared without it, by a clock that stands still ([`at_its_time`]).
@@ -10,6 +10,7 @@ mod story;
 mod rows;
 mod answers;
 mod at_its_time;
+mod demo;
 
 use crate::harness::{Gateway, Home, event, rapport, until};
 use crate::scylla::server::Cql;
