@@ -1,27 +1,25 @@
-//! The customer, its turn, its decision.
+//! Serves customers, and is the one entry point to the crates under `actors/`.
 //!
-//! Eight folders, each importing only those before it:
+//! | crate | modules here | holds |
+//! |---|---|---|
+//! | `playbook` | [`base`], [`statistics`], [`playbook`] | base types and the compiled playbook |
+//! | `compiler` | [`playbook::text`], [`playbook::source`], [`playbook::compile`] | from files to a playbook |
+//! | `learning` | [`learning`] | outcome counts, priors and models |
+//! | `engine` | [`customer`], [`decision`], [`command`] | a customer's state, decisions and commands |
+//! | `actors` | [`serving`] | shards, turns and timers |
 //!
-//! * [`base`]: time, names, ids, limits, and the records that are said to a customer.
-//! * [`statistics`]: how sure a number is, from counts alone.
-//! * [`playbook`]: the marketers' rules, from their files to tables that decisions read.
-//! * [`learning`]: what responses teach, and the priors made of it.
-//! * [`customer`]: everything remembered of one subscriber, as data.
-//! * [`decision`]: the next best action, a function of customer and playbook.
-//! * [`command`]: what can be asked of a customer, a file for each command.
-//! * [`serving`]: shards, turns and timers.
-//!
-//! All but [`serving`] are plain functions of their arguments: no clock, no IO, no chance, and no import of actix, tokio,
-//! cluster or storage.
+//! Only this crate depends on actix, tokio, `cluster` and `storage`.
 
-pub mod base;
-pub mod statistics;
-pub mod playbook;
-pub mod learning;
-pub mod customer;
-pub mod decision;
-pub mod command;
 pub mod serving;
 
+pub use ::playbook::{base, statistics};
 pub use base::timestamp::Timestamp;
 pub use base::value::{Name, Value};
+pub use engine::{command, customer, decision};
+pub use learning;
+
+/// The compiled playbook and its compiler.
+pub mod playbook {
+    pub use ::playbook::*;
+    pub use compiler::{compile, source, text};
+}

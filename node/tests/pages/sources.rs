@@ -33,14 +33,24 @@ const IN_GOOD_ANSWERS: &[&str] = &[
     "node/src/wire/event.rs",
     "node/src/sources/record.rs",
     "node/src/sources/reader.rs",
-    "actors/src/command/event.rs",
-    "actors/src/customer/plans.rs",
+    "actors/engine/src/command/event.rs",
+    "actors/engine/src/customer/plans.rs",
 ];
 
 /// All codes of requests that were refused, and of entries in them.
 pub fn codes() -> CodeStatuses {
     let mut codes = CodeStatuses::new();
-    for (file, text) in ["node/src", "actors/src"].into_iter().flat_map(sources) {
+    for (file, text) in [
+        "node/src",
+        "actors/src",
+        "actors/playbook/src",
+        "actors/compiler/src",
+        "actors/learning/src",
+        "actors/engine/src",
+    ]
+    .into_iter()
+    .flat_map(sources)
+    {
         let is_in_good_answer = IN_GOOD_ANSWERS.iter().any(|good| file.ends_with(good));
         for (opener, status) in OPENERS {
             for (named, code) in text.split(opener).skip(1).filter_map(first_code) {

@@ -70,7 +70,7 @@ impl Region {
         let question = customer.first_question(question, playbook)?;
         let question = DecisionRequest { line: question.line.clone().or(line), ..question };
         let decision = decide_without_turn(asked, Some(&customer), playbook, &question, &moment);
-        Ok((customer.id.clone(), decision))
+        Ok((customer.customer_id().clone(), decision))
     }
 
     /// The customer that an id stands for, as it was saved last, and the line that the id names. `None`: nobody can say now.

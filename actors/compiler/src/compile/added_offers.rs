@@ -1,0 +1,115 @@
+//! A stored playbook together with offers that another system owns. One that does not fit is left out with its reason, and stops
+//! neither the playbook nor the others.
+//!
+//! Leaves out where they come from.
+
+use super::{compiled, tags};
+use crate::source::{self, Source};
+use crate::text::{FilePosition, Findings, Node, NodeKind};
+use playbook::base::value::Name;
+use playbook::{AddedOffers, Diagnostic, Dictionary, Playbook, Severity};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, HashSet};
+
+/// The added offers are one file behind the playbook, a line each.
+const FILES: [&str; 2] = ["canonical form", "catalogue"];
+const ADDED: u32 = 1;
+/// A mistake may show only when others are gone. After so many rounds the playbook goes without added offers.
+const ROUNDS_MAX: usize = 4;
+
+/// Where everything of the added offer with this place in the list has to stand.
+#[must_use]
+pub fn position_of(place: usize) -> FilePosition {
+    FilePosition { file: ADDED, line: u32::try_from(place).unwrap_or(u32::MAX) }
+}
+
+/// The playbook, without an id, with those of the offers that fit. Each comes with its id, as it would be written under `offers`.
+///
+/// # Errors
+/// The mistakes of the playbook itself.
+pub fn compile_with_added(
+    mut source: Source,
+    offers: Vec<(Name, Node)>,
+    dictionary: &Dictionary,
+) -> Result<Playbook, Vec<Diagnostic>> {
+    let (ids, nodes): (Vec<Name>, Vec<Node>) = offers.into_iter().unzip();
+    let mut sieve = OfferSieve { ids, left_out: BTreeMap::new() };
+    sieve.add(nodes, &mut source);
+    // By the playbook's own words: the store's dictionary grows, and a replay has to leave out the same offers.
+    let (_, strictly) = sieve.compile(&mut source, &Dictionary::default(), Findings::default());
+    sieve.note(&strictly.mistakes);
+    let mut mistakes = Vec::new();
+    for round in 1..=ROUNDS_MAX {
+        let (playbook, findings) = sieve.compile(&mut source, dictionary, Findings::of_stored());
+        if let Some(playbook) = playbook.filter(|_| !findings.has_errors()) {
+            return Ok(Playbook { added: sieve.finish(), ..playbook });
+        }
+        mistakes = findings.mistakes;
+        sieve.note(&mistakes);
+        // Such as a circle of relations, which may be found at an offer of the playbook.
+        for mistake in errors(&mistakes) {
+            let named: HashSet<&str> = mistake.what.split([' ', ':', ',']).collect();
+            sieve.leave_out(|id| named.contains(id) || round + 1 == ROUNDS_MAX, &reason(mistake));
+        }
+    }
+    Err(mistakes)
+}
+
+struct OfferSieve {
+    ids: Vec<Name>,
+    left_out: BTreeMap<Name, String>,
+}
+
+impl OfferSieve {
+    fn add(&mut self, nodes: Vec<Node>, source: &mut Source) {
+        let written: HashSet<&str> = source.offers.iter().map(|offer| offer.id.value.as_str()).collect();
+        self.leave_out(|id| written.contains(id), "the playbook has an offer with this id, which counts");
+        let node = |kind| Node { at: FilePosition::default(), kind };
+        let file = node(NodeKind::Map(vec![("offers".to_owned(), node(NodeKind::List(nodes)))]));
+        let findings = RefCell::new(Findings::default().sifting(&FILES));
+        source.offers.extend(source::read(&[file], &findings).offers);
+        source.sort();
+        self.note(&findings.into_inner().mistakes);
+    }
+
+    fn compile(
+        &self,
+        source: &mut Source,
+        dictionary: &Dictionary,
+        findings: Findings,
+    ) -> (Option<Playbook>, Findings) {
+        let is_left_out = |id: &source::Text| id.at.file == ADDED && self.left_out.contains_key(&*id.value);
+        source.offers.retain(|offer| !is_left_out(&offer.id));
+        let mut findings = findings.sifting(&FILES);
+        let dictionary = tags::dictionary(source, dictionary, &mut findings);
+        (dictionary.map(|dictionary| compiled(source, dictionary, &mut findings)), findings)
+    }
+
+    /// Leaves out the offers in which these mistakes stand.
+    fn note(&mut self, mistakes: &[Diagnostic]) {
+        for mistake in errors(mistakes).filter(|mistake| mistake.file == FILES[ADDED as usize]) {
+            if let Some(id) = self.ids.get(mistake.line) {
+                self.left_out.entry(Name::clone(id)).or_insert_with(|| reason(mistake));
+            }
+        }
+    }
+
+    fn leave_out(&mut self, is_meant: impl Fn(&str) -> bool, reason: &str) {
+        for id in self.ids.iter().filter(|id| is_meant(id)) {
+            self.left_out.entry(Name::clone(id)).or_insert_with(|| reason.to_owned());
+        }
+    }
+
+    fn finish(self) -> AddedOffers {
+        let taken = self.ids.into_iter().filter(|id| !self.left_out.contains_key(id)).collect();
+        AddedOffers { taken, left_out: self.left_out }
+    }
+}
+
+fn errors(mistakes: &[Diagnostic]) -> impl Iterator<Item = &Diagnostic> {
+    mistakes.iter().filter(|mistake| mistake.severity == Severity::Error)
+}
+
+fn reason(mistake: &Diagnostic) -> String {
+    format!("{}; {}", mistake.what, mistake.fix)
+}

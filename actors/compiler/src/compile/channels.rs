@@ -1,0 +1,311 @@
+//! How customers are reached: channels, their adapters, and which is preferred.
+
+use super::look_up::LookUp;
+use super::orders::channels_for_orders;
+use super::rule_words::Whose;
+use crate::source::{Channel as Written, Feed as WrittenFeed, Source, Text};
+use crate::text::FilePosition;
+use playbook::TagKind;
+use playbook::base::limits::CONTACT_LIVES_MS;
+use playbook::base::spelling::is_same_word;
+use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
+use playbook::base::value::Name;
+use playbook::channels::{Adapter, BILLING, Channel, Destination, PREFERRED, PreferredChannel};
+use playbook::contact_rules::OffLimits;
+use playbook::feeds::{FACT_KINDS, Feed};
+use playbook::fields::REMEMBERED;
+use std::collections::BTreeMap;
+
+/// One attempt takes at most this long unless a channel says otherwise: 10 s, for gateways that queue answer in less than one.
+const TIMEOUT_MS: i64 = 10_000;
+/// Nobody waits longer than this for a gateway: 60 s.
+const TIMEOUT_MS_MAX: i64 = MINUTE_MS;
+/// Attempts under way at once unless a channel says otherwise.
+const IN_FLIGHT: i64 = 8;
+/// One blocking thread each.
+const IN_FLIGHT_MAX: i64 = 64;
+/// Messages in a second at most: beyond that a limit is none.
+const RATE_MAX: i64 = 100_000;
+/// From the first attempt to the second unless a channel says otherwise: 30 s.
+const RETRY_FIRST_MS: i64 = 30_000;
+/// Between two attempts at most unless a channel says otherwise: 15 minutes.
+const RETRY_MOST_MS: i64 = 15 * MINUTE_MS;
+/// The same for a feed, where everything behind the first fact waits: 1 s.
+const FEED_RETRY_FIRST_MS: i64 = 1_000;
+/// A receiver that is back hears so soon: 1 minute.
+const FEED_RETRY_MOST_MS: i64 = MINUTE_MS;
+/// Each feed reads the log for itself.
+const FEEDS_MAX: usize = 32;
+
+#[derive(Clone, Copy, PartialEq)]
+enum Kind {
+    Inbound,
+    Webhook,
+    File,
+    Kafka,
+}
+
+const KINDS: [(&str, Kind); 4] =
+    [("inbound", Kind::Inbound), ("webhook", Kind::Webhook), ("file", Kind::File), ("kafka", Kind::Kafka)];
+/// Kafka takes no longer name of a topic.
+const TOPIC_CHARS_MAX: usize = 249;
+
+/// All channels.
+pub fn channels(source: &Source, look_up: &mut LookUp<'_>) -> BTreeMap<Name, Channel> {
+    let mut channels = BTreeMap::new();
+    let for_orders = channels_for_orders(source);
+    for (name, written) in &source.channels {
+        let about = format!("channel {name}");
+        if name == PREFERRED {
+            let fix = "give it another name: this one stands for the customer's own choice";
+            look_up.error(written.kind.at, format!("{about} has a name that is taken"), fix);
+        }
+        if name == BILLING && source.billing.is_some() {
+            let fix = "give it another name: this one stands for those who bill";
+            look_up.error(written.kind.at, format!("{about} has a name that is taken"), fix);
+        }
+        let Some(kind) = look_up.word(&written.kind, &about, &KINDS) else { continue };
+        let reach = reach(kind, written, &about, look_up);
+        let adapter = reach.map(|reach| adapter(reach, written, &about, look_up));
+        let provider = written.provider.as_ref().map(|text| Name::from(text.value.as_str()));
+        let inbound_only = kind == Kind::Inbound;
+        let orders_only = for_orders.iter().any(|one| is_same_word(one, name));
+        channels.insert(name.as_str().into(), Channel { inbound_only, orders_only, provider, adapter });
+    }
+    channels
+}
+
+/// How billing is told of plans.
+pub fn billing(source: &Source, look_up: &mut LookUp<'_>) -> Option<Adapter> {
+    let written = source.billing.as_ref()?;
+    let kind = look_up.word(&written.kind, BILLING, &KINDS[1..])?;
+    // Instructions are never given up, nor does a provider limit them.
+    for (key, text) in [("give_up_after", &written.give_up_after), ("provider", &written.provider)] {
+        if let Some(text) = text {
+            look_up.error(text.at, format!("{BILLING} has no {key}"), "leave it out");
+        }
+    }
+    if let Some(cost) = &written.cost {
+        look_up.error(cost.at, format!("{BILLING} has no cost"), "leave it out");
+    }
+    let reach = reach(kind, written, BILLING, look_up)?;
+    Some(adapter(reach, written, BILLING, look_up))
+}
+
+/// Who is told what happened.
+pub fn feeds(source: &Source, look_up: &mut LookUp<'_>) -> Vec<Feed> {
+    look_up.unique(source.feeds.iter().map(|one| &one.id), "feed");
+    if let Some(one) = source.feeds.get(FEEDS_MAX) {
+        let what = format!("the playbook has {} feeds", source.feeds.len());
+        look_up.error(one.id.at, what, format!("keep {FEEDS_MAX}: several systems can read one topic"));
+    }
+    source.feeds.iter().filter_map(|written| feed(written, look_up)).collect()
+}
+
+fn feed(written: &WrittenFeed, look_up: &mut LookUp<'_>) -> Option<Feed> {
+    let about = format!("feed {}", written.id.value);
+    let kinds = FACT_KINDS.map(|kind| (kind, kind));
+    let types = written.types.iter().filter_map(|one| look_up.word(one, &about, &kinds)).map(Name::from);
+    let types: Vec<Name> = types.collect();
+    let way = &written.way;
+    let kind = look_up.word(&way.kind, &about, &KINDS[1..])?;
+    let reach = reach(kind, way, &about, look_up)?;
+    let mut length = |text: &Option<Text>, default: i64| {
+        text.as_ref().map_or(default, |text| look_up.duration(text, &about).unwrap_or(default))
+    };
+    let timeout_ms = length(&way.timeout, TIMEOUT_MS);
+    let retry_first_ms = length(&way.retry_first, FEED_RETRY_FIRST_MS);
+    let retry_most_ms = length(&way.retry_most, FEED_RETRY_MOST_MS.max(retry_first_ms));
+    let at = |text: &Option<Text>| text.as_ref().map_or(way.kind.at, |text| text.at);
+    if timeout_ms > TIMEOUT_MS_MAX {
+        look_up.error(at(&way.timeout), format!("{about}: its timeout is too long"), "give at most 60s");
+    }
+    if retry_most_ms < retry_first_ms {
+        let what = format!("{about}: retry_most is shorter than retry_first");
+        look_up.error(at(&way.retry_most), what, "give a longer one");
+    }
+    if retry_most_ms > HOUR_MS {
+        let what = format!("{about}: retry_most is too long");
+        look_up.error(at(&way.retry_most), what, "give at most 1h: all facts wait that long");
+    }
+    Some(Feed {
+        id: written.id.value.as_str().into(),
+        types,
+        reach,
+        timeout_ms,
+        retry_first_ms,
+        retry_most_ms,
+    })
+}
+
+fn reach(kind: Kind, written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<Destination> {
+    match kind {
+        Kind::Inbound => None,
+        Kind::Webhook => url(written, about, look_up).map(|url| Destination::Webhook { url }),
+        Kind::File => path(written, about, look_up).map(|path| Destination::File { path }),
+        Kind::Kafka => {
+            let at = written.kind.at;
+            let brokers = brokers(written.brokers.as_ref(), at, about, look_up);
+            let topic = topic(written.topic.as_ref(), at, about, look_up);
+            Some(Destination::Kafka { brokers: brokers?, topic: topic? })
+        }
+    }
+}
+
+fn url(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<Name> {
+    let Some(url) = &written.url else {
+        look_up.error(written.kind.at, format!("{about} lacks url"), "add url");
+        return None;
+    };
+    if !url.value.starts_with("https://") && !url.value.starts_with("http://") {
+        let fix = "begin with http:// or https://";
+        look_up.error(url.at, format!("{about}: {} is no address", url.value), fix);
+        return None;
+    }
+    Some(url.value.as_str().into())
+}
+
+fn path(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<Name> {
+    match &written.path {
+        Some(path) if !path.value.is_empty() => Some(path.value.as_str().into()),
+        _ => {
+            look_up.error(written.kind.at, format!("{about} lacks path"), "add path");
+            None
+        }
+    }
+}
+
+/// The brokers of whatever `about` names, which stands `at`.
+pub fn brokers(
+    written: Option<&Text>,
+    at: FilePosition,
+    about: &str,
+    look_up: &mut LookUp<'_>,
+) -> Option<Name> {
+    let Some(brokers) = written else {
+        look_up.error(at, format!("{about} lacks brokers"), "add brokers: \"host:port\"");
+        return None;
+    };
+    for broker in brokers.value.split(',').map(str::trim) {
+        let port = broker.rsplit_once(':').filter(|(host, _)| !host.is_empty()).map(|(_, port)| port);
+        if port.and_then(|port| port.parse::<u16>().ok()).is_none_or(|port| port == 0) {
+            let fix = "write host:port, with commas between several";
+            look_up.error(brokers.at, format!("{about}: {broker:?} is no broker"), fix);
+            return None;
+        }
+    }
+    Some(brokers.value.as_str().into())
+}
+
+/// The topic of whatever `about` names, which stands `at`.
+pub fn topic(
+    written: Option<&Text>,
+    at: FilePosition,
+    about: &str,
+    look_up: &mut LookUp<'_>,
+) -> Option<Name> {
+    let Some(topic) = written else {
+        look_up.error(at, format!("{about} lacks topic"), "add topic");
+        return None;
+    };
+    let letter = |char: char| char.is_ascii_alphanumeric() || matches!(char, '.' | '_' | '-');
+    let name = topic.value.as_str();
+    if !(1..=TOPIC_CHARS_MAX).contains(&name.len()) || matches!(name, "." | "..") || !name.chars().all(letter)
+    {
+        let fix = format!("use up to {TOPIC_CHARS_MAX} letters, digits, full stops, underscores and hyphens");
+        look_up.error(topic.at, format!("{about}: {name:?} can't name a topic"), fix);
+        return None;
+    }
+    Some(name.into())
+}
+
+fn adapter(reach: Destination, written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Adapter {
+    let mut length = |text: &Option<Text>, default: i64| {
+        text.as_ref().map_or(default, |text| look_up.duration(text, about).unwrap_or(default))
+    };
+    let timeout_ms = length(&written.timeout, TIMEOUT_MS);
+    let retry_first_ms = length(&written.retry_first, RETRY_FIRST_MS.max(2 * timeout_ms));
+    let retry_most_ms = length(&written.retry_most, RETRY_MOST_MS.max(retry_first_ms));
+    let give_up_after_ms = length(&written.give_up_after, CONTACT_LIVES_MS);
+    let at = |text: &Option<Text>| text.as_ref().map_or(written.kind.at, |text| text.at);
+    let mut wrong =
+        |at: FilePosition, what: &str, fix: &str| look_up.error(at, format!("{about}: {what}"), fix);
+    if timeout_ms > TIMEOUT_MS_MAX {
+        wrong(at(&written.timeout), "its timeout is too long", "give at most 60s");
+    }
+    if retry_first_ms < 2 * timeout_ms {
+        let fix = "give at least twice the timeout: an attempt has to end before the next begins";
+        wrong(at(&written.retry_first), "retry_first is too short", fix);
+    }
+    if retry_most_ms < retry_first_ms {
+        wrong(at(&written.retry_most), "retry_most is shorter than retry_first", "give a longer one");
+    }
+    if give_up_after_ms > CONTACT_LIVES_MS {
+        wrong(
+            at(&written.give_up_after),
+            "give_up_after is too long",
+            "give at most 24h: contacts live that long",
+        );
+    }
+    let in_flight = written.in_flight.as_ref().map_or(IN_FLIGHT, |number| number.value);
+    if !(1..=IN_FLIGHT_MAX).contains(&in_flight) {
+        let at = written.in_flight.as_ref().map_or(written.kind.at, |number| number.at);
+        wrong(at, &format!("in_flight is {in_flight}"), &format!("give a number from 1 to {IN_FLIGHT_MAX}"));
+    }
+    let in_flight_max = in_flight.clamp(1, IN_FLIGHT_MAX) as usize;
+    if let Some(rate) = written.rate.as_ref().filter(|rate| !(1..=RATE_MAX).contains(&rate.value)) {
+        let what = format!("rate is {}", rate.value);
+        wrong(rate.at, &what, &format!("give the messages in a second, from 1 to {RATE_MAX}"));
+    }
+    let rate = written.rate.as_ref().map(|rate| rate.value.clamp(1, RATE_MAX) as u32);
+    Adapter {
+        reach: Some(reach),
+        timeout_ms,
+        in_flight_max,
+        rate,
+        retry_first_ms,
+        retry_most_ms,
+        give_up_after_ms,
+    }
+}
+
+/// What keeps other campaigns and ours apart.
+pub fn off_limits(source: &Source, look_up: &mut LookUp<'_>) -> Option<OffLimits> {
+    let written = source.off_limits.as_ref()?;
+    let about = "off_limits";
+    let default = Text { value: "c.kind == 'external'".to_owned(), at: written.lasts.at };
+    let text = written.matches.as_ref().unwrap_or(&default);
+    let matches = look_up.rule_about(Whose::Anybodys, text, about);
+    if let Some(rule) = &matches
+        && (rule.reads_tags().next().is_some()
+            || rule.reads_products()
+            || rule.reads_context().iter().any(|path| !REMEMBERED.contains(&&**path)))
+    {
+        let fix = format!("read of the contact only c.{}", REMEMBERED.join(", c."));
+        look_up.error(text.at, format!("{about}: match reads what a contact does not remember"), fix);
+    }
+    let for_ms = look_up.duration(&written.lasts, about);
+    let engaged_for_ms = match &written.engaged_for {
+        Some(text) => look_up.duration(text, about),
+        None => for_ms,
+    };
+    Some(OffLimits { matches: matches?, for_ms: for_ms?, engaged_for_ms: engaged_for_ms? })
+}
+
+/// Which channel is tried first, and which next.
+pub fn preferred(source: &Source, look_up: &mut LookUp<'_>) -> PreferredChannel {
+    let Some(written) = &source.preferred_channel else { return PreferredChannel::default() };
+    let about = "preferred_channel";
+    let tag = written.tag.as_ref().and_then(|id| {
+        let tag = look_up.tag(id, about)?;
+        if !matches!(tag.kind, TagKind::Text | TagKind::Enum) {
+            let fix = "name a tag of type string or enum";
+            look_up.error(id.at, format!("{about}: {} can't name a channel", id.value), fix);
+            return None;
+        }
+        Some(tag.number)
+    });
+    let order =
+        written.order.iter().filter_map(|name| look_up.channel(&name.value, name.at, about)).collect();
+    PreferredChannel { tag, order }
+}

@@ -1,0 +1,206 @@
+//! The experiment section: arms whose shares make a whole, and offers that exist.
+
+use super::look_up::LookUp;
+use super::policy::Scoping;
+use super::times::{Edge, moment};
+use crate::source::{ArmLever as WrittenLever, Experiment as Written, ExperimentArm as WrittenArm, Source};
+use crate::text::nearest;
+use jiff::tz::TimeZone;
+use playbook::arms::BUCKETS;
+use playbook::base::value::Name;
+use playbook::experiments::{ArmLever, BUDGET_PARTS, ContactBudget, Experiment, ExperimentArm, StopRule};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Offers in a marketer's own list at most: each is taken through all stages until one may be shown.
+const LIST_MAX: usize = 100;
+/// Levers of an arm at most: each is held against every offer that is scored.
+const LEVERS_MAX: usize = 32;
+
+pub fn experiments(
+    source: &Source,
+    scoping: &Scoping<'_>,
+    zone: &TimeZone,
+    costs: &BTreeMap<Name, f64>,
+    look_up: &mut LookUp<'_>,
+) -> Vec<Experiment> {
+    look_up.unique(source.experiments.iter().map(|experiment| &experiment.id), "experiment");
+    let offers: BTreeSet<&str> = source.offers.iter().map(|offer| offer.id.value.as_str()).collect();
+    let mut decides: BTreeSet<&str> = DECIDES.into();
+    decides.extend(source.outcomes.iter().map(|outcome| outcome.id.value.as_str()));
+    let around = ArmScope { offers: &offers, scoping, decides: &decides, zone, costs };
+    let read = |written| experiment(written, &around, look_up);
+    let experiments: Vec<Experiment> = source.experiments.iter().filter_map(read).collect();
+    advise_starved(source, &experiments, look_up);
+    experiments
+}
+
+/// What may decide an experiment beside outcomes.
+const DECIDES: [&str; 2] = ["accepted", "clicked"];
+
+/// Warns of experiments that nobody is left for: a customer takes part in the first that has a place.
+fn advise_starved(source: &Source, experiments: &[Experiment], look_up: &mut LookUp<'_>) {
+    let takes_all = |one: &&Experiment| {
+        one.enabled && one.ramp_buckets >= BUCKETS && one.segment.is_none() && one.until.is_none()
+    };
+    let Some(first) = experiments.iter().find(takes_all) else { return };
+    let behind = source.experiments.iter().skip_while(|written| *written.id.value != *first.id).skip(1);
+    for written in behind {
+        let what = format!("experiment {} gets nobody: {} takes all customers", written.id.value, first.id);
+        look_up.warning(written.id.at, what, format!("give {} a share below 1, or a segment", first.id));
+    }
+}
+
+/// What arms may name.
+struct ArmScope<'a> {
+    offers: &'a BTreeSet<&'a str>,
+    scoping: &'a Scoping<'a>,
+    /// What may decide an experiment.
+    decides: &'a BTreeSet<&'a str>,
+    /// The tenant's, for dates.
+    zone: &'a TimeZone,
+    /// What a contact costs, by channel.
+    costs: &'a BTreeMap<Name, f64>,
+}
+
+fn experiment(written: &Written, around: &ArmScope<'_>, look_up: &mut LookUp<'_>) -> Option<Experiment> {
+    let about = format!("experiment {}", written.id.value);
+    look_up.unique(written.arms.iter().map(|arm| &arm.id), &format!("{about}: arm"));
+    let ramp_share = match (&written.share, &written.ramp) {
+        (Some(share), Some(_)) => {
+            let what = format!("{about} has a share and a ramp");
+            look_up.error(share.at, what, "keep one: share is 0 to 1, ramp is percent");
+            return None;
+        }
+        (Some(share), None) => look_up.within(share, 0.0, 1.0, format_args!("{about}: share"))?,
+        (None, Some(ramp)) => look_up.within(ramp, 0.0, 100.0, format_args!("{about}: ramp"))? / 100.0,
+        (None, None) => 1.0,
+    };
+    let until = match &written.until {
+        Some(text) => Some(moment(text, Edge::Last, around.zone, &about, look_up)?),
+        None => None,
+    };
+    let segment = match &written.segment {
+        Some(text) => Some(look_up.rule_for_all_purposes(text, &about)?),
+        None => None,
+    };
+    if let Some(kpi) = written.kpi.as_ref().filter(|kpi| !around.decides.contains(kpi.value.as_str())) {
+        let fix = match nearest(&kpi.value, around.decides.iter().copied()) {
+            Some(near) => format!("did you mean {near}?"),
+            None => format!("name one of {}", Vec::from_iter(around.decides.iter().copied()).join(", ")),
+        };
+        look_up.error(kpi.at, format!("{about}: nothing counts as {}", kpi.value), fix);
+    }
+    let mut arms = Vec::new();
+    let mut shares = 0.0;
+    for arm in &written.arms {
+        let share =
+            look_up.within(&arm.share, 0.0, 1.0, format_args!("{about}: share of {}", arm.id.value))?;
+        shares += share;
+        arms.push(self::arm(arm, (shares * BUCKETS as f64).round() as u64, &about, around, look_up));
+    }
+    if (shares - 1.0_f64).abs() > 1e-9 {
+        let what = format!("{about}: the shares of its arms add up to {shares}");
+        look_up.error(written.id.at, what, "let them add up to 1; keep customers out with ramp");
+    }
+    Some(Experiment {
+        id: written.id.value.as_str().into(),
+        salt: written.salt.value.as_str().into(),
+        ramp_buckets: (ramp_share * BUCKETS as f64).round() as u64,
+        enabled: written.enabled.as_ref().is_none_or(|flag| flag.value),
+        arms,
+        segment,
+        until,
+        contacts_max: contacts_max(written, &about, look_up)?,
+        budget: budget(written, around.costs, &about, look_up)?,
+        hypothesis: written.hypothesis.as_ref().map(|text| text.value.as_str().into()),
+        kpi: written.kpi.as_ref().map(|text| text.value.as_str().into()),
+        stop: stop_rule(written, &about, look_up)?,
+    })
+}
+
+/// `None`: the word is unknown, or nothing decides the experiment.
+fn stop_rule(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<StopRule> {
+    let Some(text) = &written.stop else { return Some(StopRule::Never) };
+    let words = [("never", StopRule::Never), ("harmful", StopRule::Harmful), ("decided", StopRule::Decided)];
+    let stop = look_up.word(text, about, &words)?;
+    if stop != StopRule::Never && written.kpi.is_none() {
+        let what = format!("{about} is to stop when it is {}, and nothing decides it", text.value);
+        look_up.error(text.at, what, "name in kpi what decides it");
+    }
+    Some(stop)
+}
+
+/// `None`: the number is faulty.
+fn contacts_max(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<Option<u32>> {
+    let Some(most) = &written.contacts_max else { return Some(None) };
+    match u32::try_from(most.value) {
+        Ok(number @ 1..) => Some(Some(number)),
+        _ => {
+            let what = format!("{about}: contacts_max is {}", most.value);
+            look_up.error(most.at, what, format!("give a number from 1 to {}", u32::MAX));
+            None
+        }
+    }
+}
+
+/// `None`: the number is faulty.
+fn budget(
+    written: &Written,
+    costs: &BTreeMap<Name, f64>,
+    about: &str,
+    look_up: &mut LookUp<'_>,
+) -> Option<Option<ContactBudget>> {
+    let Some(budget) = &written.budget else { return Some(None) };
+    let money = look_up.within(budget, 0.0, 1e12, format_args!("{about}: budget"))?;
+    let part = costs.values().copied().fold(0.0, f64::max) / BUDGET_PARTS;
+    if part <= 0.0 {
+        let what = format!("{about} has a budget, and no contact costs anything");
+        look_up.error(budget.at, what, "give channels a cost, or write contacts_max");
+        return None;
+    }
+    // A hair's breadth of rounding is neither a part more nor one less.
+    const HAIR: f64 = 1e-6;
+    let parts = (money / part + HAIR).min(f64::from(u32::MAX)) as u32;
+    let of_contact = costs.iter().map(|(name, cost)| (Name::clone(name), (cost / part - HAIR).ceil() as u32));
+    Some(Some(ContactBudget { parts, of_contact: of_contact.collect() }))
+}
+
+fn arm(
+    written: &WrittenArm,
+    upto_bucket: u64,
+    about: &str,
+    around: &ArmScope<'_>,
+    look_up: &mut LookUp<'_>,
+) -> ExperimentArm {
+    let offers = around.offers;
+    let about = format!("{about}, arm {}", written.id.value);
+    for offer in written.list.iter().filter(|offer| !offers.contains(offer.value.as_str())) {
+        let fix = match nearest(&offer.value, offers.iter().copied()) {
+            Some(near) => format!("did you mean {near}?"),
+            None => "name an offer of this playbook".into(),
+        };
+        look_up.error(offer.at, format!("{about}: unknown offer {}", offer.value), fix);
+    }
+    if let Some(beyond) = written.list.get(LIST_MAX) {
+        let what = format!("{about}: the list has {} offers", written.list.len());
+        look_up.error(beyond.at, what, format!("keep the best {LIST_MAX}"));
+    }
+    if let Some(beyond) = written.levers.get(LEVERS_MAX) {
+        let what = format!("{about} has {} levers", written.levers.len());
+        look_up.error(beyond.lever.at, what, format!("keep {LEVERS_MAX}"));
+    }
+    let mut lever = |it: &WrittenLever| {
+        let scope = around.scoping.scope([&it.group, &it.family, &it.offer], &about, look_up);
+        let percent = look_up.within(&it.lever, -100.0, 100_000.0, format_args!("{about}: lever"))?;
+        Some(ArmLever { scope, percent })
+    };
+    let levers = written.levers.iter().filter_map(&mut lever).collect();
+    let explore = written.explore.as_ref();
+    ExperimentArm {
+        id: written.id.value.as_str().into(),
+        upto_bucket,
+        explore: explore.and_then(|share| look_up.within(share, 0.0, 1.0, format_args!("{about}: explore"))),
+        list: written.list.iter().map(|offer| Name::from(offer.value.as_str())).collect(),
+        levers,
+    }
+}

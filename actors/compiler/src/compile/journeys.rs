@@ -1,0 +1,645 @@
+//! The journey section: every name is looked up, and ways that lead nowhere, or round without an end, are found.
+
+mod ways;
+
+use super::extras::use_case;
+use super::look_up::LookUp;
+use super::orders::{self, OrderCatalogue};
+use super::shared_texts::SharedTexts;
+use super::text_advice::{Channels, advise_journey};
+use super::texts::{JourneyWords, Names, check_texts};
+use super::times::{Edge, moment};
+use crate::source::journeys::After;
+use crate::source::{Located, Source, Text, journeys as written};
+use crate::text::{FilePosition, nearest};
+use jiff::tz::TimeZone;
+use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::base::value::{Name, Value};
+use playbook::channels::PREFERRED;
+use playbook::contact_rules::CalendarUnit;
+use playbook::dictionary::tag_value;
+use playbook::journeys::{
+    Action, Awaits, Ignored, Journey, JourneyCatalogue, JourneyEntry, JourneyStep, LaterStep, MessageStep,
+    OfferStep, OrderStep, Reentry, StepTarget, Wait,
+};
+use playbook::{
+    Contents, DataField, EventType, Formula, PreferredChannel, Rule, TagKind, TagNumber, TagValue, UseCase,
+};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+/// Journeys of a playbook at most, and steps of a journey.
+const JOURNEYS_MAX: usize = 256;
+const STEPS_MAX: usize = 64;
+/// An offer that does not say how long it is held out: 90 days.
+const HELD_OUT_MS: i64 = 90 * DAY_MS;
+/// Events older than this are history to a journey that does not say: 1 day, so that last year's, imported today, welcome nobody.
+const WITHIN_MS: i64 = DAY_MS;
+/// Text of a message at most, bytes of its longest part.
+const CONTENT_BYTES_MAX: usize = 4_096;
+
+/// What journeys are read against.
+pub struct JourneySurroundings<'a> {
+    /// The declared events.
+    pub events: &'a HashMap<Name, EventType>,
+    /// The tenant's zone.
+    pub zone: &'a TimeZone,
+    /// What is rolled out together.
+    pub use_cases: &'a [UseCase],
+    /// Texts that messages may name.
+    pub texts: &'a SharedTexts<'a>,
+    /// How customers are reached.
+    pub channels: &'a Channels,
+    /// Which channel `preferred` stands for.
+    pub preferred_channel: &'a PreferredChannel,
+    /// What other systems are told to do.
+    pub orders: &'a OrderCatalogue,
+}
+
+/// All journeys.
+pub fn journeys(
+    source: &Source,
+    known: &JourneySurroundings<'_>,
+    look_up: &mut LookUp<'_>,
+) -> JourneyCatalogue {
+    look_up.unique(source.journeys.iter().map(|journey| &journey.id), "journey");
+    let around = JourneyScope {
+        offers: source.offers.iter().map(|offer| offer.id.value.as_str()).collect(),
+        derived: derived(source),
+        stage: source.lifecycle.as_ref().map(|life| life.tag.value.as_str()),
+        known,
+    };
+    if let Some(first) = source.journeys.get(JOURNEYS_MAX) {
+        look_up.error(
+            first.id.at,
+            format!("there are {} journeys", source.journeys.len()),
+            format!("keep {JOURNEYS_MAX}"),
+        );
+        return JourneyCatalogue::default();
+    }
+    let run = source.journeys.iter().filter(|journey| !journey.path.is_empty());
+    let list: Vec<Journey> = run.filter_map(|journey| one(journey, &around, look_up)).collect();
+    lonely_offers(source, &list, look_up);
+    JourneyCatalogue::of(list)
+}
+
+/// An offer for journeys alone that no journey offers is offered to nobody.
+fn lonely_offers(source: &Source, list: &[Journey], look_up: &mut LookUp<'_>) {
+    let offered = |id: &str| {
+        list.iter().flat_map(|journey| &journey.steps).any(|step| match &step.action {
+            Action::Offer(step) => *step.offer == *id,
+            _ => false,
+        })
+    };
+    for offer in &source.offers {
+        let only = offer.extras.as_ref().and_then(|extras| extras.journey_only.as_ref());
+        if let Some(only) = only.filter(|only| only.value && !offered(&offer.id.value)) {
+            let what = format!("offer {} is for journeys only, and none offers it", offer.id.value);
+            look_up.warning(only.at, what, "add a step with offer, or leave journey_only out");
+        }
+    }
+}
+
+/// Tags that events make or move: a step can't set them.
+fn derived(source: &Source) -> BTreeSet<&str> {
+    let updates = source.events.iter().flat_map(|event| &event.updates);
+    let sets = |key: &str| matches!(key, "set" | "last" | "unset");
+    let moved = updates.filter(|update| !update.changes.keys().any(|key| sets(key)));
+    moved.filter_map(|update| Some(update.tag.as_ref()?.value.as_str())).collect()
+}
+
+/// What journeys may name.
+struct JourneyScope<'a> {
+    offers: BTreeSet<&'a str>,
+    derived: BTreeSet<&'a str>,
+    stage: Option<&'a str>,
+    known: &'a JourneySurroundings<'a>,
+}
+
+/// One journey and where it stands.
+struct JourneySource<'a, 'b> {
+    about: String,
+    steps: Vec<&'a str>,
+    /// The events by which it is entered and for which it waits.
+    events: Vec<&'b EventType>,
+    has_orders: bool,
+    around: &'b JourneyScope<'a>,
+}
+
+fn one(journey: &written::Journey, around: &JourneyScope<'_>, look_up: &mut LookUp<'_>) -> Option<Journey> {
+    let about = format!("journey {}", journey.id.value);
+    let ids: Vec<Text> = journey.path.iter().map(|step| step.id.clone()).collect();
+    look_up.unique(&ids, &format!("{about}: step"));
+    if journey.path.len() > STEPS_MAX {
+        let what = format!("{about} has {} steps", journey.path.len());
+        look_up.error(journey.id.at, what, format!("keep to {STEPS_MAX}, and part it in two"));
+        return None;
+    }
+    if let Some(end) = ids.iter().find(|id| id.value == "end") {
+        look_up.error(
+            end.at,
+            format!("{about}: a step is called end"),
+            "give it another id: end is where journeys end",
+        );
+    }
+    let awaited = journey.path.iter().filter_map(|step| step.wait.as_ref()?.event.as_ref());
+    let events = journey.entry.on.iter().chain(awaited);
+    let writer = JourneySource {
+        events: events.filter_map(|event| around.known.events.get(event.value.as_str())).collect(),
+        has_orders: journey.path.iter().any(|step| step.order.is_some()),
+        about,
+        steps: journey.path.iter().map(|step| step.id.value.as_str()).collect(),
+        around,
+    };
+    let entry = writer.entry(&journey.entry, look_up);
+    let steps: Vec<Option<JourneyStep>> =
+        journey.path.iter().map(|step| writer.step(step, look_up)).collect();
+    let worth = journey.worth.as_ref().map(|text| look_up.number(text, &writer.about));
+    let purpose = match &journey.purpose {
+        Some(text) => look_up.purpose(text, &writer.about),
+        None => look_up.name("marketing"),
+    };
+    let named = journey.use_case.as_ref();
+    let use_case = named.and_then(|text| use_case(text, around.known.use_cases, &writer.about, look_up));
+    let mut migrate = BTreeMap::new();
+    for (from, to) in &journey.migrate {
+        migrate.insert(from.as_str().into(), writer.target(to, look_up)?);
+    }
+    let steps: Vec<JourneyStep> = steps.into_iter().collect::<Option<_>>()?;
+    let compiled = Journey {
+        told_fields: told_fields(&steps, around.known.orders),
+        id: journey.id.value.as_str().into(),
+        version: version(journey),
+        entry: entry?,
+        steps,
+        group: journey.group.as_ref().map(|text| text.value.as_str().into()),
+        worth: match worth {
+            Some(worth) => Some(worth?),
+            None => None,
+        },
+        purpose,
+        migrate,
+        use_case,
+    };
+    ways::check(&compiled, journey, look_up);
+    advise_journey(journey, &compiled, &writer.events, around.known, look_up);
+    Some(compiled)
+}
+
+/// The fields of events that the journey's messages and orders name.
+fn told_fields(steps: &[JourneyStep], orders: &OrderCatalogue) -> Vec<Name> {
+    let mut named = BTreeSet::new();
+    for step in steps {
+        match &step.action {
+            Action::Message(message) => Contents::of([("", &message.content)])
+                .each_placeholder(|name| named.extend(name.strip_prefix("event.").map(Name::from))),
+            Action::Order(step) => {
+                named.extend(orders.get(&step.order).into_iter().flat_map(|order| order.event_fields()));
+            }
+            _ => {}
+        }
+    }
+    named.into_iter().collect()
+}
+
+/// Names what is written of a journey.
+pub(super) fn version(journey: &written::Journey) -> Name {
+    let canonical = rmp_serde::to_vec_named(journey).expect("text, numbers and lists are always written");
+    format!("{:016x}", xxhash_rust::xxh3::xxh3_64(&canonical)).into()
+}
+
+impl JourneySource<'_, '_> {
+    fn entry(&self, entry: &written::Entry, look_up: &mut LookUp<'_>) -> Option<JourneyEntry> {
+        let about = format!("{}, entry", self.about);
+        let no_data = BTreeMap::new();
+        let data = match &entry.on {
+            Some(on) => &self.event(on, look_up)?.data,
+            None => &no_data,
+        };
+        let when = match &entry.when {
+            Some(text) => Some(self.rule(text, data, look_up)?),
+            None => None,
+        };
+        if entry.on.is_none()
+            && when.as_ref().is_none_or(|when| when.reads_tags().next().is_none() && !when.reads_products())
+        {
+            let what = format!("{about}: nothing lets anybody in");
+            look_up.error(entry.place.at, what, "add on: EVENT, or when: a rule over tags or products");
+            return None;
+        }
+        let reentry = match (&entry.reentry, &entry.key) {
+            (Some(text), Some(key)) if text.value == "per key" => {
+                let compiled = Formula::thing(&key.value, &look_up.scope().with_data(data));
+                Reentry::PerKey(look_up.sound(compiled, key.at, &about)?)
+            }
+            (Some(text), None) if text.value == "per key" => {
+                look_up.error(text.at, format!("{about}: per which key?"), "add key: data.FIELD");
+                return None;
+            }
+            (_, Some(key)) => {
+                look_up.error(
+                    key.at,
+                    format!("{about}: key is for reentry: per key"),
+                    "add it, or leave key out",
+                );
+                return None;
+            }
+            (None, None) => Reentry::Never,
+            (Some(text), None) if text.value == "never" => Reentry::Never,
+            (Some(text), None) if text.value.starts_with("per ") => {
+                Reentry::Per(unit(text, &about, look_up)?)
+            }
+            (Some(text), None) => Reentry::After { ms: look_up.duration(text, &about)? },
+        };
+        let within_ms = match &entry.within {
+            Some(text) => look_up.duration(text, &about)?,
+            None => WITHIN_MS,
+        };
+        Some(JourneyEntry {
+            on: entry.on.as_ref().map(|on| on.value.as_str().into()),
+            when,
+            reentry,
+            within_ms,
+        })
+    }
+
+    fn step(&self, step: &written::Step, look_up: &mut LookUp<'_>) -> Option<JourneyStep> {
+        let about = format!("{}, step {}", self.about, step.id.value);
+        let [does] = step.does.as_slice() else {
+            let found: Vec<&str> = step.does.iter().map(|text| text.value.as_str()).collect();
+            let what = match found.as_slice() {
+                [] => format!("{about} does nothing"),
+                found => format!("{about} does {} things: {}", found.len(), found.join(", ")),
+            };
+            let fix = "give it one of offer, wait, branch, message, order, set_tag, goal, exit";
+            look_up.error(step.id.at, what, fix);
+            return None;
+        };
+        let action = match does.value.as_str() {
+            "wait" => Action::Wait(self.wait(step, &about, look_up)?),
+            "branch" => Action::Branch(self.branch(step, &about, look_up)?),
+            "offer" => Action::Offer(self.offer(step, &about, look_up)?),
+            "message" => Action::Message(self.message(step, &about, look_up)?),
+            "order" => Action::Order(self.order(step, &about, look_up)?),
+            "set_tag" => {
+                let tags: Vec<_> =
+                    step.set_tag.iter().map(|(id, value)| self.tag(id, value, &about, look_up)).collect();
+                let then = self.then(step, &about, look_up);
+                Action::SetTag { tags: tags.into_iter().collect::<Option<_>>()?, then: then? }
+            }
+            "goal" => {
+                let name = step.goal.as_ref().map(|text| text.value.as_str().into())?;
+                Action::Goal { name, then: self.then(step, &about, look_up)? }
+            }
+            _ => Action::Exit { reason: step.exit.as_ref().map(|text| text.value.as_str().into())? },
+        };
+        Some(JourneyStep { id: step.id.value.as_str().into(), action })
+    }
+
+    fn wait(&self, step: &written::Step, about: &str, look_up: &mut LookUp<'_>) -> Option<Wait> {
+        let wait = step.wait.as_ref()?;
+        let awaits = self.awaits(wait, about, look_up);
+        let is_sure = matches!(awaits, Some(Awaits::Length { .. } | Awaits::Moment(_) | Awaits::MomentIn(_)));
+        let timeout_ms = wait.timeout.as_ref().map(|timeout| look_up.duration(timeout, about));
+        if let Some(timeout) = wait.timeout.as_ref().filter(|_| is_sure) {
+            look_up.error(
+                timeout.at,
+                format!("{about}: what comes for sure needs no timeout"),
+                "leave it out",
+            );
+        }
+        if awaits.is_some() && !is_sure && timeout_ms.is_none() {
+            let fix = "add timeout: 30d and else: STEP";
+            look_up.warning(wait.place.at, format!("{about} may wait for ever"), fix);
+        }
+        let then = self.then(step, about, look_up);
+        let otherwise = match (&step.otherwise, timeout_ms) {
+            (Some(text), _) => self.target(text, look_up),
+            // Without a date it goes on as if the date had come.
+            (None, None) if matches!(awaits, Some(Awaits::MomentIn(_))) => then,
+            (None, Some(_)) => {
+                let what = format!("{about} does not say where it goes after its timeout");
+                look_up.error(step.id.at, what, "add else: STEP, or else: end");
+                None
+            }
+            (None, None) => Some(None),
+        };
+        let timeout_ms = match timeout_ms {
+            Some(ms) => Some(ms?),
+            None => None,
+        };
+        Some(Wait { awaits: awaits?, then: then?, timeout_ms, otherwise: otherwise? })
+    }
+
+    fn awaits(&self, wait: &written::Wait, about: &str, look_up: &mut LookUp<'_>) -> Option<Awaits> {
+        Some(match (&wait.length, &wait.until, &wait.event) {
+            (Some(length), None, None) => Awaits::Length { ms: look_up.duration(length, about)? },
+            (None, Some(until), None) => self.until(until, about, look_up)?,
+            (None, None, Some(event)) => {
+                let data = &self.event(event, look_up)?.data;
+                let when = match &wait.when {
+                    Some(text) => Some(self.rule(text, data, look_up)?),
+                    None => None,
+                };
+                Awaits::Event { kind: event.value.as_str().into(), when }
+            }
+            _ => {
+                let fix = "give one of for: 30d, until: a time, a time tag or a rule, event: TYPE";
+                look_up.error(wait.place.at, format!("{about}: for what does it wait?"), fix);
+                return None;
+            }
+        })
+    }
+
+    /// A time, a tag that holds one (`t.trip_ends_at`), or a rule.
+    fn until(&self, until: &Text, about: &str, look_up: &mut LookUp<'_>) -> Option<Awaits> {
+        if let Some(id) = until.value.strip_prefix("t.").filter(|id| look_up.known_tag(id).is_some()) {
+            let id = Located { value: id.to_owned(), at: until.at };
+            let tag = look_up.tag(&id, about)?;
+            if tag.kind == TagKind::Time {
+                return Some(Awaits::MomentIn(tag.number));
+            }
+        }
+        let looks_like_a_time =
+            until.value.starts_with(|first: char| first.is_ascii_digit()) && until.value.contains('-');
+        if looks_like_a_time || Timestamp::parse(&until.value).is_some() {
+            return Some(Awaits::Moment(moment(until, Edge::First, self.around.known.zone, about, look_up)?));
+        }
+        Some(Awaits::Condition(look_up.rule_for_all_purposes(until, about)?))
+    }
+
+    fn branch(
+        &self,
+        step: &written::Step,
+        about: &str,
+        look_up: &mut LookUp<'_>,
+    ) -> Option<Vec<(Option<Rule>, StepTarget)>> {
+        let mut ways = Vec::new();
+        for way in &step.branch {
+            let when = match &way.when {
+                Some(text) => Some(look_up.rule_for_all_purposes(text, about)?),
+                None => None,
+            };
+            ways.push((when, self.target(&way.then, look_up)?));
+        }
+        if ways.last().is_none_or(|(when, _)| when.is_some()) {
+            let what = format!("{about} does not say where it goes when no rule holds");
+            look_up.error(step.id.at, what, "end with a way without when: {then: STEP}");
+            return None;
+        }
+        if let Some(shadow) = ways.iter().rev().skip(1).position(|(when, _)| when.is_none()) {
+            let way = &step.branch[ways.len() - 1 - shadow];
+            look_up.warning(
+                way.then.at,
+                format!("{about}: this way is never taken"),
+                "put the one without when last",
+            );
+        }
+        Some(ways)
+    }
+
+    fn offer(&self, step: &written::Step, about: &str, look_up: &mut LookUp<'_>) -> Option<OfferStep> {
+        let offer = step.offer.as_ref()?;
+        let is_known = self.around.offers.contains(offer.value.as_str());
+        if !is_known {
+            let fix = match nearest(&offer.value, self.around.offers.iter().copied()) {
+                Some(near) => format!("did you mean {near}?"),
+                None => "name one that is declared".into(),
+            };
+            look_up.error(offer.at, format!("{about}: unknown offer {}", offer.value), fix);
+        }
+        let send = match &step.send {
+            Some(text) if text.value == PREFERRED => Some(Some(PREFERRED.into())),
+            Some(text) => look_up.channel(&text.value, text.at, about).map(Some),
+            None => Some(None),
+        };
+        let accept = self.at_once(step.on_accept.as_ref(), about, look_up);
+        let reject = self.at_once(step.on_reject.as_ref(), about, look_up);
+        let ignore = match &step.on_ignore {
+            Some(after) => self.ignored(after, about, look_up),
+            None => {
+                let fix = "add on_ignore: {after: 14d, then: STEP}; as it is, the journey ends after 90 days";
+                look_up.warning(offer.at, format!("{about} does not say what follows silence"), fix);
+                Some(Ignored { after_ms: HELD_OUT_MS, then: None, times_max: None })
+            }
+        };
+        let capped = self.later(step.on_capped.as_ref(), about, look_up);
+        let offer = is_known.then(|| look_up.name(&offer.value))?;
+        Some(OfferStep {
+            offer,
+            send: send?,
+            accept: accept?,
+            reject: reject?,
+            ignore: ignore?,
+            capped: capped?,
+        })
+    }
+
+    fn at_once(&self, after: Option<&After>, about: &str, look_up: &mut LookUp<'_>) -> Option<StepTarget> {
+        let Some(written) = after else { return Some(None) };
+        if let Some(after) = &written.after {
+            look_up.error(
+                after.at,
+                format!("{about}: what was said is followed at once"),
+                "lead to a step that waits",
+            );
+        }
+        self.target(&written.then, look_up)
+    }
+
+    fn ignored(&self, written: &After, about: &str, look_up: &mut LookUp<'_>) -> Option<Ignored> {
+        let after_ms = match &written.after {
+            Some(after) => look_up.duration(after, about),
+            None => {
+                let what = format!("{about}: on_ignore does not say after how long");
+                look_up.error(written.then.at, what, "write {after: 14d, then: STEP}");
+                None
+            }
+        };
+        let then = self.target(&written.then, look_up);
+        let times_max = match &written.max {
+            Some(max) => Some(times(max, about, look_up)?),
+            None => None,
+        };
+        Some(Ignored { after_ms: after_ms?, then: then?, times_max })
+    }
+
+    fn message(&self, step: &written::Step, about: &str, look_up: &mut LookUp<'_>) -> Option<MessageStep> {
+        let message = step.message.as_ref()?;
+        let channel = match message.channel.value.as_str() {
+            PREFERRED => None,
+            name => Some(look_up.channel(name, message.channel.at, about)?),
+        };
+        let texts = self.around.known.texts;
+        let content = texts.put_into_message(&message.content, channel.as_deref(), about, look_up);
+        if longest(&content.value) > CONTENT_BYTES_MAX {
+            let what = format!("{about}: the content is longer than {CONTENT_BYTES_MAX} bytes");
+            look_up.error(content.at, what, "shorten it, or name a content that the channel knows");
+            return None;
+        }
+        let purpose = look_up.purpose(&message.purpose, about);
+        let words = JourneyWords { purpose: &purpose, events: &self.events, has_orders: self.has_orders };
+        let names = Names::Journey(words);
+        check_texts(&content.value, content.at, about, names, look_up);
+        let only_while = match &message.only_while {
+            Some(text) => Some(look_up.rule_for_all_purposes(text, about)?),
+            None => None,
+        };
+        let then = self.then(step, about, look_up)?;
+        let otherwise = match &step.otherwise {
+            Some(text) => self.target(text, look_up)?,
+            None => then,
+        };
+        Some(MessageStep {
+            channel,
+            purpose,
+            content: content.into_owned().value,
+            only_while,
+            then,
+            otherwise,
+            capped: self.later(step.on_capped.as_ref(), about, look_up)?,
+        })
+    }
+
+    fn order(&self, step: &written::Step, about: &str, look_up: &mut LookUp<'_>) -> Option<OrderStep> {
+        let order = orders::named(step.order.as_ref()?, self.around.known.orders, about, look_up);
+        let then = self.then(step, about, look_up);
+        let otherwise = match &step.otherwise {
+            Some(text) => Some(self.target(text, look_up)?),
+            None => {
+                let fix = "add else: STEP, which tells the customer what is true; as it is, the journey ends";
+                look_up.advise(step.id.at, format!("{about} does not say what follows a failure"), fix);
+                None
+            }
+        };
+        Some(OrderStep { order: order?, then: then?, otherwise })
+    }
+
+    fn later(
+        &self,
+        after: Option<&After>,
+        about: &str,
+        look_up: &mut LookUp<'_>,
+    ) -> Option<Option<LaterStep>> {
+        let Some(written) = after else { return Some(None) };
+        let Some(after) = &written.after else {
+            let what = format!("{about}: on_capped does not say after how long");
+            look_up.error(written.then.at, what, "write {after: 1d, then: STEP}");
+            return None;
+        };
+        let (after_ms, then) = (look_up.duration(after, about)?, self.target(&written.then, look_up)?);
+        Some(Some(LaterStep { after_ms, then }))
+    }
+
+    fn tag(
+        &self,
+        id: &str,
+        value: &Located<Value>,
+        about: &str,
+        look_up: &mut LookUp<'_>,
+    ) -> Option<(TagNumber, Option<TagValue>)> {
+        let tag = look_up.tag(&Located { value: id.to_owned(), at: value.at }, about)?;
+        if self.around.derived.contains(id) {
+            let what = format!("{about}: tag {id} is made of events");
+            look_up.error(value.at, what, "set a tag of its own");
+            return None;
+        }
+        if value.value == Value::Null {
+            if self.around.stage == Some(id) {
+                let what = format!("{about}: tag {id} is the stage of the life cycle and can't be removed");
+                look_up.error(value.at, what, "set another stage");
+                return None;
+            }
+            return Some((tag.number, None));
+        }
+        match tag_value(look_up.dictionary(), tag, &value.value) {
+            Ok(value) => Some((tag.number, Some(value))),
+            Err(taken) => {
+                let what = format!("{about}: tag {id} is {}", tag.kind.word());
+                look_up.error(value.at, what, format!("give {taken}"));
+                None
+            }
+        }
+    }
+
+    fn then(&self, step: &written::Step, about: &str, look_up: &mut LookUp<'_>) -> Option<StepTarget> {
+        let Some(then) = &step.then else {
+            let what = format!("{about} leads nowhere");
+            look_up.error(step.id.at, what, "add then: STEP, or then: end");
+            return None;
+        };
+        self.target(then, look_up)
+    }
+
+    fn target(&self, text: &Text, look_up: &mut LookUp<'_>) -> Option<StepTarget> {
+        if text.value == "end" {
+            return Some(None);
+        }
+        let place = self.steps.iter().position(|id| *id == text.value);
+        if place.is_none() {
+            let fix = match nearest(&text.value, self.steps.iter().copied().chain(["end"])) {
+                Some(near) => format!("did you mean {near}?"),
+                None => "name one of its steps, or end".to_owned(),
+            };
+            look_up.error(text.at, format!("{}: unknown step {}", self.about, text.value), fix);
+        }
+        place.map(Some)
+    }
+
+    fn event(&self, text: &Text, look_up: &mut LookUp<'_>) -> Option<&EventType> {
+        let found = self.around.known.events.get(text.value.as_str());
+        if found.is_none() {
+            let fix = match nearest(&text.value, self.around.known.events.keys().map(|name| &**name)) {
+                Some(near) => format!("did you mean {near}?"),
+                None => "name one that is declared".into(),
+            };
+            look_up.error(text.at, format!("{}: unknown event {}", self.about, text.value), fix);
+        }
+        found
+    }
+
+    /// A rule that may read an event's data.
+    fn rule(&self, text: &Text, data: &BTreeMap<Name, DataField>, look_up: &mut LookUp<'_>) -> Option<Rule> {
+        let rule = look_up.rule_with_data(text, data, &self.about)?;
+        look_up.serves_all_purposes(&rule, text.at, &self.about);
+        Some(rule)
+    }
+}
+
+/// `per day`, `per week`, `per month` or `per quarter`.
+fn unit(text: &Text, about: &str, look_up: &mut LookUp<'_>) -> Option<CalendarUnit> {
+    let unit = match text.value.strip_prefix("per ")? {
+        "day" => Some(CalendarUnit::Day),
+        "week" => Some(CalendarUnit::Week),
+        "month" => Some(CalendarUnit::Month),
+        "quarter" => Some(CalendarUnit::Quarter),
+        _ => None,
+    };
+    if unit.is_none() {
+        let fix =
+            "write never, 90d, per day, per week, per month, per quarter, or per key with key: data.FIELD";
+        look_up.error(text.at, format!("{about}: reentry is {}", text.value), fix);
+    }
+    unit
+}
+
+fn times(max: &Located<i64>, about: &str, look_up: &mut LookUp<'_>) -> Option<u32> {
+    let times = u32::try_from(max.value).ok().filter(|times| (1..=100).contains(times));
+    if times.is_none() {
+        look_up.error(max.at, format!("{about}: max is {}", max.value), "give a number from 1 to 100");
+    }
+    times
+}
+
+fn longest(value: &Value) -> usize {
+    match value {
+        Value::Text(text) => text.len(),
+        Value::List(items) => items.iter().map(longest).max().unwrap_or(0),
+        Value::Map(fields) => fields.values().map(longest).max().unwrap_or(0),
+        _ => 0,
+    }
+}
+
+/// Where a step is, for findings about ways.
+fn place_of(journey: &written::Journey, ix: usize) -> FilePosition {
+    journey.path[ix].id.at
+}

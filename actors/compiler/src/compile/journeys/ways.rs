@@ -1,0 +1,77 @@
+//! Where the steps of a journey lead: steps that nobody comes to, and rounds in which nobody ever waits.
+
+use super::place_of;
+use crate::compile::look_up::LookUp;
+use crate::source::journeys as written;
+use playbook::journeys::{Action, Awaits, Journey, JourneyStep, StepTarget};
+use std::collections::BTreeSet;
+
+/// Tells of both.
+pub fn check(journey: &Journey, written: &written::Journey, look_up: &mut LookUp<'_>) {
+    let reached = reached_from(0, journey, every_way);
+    for (ix, step) in journey.steps.iter().enumerate().filter(|(ix, _)| !reached.contains(ix)) {
+        let what = format!("journey {}: nothing leads to step {}", journey.id, step.id);
+        look_up.warning(place_of(written, ix), what, "lead to it, or take it out");
+    }
+    for (ix, step) in journey.steps.iter().enumerate() {
+        let comes_back = ways_without_waiting(step)
+            .into_iter()
+            .flatten()
+            .any(|next| next == ix || reached_from(next, journey, ways_without_waiting).contains(&ix));
+        if comes_back {
+            let what =
+                format!("journey {}: from step {} it comes round again and never waits", journey.id, step.id);
+            look_up.error(place_of(written, ix), what, "put a step with wait: {for: ..} between");
+            return;
+        }
+    }
+}
+
+fn reached_from(
+    start: usize,
+    journey: &Journey,
+    ways: impl Fn(&JourneyStep) -> Vec<StepTarget>,
+) -> BTreeSet<usize> {
+    let (mut reached, mut open) = (BTreeSet::from([start]), vec![start]);
+    while let Some(ix) = open.pop() {
+        for next in ways(&journey.steps[ix]).into_iter().flatten() {
+            if reached.insert(next) {
+                open.push(next);
+            }
+        }
+    }
+    reached
+}
+
+fn every_way(step: &JourneyStep) -> Vec<StepTarget> {
+    match &step.action {
+        Action::Wait(wait) => vec![wait.then, wait.otherwise],
+        Action::Branch(ways) => ways.iter().map(|(_, then)| *then).collect(),
+        Action::Offer(offer) => {
+            let capped = offer.capped.and_then(|later| later.then);
+            vec![offer.accept, offer.reject, offer.ignore.then, capped]
+        }
+        Action::Message(message) => {
+            vec![message.then, message.otherwise, message.capped.and_then(|later| later.then)]
+        }
+        Action::Order(order) => vec![order.then, order.otherwise.flatten()],
+        Action::SetTag { then, .. } | Action::Goal { then, .. } => vec![*then],
+        Action::Exit { .. } => Vec::new(),
+    }
+}
+
+/// The ways that a step may take in the turn that comes to it: a moment may be past, a condition may hold, an offer may have
+/// been refused before, an order may be done or fail.
+fn ways_without_waiting(step: &JourneyStep) -> Vec<StepTarget> {
+    match &step.action {
+        Action::Wait(wait) => match wait.awaits {
+            Awaits::MomentIn(_) => vec![wait.then, wait.otherwise],
+            Awaits::Moment(_) | Awaits::Condition(_) => vec![wait.then],
+            Awaits::Length { .. } | Awaits::Event { .. } => Vec::new(),
+        },
+        Action::Offer(offer) => vec![offer.reject],
+        Action::Message(message) => vec![message.then, message.otherwise],
+        // A file takes an order before anybody has looked.
+        _ => every_way(step),
+    }
+}

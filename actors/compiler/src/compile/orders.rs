@@ -1,0 +1,201 @@
+//! The section `orders`, the orders that offers and journeys name, and offers whose acceptance leads nowhere.
+
+use super::look_up::LookUp;
+use super::text_advice::Channels;
+use super::vouchers::{self, PoolCatalogue};
+use crate::source::{Order as Written, Source, Text};
+use crate::text::nearest;
+use playbook::base::spelling::is_same_word;
+use playbook::base::timestamp::DAY_MS;
+use playbook::base::value::Name;
+use playbook::journeys::Action;
+use playbook::offer::{Offer, OfferKind};
+use playbook::orders::{DoneWhen, OrderTemplate};
+use playbook::vouchers::channel_of;
+use playbook::{DataField, EventType, JourneyCatalogue};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+/// Orders of a playbook at most, and fields of an order.
+const ORDERS_MAX: usize = 1_000;
+const FIELDS_MAX: usize = 32;
+/// How long a system may take to report what became of an order, where the order does not say: 7 days.
+const REPORT_WITHIN_MS: i64 = 7 * DAY_MS;
+/// Nobody waits longer for a report: 90 days.
+const REPORT_WITHIN_MS_MAX: i64 = 90 * DAY_MS;
+
+/// Orders by id.
+pub type OrderCatalogue = BTreeMap<Name, OrderTemplate>;
+
+/// All orders.
+pub fn orders(
+    source: &Source,
+    events: &HashMap<Name, EventType>,
+    channels: &Channels,
+    pools: &PoolCatalogue,
+    look_up: &mut LookUp<'_>,
+) -> OrderCatalogue {
+    look_up.unique(source.orders.iter().map(|order| &order.id), "order");
+    if let Some(first) = source.orders.get(ORDERS_MAX) {
+        let what = format!("there are {} orders", source.orders.len());
+        look_up.error(first.id.at, what, format!("keep to {ORDERS_MAX}"));
+        return OrderCatalogue::new();
+    }
+    let read = |order: &Written| {
+        let about = format!("order {}", order.id.value);
+        let to = receiver(order, channels, pools, &about, look_up);
+        let template = template(order, &event_fields(order, source, events), to, &about, look_up);
+        Some((order.id.value.as_str().into(), template?))
+    };
+    source.orders.iter().filter_map(read).collect()
+}
+
+fn template(
+    order: &Written,
+    event_fields: &BTreeMap<Name, DataField>,
+    to: Option<Name>,
+    about: &str,
+    look_up: &mut LookUp<'_>,
+) -> Option<OrderTemplate> {
+    if order.data.len() > FIELDS_MAX {
+        let what = format!("{about} has {} fields", order.data.len());
+        look_up.error(order.id.at, what, format!("keep to {FIELDS_MAX}"));
+    }
+    let field = |(field, text): (&String, &Text)| {
+        let formula = look_up.thing(text, event_fields, &format!("{about}, {field}"))?;
+        Some((field.as_str().into(), formula))
+    };
+    let data = order.data.iter().filter_map(field).collect();
+    Some(OrderTemplate { done_when: done_when(order, about, look_up), to: to?, data })
+}
+
+/// The channel that leads to the system, or stands for the pool.
+fn receiver(
+    order: &Written,
+    channels: &Channels,
+    pools: &PoolCatalogue,
+    about: &str,
+    look_up: &mut LookUp<'_>,
+) -> Option<Name> {
+    if let Some(voucher) = &order.voucher {
+        let others =
+            [("to", &order.to), ("done_when", &order.done_when), ("report_within", &order.report_within)];
+        for (key, text) in others {
+            if let Some(text) = text {
+                let what = format!("{about}: an order for a code has no {key}");
+                look_up.error(text.at, what, "leave it out, or leave out voucher");
+            }
+        }
+        if !order.data.is_empty() {
+            let what = format!("{about}: nobody reads the data of an order for a code");
+            look_up.error(order.id.at, what, "leave out data, or leave out voucher");
+        }
+        let pool = vouchers::named(voucher, pools, about, look_up)?;
+        return Some(channel_of(&pool).into());
+    }
+    let named = order.to.as_ref()?;
+    let to = look_up.channel(&named.value, named.at, about)?;
+    if channels.get(&to).is_none_or(|one| one.adapter.is_none()) {
+        let fix = "name a channel of kind webhook, file or kafka";
+        look_up.error(named.at, format!("{about}: nothing leaves by channel {to}"), fix);
+    }
+    Some(to)
+}
+
+fn done_when(order: &Written, about: &str, look_up: &mut LookUp<'_>) -> DoneWhen {
+    const TAKEN: [(&str, bool); 2] = [("reported", false), ("taken", true)];
+    let is_taken = order.done_when.as_ref().and_then(|text| look_up.word(text, about, &TAKEN));
+    let within = order.report_within.as_ref();
+    if is_taken == Some(true) {
+        if let Some(within) = within {
+            let fix = "leave it out, or write done_when: reported";
+            look_up.error(within.at, format!("{about}: nobody waits for a report"), fix);
+        }
+        return DoneWhen::Taken;
+    }
+    let within_ms = within.and_then(|text| look_up.duration(text, about)).unwrap_or(REPORT_WITHIN_MS);
+    if let Some(within) = within.filter(|_| within_ms > REPORT_WITHIN_MS_MAX) {
+        look_up.error(within.at, format!("{about}: report_within is too long"), "give at most 90d");
+    }
+    DoneWhen::Reported { within_ms }
+}
+
+/// What is known of events where a journey orders this.
+fn event_fields(
+    order: &Written,
+    source: &Source,
+    events: &HashMap<Name, EventType>,
+) -> BTreeMap<Name, DataField> {
+    let mut fields = BTreeMap::new();
+    for journey in &source.journeys {
+        let orders = |text: &Option<Text>| text.as_ref().is_some_and(|named| named.value == order.id.value);
+        if !journey.path.iter().any(|step| orders(&step.order)) {
+            continue;
+        }
+        let awaited = journey.path.iter().filter_map(|step| step.wait.as_ref()?.event.as_ref());
+        for event in journey.entry.on.iter().chain(awaited) {
+            let declared = events.get(event.value.as_str()).into_iter().flat_map(|event| &event.data);
+            fields.extend(declared.map(|(name, field)| (Name::clone(name), *field)));
+        }
+    }
+    fields
+}
+
+/// An order that an offer or a step names.
+pub fn named(text: &Text, orders: &OrderCatalogue, about: &str, look_up: &mut LookUp<'_>) -> Option<Name> {
+    if let Some((known, _)) = orders.get_key_value(text.value.as_str()) {
+        return Some(Name::clone(known));
+    }
+    let fix = match nearest(&text.value, orders.keys().map(|id| &**id)) {
+        Some(near) => format!("did you mean {near}?"),
+        None => "declare it under orders".into(),
+    };
+    look_up.error(text.at, format!("{about}: unknown order {}", text.value), fix);
+    None
+}
+
+/// Channels that orders go to, and that nothing said to customers names.
+pub fn channels_for_orders(source: &Source) -> BTreeSet<&str> {
+    let systems = source.orders.iter().filter_map(|order| order.to.as_ref());
+    let mut channels: BTreeSet<&str> = systems.map(|to| to.value.as_str()).collect();
+    if channels.is_empty() {
+        return channels;
+    }
+    let mut speaks = |named: &str| channels.retain(|channel| !is_same_word(channel, named));
+    for offer in &source.offers {
+        offer.channels.iter().for_each(|channel| speaks(&channel.value));
+        offer.content.keys().for_each(|key| speaks(key.split(':').next().unwrap_or(key)));
+    }
+    for step in source.journeys.iter().flat_map(|journey| &journey.path) {
+        let message = step.message.as_ref().map(|message| &message.channel);
+        message.into_iter().chain(&step.send).for_each(|channel| speaks(&channel.value));
+    }
+    let preferred = source.preferred_channel.iter().flat_map(|preferred| &preferred.order);
+    preferred.for_each(|channel| speaks(&channel.value));
+    channels
+}
+
+/// Warns of offers to accept after which nothing happens: whoever says yes is promised something.
+pub fn advise_dead_ends(
+    source: &Source,
+    offers: &[Offer],
+    journeys: &JourneyCatalogue,
+    look_up: &mut LookUp<'_>,
+) {
+    let steps = journeys.iter().flat_map(|journey| &journey.steps);
+    let followed: BTreeSet<&Name> = steps
+        .filter_map(|step| match &step.action {
+            Action::Offer(step) => step.accept.map(|_| &step.offer),
+            _ => None,
+        })
+        .collect();
+    for (written, offer) in source.offers.iter().zip(offers) {
+        let is_answered = matches!(offer.kind, OfferKind::Offer | OfferKind::Service | OfferKind::Retention);
+        let leads_on =
+            offer.order().is_some() || offer.price_plan().is_some() || followed.contains(&offer.id);
+        if is_answered && !leads_on && !look_up.has_advised_enough() {
+            let what = format!("offer {} can be accepted, and nothing happens then", offer.id);
+            let fix = "add order: ID, or a step on_accept to the journey that offers it; kind: info has nothing to accept";
+            look_up.advise(written.id.at, what, fix);
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! The section `outcomes`: events that are declared, and what each offer belongs to in a report.
+
+use super::look_up::LookUp;
+use crate::source::{Channel, Outcome as Written, Segment, Source, Text};
+use crate::text::nearest;
+use playbook::base::timestamp::DAY_MS;
+use playbook::base::value::Name;
+use playbook::outcomes::{CountedEvent, ReportedSegment, ResultRules, SurveyScore, WITHIN_MS};
+use playbook::statistics::difference::Wanted;
+use playbook::{EventType, Formula};
+use std::collections::{BTreeMap, HashMap};
+
+/// Outcomes of a playbook at most: each may be remembered for everything that a customer was decided for.
+const OUTCOMES_MAX: usize = 32;
+/// Segments at most: each turn that is counted asks all of their rules.
+const SEGMENTS_MAX: usize = 20;
+/// Nobody waits longer for a result: a year.
+const WITHIN_MS_MAX: i64 = 366 * DAY_MS;
+
+/// What the playbook says of results.
+pub fn results(source: &Source, events: &HashMap<Name, EventType>, look_up: &mut LookUp<'_>) -> ResultRules {
+    look_up.unique(source.outcomes.iter().map(|outcome| &outcome.id), "outcome");
+    if let Some(beyond) = source.outcomes.get(OUTCOMES_MAX) {
+        let what = format!("there are {} outcomes", source.outcomes.len());
+        look_up.error(beyond.id.at, what, format!("keep to {OUTCOMES_MAX}"));
+        return ResultRules::default();
+    }
+    let outcomes = source.outcomes.iter().filter_map(|written| outcome(written, events, look_up)).collect();
+    let name = |text: &Text| Name::from(text.value.as_str());
+    let named = source.offers.iter().filter_map(|offer| {
+        let use_case = offer.extras.as_ref()?.use_case.as_ref()?;
+        Some((name(&offer.id), name(use_case)))
+    });
+    let journeys = source.journeys.iter();
+    let journeys = journeys.filter_map(|journey| Some((name(&journey.id), name(journey.use_case.as_ref()?))));
+    let contact_costs = contact_costs(source, look_up);
+    let segments = segments(source, look_up);
+    ResultRules {
+        outcomes,
+        use_case_of: named.collect(),
+        use_case_of_journey: journeys.collect(),
+        contact_costs,
+        segments,
+    }
+}
+
+fn segments(source: &Source, look_up: &mut LookUp<'_>) -> Vec<ReportedSegment> {
+    look_up.unique(source.segments.iter().map(|segment| &segment.id), "segment");
+    if let Some(beyond) = source.segments.get(SEGMENTS_MAX) {
+        let what = format!("there are {} segments", source.segments.len());
+        look_up.error(beyond.id.at, what, format!("keep to {SEGMENTS_MAX}"));
+    }
+    let segment = |written: &Segment| {
+        let matches =
+            look_up.rule_for_all_purposes(&written.matches, &format!("segment {}", written.id.value))?;
+        Some(ReportedSegment { id: written.id.value.as_str().into(), matches })
+    };
+    source.segments.iter().filter_map(segment).collect()
+}
+
+/// What a contact costs, by channel.
+fn contact_costs(source: &Source, look_up: &mut LookUp<'_>) -> BTreeMap<Name, f64> {
+    let cost = |(name, written): (&String, &Channel)| {
+        let cost =
+            look_up.within(written.cost.as_ref()?, 0.0, 1e6, format_args!("cost of channel {name}"))?;
+        Some((name.as_str().into(), cost))
+    };
+    source.channels.iter().filter_map(cost).collect()
+}
+
+fn outcome(
+    written: &Written,
+    events: &HashMap<Name, EventType>,
+    look_up: &mut LookUp<'_>,
+) -> Option<CountedEvent> {
+    let about = format!("outcome {}", written.id.value);
+    let Some((on, kind)) = events.get_key_value(written.on.value.as_str()) else {
+        let fix = match nearest(&written.on.value, events.keys().map(|known| &**known)) {
+            Some(near) => format!("did you mean {near}?"),
+            None => "declare it under events".into(),
+        };
+        look_up.error(written.on.at, format!("{about}: unknown event {}", written.on.value), fix);
+        return None;
+    };
+    let when = match &written.when {
+        Some(text) => Some(look_up.rule_with_data(text, &kind.data, &about)?),
+        None => None,
+    };
+    let amount = match &written.amount {
+        Some(text) => {
+            let compiled = Formula::number(&text.value, &look_up.scope().with_data(&kind.data));
+            Some(look_up.sound(compiled, text.at, &about)?)
+        }
+        None => None,
+    };
+    let within_ms = match &written.within {
+        Some(text) => look_up.duration(text, &about)?,
+        None => WITHIN_MS,
+    };
+    if let Some(text) = written.within.as_ref().filter(|_| !(1..=WITHIN_MS_MAX).contains(&within_ms)) {
+        look_up.error(text.at, format!("{about}: within is {}", text.value), "give at most 366d");
+    }
+    let better = [("more", Wanted::More), ("less", Wanted::Less)];
+    let wanted = match &written.better {
+        Some(text) => look_up.word(text, &about, &better)?,
+        None => Wanted::More,
+    };
+    let scores = [("nps", SurveyScore::Nps), ("csat", SurveyScore::Csat)];
+    let score = match &written.score {
+        Some(text) => Some(look_up.word(text, &about, &scores)?),
+        None => None,
+    };
+    if let Some(text) = written.score.as_ref().filter(|_| amount.is_none()) {
+        look_up.error(
+            text.at,
+            format!("{about} has a score and no amount"),
+            "add amount, such as data.answer",
+        );
+    }
+    let (id, on) = (look_up.name(&written.id.value), Name::clone(on));
+    Some(CountedEvent { id, on, when, amount, within_ms, wanted, score })
+}

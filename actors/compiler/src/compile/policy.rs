@@ -1,0 +1,433 @@
+//! Tenant and the rules of contact: weights, caps, suppressions, calendar, holdouts, exploration.
+
+use super::campaigns::check_exclusive;
+use super::look_up::LookUp;
+use super::tenant_default;
+use super::times::{Edge, moment};
+use crate::source::{
+    Cap as WrittenCap, Holdout as WrittenHoldout, Located, Offer, SHARED, Source,
+    Suppress as WrittenSuppress, Text,
+};
+use crate::text::nearest;
+use jiff::tz::TimeZone;
+use playbook::arms::BUCKETS;
+use playbook::base::limits::{RESPONSE_KEPT_MS, RESPONSES_MAX};
+use playbook::base::response::{ResponseBy, ResponseKind};
+use playbook::base::timestamp::DAY_MS;
+use playbook::base::value::Name;
+use playbook::base::zones::find_zone;
+use playbook::contact_rules::{
+    CalendarEntry, CalendarUnit, Cap, CapSubject, CapWindow, CountedContacts, Suppress, SuppressScope,
+};
+use playbook::experiments::{Explore, Holdout};
+use playbook::extras::OfferPlace;
+use playbook::fences::{Fence, Fences, LAT_MAX, RADIUS_M_MAX};
+use playbook::fields::OF_THE_OFFER;
+use playbook::offer::{ContextWeight, OfferScope};
+use playbook::use_cases::{PILOT_SHARE, PILOT_SHARE_MAX, RolloutStage, UseCase};
+use playbook::{Learning, ModelChoice, Rule, STRENGTH_DEFAULT, TagKind, Tenant};
+use std::collections::BTreeSet;
+
+/// Fences of a playbook at most: a few megabytes of grid.
+const FENCES_MAX: usize = 100_000;
+/// More contacts than anybody remembers: a cap beyond this is a slip.
+const CAP_LIMIT_MAX: i64 = 100_000;
+/// A total counts all customers: more than anybody has of them.
+const TOTAL_LIMIT_MAX: i64 = 4_000_000_000;
+
+pub fn tenant(source: &Source, look_up: &mut LookUp<'_>) -> Tenant {
+    let mut tenant = tenant_default();
+    let Some(written) = &source.tenant else { return tenant };
+    if let Some(zone) = &written.zone {
+        match find_zone(&zone.value) {
+            Some(found) => tenant.zone = found,
+            None => look_up.error(
+                zone.at,
+                format!("unknown time zone {}", zone.value),
+                "write an IANA name, such as Europe/Berlin",
+            ),
+        }
+    }
+    if let Some(currency) = &written.currency {
+        if currency.value.len() != 3 || !currency.value.bytes().all(|byte| byte.is_ascii_uppercase()) {
+            look_up.error(
+                currency.at,
+                format!("{} is no currency", currency.value),
+                "write its ISO 4217 code, such as EUR",
+            );
+        }
+        tenant.currency = currency.value.as_str().into();
+    }
+    if let Some(tag) = written.zone_tag.as_ref().and_then(|id| look_up.tag(id, "tenant"))
+        && let Some(id) = &written.zone_tag
+    {
+        if tag.kind != TagKind::Text {
+            let what = format!("zone_tag {} is {}", tag.id, tag.kind.word());
+            look_up.error(id.at, what, "name a string tag that holds an IANA name");
+        }
+        tenant.zone_tag = Some(tag.number);
+    }
+    if let Some(id) = &written.bill_day_tag
+        && let Some(tag) = look_up.tag(id, "tenant")
+    {
+        if tag.kind != TagKind::Int {
+            let what = format!("bill_day_tag {} is {}", tag.id, tag.kind.word());
+            look_up.error(id.at, what, "name an int tag that holds a day of the month");
+        }
+        tenant.bill_day_tag = Some(tag.number);
+    }
+    tenant
+}
+
+/// Places that customers come to.
+pub fn fences(source: &Source, look_up: &mut LookUp<'_>) -> Fences {
+    look_up.unique(source.fences.iter().map(|fence| &fence.id), "fence");
+    if let Some(over) = source.fences.get(FENCES_MAX) {
+        let what = format!("there are {} fences", source.fences.len());
+        look_up.error(over.id.at, what, format!("declare at most {FENCES_MAX}"));
+    }
+    let fence = |written: &crate::source::Fence| {
+        let about = |what: &str| format!("{what} of fence {}", written.id.value);
+        let lat = look_up.within(&written.lat, -LAT_MAX, LAT_MAX, about("lat"));
+        let lon = look_up.within(&written.lon, -180.0, 180.0, about("lon"));
+        let within_m = look_up.within(&written.radius_m, 10.0, RADIUS_M_MAX, about("radius_m"));
+        let group = written.group.as_ref().map(|group| group.value.as_str().into());
+        let place = OfferPlace { lat: lat?, lon: lon?, within_m: within_m? };
+        Some(Fence { id: written.id.value.as_str().into(), place, group })
+    };
+    Fences::new(source.fences.iter().filter_map(fence).collect())
+}
+
+/// What scopes may name: groups, families and ids of the offers there are.
+pub struct Scoping<'a>([(&'static str, BTreeSet<&'a str>); 3]);
+
+impl<'a> Scoping<'a> {
+    pub fn of(source: &'a Source) -> Self {
+        let offers = &source.offers;
+        let groups = offers.iter().filter_map(|offer| offer.group.as_ref()).map(|text| text.value.as_str());
+        let family = |offer: &'a Offer| offer.family.as_ref().unwrap_or(&offer.id).value.as_str();
+        let ids = offers.iter().map(|offer| offer.id.value.as_str());
+        Scoping([
+            ("group", groups.collect()),
+            ("family", offers.iter().map(family).collect()),
+            ("offer", ids.collect()),
+        ])
+    }
+
+    /// The offers meant by group, family and id, in this order.
+    pub fn scope(&self, named: [&Option<Text>; 3], about: &str, look_up: &mut LookUp<'_>) -> OfferScope {
+        for (name, (what, known)) in named.iter().zip(&self.0) {
+            if let Some(name) = name
+                && !known.contains(name.value.as_str())
+            {
+                let fix = match nearest(&name.value, known.iter().copied()) {
+                    Some(near) => format!("did you mean {near}?"),
+                    None => format!("name a {what} of some offer"),
+                };
+                look_up.error(name.at, format!("{about}: no offer has the {what} {}", name.value), fix);
+            }
+        }
+        let [group, family, offer] =
+            named.map(|text| text.as_ref().map(|text| Name::from(text.value.as_str())));
+        OfferScope { group, family, offer }
+    }
+}
+
+pub fn context_weights(
+    source: &Source,
+    scoping: &Scoping<'_>,
+    look_up: &mut LookUp<'_>,
+) -> Vec<ContextWeight> {
+    let about = "context weight";
+    let mut weights = Vec::new();
+    for written in &source.context_weights {
+        let scope = scoping.scope([&written.group, &written.family, &written.offer], about, look_up);
+        let when = look_up.rule_for_all_purposes(&written.when, about);
+        let weight = look_up.within(&written.weight, -100.0, 1_000_000.0, "a context weight");
+        if let (Some(when), Some(weight)) = (when, weight) {
+            weights.push(ContextWeight { when, scope, weight });
+        }
+    }
+    weights
+}
+
+pub fn caps(source: &Source, look_up: &mut LookUp<'_>) -> Vec<Cap> {
+    look_up.unique(source.caps.iter().map(|cap| &cap.id), "cap");
+    source.caps.iter().filter_map(|written| cap(written, look_up)).collect()
+}
+
+fn cap(written: &WrittenCap, look_up: &mut LookUp<'_>) -> Option<Cap> {
+    let about = format!("cap {}", written.id.value);
+    let shared = written.subject.as_ref().and_then(|subject| {
+        let id = subject.value.strip_prefix(SHARED)?.to_owned();
+        Some(Text { value: id, at: subject.at })
+    });
+    let subject = match written.subject.as_ref() {
+        _ if shared.is_some() => shared
+            .and_then(|tag| look_up.tag(&tag, format_args!("{about}, subject")))
+            .map(|tag| CapSubject::Shared(tag.number)),
+        Some(subject) => look_up.word(
+            subject,
+            &about,
+            &[
+                ("customer", CapSubject::Customer),
+                ("line", CapSubject::Line),
+                ("offer_total", CapSubject::OfferTotal),
+            ],
+        ),
+        None => Some(CapSubject::Customer),
+    };
+    let matches = look_up.rule(&written.matches, &about);
+    let total = subject == Some(CapSubject::OfferTotal);
+    let limit_max = if total { TOTAL_LIMIT_MAX } else { CAP_LIMIT_MAX };
+    if !(0..=limit_max).contains(&written.limit.value) {
+        let what = format!("{about}: the limit is {}", written.limit.value);
+        look_up.error(written.limit.at, what, format!("give a number from 0 to {limit_max}"));
+    }
+    let window = match (&written.calendar, &written.rolling) {
+        (None, None) if total => Some(CapWindow::Life),
+        (_, Some(rolling)) if total => {
+            let fix =
+                "write window: {calendar: month}, or leave the window out for a total for its whole life";
+            look_up.error(rolling.at, format!("{about} is a total, and totals do not roll"), fix);
+            None
+        }
+        _ => window(written, &about, look_up),
+    };
+    if let (Some(CapSubject::Shared(_)), Some(CapWindow::Rolling { length_ms }), Some(rolling)) =
+        (subject, window, &written.rolling)
+        && length_ms < DAY_MS
+    {
+        let what = format!("{about} is shared and rolls by {}", rolling.value);
+        look_up.error(rolling.at, what, "give a day or more");
+    }
+    let words = [("reserved", CountedContacts::Reserved), ("shown", CountedContacts::Shown)];
+    let counts = written
+        .counts
+        .as_ref()
+        .map_or(Some(CountedContacts::Reserved), |text| look_up.word(text, &about, &words));
+    let limit = u32::try_from(written.limit.value).ok();
+    let reserve = written.reserve.as_ref();
+    let reserve = reserve.and_then(|it| look_up.within(it, 0.0, 1e12, format_args!("{about}: reserve")));
+    Some(Cap {
+        id: written.id.value.as_str().into(),
+        matches: matches?,
+        subject: subject?,
+        limit: limit?,
+        window: window?,
+        counts: counts?,
+        reserve,
+    })
+}
+
+fn window(written: &WrittenCap, about: &str, look_up: &mut LookUp<'_>) -> Option<CapWindow> {
+    let units = [
+        ("day", CalendarUnit::Day),
+        ("week", CalendarUnit::Week),
+        ("month", CalendarUnit::Month),
+        ("quarter", CalendarUnit::Quarter),
+    ];
+    match (&written.calendar, &written.rolling) {
+        (Some(unit), None) => look_up.word(unit, about, &units).map(CapWindow::Calendar),
+        (None, Some(text)) => look_up.duration(text, about).map(|length_ms| CapWindow::Rolling { length_ms }),
+        _ => {
+            let what = format!("{about} has not one window");
+            look_up.error(written.id.at, what, "write window: {calendar: month} or {rolling: 7d}");
+            None
+        }
+    }
+}
+
+pub fn suppress(source: &Source, look_up: &mut LookUp<'_>) -> Vec<Suppress> {
+    source.suppress.iter().filter_map(|written| suppression(written, look_up)).collect()
+}
+
+fn suppression(written: &WrittenSuppress, look_up: &mut LookUp<'_>) -> Option<Suppress> {
+    let about = "suppression";
+    let responses = ResponseKind::MAY_SUPPRESS.map(|kind| (kind.word(), kind));
+    let scopes = [
+        SuppressScope::Offer,
+        SuppressScope::Family,
+        SuppressScope::Group,
+        SuppressScope::Partner,
+        SuppressScope::All,
+    ];
+    let on = look_up.word(&written.on, about, &responses);
+    let scope = look_up.word(&written.scope, about, &scopes.map(|scope| (scope.word(), scope)));
+    let count = written.count.clone().unwrap_or(Located { value: 1, at: written.on.at });
+    if !(1..=1000).contains(&count.value) {
+        let fix = format!("give a number from 1 to {RESPONSES_MAX}");
+        look_up.error(count.at, format!("{about}: count is {}", count.value), fix);
+    } else if count.value > RESPONSES_MAX as i64 {
+        // Not refused: a playbook in force may have it, and does no harm.
+        let what =
+            format!("{about}: {} responses are never reached; {RESPONSES_MAX} are remembered", count.value);
+        look_up.warning(count.at, what, format!("count {RESPONSES_MAX} at most"));
+    }
+    let within_ms = match &written.within {
+        Some(text) => look_up.duration(text, about).map(Some),
+        None => Some(None),
+    };
+    if let (Some(text), Some(Some(ms))) = (&written.within, within_ms)
+        && ms > RESPONSE_KEPT_MS
+    {
+        let what = format!("{about}: what was said {} ago is not remembered", text.value);
+        let days = RESPONSE_KEPT_MS / DAY_MS;
+        look_up.error(text.at, what, format!("count within {days}d at most, or leave `within` out"));
+    }
+    let for_ms = match written.then.value.as_str() {
+        "forever" => Some(None),
+        then => {
+            let length = then.strip_prefix("suppress for ").unwrap_or(then).to_owned();
+            look_up.duration(&Text { value: length, at: written.then.at }, about).map(Some)
+        }
+    };
+    let channels: Vec<Name> =
+        written.channels.iter().filter_map(|name| look_up.channel(&name.value, name.at, about)).collect();
+    let count = u32::try_from(count.value).ok();
+    let words = [("customer", ResponseBy::Customer), ("agent", ResponseBy::Agent)];
+    let by = match &written.by {
+        Some(text) => look_up.word(text, about, &words).map(Some),
+        None => Some(None),
+    };
+    Some(Suppress {
+        on: on?,
+        by: by?,
+        count: count?,
+        within_ms: within_ms?,
+        scope: scope?,
+        channels,
+        for_ms: for_ms?,
+    })
+}
+
+pub fn calendar(source: &Source, zone: &TimeZone, look_up: &mut LookUp<'_>) -> Vec<CalendarEntry> {
+    look_up.unique(source.calendar.iter().map(|entry| &entry.id), "calendar entry");
+    let (mut entries, mut places) = (Vec::new(), Vec::new());
+    for written in &source.calendar {
+        let about = format!("calendar entry {}", written.id.value);
+        let from = moment(&written.from, Edge::First, zone, &about, look_up);
+        let to = moment(&written.to, Edge::Last, zone, &about, look_up);
+        let segment = look_up.rule_if_any(written.segment.as_ref(), &about);
+        let (Some(from), Some(to)) = (from, to) else { continue };
+        if from >= to {
+            look_up.error(written.to.at, format!("{about} ends before it begins"), "change the dates");
+        }
+        let id = written.id.value.as_str().into();
+        entries.push(CalendarEntry { id, segment, from, to, exclusive: written.exclusive });
+        places.push(written.id.at);
+    }
+    check_exclusive(&entries, &places, look_up);
+    entries
+}
+
+pub fn holdouts(source: &Source, look_up: &mut LookUp<'_>) -> Vec<Holdout> {
+    look_up.unique(source.holdouts.iter().map(|holdout| &holdout.id), "holdout");
+    let mut holdouts = Vec::new();
+    for written in &source.holdouts {
+        let share =
+            look_up.within(&written.share, 0.0, 1.0, format_args!("share of holdout {}", written.id.value));
+        if let Some(share) = share {
+            let buckets = (share * 10_000.0).round() as u32;
+            let (id, salt) = (written.id.value.as_str().into(), written.salt.value.as_str().into());
+            let named = written.use_case.as_ref().and_then(|text| offers_of(text, written, source, look_up));
+            let matches = named.as_ref().or(written.matches.as_ref());
+            let matches = matches.and_then(|text| of_the_offer(text, written, look_up));
+            holdouts.push(Holdout { id, buckets, salt, matches });
+        }
+    }
+    holdouts
+}
+
+/// The offers of a use case, as a rule.
+fn offers_of(
+    use_case: &Text,
+    written: &WrittenHoldout,
+    source: &Source,
+    look_up: &mut LookUp<'_>,
+) -> Option<Text> {
+    let about = format!("holdout {}", written.id.value);
+    if let Some(matches) = &written.matches {
+        let what = format!("{about} has a match and a use_case");
+        look_up.error(matches.at, what, "keep one of them");
+        return None;
+    }
+    let belongs = |offer: &&Offer| {
+        let named = offer.extras.as_ref().and_then(|extras| extras.use_case.as_ref());
+        named.is_some_and(|named| named.value == use_case.value)
+    };
+    let quoted = |offer: &Offer| format!("'{}'", offer.id.value.replace('\\', "\\\\").replace('\'', "\\'"));
+    let offers: Vec<String> = source.offers.iter().filter(belongs).map(quoted).collect();
+    if offers.is_empty() {
+        let known = source.use_cases.iter().map(|one| one.id.value.as_str());
+        let fix = match nearest(&use_case.value, known) {
+            Some(near) if near != use_case.value => format!("did you mean {near}?"),
+            _ => "name the use case of some offer".into(),
+        };
+        look_up.error(use_case.at, format!("{about}: no offer is of use case {}", use_case.value), fix);
+        return None;
+    }
+    Some(Text { value: format!("c.offer in [{}]", offers.join(", ")), at: use_case.at })
+}
+
+/// What is rolled out together, by id.
+pub fn use_cases(source: &Source, look_up: &mut LookUp<'_>) -> Vec<UseCase> {
+    look_up.unique(source.use_cases.iter().map(|one| &one.id), "use case");
+    let words = RolloutStage::ALL.map(|wave| (wave.word(), wave));
+    let mut use_cases = Vec::with_capacity(source.use_cases.len());
+    for written in &source.use_cases {
+        let about = format!("use case {}", written.id.value);
+        let Some(wave) = look_up.word(&written.stage, &about, &words) else { continue };
+        let (usual, most) = match wave {
+            RolloutStage::Draft => (0.0, 0.0),
+            RolloutStage::Pilot => (PILOT_SHARE, PILOT_SHARE_MAX),
+            RolloutStage::Scale => (1.0, 1.0),
+        };
+        let about = format!("{about}: share at stage {}", wave.word());
+        let share = written.share.as_ref().map_or(Some(usual), |it| look_up.within(it, 0.0, most, &about));
+        let Some(share) = share else { continue };
+        let upto_bucket = (share * BUCKETS as f64).round() as u64;
+        let id = look_up.name(&written.id.value);
+        let tags = written.tags.iter().filter_map(|tag| look_up.tag(tag, format!("use case {id}")));
+        let tags = tags.map(|tag| tag.number).collect();
+        use_cases.push(UseCase { id, wave, upto_bucket, tags });
+    }
+    use_cases
+}
+
+/// A control group is drawn by salt and customer alone, so its rule says which offers and nothing else.
+fn of_the_offer(text: &Text, written: &WrittenHoldout, look_up: &mut LookUp<'_>) -> Option<Rule> {
+    let about = format!("match of holdout {}", written.id.value);
+    let rule = look_up.rule(text, &about)?;
+    let of_the_moment = rule.reads_context().iter().find(|path| !OF_THE_OFFER.contains(&&***path));
+    if rule.reads_tags().next().is_some() || rule.reads_products() || of_the_moment.is_some() {
+        let fix = format!("read c.{} alone", OF_THE_OFFER.join(", c."));
+        look_up.error(text.at, format!("{about} asks more than which offer it is"), fix);
+    }
+    Some(rule)
+}
+
+/// A tenth of the decisions explore, when the playbook does not say.
+pub fn explore(source: &Source, look_up: &mut LookUp<'_>) -> Explore {
+    let mut explore = Explore { start: 0.1, steady: 0.1, ramp_ms: 60 * DAY_MS };
+    if let Some(written) = &source.explore {
+        explore.start = look_up.within(&written.start, 0.0, 1.0, "start of explore").unwrap_or(explore.start);
+        explore.steady =
+            look_up.within(&written.steady, 0.0, 1.0, "steady of explore").unwrap_or(explore.steady);
+        explore.ramp_ms = look_up.duration(&written.ramp, "explore").unwrap_or(explore.ramp_ms);
+    }
+    explore
+}
+
+/// Evidence moves priors unless the playbook says otherwise.
+pub fn learning(source: &Source, look_up: &mut LookUp<'_>) -> Learning {
+    if matches!(source.learning, Some(Located { value: false, .. })) {
+        return Learning::Frozen;
+    }
+    let written = source.learning_strength.as_ref();
+    let strength = written.and_then(|number| look_up.within(number, 1.0, 1e9, "strength of learning"));
+    let words = ModelChoice::ALL.map(|model| (model.word(), model));
+    let model =
+        source.learning_model.as_ref().and_then(|text| look_up.word(text, "model of learning", &words));
+    Learning::Smoothed { strength: strength.unwrap_or(STRENGTH_DEFAULT), model: model.unwrap_or_default() }
+}

@@ -1,0 +1,132 @@
+//! A partner's own offers, tried in the playbook in force in place of those it has there.
+//!
+//! Leaves out who proposes what to whom, and who puts it in force.
+
+use super::{compiled, tags};
+use crate::source::{self, Offer, Source};
+use crate::text::{self, FilePosition, Findings, NodeKind};
+use playbook::base::value::Name;
+use playbook::diagnostic::{Diagnostic, Severity};
+use playbook::dictionary::Dictionary;
+use std::cell::RefCell;
+
+/// Stands for the files of the playbook in force in what is told of a proposal.
+const IN_FORCE: &str = "the playbook in force";
+
+/// A proposal that could be put in force.
+#[derive(Debug)]
+pub struct SoundProposal {
+    /// Its offers.
+    pub offers: Vec<Name>,
+    /// What its author may not have meant.
+    pub warnings: Vec<Diagnostic>,
+}
+
+/// Compiles the playbook in force with the offers of these files for those that the partner has there.
+///
+/// # Errors
+/// Every mistake that the proposal makes.
+pub fn propose(
+    partner: &str,
+    mut in_force: Source,
+    files: &[(String, String)],
+    dictionary: &Dictionary,
+) -> Result<SoundProposal, Vec<Diagnostic>> {
+    let mut findings = Findings::of_stored();
+    findings.file(IN_FORCE);
+    let nodes = text::read_all(files, &mut findings);
+    for (name, node) in nodes.iter().filter_map(|file| sections(&file.kind)).flatten() {
+        if name != "offers" {
+            findings.error(node.at, format!("a proposal has no section {name}"), "propose offers alone");
+        }
+    }
+    let findings = RefCell::new(findings);
+    let proposed = source::read(&nodes, &findings).offers;
+    let mut findings = findings.into_inner();
+    if proposed.is_empty() && !findings.has_errors() {
+        let at = FilePosition { file: 1, line: 1 };
+        findings.error(at, "the proposal has no offers", "add a section `offers:`");
+    }
+    let owner = format!("partner:{partner}");
+    for offer in proposed.iter().filter(|offer| !is_of(offer, &owner)) {
+        let what = format!("offer {} is not of {owner}", offer.id.value);
+        findings.error(offer.id.at, what, format!("write `owner: {owner}`"));
+    }
+    let offers: Vec<Name> = proposed.iter().map(|offer| offer.id.value.as_str().into()).collect();
+    in_force.offers.retain(|offer| !is_of(offer, &owner));
+    in_force.offers.extend(proposed);
+    in_force.sort();
+    if !findings.has_errors()
+        && let Some(dictionary) = tags::dictionary(&in_force, dictionary, &mut findings)
+    {
+        compiled(&in_force, dictionary, &mut findings);
+    }
+    // What the rest of the playbook could do better is not the partner's business.
+    let has_errors = findings.has_errors();
+    let is_own = |found: &Diagnostic| found.file != IN_FORCE || found.severity == Severity::Error;
+    let told: Vec<Diagnostic> = findings.mistakes.into_iter().filter(is_own).collect();
+    if has_errors { Err(told) } else { Ok(SoundProposal { offers, warnings: told }) }
+}
+
+/// Whether the offers of a partner in a playbook are these, whatever their order.
+#[must_use]
+pub fn is_in_force(partner: &str, in_force: &Source, files: &[(String, String)]) -> bool {
+    let mut findings = Findings::of_stored();
+    let nodes = text::read_all(files, &mut findings);
+    let mut proposed = source::read(&nodes, &RefCell::new(findings));
+    proposed.sort();
+    let owner = format!("partner:{partner}");
+    let own: Vec<&Offer> = in_force.offers.iter().filter(|offer| is_of(offer, &owner)).collect();
+    let bytes = |offers: &[&Offer]| rmp_serde::to_vec_named(offers).ok();
+    bytes(&own) == bytes(&proposed.offers.iter().collect::<Vec<_>>())
+}
+
+fn is_of(offer: &Offer, owner: &str) -> bool {
+    offer.owner.as_ref().is_some_and(|named| named.value == owner)
+}
+
+fn sections(file: &NodeKind) -> Option<&Vec<(String, text::Node)>> {
+    match file {
+        NodeKind::Map(sections) => Some(sections),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::compile::compile;
+
+    const PLAYBOOK: &str = "tags: [{id: age, type: int}, {id: debt, type: int}]
+partners: [{id: beans, tags: [age]}]
+offers:
+  - {id: own, value: {clv: 5}}
+  - {id: coffee, owner: \"partner:beans\", value: {clv: 1}}
+";
+
+    #[test]
+    fn a_partner_proposes_its_own_offers_over_the_tags_it_may_read() {
+        let dictionary = Dictionary::default();
+        let compiled = compile(&[("p.yaml".to_owned(), PLAYBOOK.to_owned())], &dictionary).expect("sound");
+        let source = || Source::from_canonical(&compiled.canonical).expect("stored");
+        let check = |text: &str, expected: &str| {
+            let files = [("beans.yaml".to_owned(), text.to_owned())];
+            let told = match propose("beans", source(), &files, &compiled.playbook.dictionary) {
+                Ok(sound) => sound.offers.join(" "),
+                Err(mistakes) => mistakes.iter().map(ToString::to_string).collect(),
+            };
+            assert!(told.contains(expected), "{text}: {told}");
+            is_in_force("beans", &source(), &files)
+        };
+        let offer =
+            |more: &str| format!("offers: [{{id: tea, owner: \"partner:beans\", value: {{clv: 2}}{more}}}]");
+        assert!(!check(&offer(""), "tea"));
+        check(&offer(", rules: {eligible: \"t.age > 20\"}"), "tea");
+        check(&offer(", rules: {eligible: \"t.debt > 20\"}"), "may not read tag debt");
+        check("offers: [{id: tea, value: {clv: 2}}]", "write `owner: partner:beans`");
+        check("offers: [{id: own, owner: \"partner:beans\", value: {clv: 2}}]", "offer own is there twice");
+        check("caps: [{id: a, match: \"true\", limit: 1, window: {calendar: day}}]", "no section caps");
+        let same = "# ours\noffers: [{value: {clv: 1}, id: coffee, owner: \"partner:beans\"}]";
+        assert!(check(same, "coffee"), "it is in force as it is");
+    }
+}

@@ -1,0 +1,39 @@
+//! The section `replies`: words that mean something are not empty, and none means two things.
+
+use super::look_up::LookUp;
+use crate::source::Source;
+use playbook::base::value::Name;
+use playbook::replies::{Meaning, Replies, folded};
+
+/// Words of one language and meaning at most.
+const WORDS_MAX: usize = 64;
+
+/// All declared words.
+pub fn replies(source: &Source, look_up: &mut LookUp<'_>) -> Replies {
+    let mut replies = Replies::default();
+    for (language, written) in &source.replies {
+        let name: Name = language.as_str().into();
+        let lists = [
+            (&written.stop, Meaning::Stop),
+            (&written.start, Meaning::Start),
+            (&written.yes, Meaning::Yes),
+            (&written.no, Meaning::No),
+        ];
+        for (words, meaning) in lists {
+            for word in words.iter().skip(WORDS_MAX).take(1) {
+                let what = format!("replies, {language}: {} has {} words", meaning.word(), words.len());
+                look_up.error(word.at, what, format!("keep {WORDS_MAX}"));
+            }
+            for word in words.iter().take(WORDS_MAX) {
+                let about = format!("replies, {language}: {}", word.value);
+                if folded(&word.value).is_empty() {
+                    look_up.error(word.at, format!("{about} holds no letter or digit"), "write a word");
+                } else if let Some(other) = replies.add(&name, &word.value, meaning) {
+                    let what = format!("{about} means {} already", other.word());
+                    look_up.error(word.at, what, "let each word mean one thing; to stop, in all languages");
+                }
+            }
+        }
+    }
+    replies
+}

@@ -1,0 +1,260 @@
+//! Words in rules that name nothing: a field of `c.` that is nearly a known one, and a text that its field never has.
+//!
+//! Such a rule can be asked, and protects nobody. Spelling is no mistake: `'SMS'` is `sms`. All other fields of `c.` are the question's
+//! own context, whose names nobody declares.
+
+use crate::source::{Source, Text};
+use crate::text::slip_of;
+use playbook::base::question::Direction;
+use playbook::base::spelling::is_same_word;
+use playbook::fields::{EXTERNAL, MESSAGE, TEXT_FIELDS};
+use playbook::offer::OfferKind;
+use playbook::rules::Fault;
+use playbook::rules::expr::{Expr, Literal};
+use playbook::vocabulary::{Vocabulary, WordList};
+use std::cell::OnceCell;
+
+/// What rules may compare fields of `c.` with.
+pub struct RuleWords<'a> {
+    source: &'a Source,
+    vocabulary: &'a Vocabulary,
+    directions: WordList,
+    kinds: WordList,
+    providers: WordList,
+    /// Made when the first rule asks: there may be a hundred thousand.
+    offers: OnceCell<WordList>,
+    families: OnceCell<WordList>,
+    groups: OnceCell<WordList>,
+}
+
+/// Whose contacts a rule is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Whose {
+    /// Ours: their offers and owners are declared.
+    Ours,
+    /// Those of other tools as well, whose campaigns nobody declares.
+    Anybodys,
+}
+
+impl<'a> RuleWords<'a> {
+    pub fn of(source: &'a Source, vocabulary: &'a Vocabulary) -> Self {
+        let channels = source.channels.iter();
+        let carriers =
+            channels.map(|(name, channel)| channel.provider.as_ref().map_or(name.as_str(), |it| &it.value));
+        let kinds = OfferKind::ALL.map(OfferKind::word).into_iter().chain([MESSAGE, EXTERNAL]);
+        RuleWords {
+            source,
+            vocabulary,
+            directions: WordList::of([Direction::Inbound.word(), Direction::Outbound.word()]),
+            kinds: WordList::of(kinds),
+            providers: WordList::of(carriers),
+            offers: OnceCell::new(),
+            families: OnceCell::new(),
+            groups: OnceCell::new(),
+        }
+    }
+
+    /// What is wrong with the words of an expression that reads these fields of `c.`.
+    pub fn faults(&self, expr: &Expr, whose: Whose) -> Vec<Fault> {
+        let mut faults = Vec::new();
+        let is_foreign = whose == Whose::Anybodys || speaks_of_other_tools(expr);
+        expr.visit(&mut |part| {
+            if let Expr::Context(path) | Expr::HasContext(path) = part {
+                faults.extend(misspelt_field(path));
+            }
+            for (field, text) in compared(part) {
+                let is_free = is_foreign && matches!(field, "offer" | "owner");
+                faults.extend(self.unknown_word(field, text).filter(|_| !is_free));
+            }
+        });
+        faults.dedup();
+        faults
+    }
+
+    fn unknown_word(&self, field: &str, text: &str) -> Option<Fault> {
+        let list = self.list(field)?;
+        if list.find(text).is_some() {
+            return None;
+        }
+        let fix = match field {
+            "owner" => format!("{}; for all partners write c.owner != 'own'", list.suggestion(text)),
+            "offer" => {
+                format!("{}; for another tool's campaign add c.kind == '{EXTERNAL}'", list.suggestion(text))
+            }
+            _ => list.suggestion(text),
+        };
+        Some(Fault { what: format!("c.{field} is never '{text}'"), fix })
+    }
+
+    /// The words that a field can have; `None`: whichever.
+    fn list(&self, field: &str) -> Option<&WordList> {
+        let declares_channels = self.vocabulary.channels.is_closed;
+        match field {
+            "purpose" => Some(&self.vocabulary.purposes),
+            "owner" => Some(&self.vocabulary.owners),
+            "channel" => Some(&self.vocabulary.channels).filter(|_| declares_channels),
+            "provider" => Some(&self.providers).filter(|_| declares_channels),
+            "direction" => Some(&self.directions),
+            "kind" => Some(&self.kinds),
+            "offer" => Some(self.offers.get_or_init(|| {
+                let journeys = self.source.journeys.iter().map(|journey| &journey.id);
+                words(self.source.offers.iter().map(|offer| &offer.id).chain(journeys))
+            })),
+            "family" => Some(self.families.get_or_init(|| {
+                words(self.source.offers.iter().map(|offer| offer.family.as_ref().unwrap_or(&offer.id)))
+            })),
+            "group" => {
+                Some(self.groups.get_or_init(|| {
+                    words(self.source.offers.iter().filter_map(|offer| offer.group.as_ref()))
+                }))
+            }
+            _ => None,
+        }
+    }
+}
+
+/// These words, and none at all: what no offer was made for has neither family nor group.
+fn words<'a>(texts: impl Iterator<Item = &'a Text>) -> WordList {
+    WordList::of(texts.map(|text| text.value.as_str()).chain([""]))
+}
+
+/// The fields of `c.` that a part compares with texts by `==`, `!=` or `in`, and these texts.
+fn compared(part: &Expr) -> Vec<(&str, &str)> {
+    match part {
+        Expr::Compare(comparison, left, right) if comparison.is_equality() => match (&**left, &**right) {
+            (Expr::Context(field), Expr::Literal(literal))
+            | (Expr::Literal(literal), Expr::Context(field)) => {
+                text_of(literal).into_iter().map(|text| (&**field, text)).collect()
+            }
+            _ => Vec::new(),
+        },
+        Expr::In(inner, literals) => match &**inner {
+            Expr::Context(field) => {
+                literals.iter().filter_map(text_of).map(|text| (&**field, text)).collect()
+            }
+            _ => Vec::new(),
+        },
+        _ => Vec::new(),
+    }
+}
+
+fn text_of(literal: &Literal) -> Option<&str> {
+    match literal {
+        Literal::Text(text) => Some(text),
+        _ => None,
+    }
+}
+
+/// Whether a rule compares the kind of a contact with that of other tools' contacts.
+fn speaks_of_other_tools(expr: &Expr) -> bool {
+    let mut speaks = false;
+    expr.visit(&mut |part| {
+        speaks |= compared(part).iter().any(|(field, text)| *field == "kind" && is_same_word(text, EXTERNAL));
+    });
+    speaks
+}
+
+fn misspelt_field(path: &str) -> Option<Fault> {
+    if TEXT_FIELDS.contains(&path) {
+        return None;
+    }
+    let near = slip_of(path, TEXT_FIELDS)?;
+    let fix = format!(
+        "did you mean c.{near}? A field of your own context needs a name less like it, such as c.session.{path}"
+    );
+    Some(Fault { what: format!("there is no c.{path}"), fix })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::compile::tests::{EVENTS, OFFERS, TAGS};
+    use crate::compile::{CompiledPlaybook, compile, compile_stored, from_canonical, id_of};
+    use playbook::{Diagnostic, Dictionary};
+
+    /// The sound playbook of the tests with another rule for its cap.
+    fn files(rule: &str) -> Vec<(String, String)> {
+        let offers = OFFERS.replace("c.purpose == 'marketing'\", subject", &format!("{rule}\", subject"));
+        [("tags.yaml", TAGS), ("events.yaml", EVENTS), ("offers.yaml", &offers)]
+            .map(|(name, text)| (name.to_owned(), text.to_owned()))
+            .to_vec()
+    }
+
+    fn compiled(rule: &str) -> Result<CompiledPlaybook, Vec<Diagnostic>> {
+        compile(&files(rule), &Dictionary::default())
+    }
+
+    #[test]
+    fn a_word_that_names_nothing_is_a_mistake_with_the_right_one() {
+        let check = |rule: &str, what: &str, fix: &str| {
+            let mistakes = compiled(rule).expect_err(rule);
+            let found: Vec<String> = mistakes
+                .iter()
+                .filter(|one| one.what.starts_with("cap month4: "))
+                .map(ToString::to_string)
+                .collect();
+            assert!(
+                found.len() == 1 && found[0].contains(what) && found[0].contains(fix),
+                "{rule}: {found:?}"
+            );
+        };
+        check("c.purpos == 'marketing'", "there is no c.purpos", "did you mean c.purpose?");
+        check("has(c.chanell)", "there is no c.chanell", "did you mean c.channel?");
+        check("c.purpose == 'marketting'", "c.purpose is never 'marketting'", "did you mean marketing?");
+        check("'smss' != c.channel", "c.channel is never 'smss'", "did you mean sms?");
+        check("c.channel in ['sms', 'fax']", "c.channel is never 'fax'", "known are app, sms");
+        check("c.owner == 'partner'", "c.owner is never 'partner'", "c.owner != 'own'");
+        check("c.family == 'data-plam'", "c.family is never 'data-plam'", "did you mean data-plan?");
+        check("c.group == 'groth'", "c.group is never 'groth'", "did you mean growth?");
+        check("c.offer == 'data-x'", "c.offer is never 'data-x'", "did you mean data-xl?");
+        check("c.kind == 'ofer'", "c.kind is never 'ofer'", "did you mean offer?");
+        check("c.direction == 'outgoing'", "c.direction is never 'outgoing'", "did you mean outbound?");
+        check("c.provider == 'smsc'", "c.provider is never 'smsc'", "did you mean sms?");
+        check("t.contract == 'prepayd'", "'prepayd' is not a value of t.contract", "did you mean 'prepaid'?");
+    }
+
+    #[test]
+    fn a_pause_of_a_purpose_that_nothing_has_is_a_mistake() {
+        let check = |purpose: &str, expected: Option<&str>| {
+            let pauses = format!("pauses: [{{id: calm, when: \"t.age > 90\", purposes: [{purpose}]}}]\n");
+            let files = [files("true"), vec![("pauses.yaml".to_owned(), pauses)]].concat();
+            let compiled = compile(&files, &Dictionary::default());
+            let found =
+                compiled.err().map(|mistakes| mistakes.iter().map(ToString::to_string).collect::<String>());
+            assert_eq!(found.is_some(), expected.is_some(), "{purpose}: {found:?}");
+            assert!(found.unwrap_or_default().contains(expected.unwrap_or_default()), "{purpose}");
+        };
+        check("marketting", Some("pause calm: nothing has the purpose marketting; did you mean marketing?"));
+        check("Marketing", None);
+    }
+
+    #[test]
+    fn spelling_and_names_that_nobody_declares_are_no_mistakes() {
+        for rule in [
+            "c.Purpose == ' Marketing'",
+            "c.channel in ['SMS', 'App']",
+            "c.owner == 'Partner:acme'",
+            "t.contract == 'PREPAID'",
+            "c.place == 'shop' && c.link == 'x' && c.session.purpos == 'y' && c.order > 3",
+            "c.line == 'l1' || c.placement == 'top'",
+            "c.kind == 'external' && c.owner == 'classic' && c.offer == 'spring'",
+            "c.kind == 'message' || c.family == ''",
+        ] {
+            let found = compiled(rule).map(|_| ()).map_err(|found| format!("{found:#?}"));
+            assert_eq!(found, Ok(()), "{rule}");
+        }
+    }
+
+    #[test]
+    fn a_playbook_that_is_stored_with_such_a_word_opens_as_it_was_and_names_the_rule() {
+        let files = files("c.purpos == 'marketing'");
+        let stored = compile_stored(&files, &Dictionary::default()).expect("it was valid when it was stored");
+        assert_eq!(Some(&stored.playbook.id), id_of(&files).as_ref());
+        let opened = from_canonical(&stored.canonical, &Dictionary::default()).expect("it opens");
+        assert_eq!(opened.id, stored.playbook.id);
+        for playbook in [&stored.playbook, &opened] {
+            let [found] = &playbook.misspelt[..] else { panic!("{:?}", playbook.misspelt) };
+            assert_eq!(found.what, "cap month4: there is no c.purpos");
+        }
+        assert!(compiled("c.purpose == 'marketing'").expect("sound").playbook.misspelt.is_empty());
+    }
+}

@@ -1,0 +1,177 @@
+//! Texts of offers and journeys: every placeholder has to name something that it may.
+
+use super::look_up::LookUp;
+use crate::source::Text;
+use crate::text::{FilePosition, nearest};
+use playbook::EventType;
+use playbook::base::value::{Name, Value};
+use playbook::contents::ANY_CHANNEL;
+use playbook::fields::PLAN_WORDS;
+use playbook::journeys::ORDER_CODE;
+use playbook::placeholder::{Piece, pieces};
+use std::fmt::Display;
+
+/// What a text may name.
+#[derive(Clone, Copy)]
+pub enum Names<'a> {
+    /// `t.tag`.
+    Tags,
+    /// That, and `plan.field`.
+    TagsAndPlan,
+    /// `t.tag`, and what a journey knows.
+    Journey(JourneyWords<'a>),
+}
+
+/// What a journey's message may name beside tags.
+#[derive(Clone, Copy)]
+pub struct JourneyWords<'a> {
+    /// What the message is for.
+    pub purpose: &'a str,
+    /// The events that lead through the journey: `event.field`.
+    pub events: &'a [&'a EventType],
+    /// Whether it orders anything: `order.code`.
+    pub has_orders: bool,
+}
+
+/// The key of a content in the playbook's words: `default`, a channel, or a placement in one (`web:home_banner`). `None`: there is
+/// no such channel.
+pub fn content_key(written: &str, look_up: &mut LookUp<'_>) -> Option<Name> {
+    match written.split_once(':') {
+        _ if written == ANY_CHANNEL => Some(look_up.name(written)),
+        Some((channel, placement)) if look_up.vocabulary.channels.find(written).is_none() => {
+            let channel = look_up.spelt_channel(channel)?;
+            Some(look_up.name(&format!("{channel}:{}", placement.trim())))
+        }
+        _ => look_up.spelt_channel(written),
+    }
+}
+
+/// Warns of a title that is no name. Customers hear it filled.
+pub fn check_title(title: &Text, about: &str, look_up: &mut LookUp<'_>) {
+    if title.value.contains("{{") {
+        let what =
+            format!("{about}: its title has a placeholder, which stands as written in lists of offers");
+        look_up.warning(title.at, what, "write it into the content");
+    }
+}
+
+/// Checks every text of a content: each placeholder names a declared tag that is not private, or a field that there is.
+pub fn check_texts(
+    value: &Value,
+    at: FilePosition,
+    about: impl Display + Copy,
+    names: Names<'_>,
+    look_up: &mut LookUp<'_>,
+) {
+    match value {
+        Value::Text(text) => check_text(text, at, about, names, look_up),
+        Value::List(items) => items.iter().for_each(|item| check_texts(item, at, about, names, look_up)),
+        Value::Map(entries) => entries.values().for_each(|item| check_texts(item, at, about, names, look_up)),
+        _ => {}
+    }
+}
+
+fn check_text(
+    text: &str,
+    at: FilePosition,
+    about: impl Display + Copy,
+    names: Names<'_>,
+    look_up: &mut LookUp<'_>,
+) {
+    for piece in pieces(text) {
+        let found = match piece {
+            Piece::Words(_) => continue,
+            Piece::Unclosed => Some(("{{ is not closed".to_owned(), "close it with }}".to_owned())),
+            Piece::Placeholder(placeholder) => match names {
+                Names::Journey(words) => journey_fault(placeholder.name, words, at, about, look_up),
+                Names::Tags | Names::TagsAndPlan => {
+                    let has_plan = matches!(names, Names::TagsAndPlan);
+                    offer_fault(placeholder.name, has_plan, at, about, look_up)
+                }
+            },
+        };
+        let Some((what, fix)) = found else { continue };
+        match names {
+            // Stored playbooks may say so: for long nobody looked at the texts of journeys.
+            Names::Journey(..) => look_up.unknown_word(at, format!("{about}: {what}"), fix),
+            Names::Tags | Names::TagsAndPlan => look_up.error(at, format!("{about}: {what}"), fix),
+        }
+    }
+}
+
+/// What is wrong, and what to do about it.
+type TextFault = (String, String);
+
+fn offer_fault(
+    name: &str,
+    has_plan: bool,
+    at: FilePosition,
+    about: impl Display,
+    look_up: &mut LookUp<'_>,
+) -> Option<TextFault> {
+    if let Some(field) = name.strip_prefix("plan.").filter(|_| has_plan) {
+        let fix = || format!("write plan. and one of {}", PLAN_WORDS.join(", "));
+        return (!PLAN_WORDS.contains(&field)).then(|| (format!("a plan has no {field}"), fix()));
+    }
+    let Some(id) = tag_id(name) else { return Some(not_a_name(name, "{{ t.<tag> }}")) };
+    let tag = look_up.tag(&Text { value: id.to_owned(), at }, about)?;
+    tag.private.then(|| private(id))
+}
+
+fn journey_fault(
+    name: &str,
+    words: JourneyWords<'_>,
+    at: FilePosition,
+    about: impl Display,
+    look_up: &mut LookUp<'_>,
+) -> Option<TextFault> {
+    let JourneyWords { purpose, events, has_orders } = words;
+    if name == ORDER_CODE {
+        let fix = "add a step order: ID before it";
+        return (!has_orders)
+            .then(|| ("this journey orders nothing that has a code".to_owned(), fix.to_owned()));
+    }
+    if let Some(field) = name.strip_prefix("event.").filter(|field| !field.contains('|')) {
+        let mut fields = events.iter().flat_map(|event| event.data.keys().map(|name| &**name));
+        if fields.clone().any(|known| known == field) {
+            return None;
+        }
+        let fix = match (nearest(field, fields.clone()), fields.next()) {
+            (Some(near), _) => format!("did you mean {near}?"),
+            (None, Some(_)) => "name a field of an event that the journey is entered by or waits for".into(),
+            (None, None) => "enter the journey by an event (entry: {on: ..}), or let it wait for one".into(),
+        };
+        return Some((format!("no event that leads here has a field {field}"), fix));
+    }
+    let Some(id) = tag_id(name) else {
+        return Some(not_a_name(name, "{{ t.<tag> }} or {{ event.<field> }}"));
+    };
+    let Some(number) = look_up.known_tag(id) else {
+        let near = look_up.nearest_tag(id).map(|near| format!("did you mean {near}?"));
+        return Some((format!("unknown tag {id}"), near.unwrap_or_else(|| "declare it under tags".into())));
+    };
+    if let Some(basis) = look_up.forbidden(number, purpose) {
+        let fix = format!("leave it out: it is kept for {} alone", basis.purposes.join(", "));
+        return Some((format!("tag {id} may not be read for {purpose}"), fix));
+    }
+    let tag = look_up.tag(&Text { value: id.to_owned(), at }, about)?;
+    tag.private.then(|| private(id))
+}
+
+fn tag_id(name: &str) -> Option<&str> {
+    name.strip_prefix("t.").filter(|id| !id.contains('|'))
+}
+
+fn not_a_name(name: &str, names: &str) -> TextFault {
+    match name.split_once('|') {
+        Some((name, _)) => {
+            let name = name.trim();
+            (format!("the default of {name} is not in quotes"), format!("write {{{{ {name} | 'words' }}}}"))
+        }
+        None => (format!("{{{{ {name} }}}} is no tag"), format!("write {names}")),
+    }
+}
+
+fn private(id: &str) -> TextFault {
+    (format!("tag {id} is private"), "leave it out of texts".into())
+}

@@ -1,0 +1,9 @@
+//! Compiles the files of a playbook into a [`playbook::Playbook`].
+//!
+//! [`text`] parses YAML and JSON into nodes, [`source`] reads the nodes into sections, and [`compile`] validates and lowers them.
+//! No turn runs through this crate, so release builds optimise it little.
+
+mod parallel;
+pub mod text;
+pub mod source;
+pub mod compile;

@@ -1,0 +1,372 @@
+//! What the author of a playbook wrote, section by section, before anything is looked up.
+//!
+//! The canonical form of a playbook is this, in MessagePack: comments, files and the order of what has no order play
+//! no part in it, and neither do places in files, which every value carries beside itself. What is given as text
+//! (durations, rules, dates) stays text here; the compiler reads it.
+
+pub mod fields;
+pub mod extras;
+mod channels;
+pub mod journeys;
+mod read;
+mod read_policy;
+
+pub use extras::Extras;
+pub use journeys::Journey;
+pub use read::{CHANGES, read};
+pub(crate) use read_policy::SHARED;
+
+use crate::text::FilePosition;
+use playbook::base::unreadable::Unreadable;
+use playbook::base::value::Value;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use std::collections::BTreeMap;
+
+/// A value and its place, which is not part of the canonical form.
+#[derive(Clone, Debug, Default)]
+pub struct Located<T> {
+    /// The value.
+    pub value: T,
+    /// Where it stands.
+    pub at: FilePosition,
+}
+
+/// Text and its place.
+pub type Text = Located<String>;
+
+impl<T: Serialize> Serialize for Located<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.value.serialize(serializer)
+    }
+}
+
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for Located<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Ok(Located { value: T::deserialize(deserializer)?, at: FilePosition::default() })
+    }
+}
+
+/// A whole playbook as written.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "the fields are the keys of the playbook, described in its reference")]
+pub struct Source {
+    pub tenant: Option<Tenant>,
+    pub kpi: Option<Text>,
+    pub tags: Vec<Tag>,
+    pub events: Vec<Event>,
+    pub offers: Vec<Offer>,
+    pub context_weights: Vec<ContextWeight>,
+    pub caps: Vec<Cap>,
+    pub suppress: Vec<Suppress>,
+    pub quiet_hours: Vec<QuietHours>,
+    pub calendar: Vec<CalendarEntry>,
+    pub holdouts: Vec<Holdout>,
+    pub explore: Option<Explore>,
+    pub family_max: Option<Located<i64>>,
+    pub learning: Option<Located<bool>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub learning_strength: Option<Located<f64>>,
+    /// Which rung of learning decides.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub learning_model: Option<Text>,
+    pub fences: Vec<Fence>,
+    pub lifecycle: Option<LifeCycle>,
+    pub pauses: Vec<Pause>,
+    pub journeys: Vec<Journey>,
+    pub channels: BTreeMap<String, Channel>,
+    #[serde(default)]
+    pub fit: Vec<extras::Fit>,
+    #[serde(default)]
+    pub partners: Vec<extras::Partner>,
+    #[serde(default)]
+    pub languages: Option<extras::Languages>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub experiments: Vec<Experiment>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub price_plans: Vec<PricePlan>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub off_limits: Option<OffLimits>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preferred_channel: Option<PreferredChannel>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub best_hour: Option<BestHour>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub replies: BTreeMap<String, Replies>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub billing: Option<Channel>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub feeds: Vec<Feed>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub use_cases: Vec<UseCase>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub texts: Vec<SharedText>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub aliases: Vec<Alias>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub orders: Vec<Order>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub vouchers: Vec<Voucher>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sources: Vec<EventSource>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub outcomes: Vec<Outcome>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub segments: Vec<Segment>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub approvals: Option<Located<i64>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub models: Vec<Model>,
+}
+
+impl Source {
+    /// What its author wrote, from a playbook's canonical form.
+    ///
+    /// # Errors
+    /// [`Unreadable`] when the bytes are no playbook of this version.
+    pub fn from_canonical(canonical: &[u8]) -> Result<Source, Unreadable> {
+        rmp_serde::from_slice(canonical).map_err(|error| Unreadable::new("canonical playbook", error))
+    }
+
+    /// Sorts what has no order. Updates, weights, suppressions, quiet hours, fit rules,
+    /// holdouts and experiments keep theirs.
+    pub fn sort(&mut self) {
+        self.tags.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.events.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.offers.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.caps.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.calendar.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.pauses.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.fences.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.journeys.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.price_plans.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.use_cases.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.feeds.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.partners.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.texts.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.aliases.sort_by(|a, b| a.kind.value.cmp(&b.kind.value));
+        self.orders.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.vouchers.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.sources.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.outcomes.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.segments.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.models.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+    }
+}
+
+macro_rules! sections {
+    ($($(#[doc = $doc:literal])* $name:ident { $($(#[$attribute:meta])* $field:ident: $type:ty,)* })*) => {$(
+        $(#[doc = $doc])*
+        #[derive(Clone, Debug, Serialize, Deserialize)]
+        #[allow(missing_docs, reason = "the fields are the keys of the playbook, described in its reference")]
+        pub struct $name { $($(#[$attribute])* pub $field: $type,)* }
+    )*};
+}
+
+use sections;
+
+sections! {
+    /// `tenant`
+    Tenant { zone: Option<Text>, currency: Option<Text>, zone_tag: Option<Text>, bill_day_tag: Option<Text>, }
+    /// One of `tags`
+    Tag {
+        id: Text, kind: Text, values: Vec<Text>, max_age: Option<Text>, private: bool, text: Option<Text>,
+        reason: Option<Text>, translations: Option<BTreeMap<String, TagWords>>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        basis: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        consent: Option<Text>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        purposes: Vec<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        money: Option<Located<bool>>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        range: Option<Located<[f64; 2]>>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        group: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        owner_team: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        learn: Option<Located<bool>>,
+    }
+    /// One of `models`
+    Model {
+        id: Text, offer: Option<Text>, since: Option<Text>, inputs: Vec<Text>, base: Option<Located<f64>>,
+        sigmoid: Option<Located<f64>>, bits: Option<Located<i64>>, trees: Vec<Text>,
+    }
+    /// A tag's words in another language
+    TagWords { text: Option<Text>, reason: Option<Text>, }
+    /// One of `events`
+    Event { id: Text, data: BTreeMap<String, Text>, updates: Vec<Update>, }
+    /// One of an event's `updates`; `changes` holds `set`, `sum` and their like as written, `terms` what goes with them
+    Update {
+        tag: Option<Text>, changes: BTreeMap<String, Text>, terms: BTreeMap<String, Text>, at: Vec<Text>,
+        when: Option<Text>, place: Located<()>,
+    }
+    /// One of `offers`
+    Offer {
+        id: Text, title: Option<Text>, owner: Option<Text>, family: Option<Text>, group: Option<Text>,
+        kind: Option<Text>, purpose: Option<Text>, campaign: Option<Text>, valid_from: Option<Text>,
+        valid_to: Option<Text>, price: Option<Located<f64>>, value: BTreeMap<String, Text>,
+        prior: BTreeMap<String, Located<f64>>, affinity: Vec<Affinity>, lever: Option<Located<f64>>,
+        eligible: Option<Text>, applicable: Option<Text>, suitable: Option<Text>, channels: Vec<Text>,
+        content: BTreeMap<String, Located<Value>>, extras: Option<Box<Extras>>,
+    }
+    /// One of an offer's `affinity`
+    Affinity {
+        tag: Text, weight: Located<f64>, center: Option<Located<f64>>, scale: Option<Located<f64>>,
+        mean: Option<Located<f64>>, equals: Option<Located<Value>>,
+    }
+    /// One of `context_weights`
+    ContextWeight {
+        when: Text, group: Option<Text>, family: Option<Text>, offer: Option<Text>, weight: Located<f64>,
+    }
+    /// One of `caps`
+    Cap {
+        id: Text, matches: Text, subject: Option<Text>, limit: Located<i64>, calendar: Option<Text>,
+        rolling: Option<Text>, counts: Option<Text>, reserve: Option<Located<f64>>,
+    }
+    /// One of `suppress`
+    Suppress {
+        on: Text, by: Option<Text>, count: Option<Located<i64>>, within: Option<Text>, scope: Text, channels: Vec<Text>, then: Text,
+    }
+    /// One of `quiet_hours`
+    QuietHours {
+        matches: Text, local: Vec<Text>, days: Vec<Text>, holidays: Vec<Text>, on_hit: Option<Text>,
+        expire: Option<Text>,
+    }
+    /// One of `calendar`
+    CalendarEntry { id: Text, segment: Option<Text>, from: Text, to: Text, exclusive: bool, }
+    /// One of `holdouts`
+    Holdout { id: Text, share: Located<f64>, salt: Text,
+        /// Left out of the canonical form when there is none, so that ids of older playbooks stay.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        matches: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        use_case: Option<Text>,
+    }
+    /// One of `texts`; its content stands by channel, as that of an offer
+    SharedText { id: Text, content: BTreeMap<String, Located<Value>>, }
+    /// One of `use_cases`
+    UseCase { id: Text, stage: Text, share: Option<Located<f64>>,
+        /// As `provider` of a channel.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        tags: Vec<Text>,
+    }
+    /// One of `aliases`
+    Alias { kind: Text, country: Option<Text>, }
+    /// One of `orders`
+    Order { id: Text,
+        /// Left out of the canonical form when there is none: codes have a pool instead.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        to: Option<Text>,
+        /// The same.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        voucher: Option<Text>,
+        data: BTreeMap<String, Text>, done_when: Option<Text>, report_within: Option<Text>,
+    }
+    /// One of `vouchers`
+    Voucher { id: Text, warn_below: Option<Located<i64>>, }
+    /// One of `experiments`
+    Experiment { id: Text, salt: Text, ramp: Option<Located<f64>>, enabled: Option<Located<bool>>, arms: Vec<ExperimentArm>,
+        /// As `provider` of a channel, as what follows.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        share: Option<Located<f64>>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        hypothesis: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        kpi: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        until: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        segment: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        contacts_max: Option<Located<i64>>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        budget: Option<Located<f64>>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        stop: Option<Text>,
+    }
+    /// One of `segments`
+    Segment { id: Text, matches: Text, }
+    /// One of `outcomes`
+    Outcome {
+        id: Text, on: Text, when: Option<Text>, amount: Option<Text>, within: Option<Text>, better: Option<Text>,
+        score: Option<Text>,
+    }
+    /// One of an experiment's `arms`
+    ExperimentArm { id: Text, share: Located<f64>, explore: Option<Located<f64>>, list: Vec<Text>,
+        /// As `provider` of a channel.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        levers: Vec<ArmLever>,
+    }
+    /// One of an arm's `levers`
+    ArmLever { lever: Located<f64>, group: Option<Text>, family: Option<Text>, offer: Option<Text>, }
+    /// One of `price_plans`
+    PricePlan { id: Text, unit: Text, volume: Measure, price: Measure, lasts: Text, accept_within: Option<Text>, }
+    /// `volume` or `price` of a price plan
+    Measure {
+        formula: Text, step: Option<Located<f64>>, round: Option<Text>, min: Option<Located<f64>>,
+        max: Option<Located<f64>>, outside: Option<Text>,
+    }
+    /// `explore`
+    Explore { start: Located<f64>, steady: Located<f64>, ramp: Text, }
+    /// `lifecycle`
+    LifeCycle { tag: Text, stages: Vec<Text>, moves: Vec<Move>, }
+    /// One of the life cycle's `moves`
+    Move { from: Vec<Text>, to: Text, on: Option<Text>, when: Option<Text>, }
+    /// One of `pauses`
+    Pause { id: Text, when: Text, purposes: Vec<Text>, }
+    /// One of `fences`
+    Fence { id: Text, lat: Located<f64>, lon: Located<f64>, radius_m: Located<f64>, group: Option<Text>, }
+    /// One of `channels`
+    Channel { kind: Text, url: Option<Text>,
+        /// Left out of the canonical form when there is none, as what follows, so that ids of older playbooks stay.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        provider: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        path: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        brokers: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        topic: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        timeout: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        in_flight: Option<Located<i64>>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        retry_first: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        retry_most: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        give_up_after: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        rate: Option<Located<i64>>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        cost: Option<Located<f64>>,
+    }
+    /// One of `sources`
+    EventSource {
+        id: Text, kind: Text, brokers: Option<Text>, topic: Option<Text>, group: Option<Text>,
+        mapping: Option<RecordMapping>, dead_letter: Option<Text>, user: Option<Text>, mechanism: Option<Text>,
+        tls: Option<Located<bool>>,
+    }
+    /// The `mapping` of a source; `data` is a field, or a map of fields
+    RecordMapping {
+        kind: Text, types: BTreeMap<String, Text>, customer: Option<Text>, id: Option<Text>, time: Option<Text>,
+        source: Option<Text>, data: Option<Located<Value>>,
+    }
+    /// One of `feeds`; `way` has the keys that it shares with a channel
+    Feed { id: Text, types: Vec<Text>, way: Channel, }
+    /// `off_limits`
+    OffLimits { matches: Option<Text>, lasts: Text, engaged_for: Option<Text>, }
+    /// `best_hour`
+    BestHour { matches: Text, looks_min: Option<Located<i64>>, within: Option<Text>, otherwise: Option<Located<i64>>, }
+    /// The words of one language in `replies`
+    Replies { stop: Vec<Text>, yes: Vec<Text>, no: Vec<Text>,
+        /// As `provider` of a channel.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        start: Vec<Text>,
+    }
+    /// `preferred_channel`
+    PreferredChannel { tag: Option<Text>, order: Vec<Text>, }
+}

@@ -1,0 +1,132 @@
+//! Reading `channels` and what else says how customers are reached, and `sources`, from which we hear of them.
+
+use super::fields::Fields;
+use super::{BestHour, Channel, EventSource, Feed, OffLimits, PreferredChannel, RecordMapping, Replies};
+use crate::text::{Findings, Node, NodeKind};
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
+pub(super) fn channels(node: &Node, findings: &RefCell<Findings>) -> BTreeMap<String, Channel> {
+    let NodeKind::Map(entries) = &node.kind else {
+        findings.borrow_mut().error(
+            node.at,
+            format!("channels is {}", node.word()),
+            "write a map: {sms: {kind: ..}}",
+        );
+        return BTreeMap::new();
+    };
+    let named = |(name, node): &(String, Node)| {
+        Some((name.clone(), channel(&format!("channel {name}"), node, findings)?))
+    };
+    entries.iter().filter_map(named).collect()
+}
+
+/// One of `channels`, and `billing`, which is reached in the same ways.
+pub(super) fn channel(about: &str, node: &Node, findings: &RefCell<Findings>) -> Option<Channel> {
+    let mut fields = Fields::open(node, about, findings)?;
+    let way = way(&mut fields);
+    let (provider, in_flight, rate) = (fields.text("provider"), fields.int("in_flight"), fields.int("rate"));
+    let (give_up_after, cost) = (fields.text("give_up_after"), fields.number("cost"));
+    fields.close();
+    Some(Channel { provider, in_flight, give_up_after, rate, cost, ..way? })
+}
+
+/// One of `feeds`. It sends in order and never gives up, so it lacks some keys of a channel.
+pub(super) fn feed(fields: &mut Fields<'_>) -> Option<Feed> {
+    let id = fields.needed_text("id");
+    if let Some(id) = &id {
+        fields.rename(format!("feed {}", id.value));
+    }
+    let (types, way) = (fields.texts("types"), way(fields));
+    Some(Feed { id: id?, types, way: way? })
+}
+
+/// Where something goes and how patiently, without what only messages have.
+fn way(fields: &mut Fields<'_>) -> Option<Channel> {
+    let kind = fields.needed_text("kind");
+    let (url, path) = (fields.text("url"), fields.text("path"));
+    let (brokers, topic) = (fields.text("brokers"), fields.text("topic"));
+    let timeout = fields.text("timeout");
+    let (retry_first, retry_most) = (fields.text("retry_first"), fields.text("retry_most"));
+    let (provider, in_flight, give_up_after, rate) = (None, None, None, None);
+    Some(Channel {
+        kind: kind?,
+        url,
+        provider,
+        path,
+        brokers,
+        topic,
+        timeout,
+        in_flight,
+        retry_first,
+        retry_most,
+        give_up_after,
+        rate,
+        cost: None,
+    })
+}
+
+pub(super) fn event_source(fields: &mut Fields<'_>) -> Option<EventSource> {
+    let id = fields.needed_text("id");
+    if let Some(id) = &id {
+        fields.rename(format!("source {}", id.value));
+    }
+    let kind = fields.needed_text("kind");
+    let [brokers, topic, group, dead_letter, user, mechanism] =
+        ["brokers", "topic", "group", "dead_letter", "user", "mechanism"].map(|key| fields.text(key));
+    let tls = fields.flag("tls");
+    // One that can't be read must not make all records CloudEvents: the source is left out, and the finding told.
+    let mapping = match fields.inner("mapping") {
+        Some(inner) => Some(record_mapping(inner)?),
+        None => None,
+    };
+    let (id, kind) = (id?, kind?);
+    Some(EventSource { id, kind, brokers, topic, group, mapping, dead_letter, user, mechanism, tls })
+}
+
+fn record_mapping(mut fields: Fields<'_>) -> Option<RecordMapping> {
+    let kind = fields.needed_text("type");
+    let types = fields.expressions("types");
+    let [customer, id, time, source] = ["customer", "id", "time", "source"].map(|key| fields.text(key));
+    let data = fields.value("data");
+    fields.close();
+    Some(RecordMapping { kind: kind?, types, customer, id, time, source, data })
+}
+
+pub(super) fn replies(node: &Node, findings: &RefCell<Findings>) -> BTreeMap<String, Replies> {
+    let NodeKind::Map(entries) = &node.kind else {
+        let fix = "write a map of languages: {en: {stop: [..], start: [..], yes: [..], no: [..]}}";
+        findings.borrow_mut().error(node.at, format!("replies is {}", node.word()), fix);
+        return BTreeMap::new();
+    };
+    let words = |(language, node): &(String, Node)| {
+        let mut fields = Fields::open(node, &format!("replies, {language}"), findings)?;
+        let [stop, start, yes, no] = ["stop", "start", "yes", "no"].map(|key| fields.texts(key));
+        fields.close();
+        Some((language.clone(), Replies { stop, yes, no, start }))
+    };
+    entries.iter().filter_map(words).collect()
+}
+
+pub(super) fn best_hour(node: &Node, findings: &RefCell<Findings>) -> Option<BestHour> {
+    let mut fields = Fields::open(node, "best_hour", findings)?;
+    let matches = fields.needed_expression("match");
+    let (looks_min, within, otherwise) =
+        (fields.int("looks_min"), fields.text("within"), fields.int("otherwise"));
+    fields.close();
+    Some(BestHour { matches: matches?, looks_min, within, otherwise })
+}
+
+pub(super) fn off_limits(node: &Node, findings: &RefCell<Findings>) -> Option<OffLimits> {
+    let mut fields = Fields::open(node, "off_limits", findings)?;
+    let matches = fields.expression("match");
+    let (lasts, engaged_for) = (fields.needed_text("for"), fields.text("engaged_for"));
+    fields.close();
+    Some(OffLimits { matches, lasts: lasts?, engaged_for })
+}
+
+pub(super) fn preferred_channel(mut fields: Fields<'_>) -> PreferredChannel {
+    let (tag, order) = (fields.text("tag"), fields.texts("order"));
+    fields.close();
+    PreferredChannel { tag, order }
+}

@@ -1,0 +1,164 @@
+//! The journeys as written.
+
+use super::fields::Fields;
+use super::{Located, Text, sections};
+use crate::text::NodeKind;
+use playbook::base::value::Value;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+sections! {
+    /// One of `journeys`. What an earlier program kept of one has no `path`: it was never run.
+    Journey {
+        id: Text,
+        #[serde(default)] entry: Entry,
+        #[serde(default)] path: Vec<Step>,
+        #[serde(default)] group: Option<Text>,
+        #[serde(default)] worth: Option<Text>,
+        #[serde(default)] purpose: Option<Text>,
+        #[serde(default)] migrate: BTreeMap<String, Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")] use_case: Option<Text>,
+    }
+    /// One of a journey's `steps`
+    Step {
+        id: Text, does: Vec<Text>, then: Option<Text>, otherwise: Option<Text>, offer: Option<Text>,
+        on_accept: Option<After>, on_reject: Option<After>, on_ignore: Option<After>, on_capped: Option<After>,
+        wait: Option<Wait>, branch: Vec<Branch>, message: Option<Message>, set_tag: BTreeMap<String, Located<Value>>,
+        goal: Option<Text>, exit: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")] send: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")] order: Option<Text>,
+    }
+    /// Where an offer's step leads, at once or after a time
+    After { after: Option<Text>, then: Text, max: Option<Located<i64>>, }
+    /// `wait` of a step
+    Wait {
+        length: Option<Text>, until: Option<Text>, event: Option<Text>, when: Option<Text>, timeout: Option<Text>,
+        place: Located<()>,
+    }
+    /// One of a step's `branch`
+    Branch { when: Option<Text>, then: Text, }
+    /// `message` of a step
+    Message {
+        channel: Text, purpose: Text, content: Located<Value>,
+        #[serde(default, skip_serializing_if = "Option::is_none")] only_while: Option<Text>,
+    }
+}
+
+/// `entry` of a journey
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "the fields are the keys of the playbook, described in its reference")]
+pub struct Entry {
+    pub when: Option<Text>,
+    pub on: Option<Text>,
+    pub reentry: Option<Text>,
+    pub key: Option<Text>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub within: Option<Text>,
+    pub place: Located<()>,
+}
+
+/// What a step can do.
+const ACTIONS: [&str; 8] = ["offer", "wait", "branch", "message", "order", "set_tag", "goal", "exit"];
+
+pub(super) fn journey(fields: &mut Fields<'_>) -> Option<Journey> {
+    let id = fields.needed_text("id");
+    if let Some(id) = &id {
+        fields.rename(format!("journey {}", id.value));
+    }
+    let entry = match fields.inner("entry") {
+        Some(mut entry) => {
+            let place = Located { value: (), at: entry.at() };
+            let (when, on) = (entry.expression("when"), entry.text("on"));
+            let (reentry, key) = (entry.text("reentry"), entry.expression("key"));
+            let within = entry.text("within");
+            entry.close();
+            Entry { when, on, reentry, key, within, place }
+        }
+        None => {
+            fields.missing("entry");
+            Entry::default()
+        }
+    };
+    let (group, worth, purpose) = (fields.text("group"), fields.expression("worth"), fields.text("purpose"));
+    let path = fields.nested("steps", "a step", step);
+    if path.is_empty() {
+        fields.missing("steps");
+    }
+    let (migrate, use_case) = (fields.expressions("migrate"), fields.text("use_case"));
+    Some(Journey { id: id?, entry, path, group, worth, purpose, migrate, use_case })
+}
+
+fn step(fields: &mut Fields<'_>) -> Option<Step> {
+    let id = fields.needed_text("id");
+    if let Some(id) = &id {
+        fields.rename(format!("step {}", id.value));
+    }
+    let does = ACTIONS.into_iter().filter_map(|action| {
+        let node = fields.node(action)?;
+        Some(Located { value: action.to_owned(), at: node.at })
+    });
+    let does: Vec<Text> = does.collect();
+    let (then, otherwise) = (fields.text("then"), fields.text("else"));
+    let (offer, send) = (fields.text("offer"), fields.text("send"));
+    let [on_accept, on_reject, on_ignore, on_capped] =
+        ["on_accept", "on_reject", "on_ignore", "on_capped"].map(|key| after(fields, key));
+    let wait = fields.inner("wait").map(wait);
+    let branch = fields.nested("branch", "a branch", |branch| {
+        let (when, then) = (branch.expression("when"), branch.needed_text("then"));
+        Some(Branch { when, then: then? })
+    });
+    let message = fields.inner("message").and_then(message);
+    let tags = fields.values("set_tag");
+    let (order, goal, exit) = (fields.text("order"), fields.text("goal"), fields.text("exit"));
+    Some(Step {
+        id: id?,
+        does,
+        then,
+        otherwise,
+        offer,
+        on_accept,
+        on_reject,
+        on_ignore,
+        on_capped,
+        wait,
+        branch,
+        message,
+        set_tag: tags,
+        goal,
+        exit,
+        send,
+        order,
+    })
+}
+
+/// A step's name alone, or a map with a time before it.
+fn after(fields: &mut Fields<'_>, key: &'static str) -> Option<After> {
+    match &fields.node(key)?.kind {
+        NodeKind::Map(_) => {
+            let mut inner = fields.inner(key)?;
+            let (after, then, max) = (inner.text("after"), inner.needed_text("then"), inner.int("max"));
+            inner.close();
+            Some(After { after, then: then?, max })
+        }
+        _ => Some(After { after: None, then: fields.text(key)?, max: None }),
+    }
+}
+
+fn wait(mut wait: Fields<'_>) -> Wait {
+    let place = Located { value: (), at: wait.at() };
+    let (length, until) = (wait.text("for"), wait.expression("until"));
+    let (event, when, timeout) = (wait.text("event"), wait.expression("when"), wait.text("timeout"));
+    wait.close();
+    Wait { length, until, event, when, timeout, place }
+}
+
+fn message(mut message: Fields<'_>) -> Option<Message> {
+    let (channel, purpose) = (message.needed_text("channel"), message.needed_text("purpose"));
+    let content = message.value("content");
+    if content.is_none() {
+        message.missing("content");
+    }
+    let only_while = message.expression("while");
+    message.close();
+    Some(Message { channel: channel?, purpose: purpose?, content: content?, only_while })
+}

@@ -1,0 +1,421 @@
+//! From the nodes of files to the sections of a playbook.
+
+use super::fields::Fields;
+use super::{
+    Affinity, Event, Located, Model, Offer, Order, SharedText, Source, Tag, TagWords, Tenant, Text, Update,
+    Voucher, channels, extras, read_policy,
+};
+use crate::parallel::in_halves;
+use crate::text::{FilePosition, Findings, Node, NodeKind, nearest};
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
+/// The sections of a playbook; lists may be spread over files, the others stand in one place.
+pub(crate) const SECTIONS: [&str; 40] = [
+    "tenant",
+    "kpi",
+    "tags",
+    "events",
+    "offers",
+    "context_weights",
+    "caps",
+    "suppress",
+    "quiet_hours",
+    "calendar",
+    "holdouts",
+    "experiments",
+    "explore",
+    "family_max",
+    "learning",
+    "journeys",
+    "channels",
+    "fit",
+    "partners",
+    "languages",
+    "fences",
+    "lifecycle",
+    "pauses",
+    "price_plans",
+    "preferred_channel",
+    "off_limits",
+    "replies",
+    "best_hour",
+    "billing",
+    "feeds",
+    "use_cases",
+    "texts",
+    "aliases",
+    "orders",
+    "vouchers",
+    "sources",
+    "outcomes",
+    "segments",
+    "approvals",
+    "models",
+];
+const ONCE: [&str; 14] = [
+    "tenant",
+    "kpi",
+    "explore",
+    "family_max",
+    "learning",
+    "channels",
+    "languages",
+    "lifecycle",
+    "preferred_channel",
+    "off_limits",
+    "replies",
+    "best_hour",
+    "billing",
+    "approvals",
+];
+
+/// Reads the sections of all files together. What can't be read is a finding and left out.
+pub fn read(files: &[Node], findings: &RefCell<Findings>) -> Source {
+    let mut source = Source::default();
+    let mut seen: BTreeMap<&str, FilePosition> = BTreeMap::new();
+    let mut offers = Vec::new();
+    for file in files {
+        let sections = match &file.kind {
+            NodeKind::Map(sections) => sections,
+            NodeKind::Null => continue,
+            _ => {
+                let what = format!("the file holds {}", file.word());
+                findings.borrow_mut().error(file.at, what, "begin with a section, such as `offers:`");
+                continue;
+            }
+        };
+        for (name, node) in sections {
+            if ONCE.contains(&name.as_str())
+                && let Some(before) = seen.insert(name, node.at)
+            {
+                findings.borrow_mut().twice(name, node.at, before);
+                continue;
+            }
+            match name.as_str() {
+                // There may be tens of thousands: they are read together.
+                "offers" if !matches!(node.kind, NodeKind::Null) => {
+                    offers.extend(Items { node, item: "offer", findings }.listed());
+                }
+                _ => section(name, node, &mut source, findings),
+            }
+        }
+    }
+    let apart = findings.borrow().apart();
+    for (read, found) in in_halves(&offers, |offers| {
+        let found = RefCell::new(apart.clone());
+        let read: Vec<Offer> = offers.iter().filter_map(|node| item(node, "offer", &found, offer)).collect();
+        (read, found.into_inner().mistakes)
+    }) {
+        source.offers.extend(read);
+        findings.borrow_mut().join(found);
+    }
+    source
+}
+
+fn section(name: &str, node: &Node, source: &mut Source, findings: &RefCell<Findings>) {
+    let list = |item: &'static str| Items { node, item, findings };
+    match name {
+        _ if matches!(node.kind, NodeKind::Null) => {}
+        "tenant" => source.tenant = tenant(node, findings),
+        "kpi" => {
+            if let Some(mut fields) = Fields::open(node, "kpi", findings) {
+                source.kpi = fields.needed_text("active");
+                fields.close();
+            }
+        }
+        "tags" => source.tags.extend(list("tag").read(tag)),
+        "events" => source.events.extend(list("event").read(event)),
+        "context_weights" => {
+            source.context_weights.extend(list("a context weight").read(read_policy::context_weight));
+        }
+        "caps" => source.caps.extend(list("cap").read(read_policy::cap)),
+        "suppress" => source.suppress.extend(list("a suppression").read(read_policy::suppress)),
+        "quiet_hours" => source.quiet_hours.extend(list("quiet hours").read(read_policy::quiet_hours)),
+        "calendar" => source.calendar.extend(list("calendar entry").read(read_policy::calendar_entry)),
+        "holdouts" => source.holdouts.extend(list("holdout").read(read_policy::holdout)),
+        "experiments" => source.experiments.extend(list("experiment").read(read_policy::experiment)),
+        "journeys" => source.journeys.extend(list("journey").read(super::journeys::journey)),
+        "explore" => source.explore = read_policy::explore(node, findings),
+        "learning" => {
+            if let Some(mut fields) = Fields::open(node, "learning", findings) {
+                source.learning = fields.flag("enabled");
+                source.learning_strength = fields.number("strength");
+                source.learning_model = fields.text("model");
+                fields.close();
+            }
+        }
+        "family_max" => source.family_max = whole_number(name, node, findings),
+        "approvals" => source.approvals = whole_number(name, node, findings),
+        "channels" => source.channels = channels::channels(node, findings),
+        "best_hour" => source.best_hour = channels::best_hour(node, findings),
+        "replies" => source.replies = channels::replies(node, findings),
+        "billing" => source.billing = channels::channel("billing", node, findings),
+        "feeds" => source.feeds.extend(list("feed").read(channels::feed)),
+        "off_limits" => source.off_limits = channels::off_limits(node, findings),
+        "preferred_channel" => {
+            let fields = Fields::open(node, name, findings);
+            source.preferred_channel = fields.map(channels::preferred_channel);
+        }
+        "lifecycle" => source.lifecycle = read_policy::life_cycle(node, findings),
+        "pauses" => source.pauses.extend(list("pause").read(read_policy::pause)),
+        "fences" => source.fences.extend(list("fence").read(read_policy::fence)),
+        "use_cases" => source.use_cases.extend(list("use case").read(read_policy::use_case)),
+        "aliases" => source.aliases.extend(list("a kind of alias").read(read_policy::alias)),
+        "orders" => source.orders.extend(list("order").read(order)),
+        "vouchers" => source.vouchers.extend(list("a pool of vouchers").read(voucher)),
+        "sources" => source.sources.extend(list("source").read(channels::event_source)),
+        "outcomes" => source.outcomes.extend(list("outcome").read(read_policy::outcome)),
+        "segments" => source.segments.extend(list("segment").read(read_policy::segment)),
+        "models" => source.models.extend(list("model").read(model)),
+        "texts" => source.texts.extend(list("text").read(shared_text)),
+        "fit" => source.fit.extend(list("a fit rule").read(extras::fit)),
+        "price_plans" => source.price_plans.extend(list("price plan").read(extras::price_plan)),
+        "partners" => source.partners.extend(list("partner").read(extras::partner)),
+        "languages" => {
+            source.languages = Fields::open(node, "languages", findings).map(extras::languages);
+        }
+        _ => {
+            let fix = match nearest(name, SECTIONS) {
+                Some(near) => format!("did you mean {near}?"),
+                None => format!("the sections are {}", SECTIONS.join(", ")),
+            };
+            findings.borrow_mut().error(node.at, format!("unknown section {name}"), fix);
+        }
+    }
+}
+
+fn whole_number(name: &str, node: &Node, findings: &RefCell<Findings>) -> Option<Located<i64>> {
+    if let NodeKind::Int(value) = node.kind {
+        return Some(Located { value, at: node.at });
+    }
+    findings.borrow_mut().error(node.at, format!("{name} is {}", node.word()), "give a whole number");
+    None
+}
+
+/// The items of a section that is a list.
+struct Items<'a> {
+    node: &'a Node,
+    item: &'static str,
+    findings: &'a RefCell<Findings>,
+}
+
+impl<'a> Items<'a> {
+    fn read<T>(self, read: impl Fn(&mut Fields<'a>) -> Option<T>) -> Vec<T> {
+        self.listed().iter().filter_map(|node| item(node, self.item, self.findings, &read)).collect()
+    }
+
+    fn listed(&self) -> &'a [Node] {
+        let NodeKind::List(items) = &self.node.kind else {
+            let what = format!("a section is {}, not a list of {}s", self.node.word(), self.item);
+            self.findings.borrow_mut().error(self.node.at, what, "begin each with `-`");
+            return &[];
+        };
+        items
+    }
+}
+
+fn item<'a, T>(
+    node: &'a Node,
+    word: &str,
+    findings: &'a RefCell<Findings>,
+    read: impl Fn(&mut Fields<'a>) -> Option<T>,
+) -> Option<T> {
+    let mut fields = Fields::open(node, word, findings)?;
+    let result = read(&mut fields);
+    fields.close();
+    result
+}
+
+fn tenant(node: &Node, findings: &RefCell<Findings>) -> Option<Tenant> {
+    let mut fields = Fields::open(node, "tenant", findings)?;
+    let tenant = Tenant {
+        zone: fields.text("zone"),
+        currency: fields.text("currency"),
+        zone_tag: fields.text("zone_tag"),
+        bill_day_tag: fields.text("bill_day_tag"),
+    };
+    fields.close();
+    Some(tenant)
+}
+
+fn tag(fields: &mut Fields<'_>) -> Option<Tag> {
+    let id = fields.needed_text("id");
+    if let Some(id) = &id {
+        fields.rename(format!("tag {}", id.value));
+    }
+    let kind = fields.needed_text("type");
+    let values = fields.texts("values");
+    let max_age = fields.text("max_age");
+    let private = fields.flag("private").is_some_and(|flag| flag.value);
+    let (money, learn) = (fields.flag("money"), fields.flag("learn"));
+    let (range, group, owner_team) = (fields.range("range"), fields.text("group"), fields.text("owner_team"));
+    let (basis, consent, purposes) = (fields.text("basis"), fields.text("consent"), fields.texts("purposes"));
+    let (text, reason) = (fields.text("text"), fields.text("reason"));
+    let translations =
+        fields.maps("translations").into_iter().map(|(language, fields)| (language, tag_words(fields)));
+    let translations: BTreeMap<String, TagWords> = translations.collect();
+    let translations = (!translations.is_empty()).then_some(translations);
+    Some(Tag {
+        id: id?,
+        kind: kind?,
+        values,
+        max_age,
+        private,
+        text,
+        reason,
+        translations,
+        basis,
+        consent,
+        purposes,
+        money,
+        range,
+        group,
+        owner_team,
+        learn,
+    })
+}
+
+fn model(fields: &mut Fields<'_>) -> Option<Model> {
+    let id = fields.needed_text("id");
+    if let Some(id) = &id {
+        fields.rename(format!("model {}", id.value));
+    }
+    let (offer, since) = (fields.text("for"), fields.text("since"));
+    let (base, sigmoid, bits) = (fields.number("base"), fields.number("sigmoid"), fields.int("bits"));
+    let (inputs, trees) = (fields.texts("inputs"), fields.texts("trees"));
+    Some(Model { id: id?, offer, since, inputs, base, sigmoid, bits, trees })
+}
+
+fn tag_words(mut fields: Fields<'_>) -> TagWords {
+    let words = TagWords { text: fields.text("text"), reason: fields.text("reason") };
+    fields.close();
+    words
+}
+
+fn event(fields: &mut Fields<'_>) -> Option<Event> {
+    let id = fields.needed_text("type");
+    if let Some(id) = &id {
+        fields.rename(format!("event {}", id.value));
+    }
+    let data = fields.expressions("data");
+    let updates = fields.nested("updates", "an update", update);
+    Some(Event { id: id?, data, updates })
+}
+
+/// What an update may do.
+pub const CHANGES: [&str; 17] = [
+    "set", "last", "add", "take", "max", "min", "count", "sum", "avg", "ewma", "distinct", "crosses", "near",
+    "dwell", "unset", "own", "disown",
+];
+/// What may go with it; `at` is a list and read apart.
+const TERMS: [&str; 11] =
+    ["window", "half_life", "month", "months", "per", "of", "within", "on", "lat", "lon", "fences"];
+
+fn update(fields: &mut Fields<'_>) -> Option<Update> {
+    let tag = fields.text("tag");
+    let changes = words(&CHANGES, fields);
+    let terms = words(&TERMS, fields);
+    Some(Update {
+        tag,
+        changes,
+        terms,
+        at: fields.texts("at"),
+        when: fields.expression("when"),
+        place: Located { value: (), at: fields.at() },
+    })
+}
+
+fn words(names: &[&'static str], fields: &mut Fields<'_>) -> BTreeMap<String, Text> {
+    let word = |name: &&'static str| Some(((*name).to_owned(), fields.expression(name)?));
+    names.iter().filter_map(word).collect()
+}
+
+fn offer(fields: &mut Fields<'_>) -> Option<Offer> {
+    let id = fields.needed_text("id");
+    if let Some(id) = &id {
+        fields.rename(format!("offer {}", id.value));
+    }
+    let (mut valid_from, mut valid_to) = (None, None);
+    if let Some(mut valid) = fields.inner("valid") {
+        (valid_from, valid_to) = (valid.text("from"), valid.text("to"));
+        valid.close();
+    }
+    let (mut eligible, mut applicable, mut suitable) = (None, None, None);
+    if let Some(mut rules) = fields.inner("rules") {
+        eligible = rules.expression("eligible");
+        applicable = rules.expression("applicable");
+        suitable = rules.expression("suitable");
+        rules.close();
+    }
+    let offer = Offer {
+        id: id.clone().unwrap_or_default(),
+        title: fields.text("title"),
+        owner: fields.text("owner"),
+        family: fields.text("family"),
+        group: fields.text("group"),
+        kind: fields.text("kind"),
+        purpose: fields.text("purpose"),
+        campaign: fields.text("campaign"),
+        valid_from,
+        valid_to,
+        price: fields.number("price"),
+        value: fields.expressions("value"),
+        prior: fields.numbers("prior"),
+        affinity: fields.nested("affinity", "an affinity", affinity),
+        lever: fields.number("lever"),
+        eligible,
+        applicable,
+        suitable,
+        channels: fields.texts("channels"),
+        content: fields.values("content"),
+        extras: extras::extras(fields),
+    };
+    id.map(|_| offer)
+}
+
+fn shared_text(fields: &mut Fields<'_>) -> Option<SharedText> {
+    let id = fields.needed_text("id");
+    if let Some(id) = &id {
+        fields.rename(format!("text {}", id.value));
+    }
+    let content = fields.others();
+    if content.is_empty() {
+        fields.missing("a channel, such as sms");
+    }
+    Some(SharedText { id: id?, content })
+}
+
+fn order(fields: &mut Fields<'_>) -> Option<Order> {
+    let id = fields.needed_text("id");
+    if let Some(id) = &id {
+        fields.rename(format!("order {}", id.value));
+    }
+    let voucher = fields.text("voucher");
+    let to = if voucher.is_some() { fields.text("to") } else { fields.needed_text("to") };
+    let data = fields.expressions("data");
+    let (done_when, report_within) = (fields.text("done_when"), fields.text("report_within"));
+    (to.is_some() || voucher.is_some()).then_some(Order {
+        id: id?,
+        to,
+        voucher,
+        data,
+        done_when,
+        report_within,
+    })
+}
+
+fn voucher(fields: &mut Fields<'_>) -> Option<Voucher> {
+    let id = fields.needed_text("id");
+    if let Some(id) = &id {
+        fields.rename(format!("pool {}", id.value));
+    }
+    Some(Voucher { id: id?, warn_below: fields.int("warn_below") })
+}
+
+fn affinity(fields: &mut Fields<'_>) -> Option<Affinity> {
+    let (tag, weight) = (fields.needed_text("tag"), fields.needed_number("weight"));
+    let (center, scale, mean) = (fields.number("center"), fields.number("scale"), fields.number("mean"));
+    let equals = fields.value("equals");
+    Some(Affinity { tag: tag?, weight: weight?, center, scale, mean, equals })
+}

@@ -1,0 +1,212 @@
+//! From nodes to the sections that say when and how often we speak: weights, caps, suppressions, times.
+
+use super::fields::Fields;
+use super::{
+    Alias, ArmLever, CalendarEntry, Cap, ContextWeight, Experiment, ExperimentArm, Explore, Fence, Holdout,
+    LifeCycle, Move, Outcome, Pause, QuietHours, Segment, Suppress, Text, UseCase,
+};
+use crate::text::{Findings, Node, NodeKind};
+use std::cell::RefCell;
+
+/// Before the tag that a cap's subject names.
+pub(crate) const SHARED: &str = "t.";
+
+pub(super) fn context_weight(fields: &mut Fields<'_>) -> Option<ContextWeight> {
+    let (when, weight) = (fields.needed_expression("when"), fields.needed_number("weight"));
+    let (group, family, offer) = (fields.text("group"), fields.text("family"), fields.text("offer"));
+    Some(ContextWeight { when: when?, group, family, offer, weight: weight? })
+}
+
+pub(super) fn cap(fields: &mut Fields<'_>) -> Option<Cap> {
+    let id = fields.needed_text("id");
+    if let Some(id) = &id {
+        fields.rename(format!("cap {}", id.value));
+    }
+    let matches = fields.needed_expression("match");
+    let subject = subject(fields);
+    let limit = fields.int("limit");
+    if limit.is_none() {
+        fields.missing("a whole limit");
+    }
+    let (mut calendar, mut rolling) = (None, None);
+    match fields.inner("window") {
+        Some(mut window) => {
+            (calendar, rolling) = (window.text("calendar"), window.text("rolling"));
+            window.close();
+        }
+        // A total may have no window; the compiler tells whose window is missing.
+        None if subject.is_some() => {}
+        None => fields.missing("window"),
+    }
+    let (counts, reserve) = (fields.text("counts"), fields.number("reserve"));
+    Some(Cap { id: id?, matches: matches?, subject, limit: limit?, calendar, rolling, counts, reserve })
+}
+
+/// `customer` and its like, or the tag that customers share: `{tag: t.household}` is written as `t.household`.
+fn subject(fields: &mut Fields<'_>) -> Option<Text> {
+    const KEY: &str = "subject";
+    match fields.node(KEY).map(|node| &node.kind) {
+        Some(NodeKind::Map(_)) => {
+            let mut inner = fields.inner(KEY)?;
+            let tag = inner.needed_text("tag");
+            inner.close();
+            tag.map(|tag| {
+                let id = tag.value.strip_prefix(SHARED).unwrap_or(&tag.value);
+                Text { value: format!("{SHARED}{id}"), at: tag.at }
+            })
+        }
+        _ => fields.text(KEY),
+    }
+}
+
+pub(super) fn suppress(fields: &mut Fields<'_>) -> Option<Suppress> {
+    let (on, scope, then) =
+        (fields.needed_text("on"), fields.needed_text("scope"), fields.needed_text("then"));
+    let (count, within, channels) = (fields.int("count"), fields.text("within"), fields.texts("channels"));
+    let by = fields.text("by");
+    Some(Suppress { on: on?, by, count, within, scope: scope?, channels, then: then? })
+}
+
+pub(super) fn quiet_hours(fields: &mut Fields<'_>) -> Option<QuietHours> {
+    let matches = fields.needed_expression("match");
+    let (local, days, holidays) = (fields.texts("local"), fields.texts("days"), fields.texts("holidays"));
+    let (on_hit, expire) = (fields.text("on_hit"), fields.text("expire"));
+    Some(QuietHours { matches: matches?, local, days, holidays, on_hit, expire })
+}
+
+pub(super) fn calendar_entry(fields: &mut Fields<'_>) -> Option<CalendarEntry> {
+    let id = fields.needed_text("id");
+    if let Some(id) = &id {
+        fields.rename(format!("calendar entry {}", id.value));
+    }
+    let (from, to) = (fields.needed_text("from"), fields.needed_text("to"));
+    let segment = fields.expression("segment");
+    let exclusive = fields.flag("exclusive").is_some_and(|flag| flag.value);
+    Some(CalendarEntry { id: id?, segment, from: from?, to: to?, exclusive })
+}
+
+pub(super) fn life_cycle(node: &Node, findings: &RefCell<Findings>) -> Option<LifeCycle> {
+    let mut fields = Fields::open(node, "lifecycle", findings)?;
+    let (tag, stages) = (fields.needed_text("tag"), fields.texts("stages"));
+    let moves = fields.nested("moves", "a move", one_move);
+    fields.close();
+    Some(LifeCycle { tag: tag?, stages, moves })
+}
+
+/// `from` is one stage, a list of them, or `any`.
+fn one_move(fields: &mut Fields<'_>) -> Option<Move> {
+    let from = match fields.node("from").map(|node| &node.kind) {
+        None => {
+            fields.missing("from");
+            Vec::new()
+        }
+        Some(NodeKind::List(_)) => fields.texts("from"),
+        Some(_) => fields.needed_text("from").into_iter().collect(),
+    };
+    let to = fields.needed_text("to");
+    let (on, when) = (fields.text("on"), fields.expression("when"));
+    Some(Move { from, to: to?, on, when })
+}
+
+pub(super) fn pause(fields: &mut Fields<'_>) -> Option<Pause> {
+    let id = fields.needed_text("id");
+    if let Some(id) = &id {
+        fields.rename(format!("pause {}", id.value));
+    }
+    let (when, purposes) = (fields.needed_expression("when"), fields.texts("purposes"));
+    Some(Pause { id: id?, when: when?, purposes })
+}
+
+pub(super) fn fence(fields: &mut Fields<'_>) -> Option<Fence> {
+    let id = fields.needed_text("id");
+    if let Some(id) = &id {
+        fields.rename(format!("fence {}", id.value));
+    }
+    let (lat, lon) = (fields.needed_number("lat"), fields.needed_number("lon"));
+    let (radius_m, group) = (fields.needed_number("radius_m"), fields.text("group"));
+    Some(Fence { id: id?, lat: lat?, lon: lon?, radius_m: radius_m?, group })
+}
+
+pub(super) fn holdout(fields: &mut Fields<'_>) -> Option<Holdout> {
+    let (id, share, salt) =
+        (fields.needed_text("id"), fields.needed_number("share"), fields.needed_expression("salt"));
+    let (matches, use_case) = (fields.expression("match"), fields.text("use_case"));
+    Some(Holdout { id: id?, share: share?, salt: salt?, matches, use_case })
+}
+
+pub(super) fn use_case(fields: &mut Fields<'_>) -> Option<UseCase> {
+    let (id, stage, share) = (fields.needed_text("id"), fields.needed_text("stage"), fields.number("share"));
+    let tags = fields.texts("tags");
+    Some(UseCase { id: id?, stage: stage?, share, tags })
+}
+
+pub(super) fn alias(fields: &mut Fields<'_>) -> Option<Alias> {
+    let (kind, country) = (fields.needed_text("kind"), fields.text("country"));
+    Some(Alias { kind: kind?, country })
+}
+
+pub(super) fn experiment(fields: &mut Fields<'_>) -> Option<Experiment> {
+    let id = fields.needed_text("id");
+    if let Some(id) = &id {
+        fields.rename(format!("experiment {}", id.value));
+    }
+    let salt = fields.needed_expression("salt");
+    let (ramp, enabled) = (fields.number("ramp"), fields.flag("enabled"));
+    let arms = fields.nested("arms", "an arm", |arm| {
+        let (id, share) = (arm.needed_text("id"), arm.needed_number("share"));
+        let (explore, list) = (arm.number("explore"), arm.texts("list"));
+        let levers = arm.nested("levers", "a lever", |lever| {
+            let percent = lever.needed_number("lever");
+            let (group, family, offer) = (lever.text("group"), lever.text("family"), lever.text("offer"));
+            Some(ArmLever { lever: percent?, group, family, offer })
+        });
+        Some(ExperimentArm { id: id?, share: share?, explore, list, levers })
+    });
+    let (share, hypothesis, kpi) = (fields.number("share"), fields.text("hypothesis"), fields.text("kpi"));
+    let (until, segment) = (fields.text("until"), fields.expression("segment"));
+    let (contacts_max, budget) = (fields.int("contacts_max"), fields.number("budget"));
+    let stop = fields.text("stop");
+    Some(Experiment {
+        id: id?,
+        salt: salt?,
+        ramp,
+        enabled,
+        arms,
+        share,
+        hypothesis,
+        kpi,
+        until,
+        segment,
+        contacts_max,
+        budget,
+        stop,
+    })
+}
+
+pub(super) fn outcome(fields: &mut Fields<'_>) -> Option<Outcome> {
+    let id = fields.needed_text("id");
+    if let Some(id) = &id {
+        fields.rename(format!("outcome {}", id.value));
+    }
+    let (on, when, amount) =
+        (fields.needed_text("on"), fields.expression("when"), fields.expression("amount"));
+    let (within, better, score) = (fields.text("within"), fields.text("better"), fields.text("score"));
+    Some(Outcome { id: id?, on: on?, when, amount, within, better, score })
+}
+
+pub(super) fn segment(fields: &mut Fields<'_>) -> Option<Segment> {
+    let id = fields.needed_text("id");
+    if let Some(id) = &id {
+        fields.rename(format!("segment {}", id.value));
+    }
+    let matches = fields.needed_expression("match");
+    Some(Segment { id: id?, matches: matches? })
+}
+
+pub(super) fn explore(node: &Node, findings: &RefCell<Findings>) -> Option<Explore> {
+    let mut fields = Fields::open(node, "explore", findings)?;
+    let (start, steady) = (fields.needed_number("start"), fields.needed_number("steady"));
+    let ramp = fields.needed_text("ramp");
+    fields.close();
+    Some(Explore { start: start?, steady: steady?, ramp: ramp? })
+}

@@ -1,0 +1,373 @@
+//! YAML and JSON into nodes that know their place.
+//!
+//! Nothing here knows playbooks. Files come from people and from the network, so size, depth and repetition are
+//! bounded: anchors with aliases are refused before the parser would copy what they stand for.
+
+mod yaml;
+
+pub use playbook::base::nearest::{nearest, or_nearest, slip_of};
+
+use crate::parallel::cut_at;
+use playbook::diagnostic::{Diagnostic, Severity};
+use std::collections::HashSet;
+
+/// About 14,000 offers with thirty affinities each. A larger catalogue is spread over files.
+pub const FILE_BYTES_MAX: usize = 32 << 20;
+/// No playbook needs more than ten levels.
+pub const DEPTH_MAX: usize = 64;
+/// Files of more text than this are read by two threads: for less, starting one costs more than it saves.
+const LARGE_BYTES: usize = 1 << 20;
+/// Indentation opens levels that the parser keeps on its stack.
+const INDENT_MAX: usize = 256;
+/// So much of an anchor's name is looked at: a text may be full of what could begin one.
+const ANCHOR_BYTES_SEEN: usize = 64;
+
+/// A place in the files of a playbook.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct FilePosition {
+    /// Index of the file.
+    pub file: u32,
+    /// Line, counted from 1.
+    pub line: u32,
+}
+
+/// A value of a file and its place.
+#[derive(Clone, Debug)]
+pub struct Node {
+    /// Where it begins.
+    pub at: FilePosition,
+    /// What it is.
+    pub kind: NodeKind,
+}
+
+/// What a node is.
+#[derive(Clone, Debug)]
+pub enum NodeKind {
+    /// Nothing.
+    Null,
+    /// Yes or no.
+    Bool(bool),
+    /// A whole number.
+    Int(i64),
+    /// Another number; may be infinite or not a number.
+    Number(f64),
+    /// Text.
+    Text(String),
+    /// Values in order.
+    List(Vec<Node>),
+    /// Values by key, in the order of the file.
+    Map(Vec<(String, Node)>),
+}
+
+impl Node {
+    /// The kind of value in words, for messages.
+    #[must_use]
+    pub fn word(&self) -> &'static str {
+        match self.kind {
+            NodeKind::Null => "nothing",
+            NodeKind::Bool(_) => "true or false",
+            NodeKind::Int(_) => "a whole number",
+            NodeKind::Number(number) if !number.is_finite() => "beyond all numbers",
+            NodeKind::Number(_) => "a number",
+            NodeKind::Text(_) => "text",
+            NodeKind::List(_) => "a list",
+            NodeKind::Map(_) => "a map",
+        }
+    }
+}
+
+/// Everything found so far.
+#[derive(Clone, Debug, Default)]
+pub struct Findings {
+    files: Vec<String>,
+    /// Errors and warnings in the order they were found.
+    pub mistakes: Vec<Diagnostic>,
+    /// How grave a word is that names nothing.
+    unknown_words: Severity,
+    /// What was said of such words where they are no error.
+    pub tolerated: Vec<Diagnostic>,
+    error_count: usize,
+    /// Whether every error counts, and no advice.
+    is_sifting: bool,
+    /// What would make a sound playbook better: told when there is no error.
+    pub advice: Vec<Diagnostic>,
+}
+
+/// Errors beyond this number are not listed, nor are warnings: they rarely are independent.
+const MISTAKES_MAX: usize = 1000;
+
+impl Findings {
+    /// For a playbook that is stored already and has to open: a word that names nothing is a mistake in what is written now.
+    #[must_use]
+    pub fn of_stored() -> Findings {
+        Findings { unknown_words: Severity::Warning, ..Findings::default() }
+    }
+
+    /// For whoever leaves out what is wrong in these files: all errors are listed, and no time is spent on advice.
+    #[must_use]
+    pub fn sifting(self, files: &[&str]) -> Findings {
+        Findings { files: files.iter().map(|name| (*name).to_owned()).collect(), is_sifting: true, ..self }
+    }
+
+    /// Whether only errors are of interest.
+    #[must_use]
+    pub fn is_sifting(&self) -> bool {
+        self.is_sifting
+    }
+
+    /// Names the next file; nodes read from it carry the index given back.
+    pub fn file(&mut self, name: &str) -> u32 {
+        self.files.push(name.to_owned());
+        u32::try_from(self.files.len() - 1).unwrap_or(u32::MAX)
+    }
+
+    /// Adds an error.
+    pub fn error(&mut self, at: FilePosition, what: impl Into<String>, fix: impl Into<String>) {
+        self.push(Severity::Error, at, what.into(), fix.into());
+    }
+
+    /// Adds that something stands there twice, and where else if that is in another file.
+    pub fn twice(&mut self, what: &str, at: FilePosition, other: FilePosition) {
+        let elsewhere = match self.files.get(other.file as usize).filter(|_| other.file != at.file) {
+            Some(file) => format!(", also in {file}:{}", other.line),
+            None => String::new(),
+        };
+        self.error(at, format!("{what} is there twice{elsewhere}"), "rename or remove one of them");
+    }
+
+    /// Adds a warning.
+    pub fn warning(&mut self, at: FilePosition, what: impl Into<String>, fix: impl Into<String>) {
+        self.push(Severity::Warning, at, what.into(), fix.into());
+    }
+
+    /// Adds what would make a sound playbook better.
+    pub fn advise(&mut self, at: FilePosition, what: impl Into<String>, fix: impl Into<String>) {
+        let advice = self.diagnostic(Severity::Warning, at, what.into(), fix.into());
+        if !self.has_advised_enough() {
+            self.advice.push(advice);
+        }
+    }
+
+    /// Adds a word that names nothing, so that its rule or offer does not do what it says.
+    pub fn unknown_word(&mut self, at: FilePosition, what: impl Into<String>, fix: impl Into<String>) {
+        let found = self.diagnostic(self.unknown_words, at, what.into(), fix.into());
+        if found.severity == Severity::Warning && self.tolerated.len() < MISTAKES_MAX {
+            self.tolerated.push(found.clone());
+        }
+        self.keep(found);
+    }
+
+    /// Nothing found yet in the same files: for somebody who looks at a part of them.
+    #[must_use]
+    pub fn apart(&self) -> Findings {
+        Findings { files: self.files.clone(), is_sifting: self.is_sifting, ..Findings::default() }
+    }
+
+    /// Adds what was found apart.
+    pub fn join(&mut self, found: Vec<Diagnostic>) {
+        found.into_iter().for_each(|mistake| self.keep(mistake));
+    }
+
+    /// Whether there is an error.
+    #[must_use]
+    pub fn has_errors(&self) -> bool {
+        self.error_count > 0
+    }
+
+    /// Whether no more errors are listed: the playbook is refused, and what costs time to find can be left.
+    #[must_use]
+    pub fn is_full(&self) -> bool {
+        self.error_count >= MISTAKES_MAX && !self.is_sifting
+    }
+
+    /// Whether no more advice is listed, or none is told.
+    #[must_use]
+    pub fn has_advised_enough(&self) -> bool {
+        self.is_sifting || self.has_errors() || self.advice.len() >= MISTAKES_MAX
+    }
+
+    fn push(&mut self, severity: Severity, at: FilePosition, what: String, fix: String) {
+        let found = self.diagnostic(severity, at, what, fix);
+        self.keep(found);
+    }
+
+    fn diagnostic(&self, severity: Severity, at: FilePosition, what: String, fix: String) -> Diagnostic {
+        let file = self.files.get(at.file as usize).cloned().unwrap_or_default();
+        Diagnostic { severity, file, line: at.line as usize, what, fix }
+    }
+
+    /// However much is warned of, no error is lost.
+    fn keep(&mut self, mistake: Diagnostic) {
+        let is_error = mistake.severity == Severity::Error;
+        let count = if is_error { self.error_count } else { self.mistakes.len() - self.error_count };
+        let has_room = count < MISTAKES_MAX || is_error && self.is_sifting;
+        if has_room {
+            self.error_count += usize::from(is_error);
+            self.mistakes.push(mistake);
+        }
+    }
+}
+
+/// Reads all files, given as name and text. Nodes and findings come in the order of the files, whoever read them. A broken
+/// file is a finding, and the others are still read.
+pub fn read_all(files: &[(String, String)], findings: &mut Findings) -> Vec<Node> {
+    let files: Vec<(u32, &str)> =
+        files.iter().map(|(name, text)| (findings.file(name), text.as_str())).collect();
+    let apart = findings.apart();
+    let read = cut_at(halfway(&files), &files, |files| {
+        let mut found = apart.clone();
+        let nodes: Vec<Node> =
+            files.iter().filter_map(|(number, text)| read(*number, text, &mut found)).collect();
+        (nodes, found.mistakes)
+    });
+    let mut all = Vec::new();
+    for (nodes, found) in read {
+        all.extend(nodes);
+        findings.join(found);
+    }
+    all
+}
+
+/// The file in which the first half of a large text ends; behind the last file when there is little to read.
+fn halfway(files: &[(u32, &str)]) -> usize {
+    let bytes: usize = files.iter().map(|(_, text)| text.len()).sum();
+    let mut before = 0;
+    let ends_half = |(_, text): &(u32, &str)| {
+        before += text.len();
+        before > bytes / 2
+    };
+    match bytes > LARGE_BYTES {
+        true => files.iter().position(ends_half).unwrap_or(files.len()),
+        false => files.len(),
+    }
+}
+
+/// Reads the file of this number.
+fn read(file: u32, text: &str, findings: &mut Findings) -> Option<Node> {
+    let bounds = within_bounds(text);
+    if let Err((line, what, fix)) = bounds {
+        findings.error(FilePosition { file, line }, what, fix);
+        return None;
+    }
+    yaml::document(file, text, findings)
+}
+
+/// Line, what and fix of a text that must not reach the parser.
+fn within_bounds(text: &str) -> Result<(), (u32, String, &'static str)> {
+    if text.len() > FILE_BYTES_MAX {
+        let what = format!("the file has {} MB", text.len() >> 20);
+        return Err((1, what, "spread it over files of at most 32 MB"));
+    }
+    for (line, words) in (1u32..).zip(text.lines()) {
+        let lead = words.len() - words.trim_start_matches([' ', '\t', '-', '?', ':']).len();
+        let ruler = words.trim_start().starts_with("---");
+        if lead > INDENT_MAX && !ruler {
+            return Err((line, "the line is indented too deep".into(), "indent by at most 256"));
+        }
+    }
+    match aliased(text) {
+        Some((line, name)) => {
+            Err((line, format!("*{name} repeats an anchor"), "write it out: anchors are not read"))
+        }
+        None => Ok(()),
+    }
+}
+
+/// The first `*name` for which there is a `&name`, with its line. A `*` or `&` alone is part of some text. Names count as the same when
+/// they begin alike for as long as they are looked at.
+fn aliased(text: &str) -> Option<(u32, &str)> {
+    let named = |mark: char| {
+        let marks = text.match_indices(mark).map(|(index, _)| index);
+        // Asked before the name is looked for: a long word may be full of marks.
+        let marks = marks.filter(|index| !text[..*index].ends_with(char::is_alphanumeric));
+        let names = marks.map(|index| {
+            let rest = &text[index + 1..];
+            let rest = &rest[..rest.floor_char_boundary(ANCHOR_BYTES_SEEN)];
+            let end = rest.find(|c: char| c.is_whitespace() || ",[]{}".contains(c)).unwrap_or(rest.len());
+            (index, &rest[..end])
+        });
+        names.filter(|(_, name)| !name.is_empty())
+    };
+    let anchors: HashSet<&str> = named('&').map(|(_, name)| name).collect();
+    let is_anchored = |name: &str| anchors.contains(name) || anchors.contains(name.trim_end_matches(':'));
+    let (index, name) = named('*').find(|(_, name)| is_anchored(name))?;
+    let line = 1 + text[..index].matches('\n').count();
+    Some((u32::try_from(line).unwrap_or(u32::MAX), name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn found(text: &str) -> Vec<String> {
+        let mut findings = Findings::default();
+        read_all(&[("f".into(), text.to_owned())], &mut findings);
+        findings.mistakes.iter().map(|mistake| format!("{}: {}", mistake.line, mistake.what)).collect()
+    }
+
+    #[test]
+    fn hostile_files_are_refused_before_they_cost_anything() {
+        let nested = |open: &str, count: usize| open.repeat(count);
+        for (text, begin) in [
+            (nested("[", 100_000), "1: "),
+            (nested("- ", 100_000), "1: the line is indented too deep"),
+            (nested("? ", 100_000), "1: the line is indented too deep"),
+            (format!("a:\n{}b", nested(" ", 5000)), "2: the line is indented too deep"),
+            (format!("{}1{}", nested("[", 100), nested("]", 100)), "1: more than 64 levels"),
+            ("a: &x [1, 2]\nb: [*x, *x]\n".to_owned(), "2: *x repeats an anchor"),
+            ("a: 1\n---\nb: 2\n".to_owned(), "2: a second document begins"),
+            ("a: [1\n".to_owned(), ""),
+            ("[1]: 2\n".to_owned(), "1: a key is not text"),
+            ("a: 1\nb: 2\na: 3\n'b': 4\n".to_owned(), "3: the key a is given twice"),
+        ] {
+            let found = found(&text);
+            let start: String = text.chars().take(30).collect();
+            assert!(found.first().is_some_and(|line| line.starts_with(begin)), "{start}: {found:?}");
+        }
+        assert_eq!(found("a: 1\nb: 2\na: 3\n'b': 4\n").len(), 2, "every key given twice is found");
+    }
+
+    #[test]
+    fn signs_of_rules_are_no_anchors() {
+        let text = "a: \"t.a * t.b && t.c\"\nb: >-\n  t.a\n  && t.b *2\nc: t.a && t.b\nd: \"x &amp; y * z\"\n# ----\n";
+        assert_eq!(found(text), Vec::<String>::new());
+        // Looking for the end of a name at each of these marks would take minutes.
+        assert_eq!(found(&"a&".repeat(200_000)), Vec::<String>::new());
+        assert_eq!(found(&format!("a: b {}", "&".repeat(400_000))), Vec::<String>::new());
+    }
+
+    #[test]
+    fn nodes_know_their_lines() {
+        let mut findings = Findings::default();
+        let file = findings.file("f");
+        let node = read(file, "a: 1\nb:\n  - x\n  - {c: 2.5,\n     d: null}\n", &mut findings).unwrap();
+        let NodeKind::Map(entries) = &node.kind else { panic!("a map") };
+        let NodeKind::List(items) = &entries[1].1.kind else { panic!("a list") };
+        let NodeKind::Map(inner) = &items[1].kind else { panic!("a map") };
+        let lines =
+            [entries[0].1.at, entries[1].1.at, items[0].at, items[1].at, inner[0].1.at, inner[1].1.at];
+        assert_eq!(lines.map(|at| at.line), [1, 2, 3, 4, 4, 5]);
+    }
+
+    #[test]
+    fn large_files_are_read_side_by_side_and_told_in_their_order() {
+        let lines = "- {a: 1, b: [x, y], c: \"t.a && t.b\"}\n".repeat(8_000);
+        let files: Vec<(String, String)> = (0..7)
+            .map(|n| (format!("f{n}"), format!("{lines}- {n}\n- [{n}: 1, {n}: 2]\n- {{k: 1, k: {n}}}\n")))
+            .collect();
+        assert!(files.iter().map(|(_, text)| text.len()).sum::<usize>() > LARGE_BYTES);
+        let mut findings = Findings::default();
+        let nodes = read_all(&files, &mut findings);
+        let last: Vec<String> = nodes
+            .iter()
+            .map(|node| match &node.kind {
+                NodeKind::List(items) => format!("{} {:?}", node.at.file, items[8_000].kind),
+                other => panic!("{other:?}"),
+            })
+            .collect();
+        assert_eq!(last, (0..7).map(|n| format!("{n} Int({n})")).collect::<Vec<_>>());
+        let found: Vec<String> =
+            findings.mistakes.iter().map(|mistake| format!("{} {}", mistake.file, mistake.line)).collect();
+        assert_eq!(found, (0..7).map(|n| format!("f{n} 8003")).collect::<Vec<_>>());
+    }
+}

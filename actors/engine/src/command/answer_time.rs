@@ -1,0 +1,121 @@
+//! Which answers count: the first yes, in the time that the offer has to be answered.
+//!
+//! A no always counts for what protects the customer, whenever it comes. Leaves out what an answer does
+//! ([`super::respond`]).
+
+use crate::command::respond::{Response, ResponseTarget};
+use crate::customer::Customer;
+use crate::customer::standing::StandingOffer;
+use crate::decision::log::LoggedDecision;
+use playbook::Playbook;
+use playbook::base::question::{Delivery, Direction};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::base::word::Word;
+
+/// It came after the time that the offer had to be answered.
+pub const EXPIRED: Word = "expired";
+/// The same was said before.
+pub const REPEATED: Word = "repeated";
+
+impl Customer {
+    /// Why an answer does not count; `None`: it does, or it is a receipt.
+    pub(super) fn answer_flaw(
+        &self,
+        response: &Response,
+        target: &ResponseTarget,
+        at: Timestamp,
+        playbook: &Playbook,
+    ) -> Option<Word> {
+        if !matches!(response.kind, ResponseKind::Accepted | ResponseKind::Rejected) {
+            return None;
+        }
+        let time = self.time_to_answer(response, target, playbook)?;
+        let said = (response.kind, response.by);
+        // Who was asked twice and said yes once has said yes to both.
+        let is_taken = || self.refusals.heard_after(time.from, said, &target.subject.offer);
+        if response.kind == ResponseKind::Accepted && is_taken() {
+            return Some(REPEATED);
+        }
+        (at >= time.until).then_some(EXPIRED)
+    }
+
+    /// `None`: it was no offer, or nobody knows when it was shown.
+    pub(super) fn time_to_answer(
+        &self,
+        response: &Response,
+        target: &ResponseTarget,
+        playbook: &Playbook,
+    ) -> Option<AnswerTime> {
+        let offer = &target.subject.offer;
+        let contact = target.contact.as_ref().and_then(|id| self.contacts.get(id));
+        let (time, is_written, decision_id) = match contact {
+            Some(contact) if contact.decision_id.is_empty() => return None,
+            Some(contact) => {
+                let time = AnswerTime { from: contact.reserved_at, until: contact.answer_until() };
+                (time, contact.answer_within_ms.is_some(), Some(&contact.decision_id))
+            }
+            None => {
+                let presentation = self.presentation(response)?;
+                let written_ms =
+                    playbook.offer(offer).and_then(|offer| offer.answer_within_ms(&presentation.channel));
+                let until =
+                    presentation.at.plus_ms(written_ms.unwrap_or(presentation.direction.answer_within_ms()));
+                let until = presentation.ends_at.map_or(until, |ends_at| ends_at.min(until));
+                (
+                    AnswerTime { from: presentation.at, until },
+                    written_ms.is_some(),
+                    response.decision_id.as_ref(),
+                )
+            }
+        };
+        // Where the playbook gives the offer no time, its price plan may.
+        let of_plan = decision_id.and_then(|id| self.plans.accept_until(id, offer)).filter(|_| !is_written);
+        Some(AnswerTime { until: of_plan.map_or(time.until, |until| until.max(time.until)), ..time })
+    }
+
+    /// How an offer without a contact was shown: as the customer remembers it, else as the log does.
+    pub(super) fn presentation(&self, response: &Response) -> Option<Presentation> {
+        let of_decision = |one: &&StandingOffer| Some(&one.decision_id) == response.decision_id.as_ref();
+        let standing = self.standing.iter().find(of_decision);
+        let remembered = standing.map(|one| Presentation {
+            at: one.at,
+            channel: Name::clone(&one.channel),
+            direction: Direction::Inbound,
+            ends_at: None,
+        });
+        response.presentation.clone().or(remembered)
+    }
+}
+
+/// From when to when an offer can be answered.
+pub(super) struct AnswerTime {
+    pub(super) from: Timestamp,
+    pub(super) until: Timestamp,
+}
+
+/// When and where a decision was shown.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct Presentation {
+    /// When it was taken.
+    pub at: Timestamp,
+    /// By which channel.
+    pub channel: Name,
+    /// Who began.
+    pub direction: Direction,
+    /// What was decided ahead of its showing can't be answered from then on.
+    pub ends_at: Option<Timestamp>,
+}
+
+impl From<&LoggedDecision> for Presentation {
+    fn from(logged: &LoggedDecision) -> Self {
+        let decision = &logged.decision;
+        Presentation {
+            at: decision.at,
+            channel: Name::clone(&decision.channel),
+            direction: decision.direction,
+            ends_at: (logged.request.delivery == Delivery::Later).then_some(decision.expires_at),
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! Billing hears of each entry of the ledger, in order, until it has taken it.
+
+use crate::command::Reply;
+use crate::command::dispatch_report::{DispatchReport, DispatchResult, shortened};
+use crate::command::outcome::{Outcome, Turn};
+use crate::command::send_and_retry::OutboundMessage;
+use crate::customer::Customer;
+use crate::customer::billing::{Instruction, NOBODY_TO_TELL_MS, PendingInstruction};
+use crate::customer::outbox::patience_ms;
+use crate::customer::plans::LedgerEntry;
+use playbook::Adapter;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::{Name, Value};
+use playbook::channels::BILLING;
+
+impl Customer {
+    /// Lets what this turn enters in the ledger wait for billing, and begins to tell it.
+    pub(super) fn instruct_billing(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        if outcome.plans.is_empty() || turn.active.playbook.billing.is_none() {
+            return;
+        }
+        let holder = self.id.clone();
+        for entry in &outcome.plans {
+            self.billing.wait(Instruction { holder: holder.clone(), entry: entry.clone() }, turn.now);
+        }
+        self.billing_due(turn, outcome);
+    }
+
+    /// Tells billing what is due. With nothing due it does nothing.
+    pub(super) fn billing_due(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        if self.billing.next_at().is_none_or(|next| next > turn.now) {
+            return;
+        }
+        outcome.changed = true;
+        let customer = self.id.clone();
+        let Some(first) = self.billing.waiting.first_mut() else { return };
+        match &turn.active.playbook.billing {
+            Some(adapter) => outcome.dispatches.push(first.hand_out(customer, adapter, turn.now)),
+            None => first.next_at = turn.now.plus_ms(NOBODY_TO_TELL_MS),
+        }
+    }
+
+    /// Hears what became of an attempt to tell billing; `None`: the report is about something else.
+    pub(super) fn on_instructed(&mut self, report: &DispatchReport, turn: Turn<'_>) -> Option<Outcome> {
+        if self.billing.is_empty() {
+            return None;
+        }
+        let place = self.billing.place(&report.contact_id)?;
+        let mut outcome = Outcome::unchanged(Reply::Dispatched { noted: false });
+        if report.result == DispatchResult::Sent {
+            self.billing.waiting.remove(place);
+            if let Some(next) = self.billing.waiting.first_mut().filter(|_| place == 0) {
+                next.next_at = turn.now;
+            }
+            self.billing_due(turn, &mut outcome);
+        } else if self.billing.waiting[place].attempts == report.attempt {
+            let retry_most_ms = turn.active.playbook.billing.as_ref().map_or(0, |it| it.retry_most_ms);
+            self.billing.waiting[place].note_failure(&report.result, turn.now.plus_ms(retry_most_ms));
+        } else {
+            return Some(outcome);
+        }
+        outcome.changed = true;
+        outcome.reply = Reply::Dispatched { noted: true };
+        Some(outcome)
+    }
+}
+
+impl PendingInstruction {
+    /// Notes that it is being handed out now, and when the next attempt is due if nothing is heard of this one.
+    fn hand_out(&mut self, customer: CustomerId, adapter: &Adapter, now: Timestamp) -> OutboundMessage {
+        let key = self.instruction.key();
+        self.attempts += 1;
+        self.next_at = now.plus_ms(patience_ms(&key, self.attempts, adapter));
+        let plan = match &self.instruction.entry {
+            LedgerEntry::Issued(issued) => Name::clone(&issued.terms.offer),
+            LedgerEntry::Cancelled(cancelled) => Name::clone(&cancelled.instance),
+        };
+        OutboundMessage {
+            customer,
+            contact_id: key,
+            attempt: self.attempts,
+            channel: BILLING.into(),
+            purpose: BILLING.into(),
+            offer: plan,
+            line: None,
+            content: Value::Null,
+            script: String::new(),
+            instruction: Some(Box::new(self.instruction.clone())),
+            order: None,
+            marks: None,
+            handed_at: now,
+            begin_by: now.plus_ms(adapter.retry_first_ms - adapter.timeout_ms),
+            expires_at: self.next_at,
+        }
+    }
+
+    fn note_failure(&mut self, result: &DispatchResult, latest: Timestamp) {
+        let why = match result {
+            DispatchResult::Sent => return,
+            DispatchResult::NotSent { why, not_before } => {
+                self.next_at = self.next_at.max(not_before.unwrap_or(self.next_at));
+                why.clone()
+            }
+            DispatchResult::Doubtful { why } => why.clone(),
+            DispatchResult::Refused { why } => {
+                // The same again will be refused again, until somebody mends it.
+                self.next_at = self.next_at.max(latest);
+                format!("billing refused it: {why}")
+            }
+        };
+        self.last_error = Some(shortened(&why));
+    }
+}

@@ -1,0 +1,119 @@
+//! Which channels a question is asked for, one after the other.
+
+use crate::customer::Customer;
+use playbook::base::command_error::CommandError;
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::value::Name;
+use playbook::channels::PREFERRED;
+use playbook::{Playbook, TagValue};
+
+impl Customer {
+    /// What speaks against putting the answer to a question into the outbox at all.
+    pub(super) fn check_delivery_channel(
+        &self,
+        question: &DecisionRequest,
+        playbook: &Playbook,
+    ) -> Option<CommandError> {
+        let refusal = |code, detail: String| Some(CommandError { code, detail });
+        if !question.delivery.leaves() && *question.channel != *PREFERRED {
+            return None;
+        }
+        if question.direction == Direction::Inbound {
+            return refusal(
+                "not_outbound",
+                "only outbound decisions are delivered, or have a preferred channel".into(),
+            );
+        }
+        if self.channels_for(question, playbook).is_empty() {
+            let detail =
+                "no channel can be preferred: the playbook's preferred_channel names none that is outbound";
+            return refusal("no_preferred_channel", detail.into());
+        }
+        if !question.delivery.leaves() {
+            return None;
+        }
+        if *question.channel != *PREFERRED && playbook.adapter(&question.channel).is_none() {
+            let detail =
+                format!("channel {} has no adapter; declare it with kind: webhook", question.channel);
+            return refusal("no_adapter", detail);
+        }
+        if self.outbox.is_full() {
+            return refusal("outbox_full", "too many messages wait for this customer already".into());
+        }
+        None
+    }
+
+    /// The question as it would be decided first: in the playbook's words, and for one channel.
+    ///
+    /// # Errors
+    /// What a turn would refuse as well.
+    pub fn first_question(
+        &self,
+        asked: &DecisionRequest,
+        playbook: &Playbook,
+    ) -> Result<DecisionRequest, CommandError> {
+        let question = playbook.vocabulary.question(asked)?.into_owned();
+        if let Some(refusal) = self.check_delivery_channel(&question, playbook) {
+            return Err(refusal);
+        }
+        let first = self.channels_for(&question, playbook).into_iter().next();
+        Ok(DecisionRequest { channel: first.unwrap_or_else(|| Name::clone(&question.channel)), ..question })
+    }
+
+    /// The channels by which a question may be answered, the one to be tried first in front.
+    pub(super) fn channels_for(&self, question: &DecisionRequest, playbook: &Playbook) -> Vec<Name> {
+        match *question.channel == *PREFERRED {
+            true => {
+                let order = self.preferred_channels(playbook);
+                let leaves = |name: &Name| !question.delivery.leaves() || playbook.adapter(name).is_some();
+                order.into_iter().filter(leaves).collect()
+            }
+            false => vec![Name::clone(&question.channel)],
+        }
+    }
+
+    /// The channels that come after the one that answered, where the question left the channel open.
+    pub(crate) fn channels_after(
+        &self,
+        channel: &Name,
+        question: &DecisionRequest,
+        playbook: &Playbook,
+    ) -> Vec<Name> {
+        match *question.channel == *PREFERRED {
+            true => self
+                .channels_for(question, playbook)
+                .into_iter()
+                .skip_while(|one| one != channel)
+                .skip(1)
+                .collect(),
+            false => Vec::new(),
+        }
+    }
+
+    /// The customer's own choice, then the playbook's order; each once, none that only hears.
+    pub(crate) fn preferred_channels(&self, playbook: &Playbook) -> Vec<Name> {
+        let preferred = &playbook.preferred_channel;
+        let chosen = preferred.tag.and_then(|tag| match self.tags.get(tag).map(|entry| &entry.value)? {
+            TagValue::Text(text) => Some(Name::from(&**text)),
+            TagValue::Enum(value) => {
+                playbook.dictionary.enum_text(tag, *value).map(|text| Name::from(&**text))
+            }
+            _ => None,
+        });
+        let mut order: Vec<Name> = Vec::new();
+        let chosen = chosen.map(|name| playbook.vocabulary.channels.spelt(&name));
+        for name in chosen.into_iter().chain(preferred.order.iter().cloned()) {
+            let outbound = playbook.channels.get(&name).is_some_and(|channel| !channel.inbound_only);
+            if outbound && !order.contains(&name) {
+                order.push(name);
+            }
+        }
+        order
+    }
+
+    /// The channels that come after one that rests.
+    pub(super) fn channels_instead_of(&self, channel: &str, playbook: &Playbook) -> Vec<Name> {
+        let order = self.preferred_channels(playbook);
+        order.into_iter().filter(|name| **name != *channel && playbook.adapter(name).is_some()).collect()
+    }
+}

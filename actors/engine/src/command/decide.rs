@@ -1,0 +1,173 @@
+//! A question for the next best action: decided, reserved, remembered and logged in one turn.
+
+use crate::command::Reply;
+use crate::command::outcome::{Outcome, Turn};
+use crate::command::send_and_retry::PendingQuestion;
+use crate::command::{facts, repeats};
+use crate::customer::Customer;
+use crate::customer::contact_history::ContactHistory;
+use crate::customer::dedupe::{IdHash, UsedFor};
+use crate::customer::snapshot::logged::read_by_decision;
+use crate::decision::log::LoggedDecision;
+use crate::decision::open_experiment::stopped;
+use crate::decision::totals::{CONTACT_ROOM, UnitMoves, UnitsLeft};
+use crate::decision::{DecisionEffects, Moment, best_hour, central, decide};
+use learning::rungs::Fallback;
+use playbook::Playbook;
+use playbook::base::question::{DecisionRequest, Delivery};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::zones::zones_in_use;
+use playbook::channels::PREFERRED;
+use playbook::contact_rules::OnQuiet;
+use std::sync::Arc;
+
+impl Customer {
+    pub(crate) fn on_decide(&mut self, request: &DecisionRequest, turn: Turn<'_>) -> Outcome {
+        let named =
+            request.request_id.as_deref().map(|id| (id, IdHash::request(id), repeats::question(request)));
+        if let Some((id, hash, asked)) = named
+            && let Some(decision_id) = self.recent.answer(hash)
+        {
+            if self.recent.used_for(hash, asked) == UsedFor::Other {
+                return repeats::id_taken("request_id", id);
+            }
+            let decision_id = decision_id.to_owned();
+            return Outcome::unchanged(Reply::DecidedBefore { decision_id });
+        }
+        let request = match turn.active.playbook.vocabulary.question(request) {
+            Ok(request) => request,
+            Err(unknown) => {
+                let refusal = self.check_delivery_channel(request, &turn.active.playbook);
+                return Outcome::unchanged(Reply::Refused(refusal.unwrap_or(unknown)));
+            }
+        };
+        if let Some(refusal) = self.check_delivery_channel(&request, &turn.active.playbook) {
+            return Outcome::unchanged(Reply::Refused(refusal));
+        }
+        let asked = PendingQuestion { question: &request, since: turn.now, give_up_at: None };
+        let outcome = self.decide_and_reserve(&asked, turn.before, turn);
+        if let Some((_, hash, asked)) = named {
+            self.recent.note_contents(hash, asked, turn.now);
+        }
+        outcome
+    }
+
+    /// Decides, takes the slots, and puts into the outbox what is to be delivered. `before` is the customer as it is now.
+    pub(crate) fn decide_and_reserve(
+        &mut self,
+        asked: &PendingQuestion<'_>,
+        before: &[u8],
+        turn: Turn<'_>,
+    ) -> Outcome {
+        self.make_contact_room(turn);
+        let moment = self.moment(turn);
+        let (request, decided) = self.decide_in_turn(asked.question, &turn.active.playbook, &moment);
+        self.record_decision(asked, request, decided, moment, before, turn)
+    }
+
+    /// The moment of the customer's next decision.
+    pub(crate) fn moment(&self, turn: Turn<'_>) -> Moment {
+        let is_full = !self.has_contact_room(turn.active);
+        let no_room = is_full.then(|| UnitsLeft { name: CONTACT_ROOM.into(), units: 0 });
+        Moment {
+            now: turn.now,
+            decision_id: self.next_decision_id(turn.now),
+            learning_since: turn.active.learning_since,
+            left: turn.left.iter().cloned().chain(no_room).chain(stopped(&turn.active.holds)).collect(),
+            priors: Arc::clone(&turn.active.priors),
+            holds: Arc::clone(&turn.active.holds),
+        }
+    }
+
+    /// Notes what was decided: the slots, what stands, what leaves.
+    pub(crate) fn record_decision(
+        &mut self,
+        asked: &PendingQuestion<'_>,
+        request: DecisionRequest,
+        decided: DecisionEffects,
+        moment: Moment,
+        before: &[u8],
+        turn: Turn<'_>,
+    ) -> Outcome {
+        let playbook = &turn.active.playbook;
+        *self.decision_count += 1;
+        for contact in &decided.contacts {
+            self.contacts.add(contact.clone());
+        }
+        if let Some(standing) = decided.standing {
+            self.stand(standing);
+        }
+        self.tell_plans(&decided.decision);
+        if let Some(hash) = request.request_id.as_deref().map(IdHash::request) {
+            self.recent.answered(hash, &moment.decision_id, turn.now);
+        }
+        let decision = Arc::new(decided.decision);
+        let found = decided.found.map(ContactHistory::of_findings);
+        // What may be shown later is no evidence of having been shown.
+        let shows = request.delivery != Delivery::Later;
+        let evidence = if shows { self.exposed(&decision, playbook) } else { None };
+        let reserved =
+            decided.contacts.iter().map(|contact| facts::of_contact(contact, "reserved", turn.now));
+        let counts = self.count_decision(&decision, &request, turn);
+        let told = facts::of_decision(&decision, &request).counting(counts);
+        let told = std::iter::once(told).chain(reserved).collect();
+        let logged = LoggedDecision {
+            decision: Arc::clone(&decision),
+            request,
+            snapshot: read_by_decision(before, found.as_ref()),
+            learning_since: turn.active.learning_since,
+            evidence: moment.priors.evidence().cloned(),
+            left: moment.left,
+            time_zones: Some(zones_in_use().into()),
+            interactions: moment.priors.learned_name().cloned(),
+            fallback: moment.priors.fallback().map(Fallback::text),
+        };
+        let outcome = Outcome {
+            facts: told,
+            contacts: decided.contacts,
+            decisions: vec![logged],
+            evidence: evidence.into_iter().collect(),
+            units: UnitMoves { taken: decided.taken, ..UnitMoves::default() },
+            ..Outcome::changed(Reply::Decision(Arc::clone(&decision)))
+        };
+        if asked.question.delivery.leaves() {
+            self.put_into_outbox(asked, &decision, decided.rest, turn);
+        }
+        outcome
+    }
+
+    /// Asks one channel after the other, as far as the question leaves that open or quiet hours say so. Returns the question
+    /// as it was answered: it is what the log replays.
+    pub(crate) fn decide_in_turn(
+        &self,
+        question: &DecisionRequest,
+        playbook: &Playbook,
+        moment: &Moment,
+    ) -> (DecisionRequest, DecisionEffects) {
+        let mut channels = self.channels_for(question, playbook).into_iter();
+        let mut first: Option<(DecisionRequest, DecisionEffects)> = None;
+        let mut may_switch = *question.channel != *PREFERRED;
+        while let Some(channel) = channels.next() {
+            let request = DecisionRequest { channel, ..question.clone() };
+            let decided = decide(self, playbook, &request, moment);
+            let switches = decided.rest.is_some_and(|rest| rest.on_hit == OnQuiet::SwitchChannel);
+            if may_switch && switches {
+                channels = self.channels_instead_of(&request.channel, playbook).into_iter();
+                may_switch = false;
+            }
+            let waits = decided.decision.withheld.iter().any(|one| &*one.code == best_hour::CODE);
+            if waits || central::silence_of(&decided.decision).is_some() || !decided.decision.items.is_empty()
+            {
+                return (request, decided);
+            }
+            first.get_or_insert((request, decided));
+        }
+        first.expect("a question names a channel")
+    }
+
+    /// Unique: no two decisions of a customer share both count and time, even after an erasure.
+    pub(crate) fn next_decision_id(&self, now: Timestamp) -> String {
+        let text = format!("{}\n{}\n{}", self.id.as_str(), *self.decision_count, now.ms());
+        format!("d-{:032x}", xxhash_rust::xxh3::xxh3_128(text.as_bytes()))
+    }
+}

@@ -1,0 +1,228 @@
+//! What a channel's adapter reports of an attempt, and what becomes of the message then.
+
+use crate::command::Reply;
+use crate::command::outcome::{Outcome, Turn};
+use crate::command::send_and_retry::{MessageToSend, PendingQuestion};
+use crate::customer::Customer;
+use crate::customer::contact_history::Contact;
+use crate::customer::outbox::{DeliveryState, OutboundContent, UnsentMessage};
+use playbook::base::limits::SEND_ERROR_BYTES_MAX;
+use playbook::base::question::DecisionRequest;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::contact_rules::OnQuiet;
+
+impl Customer {
+    /// Hears what became of an attempt. A message that was answered has arrived, whatever its gateway says.
+    pub(super) fn on_dispatched(&mut self, report: &DispatchReport, turn: Turn<'_>) -> Outcome {
+        if let Some(outcome) = self.on_instructed(report, turn) {
+            return outcome;
+        }
+        if let Some(outcome) = self.on_order_dispatched(report, turn) {
+            return outcome;
+        }
+        let mut outcome = Outcome::unchanged(Reply::Dispatched { noted: false });
+        let id = &report.contact_id;
+        let Some(message) = self.outbox.message(id) else { return outcome };
+        let (attempts, standing) = (message.attempts, message.standing);
+        if report.result == DispatchResult::Sent {
+            self.outbox.take(id);
+            self.record_contact_status(id, ResponseKind::Sent, report.at, turn, &mut outcome);
+        } else if self.contacts.get(id).is_some_and(Contact::has_arrived) {
+            self.outbox.take(id);
+        } else if report.attempt == attempts {
+            self.note_failure(report, standing, turn, &mut outcome);
+        } else {
+            return outcome;
+        }
+        self.move_up(turn.now);
+        outcome.changed = true;
+        outcome.reply = Reply::Dispatched { noted: true };
+        outcome
+    }
+
+    fn note_failure(
+        &mut self,
+        report: &DispatchReport,
+        standing: DeliveryState,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let Some(message) = self.outbox.message_mut(&report.contact_id) else { return };
+        let certain = if standing == DeliveryState::InHand { DeliveryState::NotSent } else { standing };
+        match &report.result {
+            DispatchResult::Sent => {}
+            DispatchResult::NotSent { why, not_before } => {
+                message.standing = certain;
+                message.last_error = Some(shortened(why));
+                let give_up_at = message.give_up_at;
+                message.next_at = message.next_at.max(not_before.unwrap_or(message.next_at)).min(give_up_at);
+            }
+            DispatchResult::Doubtful { why } => {
+                message.standing = DeliveryState::Doubtful;
+                message.last_error = Some(shortened(why));
+                self.note_perhaps_told(&report.contact_id, report.at, turn);
+            }
+            DispatchResult::Refused { why } => {
+                message.standing = certain;
+                let detail = format!("the gateway refused it: {}", shortened(why));
+                self.end_message(&report.contact_id, "failed", detail, turn, outcome);
+            }
+        }
+    }
+
+    /// Ends a message that was not sent. Its slot is given back, unless it may have been sent all the same. Where its channel was at
+    /// fault, the next one has its turn.
+    pub(crate) fn end_message(
+        &mut self,
+        contact_id: &str,
+        code: &str,
+        detail: String,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let Some(message) = self.outbox.take(contact_id) else { return };
+        self.move_up(turn.now);
+        let Some(contact) = self.contacts.get(contact_id) else { return };
+        let others = match code {
+            "failed" | "expired" | "no_adapter" if !message.is_doubtful() => message.others.clone(),
+            _ => Vec::new(),
+        };
+        let unsent = UnsentMessage {
+            contact_id: Some(contact_id.to_owned()),
+            channel: Name::clone(&contact.channel),
+            code: code.into(),
+            detail,
+            at: turn.now,
+            attempts: message.attempts,
+            doubtful: message.is_doubtful(),
+            letter: Some(Box::new(match message.question {
+                Some(question) => OutboundContent::Answer(*question),
+                None => OutboundContent::Message {
+                    content: message.content,
+                    purpose: Name::clone(&contact.purpose),
+                    about: Name::clone(&contact.offer),
+                },
+            })),
+        };
+        if !unsent.doubtful {
+            let kind = match code {
+                "expired" => ResponseKind::Expired,
+                "failed" => ResponseKind::Failed,
+                _ => ResponseKind::Cancelled,
+            };
+            self.record_contact_status(contact_id, kind, turn.now, turn, outcome);
+        }
+        if !self.send_instead(&unsent, &others, turn, outcome) {
+            self.outbox.give_up(unsent);
+        }
+    }
+
+    /// Sends what failed by the first of these channels that may, as a contact of its own: consent, caps and quiet hours are asked
+    /// anew. Whether there was one.
+    fn send_instead(
+        &mut self,
+        failed: &UnsentMessage,
+        others: &[Name],
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> bool {
+        for (place, channel) in others.iter().enumerate() {
+            let Some(sent) = self.send_by(channel, failed, turn) else { continue };
+            for contact in &sent.contacts {
+                if let Some(message) = self.outbox.message_mut(&contact.id) {
+                    message.others = others[place + 1..].to_vec();
+                }
+            }
+            outcome.absorb(sent);
+            return true;
+        }
+        false
+    }
+
+    /// `None`: it may not go by this channel; nothing was changed. What a journey offers is never replaced by another offer.
+    fn send_by(&mut self, channel: &Name, failed: &UnsentMessage, turn: Turn<'_>) -> Option<Outcome> {
+        let playbook = &turn.active.playbook;
+        match failed.letter.as_deref()? {
+            OutboundContent::Answer(question) => {
+                let channel = Name::clone(channel);
+                let question = DecisionRequest { request_id: None, channel, ..question.clone() };
+                if self.check_delivery_channel(&question, playbook).is_some() {
+                    return None;
+                }
+                let moment = self.moment(turn);
+                let (request, decided) = self.decide_in_turn(&question, playbook, &moment);
+                let waits = decided.rest.as_ref().is_some_and(|rest| rest.on_hit == OnQuiet::Defer);
+                if request.channel != question.channel || (decided.decision.items.is_empty() && !waits) {
+                    return None;
+                }
+                let failed_offer = Name::clone(&self.contacts.get(failed.contact_id.as_deref()?)?.offer);
+                let is_same = decided.decision.items.first().is_some_and(|first| first.offer == failed_offer);
+                if self.journeys.offers(&failed_offer) && !is_same {
+                    return None;
+                }
+                let before = self.encode();
+                let asked = PendingQuestion { question: &question, since: turn.now, give_up_at: None };
+                Some(self.record_decision(&asked, request, decided, moment, &before, turn))
+            }
+            OutboundContent::Message { content, purpose, about } => {
+                let failed_id = failed.contact_id.as_deref()?;
+                let message = MessageToSend {
+                    key: format!("instead\n{failed_id}"),
+                    channel: Some(Name::clone(channel)),
+                    purpose: Name::clone(purpose),
+                    about: Name::clone(about),
+                    content: content.clone(),
+                };
+                let step = self.outbox.draft(failed_id).and_then(|draft| draft.step.clone());
+                self.write_message(&message, step.as_ref(), turn).ok()
+            }
+        }
+    }
+}
+
+pub(crate) fn shortened(why: &str) -> Name {
+    let mut end = why.len().min(SEND_ERROR_BYTES_MAX);
+    while !why.is_char_boundary(end) {
+        end -= 1;
+    }
+    why[..end].into()
+}
+
+/// What became of one attempt to send a contact.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct DispatchReport {
+    /// The contact.
+    pub contact_id: String,
+    /// Which attempt, from 1.
+    pub attempt: u32,
+    /// What became of it.
+    pub result: DispatchResult,
+    /// When.
+    pub at: Timestamp,
+}
+
+/// What an adapter says of an attempt.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub enum DispatchResult {
+    /// The gateway has taken it.
+    Sent,
+    /// It was certainly not taken; another attempt may succeed.
+    NotSent {
+        /// Why, at most [`playbook::base::limits::SEND_ERROR_BYTES_MAX`] bytes are kept.
+        why: String,
+        /// Not to be tried again before this moment.
+        not_before: Option<Timestamp>,
+    },
+    /// Nobody knows; it has to be tried again under the same key.
+    Doubtful {
+        /// Why.
+        why: String,
+    },
+    /// It was certainly not taken, and never will be.
+    Refused {
+        /// Why.
+        why: String,
+    },
+}

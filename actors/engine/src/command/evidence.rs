@@ -1,0 +1,93 @@
+//! What a turn counts as evidence: of offers, and of experiments.
+
+use crate::command::outcome::{Outcome, Turn};
+use crate::customer::Customer;
+use crate::decision::context::CaseFacts;
+use crate::decision::open_experiment::{is_open, stopped};
+use crate::decision::propensity::affinities;
+use crate::decision::{Basis, Decision};
+use learning::audience::Showing;
+use learning::{OutcomeChange, Outcomes};
+use playbook::Playbook;
+use playbook::arms::takes_part;
+use playbook::base::consent::ANY_CHANNEL;
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+
+impl Customer {
+    /// What may be known of the customer in a channel where no question is at hand.
+    pub(super) fn basis_at(&self, channel: &str, now: Timestamp) -> Basis {
+        match self.consents.permits_profiling(channel, now) {
+            true => Basis::Full,
+            false => Basis::ContextOnly,
+        }
+    }
+
+    /// The top recommendation shown to a customer who came to us is evidence from now on. What we began is so once it is sent.
+    pub(crate) fn exposed(&mut self, decision: &Decision, playbook: &Playbook) -> Option<OutcomeChange> {
+        let first = decision.items.first().filter(|_| decision.direction == Direction::Inbound)?;
+        if !learns_in(playbook, &decision.channel) {
+            return None;
+        }
+        let outcomes =
+            self.exposures.show(&first.offer, &decision.channel, &decision.decision_id, decision.at);
+        let showing = Showing {
+            lean: self.lean(&first.offer, &decision.channel, playbook, decision.at),
+            silent_at: silent_at(playbook, &first.offer, &decision.channel, decision.at),
+        };
+        change(&first.offer, &decision.channel, outcomes).map(|change| OutcomeChange { showing, ..change })
+    }
+
+    /// What the customer's affinities add to the log-odds of an offer.
+    pub(super) fn lean(&self, offer: &Name, channel: &Name, playbook: &Playbook, now: Timestamp) -> f64 {
+        let Some(ix) = playbook.offer_ix(offer) else { return 0.0 };
+        let basis = self.basis_at(channel, now);
+        let request = DecisionRequest::plain(&**channel, Direction::Inbound);
+        let facts = CaseFacts { customer: self, playbook, request: &request, basis, now, offer: None };
+        let mut lean = 0.0;
+        affinities(&playbook.index.affinity, ix, &facts, |_, contribution| lean += contribution);
+        lean
+    }
+
+    /// Notes what this turn counted for the experiment that the customer takes part in.
+    pub(super) fn note_trial(&mut self, turn: Turn<'_>, outcome: &Outcome) {
+        let playbook = &turn.active.playbook;
+        if outcome.evidence.is_empty() || playbook.experiments.is_empty() {
+            return;
+        }
+        let request = DecisionRequest::plain("", Direction::Inbound);
+        let basis = self.basis_at(ANY_CHANNEL, turn.now);
+        let facts =
+            CaseFacts { customer: self, playbook, request: &request, basis, now: turn.now, offer: None };
+        let left: Vec<_> = turn.left.iter().cloned().chain(stopped(&turn.active.holds)).collect();
+        let dealt = takes_part(&playbook.holdouts, &playbook.experiments, self.id.as_str(), |experiment| {
+            is_open(experiment, &facts, &left)
+        });
+        let Some(dealt) = dealt else { return };
+        for change in &outcome.evidence {
+            self.trials.count(&dealt.experiment.id, &dealt.arm.id, change.outcomes, turn.now);
+        }
+    }
+}
+
+/// Whether outcomes in a channel are counted. A channel that the playbook does not declare is a slip of the caller's.
+pub(crate) fn learns_in(playbook: &Playbook, channel: &str) -> bool {
+    playbook.learning.strength().is_some()
+        && (playbook.channels.is_empty() || playbook.channels.contains_key(channel))
+}
+
+/// When silence counts for what was shown to a customer who came to us; `None`: at once, the playbook gives no time to answer.
+pub(super) fn silent_at(playbook: &Playbook, offer: &str, channel: &str, at: Timestamp) -> Option<Timestamp> {
+    Some(Showing::silent_at(at, playbook.offer(offer)?.answer_within_ms(channel)?))
+}
+
+pub(crate) fn change(offer: &Name, channel: &Name, outcomes: Outcomes) -> Option<OutcomeChange> {
+    let change = || OutcomeChange {
+        offer: Name::clone(offer),
+        channel: Name::clone(channel),
+        outcomes,
+        showing: Showing::default(),
+    };
+    (!outcomes.is_zero()).then(change)
+}

@@ -1,0 +1,138 @@
+//! Contacts that another tool made and reported: they count in caps with their own time, and keep our own marketing away
+//! from the customer for a while. The other way round, until when our own contacts keep a customer engaged.
+
+use crate::command::Reply;
+use crate::command::facts;
+use crate::command::outcome::{Outcome, Turn};
+use crate::command::tags::plausible_time;
+use crate::customer::contact_history::{Contact, ContactSubject, EXTERNAL, Reservation};
+use crate::customer::journey::JourneyInstance;
+use crate::customer::{Customer, contact_kept_ms};
+use crate::decision::clearance::caps_matched;
+use playbook::Playbook;
+use playbook::base::limits::REPORTED_CONTACTS_FACTOR;
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
+use playbook::base::spelling::is_same_word;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+
+impl Customer {
+    /// Notes a contact of another tool at its own time, however late it is told. The same id of the same source is one.
+    pub(super) fn on_external(&mut self, told: &ExternalContact, turn: Turn<'_>) -> Outcome {
+        let playbook = &turn.active.playbook;
+        if let Err(refusal) = plausible_time("at", told.at, turn.now) {
+            return Outcome::unchanged(Reply::Refused(refusal));
+        }
+        let text = format!("{}\n{}", told.source, told.id);
+        let id = format!("x-{:032x}", xxhash_rust::xxh3::xxh3_128(text.as_bytes()));
+        let reply = |applied| Reply::ContactNoted { contact_id: id.clone(), applied };
+        // One that no window reaches any more counts nowhere.
+        let is_past = turn.now.since_ms(told.at) > contact_kept_ms(playbook);
+        if let Some(known) = self.contacts.get(&id).filter(|known| !is_told_by(known, told)) {
+            let detail = format!(
+                "{} told a contact {} of campaign {} by {} before; give this one an id of its own",
+                told.source, told.id, known.offer, known.channel
+            );
+            return Outcome::refused("id_taken", detail);
+        }
+        if is_past || self.contacts.get(&id).is_some() {
+            return Outcome::unchanged(reply(false));
+        }
+        self.make_contact_room(turn);
+        let contacts_max = REPORTED_CONTACTS_FACTOR * turn.active.contacts_max;
+        if self.contacts.len() >= contacts_max {
+            let detail =
+                format!("at most {contacts_max} contacts are kept for one customer, and all are needed");
+            return Outcome::refused("too_many_contacts", detail);
+        }
+        let mut contact = external(id.clone(), told, playbook);
+        contact.matched_caps = caps_matched(&contact, self, playbook, turn.now);
+        contact.record(ResponseKind::Sent, told.at);
+        self.contacts.add_at_its_time(contact.clone());
+        self.changed_for_decisions();
+        let mut outcome = Outcome::changed(reply(true));
+        outcome.tell(facts::of_contact(&contact, "sent", told.at));
+        outcome.contacts.push(contact);
+        outcome
+    }
+
+    /// Until when our own contacts keep the customer engaged; `None`: not now. Service messages engage nobody.
+    #[must_use]
+    pub fn engaged_until(&self, playbook: &Playbook, now: Timestamp) -> Option<Timestamp> {
+        let engaged_for_ms = playbook.off_limits.as_ref()?.engaged_for_ms;
+        let ours = self.contacts.about(|contact| {
+            let engages =
+                *contact.kind != *EXTERNAL && !matches!(&*contact.purpose, "service" | "regulatory");
+            engages && contact.direction == Direction::Outbound
+        });
+        let sent = ours.filter(|one| one.progress.holds_slot()).map(|one| one.progress.span().1);
+        let contacted = sent.max().map(|last| last.plus_ms(engaged_for_ms));
+        // An offer of a journey that waits for its answer is a conversation under way.
+        let offers =
+            |one: &&JourneyInstance| one.offer.as_deref().is_some_and(|offer| engages(playbook, offer));
+        let asked = self.journeys.under_way().filter(offers).filter_map(|one| one.due_at).max();
+        let until = contacted.max(asked)?;
+        (until > now).then_some(until)
+    }
+}
+
+/// Whether an offer is more than service. One that the playbook has no longer may have been.
+fn engages(playbook: &Playbook, offer: &str) -> bool {
+    let purpose = playbook.offer(offer).map(|offer| &*offer.purpose);
+    !matches!(purpose, Some("service" | "regulatory"))
+}
+
+/// Whether a contact is the one that is told again, perhaps with another time.
+fn is_told_by(known: &Contact, told: &ExternalContact) -> bool {
+    known.offer == told.campaign
+        && is_same_word(&known.channel, &told.channel)
+        && is_same_word(&known.purpose, &told.purpose)
+        && known.line == told.line
+}
+
+/// The contact in the playbook's words. Words that it does not have stay: caps count the contact for all that it could have been.
+fn external(id: String, told: &ExternalContact, playbook: &Playbook) -> Contact {
+    let channel = playbook.vocabulary.channels.spelt(&told.channel);
+    let reservation = Reservation {
+        id,
+        decision_id: String::new(),
+        line: told.line.clone(),
+        provider: playbook.provider(&channel).cloned(),
+        channel,
+        direction: Direction::Outbound,
+        at: told.at,
+        expires_at: told.at.plus_ms(1),
+        matched_caps: Vec::new(),
+        units: Vec::new(),
+        answer_within_ms: None,
+    };
+    let about = ContactSubject {
+        offer: Name::clone(&told.campaign),
+        family: "".into(),
+        group: "".into(),
+        owner: Name::clone(&told.source),
+        kind: EXTERNAL.into(),
+        purpose: playbook.vocabulary.purposes.spelt(&told.purpose),
+    };
+    Contact::reserve(reservation, about)
+}
+
+/// A contact that another tool made.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct ExternalContact {
+    /// Which tool.
+    pub source: Name,
+    /// Its id there.
+    pub id: String,
+    /// The campaign it belongs to.
+    pub campaign: Name,
+    /// By which channel.
+    pub channel: Name,
+    /// What for.
+    pub purpose: Name,
+    /// When it was sent.
+    pub at: Timestamp,
+    /// To which line; `None`: whichever.
+    pub line: Option<Name>,
+}

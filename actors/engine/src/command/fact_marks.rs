@@ -1,0 +1,74 @@
+//! By what reports tell a fact apart: the segments and the arm that the customer is in, what it cost us, and what a partner owes for it.
+//!
+//! Written into the fact, so that counts stay what they were when a price or a rule changes.
+
+use crate::command::outcome::{Outcome, Turn};
+use crate::customer::Customer;
+use crate::customer::fact::{Fact, FactFields, FactKind};
+use crate::decision::context::CaseFacts;
+use playbook::Playbook;
+use playbook::base::consent::ANY_CHANNEL;
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::value::Name;
+use playbook::outcomes::WITHIN_MS;
+
+impl Customer {
+    /// Completes the turn's facts that reports count.
+    pub(super) fn mark_facts(&self, turn: Turn<'_>, outcome: &mut Outcome) {
+        if !outcome.facts.iter().any(is_counted) {
+            return;
+        }
+        let playbook = &*turn.active.playbook;
+        let segments = self.segments(turn);
+        for fact in outcome.facts.iter_mut().filter(|fact| is_counted(fact)) {
+            let mut body = std::mem::take(&mut fact.body);
+            if !segments.is_empty() {
+                body = body.with("segments", segments.clone());
+            }
+            // A decision says by itself in which arm it was taken.
+            let is_holdout = |id: &str| playbook.holdouts.iter().any(|holdout| *holdout.id == *id);
+            let arm_at = |at| self.trials.results.experiment_at(at, WITHIN_MS, |id| !is_holdout(id));
+            let counted = (fact.kind != FactKind::Decision).then_some(fact.at);
+            if let Some((experiment, arm)) = counted.and_then(arm_at) {
+                body = body.with("experiment", experiment).with("experiment_arm", arm);
+            }
+            fact.body = with_money(body, playbook);
+        }
+    }
+
+    /// The segments of the playbook that the customer is in.
+    fn segments(&self, turn: Turn<'_>) -> Vec<Name> {
+        let rules = &turn.active.playbook.results.segments;
+        if rules.is_empty() {
+            return Vec::new();
+        }
+        let request = DecisionRequest::plain("", Direction::Inbound);
+        // Whoever does not consent to profiling is in none.
+        let basis = self.basis_at(ANY_CHANNEL, turn.now);
+        let facts = CaseFacts { basis, ..self.facts_at(&request, turn) };
+        let is_in = rules.iter().filter(|segment| segment.matches.holds(&facts) == Some(true));
+        is_in.map(|segment| Name::clone(&segment.id)).collect()
+    }
+}
+
+fn is_counted(fact: &Fact) -> bool {
+    matches!(fact.kind, FactKind::Decision | FactKind::Contact | FactKind::Response | FactKind::Outcome)
+}
+
+/// A message costs when it is sent, an offer when it is accepted; that is also when a partner owes for it.
+fn with_money(body: FactFields, playbook: &Playbook) -> FactFields {
+    if body.text("state").is_some_and(|state| **state == *"sent") {
+        let cost =
+            body.text("channel").and_then(|channel| playbook.results.contact_costs.get(channel)).copied();
+        return body.with_some("cost", cost);
+    }
+    let is_yes = body.text("response").is_some_and(|said| **said == *"accepted") && body.flag("applied");
+    let offer = body.text("offer").filter(|_| is_yes).and_then(|id| playbook.offer(id));
+    let Some((offer, extras)) = offer.and_then(|offer| Some((offer, offer.extras.as_deref()?))) else {
+        return body;
+    };
+    let partner = offer.partner().filter(|_| extras.partner_pays.is_some());
+    body.with_some("cost", extras.cost)
+        .with_some("partner", partner)
+        .with_some("partner_pays", extras.partner_pays)
+}

@@ -1,0 +1,209 @@
+//! What a turn tells others: one function for each kind of fact ([`crate::customer::fact`]).
+//!
+//! Names and fields are part of the API: readers outside are written against them ([the table](../../../docs/facts.md)).
+
+use crate::command::event::Event;
+use crate::command::outcome::Outcome;
+use crate::command::respond::Response;
+use crate::customer::contact_history::Contact;
+use crate::customer::fact::{Fact, FactFields, FactKind};
+use crate::customer::journey::JourneyInstance;
+use crate::customer::orders::Order;
+use crate::customer::overrides::Override;
+use crate::customer::plans::LedgerEntry;
+use crate::decision::Decision;
+use playbook::base::consent::ConsentRecord;
+use playbook::base::question::DecisionRequest;
+use playbook::base::response::{ResponseBy, ResponseKind};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::base::word::Word;
+use playbook::outcomes::CountedEvent;
+
+impl Outcome {
+    /// Tells what happened. A turn that tells something is saved.
+    pub(crate) fn tell(&mut self, fact: Fact) {
+        self.changed = true;
+        self.facts.push(fact);
+    }
+}
+
+pub(crate) fn of_decision(decision: &Decision, question: &DecisionRequest) -> Fact {
+    let offers = decision.items.iter().map(|item| {
+        FactFields::new()
+            .with("offer", &item.offer)
+            .with("propensity", item.propensity)
+            .with("shown_probability", item.shown_probability)
+            .with_some("price", item.price)
+    });
+    let experiment = decision.experiment.as_ref();
+    let body = FactFields::new()
+        .with("channel", &decision.channel)
+        .with("direction", decision.direction.word())
+        .with_some("placement", question.placement.as_ref())
+        .with_some("purpose", question.purpose.as_ref())
+        .with("playbook", &decision.playbook)
+        .with("arm", decision.arm.word())
+        .with("basis", decision.basis.word())
+        .with_some("experiment", experiment.map(|one| &one.experiment))
+        .with_some("experiment_arm", experiment.map(|one| &one.arm))
+        .with_some("withheld_offer", decision.ghost.as_ref())
+        .with("offers", offers.collect::<Vec<_>>())
+        .with("withheld", decision.withheld.iter().map(|one| Name::clone(&one.code)).collect::<Vec<_>>());
+    let first = decision.items.first().and_then(|item| item.contact_id.as_ref());
+    let personal = FactFields::new()
+        .with("decision_id", &decision.decision_id)
+        .with_some("contact_id", first)
+        .with_some("request_id", question.request_id.as_ref())
+        .with_some("line", decision.line.as_ref());
+    Fact { kind: FactKind::Decision, at: decision.at, body, personal }
+}
+
+/// A contact that has come to a state: `reserved`, or the word of a receipt.
+pub(crate) fn of_contact(contact: &Contact, state: Word, at: Timestamp) -> Fact {
+    let body = FactFields::new()
+        .with("state", state)
+        .with("offer", &contact.offer)
+        .with("kind", &contact.kind)
+        .with("channel", &contact.channel)
+        .with("purpose", &contact.purpose)
+        .with("direction", contact.direction.word());
+    let personal = FactFields::new()
+        .with("contact_id", &contact.id)
+        .with_some("decision_id", Some(&contact.decision_id))
+        .with_some("line", contact.line.as_ref());
+    Fact { kind: FactKind::Contact, at, body, personal }
+}
+
+/// What was heard of an offer. Receipts of a message are the contact's; `code` says why a yes had no effect.
+pub(crate) fn of_response(
+    response: &Response,
+    offer: &Name,
+    contact: Option<&Contact>,
+    at: Timestamp,
+    code: Option<Word>,
+) -> Fact {
+    let is_answer =
+        matches!(response.kind, ResponseKind::Accepted | ResponseKind::Rejected | ResponseKind::Ignored);
+    if let Some(contact) = contact.filter(|_| !is_answer) {
+        return of_contact(contact, response.kind.word(), at);
+    }
+    let by = match response.by {
+        ResponseBy::Customer => "customer",
+        ResponseBy::Agent => "agent",
+    };
+    let body = FactFields::new()
+        .with("response", response.kind.word())
+        .with("offer", offer)
+        .with_some("channel", contact.map(|contact| &contact.channel))
+        .with("by", by)
+        .with("applied", code.is_none())
+        .with_some("code", code);
+    let decision_id = contact.map(|contact| &contact.decision_id).or(response.decision_id.as_ref());
+    let personal = FactFields::new()
+        .with_some("decision_id", decision_id)
+        .with_some("contact_id", contact.map(|contact| &contact.id))
+        .with_some("response_id", response.response_id.as_ref())
+        .with_some("reason", response.reason.as_ref());
+    Fact { kind: FactKind::Response, at, body, personal }
+}
+
+pub(crate) fn of_consent(record: &ConsentRecord) -> Fact {
+    let body = FactFields::new()
+        .with("purpose", &record.purpose)
+        .with("channel", &record.channel)
+        .with("state", record.state.word())
+        .with_some("expires_at", record.expires_at);
+    let personal = FactFields::new()
+        .with_some("basis", record.basis.as_ref())
+        .with_some("source", record.source.as_ref())
+        .with_some("text_version", record.text_version.as_ref());
+    Fact { kind: FactKind::Consent, at: record.at, body, personal }
+}
+
+/// What became of a way through a journey.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum JourneyEvent<'a> {
+    /// It came to the step at which it stands; the first one is its entry.
+    Step,
+    Goal(&'a Name),
+    End(&'a Name),
+}
+
+pub(crate) fn of_journey(instance: &JourneyInstance, event: JourneyEvent<'_>, at: Timestamp) -> Fact {
+    let (what, goal, reason) = match event {
+        JourneyEvent::Step if instance.step_count <= 1 => ("entered", None, None),
+        JourneyEvent::Step => ("step", None, None),
+        JourneyEvent::Goal(goal) => ("goal", Some(goal), None),
+        JourneyEvent::End(reason) => ("ended", None, Some(reason)),
+    };
+    let body = FactFields::new()
+        .with("journey", &instance.journey)
+        .with("event", what)
+        .with("step", &instance.step)
+        .with_some("goal", goal)
+        .with_some("reason", reason);
+    let personal = FactFields::new().with_some("key", instance.key.as_ref());
+    Fact { kind: FactKind::Journey, at, body, personal }
+}
+
+pub(crate) fn of_override(one: &Override) -> Fact {
+    let body = FactFields::new()
+        .with("offer", &one.offer)
+        .with("action", one.action.word())
+        .with("expires_at", one.expires_at);
+    let personal = FactFields::new().with("reason", &one.reason).with("by", &one.by);
+    Fact { kind: FactKind::Override, at: one.at, body, personal }
+}
+
+pub(crate) fn of_override_removed(offer: &str, at: Timestamp) -> Fact {
+    let body = FactFields::new().with("offer", offer).with("action", "remove");
+    Fact { kind: FactKind::Override, at, body, personal: FactFields::new() }
+}
+
+pub(crate) fn of_plan(entry: &LedgerEntry) -> Fact {
+    let (body, personal) = match entry {
+        LedgerEntry::Issued(issued) => {
+            let terms = &issued.terms;
+            let body = FactFields::new()
+                .with("event", "issued")
+                .with("plan", &terms.plan)
+                .with("offer", &terms.offer)
+                .with("price", terms.price())
+                .with("currency", &terms.currency);
+            let personal = FactFields::new().with("instance", &terms.instance);
+            (body, personal.with_some("line", terms.line.as_ref()))
+        }
+        LedgerEntry::Cancelled(cancelled) => {
+            let personal = FactFields::new().with("instance", &cancelled.instance);
+            let body = FactFields::new().with("event", "cancelled");
+            (body, personal.with_some("reason", cancelled.reason.as_ref()))
+        }
+    };
+    Fact { kind: FactKind::Plan, at: entry.at(), body, personal }
+}
+
+/// An event that counts, and for how much.
+pub(crate) fn of_outcome(rule: &CountedEvent, amount: Option<f64>, event: &Event, at: Timestamp) -> Fact {
+    let body =
+        FactFields::new().with("outcome", &rule.id).with("event", &*event.kind).with_some("amount", amount);
+    let personal = FactFields::new().with("event_id", &*event.id).with("event_source", &*event.source);
+    Fact { kind: FactKind::Outcome, at, body, personal }
+}
+
+/// An order as it was after a change.
+pub(crate) fn of_order(order: &Order) -> Fact {
+    let body = FactFields::new()
+        .with("state", order.state.word())
+        .with("order", &order.order)
+        .with("channel", &order.channel)
+        .with_some("offer", order.offer.as_ref())
+        .with_some("journey", order.journey.as_ref().map(|way| &way.journey));
+    let personal = FactFields::new()
+        .with("order_id", &order.key)
+        .with_some("decision_id", order.decision_id.as_ref())
+        .with_some("line", order.line.as_ref())
+        .with_some("code", order.code.as_ref())
+        .with_some("reason", order.reason.as_ref());
+    Fact { kind: FactKind::Order, at: order.changed_at, body, personal }
+}

@@ -1,0 +1,144 @@
+//! Steps by which ids are added to a customer and taken away, and customers are merged and parted.
+//!
+//! Each step is one turn of one entry and harmless when repeated. Leaves out their order (`actors::serving::identity`).
+
+mod merge;
+mod retire;
+
+use crate::command::Reply;
+use crate::command::outcome::{Outcome, Turn};
+use crate::customer::Customer;
+use crate::customer::identity::{ALIASES_MAX, ListedAlias};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::{Elsewhere, IdentityReply, IdentityStep, Link, LinkState, Pointer, Via};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+
+impl Customer {
+    /// Why the customer does not answer somebody who named it by an alias.
+    pub(super) fn turned_away(&self, via: Option<&Via>) -> Option<Elsewhere> {
+        let via = via?;
+        let unknown = !self.identity.admits(via);
+        self.identity.leaves(&self.id, via).or(unknown.then_some(Elsewhere::NotMine))
+    }
+
+    pub(super) fn on_identity(&mut self, step: &IdentityStep, turn: Turn<'_>) -> Outcome {
+        match step {
+            IdentityStep::NoteAlias { alias, line } => self.note_alias(alias, line.as_ref(), turn.now),
+            IdentityStep::ConfirmAlias(via) => self.confirm_alias(via),
+            IdentityStep::RetireAlias { alias, given_on_at: None } => self.retire_alias(alias),
+            IdentityStep::RetireAlias { alias, given_on_at: Some(at) } => self.retire_id(alias, *at, turn),
+            IdentityStep::ForgetAlias(via) => self.forget_alias(via),
+            IdentityStep::Who if turn.before.is_empty() => said(IdentityReply::NotListed),
+            IdentityStep::OpenMerge { merge_id, from } => self.open_merge(merge_id, from, turn),
+            IdentityStep::Absorb { proof, kept } => self.absorb(*proof, kept, turn),
+            IdentityStep::SealMerge { proof } => self.seal_merge(*proof),
+            IdentityStep::CallOff { proof } => self.call_off(*proof),
+            IdentityStep::FindMerge { merge_id } => self.find_merge(merge_id),
+            IdentityStep::Release { proof } => self.release(*proof),
+            IdentityStep::CloseMerge { proof } => self.close_merge(*proof),
+            // Steps of entries that point here: one that does not any more has nothing left to do.
+            IdentityStep::Who
+            | IdentityStep::EndAlias(_)
+            | IdentityStep::Join { .. }
+            | IdentityStep::Thaw { .. }
+            | IdentityStep::Restore { .. } => said(IdentityReply::Done),
+            IdentityStep::BecomeAlias(_) | IdentityStep::Freeze(_) | IdentityStep::EraseWithout { .. } => {
+                Outcome::refused("not_a_step_of_a_customer", "this step is the entry's")
+            }
+        }
+    }
+
+    /// Why the customer can't be erased yet; `None` when it can. From the first time on no id is added.
+    pub(super) fn on_erase(&mut self, gone: &[u64]) -> Option<Outcome> {
+        if let Some(unfinished) = self.identity.unfinished(&self.id) {
+            return Some(Outcome::unchanged(Reply::Elsewhere(unfinished)));
+        }
+        let links = self.identity.links(&self.id);
+        let left: Vec<Link> = links.filter(|link| !gone.contains(&link.pointer.proof)).collect();
+        if left.is_empty() {
+            return None;
+        }
+        let begun = self.identity.erasing;
+        self.identity.erasing = true;
+        for listed in &mut self.identity.aliases {
+            listed.state = LinkState::Ending;
+        }
+        Some(Outcome { changed: !begun, ..said(IdentityReply::Linked(left)) })
+    }
+
+    /// Listed again, an alias keeps its number, unless it was about to end.
+    fn note_alias(&mut self, alias: &CustomerId, line: Option<&Name>, now: Timestamp) -> Outcome {
+        if alias.as_str() == self.id() {
+            return Outcome::refused("alias_is_the_customer", "an id needs no alias of itself");
+        }
+        if self.identity.erasing {
+            return Outcome::refused(
+                "erasure_begun",
+                "this customer is being erased; finish that first (DELETE)",
+            );
+        }
+        if self.has_taken_in(alias) {
+            return Outcome::refused("alias_is_merged", "this id is the customer's already, by a merge");
+        }
+        let names = self.id.clone();
+        if let Some(listed) = self.identity.get_mut(alias) {
+            let changed = listed.line.as_ref() != line;
+            listed.line = line.cloned();
+            if listed.state != LinkState::Ending {
+                let noted = said(IdentityReply::Noted(listed.link().pointer));
+                return Outcome { changed, ..noted };
+            }
+        } else if self.identity.aliases.len() >= ALIASES_MAX {
+            let detail = format!("a customer has at most {ALIASES_MAX} aliases; remove one first");
+            return Outcome::refused("too_many_aliases", detail);
+        }
+        let proof = self.identity.next_proof(now);
+        let pointer = Pointer { customer: names, line: line.cloned(), proof };
+        let state = LinkState::Pending;
+        let link = Link { alias: alias.clone(), pointer, since: now, state, merged: false };
+        let listed = ListedAlias::new(&link, None);
+        let noted = IdentityReply::Noted(listed.link().pointer);
+        self.identity.aliases.retain(|other| other.alias != *alias);
+        self.identity.aliases.push(listed);
+        Outcome { changed: true, ..said(noted) }
+    }
+
+    fn confirm_alias(&mut self, via: &Via) -> Outcome {
+        match self.identity.aliases.iter_mut().find(|listed| listed.is(via)) {
+            Some(listed) if listed.state == LinkState::Ending => said(IdentityReply::NotListed),
+            Some(listed) => {
+                let changed = listed.state != LinkState::Active;
+                listed.state = LinkState::Active;
+                Outcome { changed, ..said(IdentityReply::Done) }
+            }
+            None => said(IdentityReply::NotListed),
+        }
+    }
+
+    fn has_taken_in(&self, alias: &CustomerId) -> bool {
+        self.identity.links(&self.id).any(|link| link.merged && link.alias == *alias)
+    }
+
+    fn retire_alias(&mut self, alias: &CustomerId) -> Outcome {
+        if self.has_taken_in(alias) {
+            return Outcome::refused("alias_is_merged", "this id was merged in; undo the merge (unmerge)");
+        }
+        let Some(listed) = self.identity.get_mut(alias) else { return said(IdentityReply::NotListed) };
+        let changed = listed.state != LinkState::Ending;
+        listed.state = LinkState::Ending;
+        Outcome { changed, ..said(IdentityReply::Noted(listed.link().pointer)) }
+    }
+
+    fn forget_alias(&mut self, via: &Via) -> Outcome {
+        let before = self.identity.aliases.len();
+        self.identity.aliases.retain(|listed| !listed.is(via));
+        let changed = self.identity.aliases.len() != before;
+        let changed = changed || self.forget_merged(&via.alias, via.proof);
+        Outcome { changed, ..said(IdentityReply::Done) }
+    }
+}
+
+pub(crate) fn said(reply: IdentityReply) -> Outcome {
+    Outcome::unchanged(Reply::Identity(reply))
+}

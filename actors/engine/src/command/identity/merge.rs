@@ -1,0 +1,231 @@
+//! A survivor's part in merges: it begins them, takes the other's state over, and gives it up again.
+//!
+//! The survivor's record decides. A state is taken over only while its merge is open under the number it was begun
+//! with, and the other goes on alone only after the merge was called off or released here; so however often and however
+//! late a step is repeated, a state is taken over once and never while its customer goes on.
+
+use crate::command::identity::said;
+use crate::command::outcome::{Outcome, Turn};
+use crate::command::{Command, Reply};
+use crate::customer::Customer;
+use crate::customer::identity::ListedAlias;
+use crate::customer::merges::{MERGES_MAX, Merge, MergeStage};
+use crate::customer::union::TakenOver;
+use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::{IdentityReply, MergeRef, ReleasedState, Via};
+use playbook::base::unreadable::Unreadable;
+use playbook::base::value::Name;
+use std::sync::Arc;
+
+/// Links of a customer at most, those that came with others included.
+const LINKS_MAX: usize = 256;
+/// How deep merges may lie in each other: each is one more hop for a call.
+const DEPTH_MAX: u32 = 8;
+
+impl Customer {
+    pub(super) fn open_merge(&mut self, merge_id: &Name, from: &CustomerId, turn: Turn<'_>) -> Outcome {
+        if let Some(merge) = self.identity.merges.iter().find(|merge| merge.merge_id == *merge_id) {
+            // Once the two are one, every id of the one that was taken in leads here.
+            let is_same = merge.from == *from || merge.stage == MergeStage::Joined && *from == self.id;
+            if !is_same {
+                return Outcome::refused(
+                    "merge_id_taken",
+                    "this merge_id names another merge; send a new one",
+                );
+            }
+            return said(IdentityReply::Merge(merge.named(&self.id), merge.unfinished()));
+        }
+        if self.identity.undone.contains(merge_id) {
+            return Outcome::refused(
+                "merge_undone",
+                "this merge was undone; to merge the two again send a new merge_id",
+            );
+        }
+        if *from == self.id {
+            return Outcome::refused("same_customer", "both ids are the same customer already");
+        }
+        if turn.before.is_empty() {
+            return Outcome::refused("unknown_customer", "nothing is known of the customer to merge into");
+        }
+        if self.identity.erasing {
+            return Outcome::refused(
+                "erasure_begun",
+                "this customer is being erased; finish that first (DELETE)",
+            );
+        }
+        if self.identity.merges.len() >= MERGES_MAX {
+            let detail = format!("a customer takes in at most {MERGES_MAX} others");
+            return Outcome::refused("too_many_merges", detail);
+        }
+        let merge = Merge {
+            merge_id: merge_id.clone(),
+            from: from.clone(),
+            proof: self.identity.next_proof(turn.now),
+            since: turn.now,
+            stage: MergeStage::Open,
+            depth: 1,
+            over: TakenOver::default(),
+            lost: Vec::new(),
+        };
+        let opened = IdentityReply::Merge(merge.named(&self.id), merge.unfinished());
+        self.identity.merges.push(merge);
+        Outcome { changed: true, ..said(opened) }
+    }
+
+    pub(super) fn absorb(&mut self, proof: u64, kept: &[u8], turn: Turn<'_>) -> Outcome {
+        let Some(merge) = self.identity.merge(proof) else { return said(IdentityReply::NotListed) };
+        if merge.stage != MergeStage::Open {
+            return said(IdentityReply::Done);
+        }
+        let from = merge.from.clone();
+        let Ok(other) = Customer::decode(&from, kept) else {
+            return Outcome::refused("corrupt", "the state of the customer to be merged can't be read");
+        };
+        let depth = other.identity.depth() + 1;
+        let links = self.identity.links(&self.id).count() + other.identity.links(&from).count();
+        if depth > DEPTH_MAX || links > LINKS_MAX {
+            let detail =
+                format!("together the two would have more than {LINKS_MAX} ids, or merges {DEPTH_MAX} deep");
+            return Outcome::refused("too_many_aliases", detail);
+        }
+        let over = self.unite(&other, &turn.active.playbook, turn.now);
+        let came = other.identity.links(&from).map(|link| ListedAlias::new(&link, Some(proof)));
+        let came: Vec<ListedAlias> = came.collect();
+        self.identity.aliases.extend(came);
+        if let Some(merge) = self.identity.merge_mut(proof) {
+            (merge.stage, merge.over, merge.depth) = (MergeStage::Absorbed, over, depth);
+        }
+        Outcome { changed: true, ..said(IdentityReply::Done) }
+    }
+
+    pub(super) fn seal_merge(&mut self, proof: u64) -> Outcome {
+        let absorbed = self.identity.merge(proof).is_some_and(|merge| merge.stage == MergeStage::Absorbed);
+        if absorbed && let Some(merge) = self.identity.merge_mut(proof) {
+            merge.stage = MergeStage::Joined;
+        }
+        Outcome { changed: absorbed, ..said(IdentityReply::Done) }
+    }
+
+    /// Too late once the state was taken over: then the answer says where the merge stands.
+    pub(super) fn call_off(&mut self, proof: u64) -> Outcome {
+        match self.identity.merge(proof) {
+            None => said(IdentityReply::Done),
+            Some(merge) if merge.stage == MergeStage::Open => {
+                self.identity.merges.retain(|merge| merge.proof != proof);
+                Outcome { changed: true, ..said(IdentityReply::Done) }
+            }
+            Some(merge) => said(IdentityReply::Merge(merge.named(&self.id), merge.unfinished())),
+        }
+    }
+
+    pub(super) fn find_merge(&self, merge_id: &Name) -> Outcome {
+        match self.identity.merges.iter().find(|merge| merge.merge_id == *merge_id) {
+            Some(merge) => said(IdentityReply::Merge(merge.named(&self.id), merge.unfinished())),
+            None if self.identity.undone.contains(merge_id) => said(IdentityReply::Done),
+            None => said(IdentityReply::NotListed),
+        }
+    }
+
+    /// Repeated, it gives the same back, with what protects as of now.
+    pub(super) fn release(&mut self, proof: u64) -> Outcome {
+        let Some(merge) = self.identity.merge(proof).cloned() else { return said(IdentityReply::NotListed) };
+        let changed = match merge.stage {
+            MergeStage::Open | MergeStage::Absorbed => return said(IdentityReply::NotListed),
+            MergeStage::Released => false,
+            MergeStage::Joined => {
+                let mut merges = std::mem::take(&mut self.identity.merges);
+                let mut stacked: Vec<&mut TakenOver> = merges
+                    .iter_mut()
+                    .filter(|other| other.proof != proof)
+                    .map(|other| &mut other.over)
+                    .collect();
+                let lost = self.give_up(&merge.over, &mut stacked);
+                self.identity.merges = merges;
+                if let Some(merge) = self.identity.merge_mut(proof) {
+                    (merge.stage, merge.lost) = (MergeStage::Released, lost);
+                }
+                true
+            }
+        };
+        let came = self.identity.aliases.iter().filter(|listed| listed.came_with == Some(proof));
+        let released = ReleasedState {
+            survivor: Arc::from(self.encode()),
+            links: came.map(|listed| listed.proof).collect(),
+            lost: self.identity.merge(proof).map(|merge| merge.lost.clone()).unwrap_or_default(),
+        };
+        Outcome { changed, ..said(IdentityReply::Released(released)) }
+    }
+
+    pub(super) fn close_merge(&mut self, proof: u64) -> Outcome {
+        let released = self.identity.merge(proof).filter(|merge| merge.stage == MergeStage::Released);
+        let Some(merge_id) = released.map(|merge| merge.merge_id.clone()) else {
+            return said(IdentityReply::Done);
+        };
+        let identity = &mut *self.identity;
+        identity.merges.retain(|merge| merge.proof != proof);
+        identity.aliases.retain(|listed| listed.came_with != Some(proof));
+        identity.undone.push(merge_id);
+        let surplus = identity.undone.len().saturating_sub(MERGES_MAX);
+        identity.undone.drain(..surplus);
+        Outcome { changed: true, ..said(IdentityReply::Done) }
+    }
+
+    /// Follows a command that names the customer by an id that it took in. Consents given by that id go with it when the two
+    /// part.
+    pub(crate) fn apply_for(&mut self, via: &Via, command: &Command, turn: Turn<'_>) -> Outcome {
+        let before = match command {
+            Command::PutConsents(_) | Command::HearText(_) => Some(self.consents.history().to_vec()),
+            _ => None,
+        };
+        let outcome = self.apply(command, turn);
+        let is_new_grant = |record: &&ConsentRecord| {
+            record.state == ConsentState::Granted
+                && before.as_ref().is_some_and(|before| !before.contains(record))
+        };
+        let grants: Vec<ConsentRecord> =
+            self.consents.history().iter().filter(is_new_grant).cloned().collect();
+        if outcome.changed
+            && !grants.is_empty()
+            && let Some(merge) = self.identity.merge_mut(via.proof)
+        {
+            merge.over.note_grants(grants);
+        }
+        outcome
+    }
+
+    /// The one that was taken in, as it goes on alone.
+    ///
+    /// # Errors
+    /// [`Unreadable`] when the survivor's state is damaged.
+    pub(crate) fn restored(&mut self, proof: u64, released: &ReleasedState) -> Result<(), Unreadable> {
+        let survivor = Customer::decode(&self.id, &released.survivor)?;
+        let grants = survivor.identity.merge(proof).map(|merge| merge.over.grants()).unwrap_or_default();
+        if self.identity.merges.is_empty() {
+            self.leave(&survivor, grants, &released.lost);
+        } else {
+            // With somebody taken in itself, nobody knows which of the two gave a consent since: it has to be asked again.
+            self.leave(&survivor, &[], &released.lost);
+            let since: Vec<ConsentRecord> =
+                grants.iter().filter(|grant| self.consents.is_news(grant)).cloned().collect();
+            self.consents.give_back(&since);
+        }
+        self.identity.aliases.retain(|listed| released.links.contains(&listed.proof));
+        Ok(())
+    }
+
+    /// Why the customer can't be taken in now.
+    pub(crate) fn not_to_freeze(&self, merge: &MergeRef) -> Option<Outcome> {
+        if let Some(unfinished) = self.identity.unfinished(&self.id) {
+            return Some(Outcome::unchanged(Reply::Elsewhere(unfinished)));
+        }
+        if self.identity.erasing {
+            return Some(Outcome::refused(
+                "erasure_begun",
+                "this customer is being erased; finish that first (DELETE)",
+            ));
+        }
+        (merge.into == self.id)
+            .then(|| Outcome::refused("same_customer", "both ids are the same customer already"))
+    }
+}

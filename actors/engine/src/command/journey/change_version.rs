@@ -1,0 +1,63 @@
+//! Leading a customer out of an older version of a journey, because somebody asked for it.
+//!
+//! A playbook can lead people out by itself (`migrate` of a journey). This is for what its author did not foresee: the same, asked
+//! for customer by customer. Whoever is led to a step arrives there: what it waits for begins anew.
+
+use crate::command::Reply;
+use crate::command::outcome::{Outcome, Turn};
+use crate::customer::Customer;
+use playbook::base::value::Name;
+use playbook::journeys::StepTarget;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The word for a journey's end.
+const END: &str = "end";
+
+impl Customer {
+    /// Moves the customer from the named steps of other versions to the given steps of the version in force.
+    pub(crate) fn on_journey_move(&mut self, wanted: &JourneyMove, turn: Turn<'_>) -> Outcome {
+        let Some(newer) = turn.active.playbook.journeys.get(&wanted.journey).map(Arc::clone) else {
+            let detail = format!("the playbook in force has no journey {}", wanted.journey);
+            return Outcome::refused("unknown_journey", detail);
+        };
+        let mut targets: BTreeMap<&Name, StepTarget> = BTreeMap::new();
+        for (from, to) in &wanted.steps {
+            let place = newer.steps.iter().position(|step| step.id == *to);
+            if place.is_none() && **to != *END {
+                let detail =
+                    format!("journey {} has no step {to}; name one of its steps, or end", wanted.journey);
+                return Outcome::refused("unknown_step", detail);
+            }
+            targets.insert(from, place);
+        }
+        let mut outcome = Outcome::unchanged(Reply::Woken { next_at: None });
+        let mut moved = 0;
+        let mut place = 0;
+        for _ in 0..self.journeys.under_way().count() {
+            let Some(instance) = self.journeys.under_way().nth(place) else { break };
+            let is_older = instance.journey == newer.id && instance.version != newer.version;
+            match targets.get(&instance.step).filter(|_| is_older) {
+                Some(target) => {
+                    self.switch_journey_version(place, &newer, *target, turn, &mut outcome);
+                    moved += 1;
+                }
+                None => place += 1,
+            }
+        }
+        if moved > 0 {
+            self.advance_journeys(turn, &mut outcome);
+        }
+        outcome.reply = Reply::JourneyMoved { moved };
+        outcome
+    }
+}
+
+/// Where those go on who are in an older version of a journey.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct JourneyMove {
+    /// Its id.
+    pub journey: Name,
+    /// From step to step of the version in force, or to `end`. Who stands at another step stays where it is.
+    pub steps: BTreeMap<Name, Name>,
+}

@@ -1,0 +1,140 @@
+//! Who enters a journey: with an event, or when a tag changes that the journey listens to.
+//!
+//! Only journeys that listen to the event or the tag are asked. Of several of one group the one that is expected to be worth
+//! most is entered; of a group that the customer is in already, none. An event that is history by now lets nobody in; tags that it
+//! changed may, for they say how things are today.
+
+use crate::command::event::AppliedEvent;
+use crate::command::journey::steps::JourneyFacts;
+use crate::command::outcome::{Outcome, Turn};
+use crate::customer::Customer;
+use crate::customer::journey::{INSTANCES_MAX, JourneyInstance, MissedJourney};
+use playbook::base::value::{Name, Value};
+use playbook::journeys::Reentry;
+use playbook::{Journey, Scalar};
+use std::sync::Arc;
+
+/// Rounds of steps that set tags that let others in: more is a mistake between journeys.
+const ROUNDS_MAX: usize = 8;
+/// A key of an entry at most, bytes; of a longer one its hash stands.
+const KEY_BYTES_MAX: usize = 64;
+
+impl Customer {
+    /// After an event: goes on where it was waited for, and enters what it lets in.
+    pub(crate) fn journeys_hear(
+        &mut self,
+        kind: &str,
+        heard: &AppliedEvent<'_>,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let listening = turn.active.playbook.journeys.on_event(kind);
+        let journeys: Vec<&Arc<Journey>> =
+            listening.filter(|journey| !journey.entry.is_history(heard.at, turn.now)).collect();
+        if journeys.is_empty() && self.stirred.is_still() && self.journeys.is_idle() {
+            return;
+        }
+        // Their rules read what time alone has moved, too.
+        self.refresh(&turn.active.playbook, turn.now);
+        let event = EventAtHand { kind, data: heard.data, at: heard.at };
+        self.go_on_with(&event, turn, outcome);
+        self.enter_some(&journeys, Some(&event), turn, outcome);
+        self.advance_journeys(turn, outcome);
+    }
+
+    /// After tags or products changed: goes on where that was waited for, and enters what it lets in.
+    pub(crate) fn advance_journeys(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        for _ in 0..ROUNDS_MAX {
+            if self.stirred.is_still() {
+                return;
+            }
+            let stirred = std::mem::take(&mut self.stirred);
+            self.go_on_when_true(turn, outcome);
+            let journeys = turn.active.playbook.journeys.on_change(&stirred.tags, stirred.products);
+            self.enter_some(&journeys, None, turn, outcome);
+        }
+        self.stirred = crate::customer::journey::ChangedTags::default();
+    }
+
+    fn enter_some(
+        &mut self,
+        journeys: &[&Arc<Journey>],
+        event: Option<&EventAtHand<'_>>,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let mut open: Vec<(&Arc<Journey>, Option<Name>, f64)> = Vec::new();
+        for journey in journeys {
+            let facts = JourneyFacts::of(self, journey, event, turn);
+            let holds = journey.entry.when.as_ref().is_none_or(|when| when.holds(&facts) == Some(true));
+            let Some(key) =
+                key_of(journey, &facts).filter(|key| holds && self.may_enter(journey, key.as_ref(), turn))
+            else {
+                continue;
+            };
+            let worth = journey.worth.as_ref().and_then(|worth| worth.value(&facts)).unwrap_or(0.0);
+            match open.iter_mut().find(|(other, ..)| journey.group.is_some() && other.group == journey.group)
+            {
+                Some(other) if worth > other.2 => *other = (journey, key, worth),
+                Some(_) => {}
+                None => open.push((journey, key, worth)),
+            }
+        }
+        for (journey, key, _) in open {
+            if self.journeys.under_way.len() >= INSTANCES_MAX {
+                let journey = Name::clone(&journey.id);
+                self.journeys.turned_away = Some(MissedJourney { journey, at: turn.now });
+                outcome.changed = true;
+                outcome.turned_away += 1;
+                continue;
+            }
+            let mut instance = JourneyInstance::new(journey, key, turn.now);
+            if let Some(event) = event {
+                instance.remember_event(journey, event.data);
+            }
+            self.begin(instance, journey, turn, outcome);
+        }
+    }
+
+    fn may_enter(&self, journey: &Journey, key: Option<&Name>, turn: Turn<'_>) -> bool {
+        let journeys = &self.journeys;
+        let is_in = journeys.under_way.iter().any(|one| {
+            (one.journey == journey.id && one.key.as_ref() == key)
+                || (one.group.is_some() && one.group == journey.group)
+        });
+        let last = journeys.last_entry(&journey.id, key);
+        !is_in
+            && journey.lets_in(self.id())
+            && last.is_none_or(|last| match journey.entry.reentry {
+                Reentry::Never | Reentry::PerKey(_) => false,
+                Reentry::After { ms } => turn.now.since_ms(last) >= ms,
+                Reentry::Per(unit) => {
+                    let calendar = self.calendar(&turn.active.playbook, turn.now);
+                    calendar.period(unit, last) < calendar.period(unit, turn.now)
+                }
+            })
+    }
+}
+
+/// An event, while journeys look at it.
+pub(crate) struct EventAtHand<'a> {
+    pub kind: &'a str,
+    pub data: &'a Value,
+    pub at: playbook::base::timestamp::Timestamp,
+}
+
+/// What tells this way from others; `None`: it has to have a key and the event has none.
+pub(super) fn key_of(journey: &Journey, facts: &JourneyFacts<'_>) -> Option<Option<Name>> {
+    let Reentry::PerKey(key) = &journey.entry.reentry else { return Some(None) };
+    let text = match key.scalar(facts)? {
+        Scalar::Text(text) | Scalar::Word(text) => text.to_owned(),
+        Scalar::Int(int) => int.to_string(),
+        Scalar::Number(number) => number.to_string(),
+        Scalar::Bool(bool) => bool.to_string(),
+        Scalar::Time(at) => at.to_string(),
+    };
+    Some(Some(match text.len() <= KEY_BYTES_MAX {
+        true => text.as_str().into(),
+        false => format!("#{:032x}", xxhash_rust::xxh3::xxh3_128(text.as_bytes())).into(),
+    }))
+}

@@ -1,0 +1,182 @@
+//! A step that sends: writes its message for this customer, and hands it to the outbox.
+//!
+//! The way is that of the customer's version of the journey, the words are those of the playbook in force: a mended text reaches
+//! everybody who has not been told yet.
+
+use super::steps::JourneyFacts;
+use crate::command::outcome::{Outcome, Turn};
+use crate::command::send_and_retry::MessageToSend;
+use crate::customer::Customer;
+use crate::customer::journey::JourneyInstance;
+use crate::customer::outbox::UnsentMessage;
+use crate::customer::outbox::drafts::WritingStep;
+use crate::decision::reason::{CONTACTS_FULL, NO_TEXT};
+use crate::decision::voice::Voice;
+use crate::decision::wording::{GapPolicy, UntoldText, event_words, fill_all, tag_words};
+use playbook::Journey;
+use playbook::base::value::{Name, Value};
+use playbook::base::word::Word;
+use playbook::channels::PREFERRED;
+use playbook::journeys::{Action, MessageStep, ORDER_CODE};
+
+/// What became of a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MessageOutcome {
+    /// It waits to be sent.
+    Yes,
+    /// A cap leaves no room, or too many contacts are still needed.
+    Capped,
+    /// It may not, or can't, be sent.
+    No,
+}
+
+/// Why a step writes nothing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Unwritten {
+    /// Nobody knows the step any more.
+    Forgotten,
+    /// Its text can't be told.
+    Untold(UntoldText),
+    /// What it was to be told for is over: this rule does not hold.
+    Pointless(String),
+}
+
+impl Unwritten {
+    /// The code under which it stands among what was not sent.
+    pub fn code(&self) -> Word {
+        match self {
+            Unwritten::Forgotten | Unwritten::Untold(_) => NO_TEXT,
+            Unwritten::Pointless(_) => "not_applicable",
+        }
+    }
+
+    /// For people.
+    pub fn detail(&self) -> String {
+        match self {
+            Unwritten::Forgotten => "the playbook has its step no longer".into(),
+            Unwritten::Untold(why) => why.detail(),
+            Unwritten::Pointless(rule) => format!("it is sent only while {rule}"),
+        }
+    }
+}
+
+impl Customer {
+    /// The contact's id follows from the way and how many steps it has taken, so a step that is taken again after a crash is the
+    /// same contact.
+    pub(super) fn send(
+        &mut self,
+        instance: &JourneyInstance,
+        step: &MessageStep,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> MessageOutcome {
+        let writer = WritingStep {
+            version: Name::clone(&instance.version),
+            step: Name::clone(&instance.step),
+            event: instance.event.clone(),
+        };
+        let content = match self.text_of_step(&instance.journey, &writer, &step.purpose, turn) {
+            Ok(content) => content,
+            Err(Unwritten::Pointless(_)) => return MessageOutcome::No,
+            Err(untold) => {
+                self.note_untold(step, &untold, turn);
+                return MessageOutcome::No;
+            }
+        };
+        let message = MessageToSend {
+            key: message_key(instance, instance.step_count),
+            channel: step.channel.clone(),
+            purpose: Name::clone(&step.purpose),
+            content,
+            about: Name::clone(&instance.journey),
+        };
+        match self.write_message(&message, Some(&writer), turn) {
+            Ok(sent) => {
+                outcome.absorb(sent);
+                MessageOutcome::Yes
+            }
+            Err(objection) if matches!(objection.code, "cap" | CONTACTS_FULL) => MessageOutcome::Capped,
+            Err(_) => MessageOutcome::No,
+        }
+    }
+
+    /// What a step says now, in words for this customer. A journey that serves tells what it knows, whatever its message is for.
+    ///
+    /// # Errors
+    /// Why it says nothing.
+    pub(crate) fn text_of_step(
+        &self,
+        journey: &Name,
+        writer: &WritingStep,
+        purpose: &Name,
+        turn: Turn<'_>,
+    ) -> Result<Value, Unwritten> {
+        let Some((journey, message)) = writing_step(journey, writer, turn) else {
+            return Err(Unwritten::Forgotten);
+        };
+        let playbook = &turn.active.playbook;
+        let purpose = if journey.is_service() { &journey.purpose } else { purpose };
+        let facts = JourneyFacts::for_purpose(purpose, self, None, turn);
+        if let Some(rule) = message.only_while.as_ref().filter(|rule| rule.holds(&facts) != Some(true)) {
+            return Err(Unwritten::Pointless(rule.public_text().to_owned()));
+        }
+        let voice = Voice::to(&facts, playbook);
+        let word = |name: &str| match name.strip_prefix("event.") {
+            Some(field) => event_words(writer.event_field(field)?, &voice),
+            None if name == ORDER_CODE => event_words(writer.event_field(name)?, &voice),
+            None => tag_words(name, playbook, &facts, &voice),
+        };
+        let told = fill_all(|mut each| message.content.filled(&mut each), GapPolicy::TellNothing, &word);
+        match told.map_err(Unwritten::Untold)? {
+            told if told.is_blank() => Err(Unwritten::Untold(UntoldText::Missing)),
+            told => Ok(told),
+        }
+    }
+
+    /// It takes no slot and stands among what was not sent, for whoever asks why.
+    fn note_untold(&mut self, step: &MessageStep, untold: &Unwritten, turn: Turn<'_>) {
+        let preferred = || self.preferred_channels(&turn.active.playbook).into_iter().next();
+        let channel = step.channel.clone().or_else(preferred).unwrap_or_else(|| PREFERRED.into());
+        self.outbox.give_up(UnsentMessage {
+            contact_id: None,
+            channel,
+            code: untold.code().into(),
+            detail: untold.detail(),
+            at: turn.now,
+            attempts: 0,
+            doubtful: false,
+            letter: None,
+        });
+    }
+
+    /// The journey and the step that sent a message, while the customer is in the journey and remembers the step.
+    #[must_use]
+    pub fn sending_step(&self, contact_id: &str) -> Option<(&Name, &Name)> {
+        self.journeys.under_way().find_map(|way| {
+            let mut steps = way.trail.iter().rev().zip((1..=way.step_count).rev());
+            let ((step, _), _) =
+                steps.find(|(_, count)| self.message_id(&message_key(way, *count)) == *contact_id)?;
+            Some((&way.journey, step))
+        })
+    }
+}
+
+/// The step as the playbook in force has it; one that it has no longer, as in the version that the customer goes by.
+fn writing_step<'a>(
+    journey: &Name,
+    writer: &WritingStep,
+    turn: Turn<'a>,
+) -> Option<(&'a Journey, &'a MessageStep)> {
+    let in_force = turn.active.playbook.journeys.get(journey);
+    let of_version = turn.active.journey(journey, &writer.version);
+    in_force.into_iter().chain(of_version).find_map(|journey| match &journey.step(&writer.step)?.action {
+        Action::Message(message) => Some((&**journey, message)),
+        _ => None,
+    })
+}
+
+/// Tells the messages of a way apart.
+pub(super) fn message_key(way: &JourneyInstance, step_count: u32) -> String {
+    let key = way.key.as_deref().unwrap_or_default();
+    format!("{}\n{key}\n{}\n{step_count}", way.journey, way.entered_at.ms())
+}

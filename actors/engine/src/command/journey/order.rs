@@ -1,0 +1,83 @@
+//! A step that orders: another system does something, and its result says where the journey goes on.
+
+use super::message::message_key;
+use super::steps::NextStep;
+use crate::command::orders::OrderCause;
+use crate::command::outcome::{Outcome, Turn};
+use crate::customer::Customer;
+use crate::customer::journey::JourneyInstance;
+use crate::customer::orders::{JourneyWay, Order, OrderState};
+use playbook::base::timestamp::MINUTE_MS;
+use playbook::base::value::{Name, Value};
+use playbook::journeys::{Action, ORDER_CODE, OrderStep};
+
+impl Customer {
+    /// Orders, and waits for the result. What this very yes has ordered, or what the way still waits for, is not ordered a second time.
+    pub(super) fn arrive_at_order(
+        &mut self,
+        instance: &mut JourneyInstance,
+        step: &OrderStep,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> NextStep {
+        let way = JourneyWay::from(&*instance);
+        let is_of_turn = |order: &Order| outcome.orders.iter().any(|one| one.key == order.key);
+        let is_taken_up = |order: &&Order| match &order.journey {
+            Some(other) => *other == way && order.is_open(),
+            None => is_of_turn(order),
+        };
+        let mut alike = self.orders().all().iter().filter(|order| order.order == step.order);
+        let known = alike.find(is_taken_up).map(|order| Name::clone(&order.key));
+        match known.and_then(|key| self.billing.orders.get_mut(&key)) {
+            Some(order) => order.journey = Some(way),
+            None => {
+                let cause = OrderCause {
+                    key: format!("{}\n{}", self.id(), message_key(instance, instance.step_count)),
+                    offer: None,
+                    decision_id: None,
+                    channel: None,
+                    line: None,
+                    price: None,
+                    journey: Some(way),
+                    event: &instance.event,
+                };
+                outcome.orders.extend(self.make_order(&step.order, cause, turn));
+            }
+        }
+        self.look_at_order(instance, step, turn)
+    }
+
+    /// Orders have come further: journeys that wait for their results go on.
+    pub(crate) fn journeys_hear_of_orders(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        if self.journeys.is_idle() {
+            return;
+        }
+        self.each_under_way(turn, outcome, |customer, instance, _, action| match action {
+            Action::Order(step) => customer.look_at_order(instance, step, turn),
+            _ => NextStep::Stay,
+        });
+        self.advance_journeys(turn, outcome);
+    }
+
+    /// Where the order leads now. An order that nobody knows can't have been done.
+    pub(super) fn look_at_order(
+        &self,
+        instance: &mut JourneyInstance,
+        step: &OrderStep,
+        turn: Turn<'_>,
+    ) -> NextStep {
+        match self.orders().of_journey(&(&*instance).into(), &step.order) {
+            Some(order) if order.is_open() => {
+                instance.due_at = Some(order.ends_by().max(turn.now.plus_ms(MINUTE_MS)));
+                NextStep::Stay
+            }
+            Some(order) if order.state == OrderState::Done => {
+                if let Some(code) = &order.code {
+                    instance.remember(ORDER_CODE, Value::Text(code.to_string()));
+                }
+                NextStep::To(step.then)
+            }
+            _ => step.otherwise.map_or_else(|| NextStep::End("order_failed".into()), NextStep::To),
+        }
+    }
+}

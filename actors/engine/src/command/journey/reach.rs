@@ -1,0 +1,118 @@
+//! A step that offers and sends: we go to the customer with its offer, if arbitration puts it first.
+//!
+//! Nothing is sent past arbitration: the question is an outbound one like any other, and it is taken up only when the step's offer
+//! is its top recommendation. Otherwise nothing happened, and the offer stays a candidate for whoever asks. Leaves out how it is sent
+//! ([`crate::command::send_and_retry`]).
+
+use crate::command::outcome::{Outcome, Turn};
+use crate::command::send_and_retry::PendingQuestion;
+use crate::customer::Customer;
+use crate::decision::holds::marks_of_offer;
+use crate::decision::{Arm, DecisionEffects};
+use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::base::value::Name;
+use playbook::contact_rules::OnQuiet;
+use playbook::journeys::{Action, OfferStep};
+
+/// An offer that did not come first is asked for again after so long, until the step is left: a day changes what is known of
+/// a customer.
+const ASKS_AGAIN_MS: i64 = DAY_MS;
+/// Exploring decisions that may put another offer first before the step asks again later. With a tenth exploring, one customer in
+/// a hundred million waits.
+const DRAWS_MAX: i64 = 8;
+
+impl Customer {
+    /// Sends the offer of every journey step that is due.
+    pub(super) fn send_journey_offers(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        let is_due = |at: &Option<Timestamp>| at.is_some_and(|at| at <= turn.now);
+        for place in 0..self.journeys.under_way().count() {
+            let Some(instance) = self.journeys.under_way().nth(place) else { return };
+            if !is_due(&instance.asks_at) {
+                continue;
+            }
+            let journey = turn.active.journey(&instance.journey, &instance.version).cloned();
+            let step = journey.as_ref().and_then(|journey| journey.step(&instance.step));
+            // The steps are those of the customer's version; whether they send is up to the playbook in force.
+            let in_force = turn.active.playbook.journeys.get(&instance.journey);
+            let sends = in_force.is_some_and(|journey| journey.lets_in(self.id()));
+            let next = match step.map(|step| &step.action) {
+                Some(Action::Offer(_)) if !sends => NextAsk::At(turn.now.plus_ms(ASKS_AGAIN_MS)),
+                Some(Action::Offer(step)) => self.reach(step, turn, outcome),
+                _ => NextAsk::Never,
+            };
+            outcome.changed = true;
+            let instance = &mut self.journeys.under_way[place];
+            match next {
+                NextAsk::Never => instance.asks_at = None,
+                NextAsk::At(at) => instance.asks_at = Some(at),
+                NextAsk::WhenThereIsRoom { goes_on_at } => {
+                    (instance.asks_at, instance.due_at, instance.is_capped) = (None, Some(goes_on_at), true);
+                }
+            }
+        }
+    }
+
+    /// Asks for the best outbound contact now; it is taken up when it is this offer.
+    fn reach(&mut self, step: &OfferStep, turn: Turn<'_>, outcome: &mut Outcome) -> NextAsk {
+        let playbook = &turn.active.playbook;
+        let (Some(channel), Some(offer)) = (&step.send, playbook.offer(&step.offer)) else {
+            return NextAsk::Never;
+        };
+        let question = DecisionRequest {
+            purpose: Some(Name::clone(&offer.purpose)),
+            limit: 1,
+            delivery: Delivery::OutboxNow,
+            ..DecisionRequest::plain(Name::clone(channel), Direction::Outbound)
+        };
+        let later = NextAsk::At(turn.now.plus_ms(ASKS_AGAIN_MS));
+        if self.check_delivery_channel(&question, playbook).is_some() {
+            return later;
+        }
+        let is_first = |decided: &DecisionEffects| {
+            decided.decision.items.first().is_some_and(|first| first.offer == step.offer)
+        };
+        let mut moment = self.moment(turn);
+        let (mut request, mut decided) = self.decide_in_turn(&question, playbook, &moment);
+        for draw in 1..DRAWS_MAX {
+            let was_drawn = decided.decision.arm == Arm::Test && decided.decision.lineage.is_none();
+            if is_first(&decided) || !was_drawn {
+                break;
+            }
+            // Exploring put another one first, which says nothing against this one.
+            moment.decision_id = self.next_decision_id(turn.now.plus_ms(draw));
+            (request, decided) = self.decide_in_turn(&question, playbook, &moment);
+        }
+        if is_first(&decided) {
+            let before = self.encode();
+            let asked = PendingQuestion { question: &question, since: turn.now, give_up_at: None };
+            let sent = self.record_decision(&asked, request, decided, moment, &before, turn);
+            outcome.absorb(sent);
+            return NextAsk::Never;
+        }
+        let marks = marks_of_offer(offer, &request.channel, self);
+        if let Some(hold) = turn.active.holds.against(&marks) {
+            return NextAsk::At(hold.looks_again_at(self.id(), turn.now));
+        }
+        if let Some(capped) = step.capped.filter(|_| self.is_capped(offer, turn)) {
+            return NextAsk::WhenThereIsRoom { goes_on_at: turn.now.plus_ms(capped.after_ms) };
+        }
+        match decided.rest.filter(|rest| rest.on_hit == OnQuiet::Defer) {
+            Some(rest) => NextAsk::At(rest.until),
+            None => later,
+        }
+    }
+}
+
+/// When the step asks again.
+enum NextAsk {
+    /// It has been sent, or can't be.
+    Never,
+    /// Then.
+    At(Timestamp),
+    /// Caps are full: the journey goes where that leads.
+    WhenThereIsRoom {
+        /// When.
+        goes_on_at: Timestamp,
+    },
+}

@@ -1,0 +1,475 @@
+//! What each step does and where it leads.
+//!
+//! A journey goes on from step to step until it comes to one that waits: for a time, an event, a condition, or what the customer
+//! says of an offer. The compiler has seen to it that it always comes to one.
+
+use super::entry::EventAtHand;
+use super::message::MessageOutcome;
+use crate::command::event::AppliedEvent;
+use crate::command::facts::{self, JourneyEvent};
+use crate::command::outcome::{Outcome, Turn};
+use crate::customer::Customer;
+use crate::customer::journey::JourneyInstance;
+use crate::customer::outbox::AwaitedAnswer;
+use crate::customer::tags::TagWrite;
+use crate::decision::Moment;
+use crate::decision::offer_checks::Case;
+use crate::decision::protection::is_service;
+use crate::decision::reason::ExclusionReason;
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{MINUTE_MS, Timestamp};
+use playbook::base::value::{Name, Value};
+use playbook::journeys::{Action, OfferStep, StepTarget};
+use playbook::offer::Offer;
+use playbook::{Facts, Journey, Playbook, Rule, Scalar, TagNumber, TagValue};
+use std::sync::Arc;
+
+/// Steps that one journey takes in one turn at most; the rest a minute later. The compiler finds every round, so nobody gets
+/// there.
+const STEPS_PER_TURN_MAX: usize = 128;
+/// Written beside the tags that steps set.
+const SOURCE: &str = "journey";
+
+/// What the rules of a journey may read.
+pub(crate) struct JourneyFacts<'a> {
+    customer: &'a Customer,
+    playbook: &'a Playbook,
+    event: Option<&'a EventAtHand<'a>>,
+    now: Timestamp,
+    reads_tags: bool,
+}
+
+impl<'a> JourneyFacts<'a> {
+    /// Without consent to profiling every tag is missing, unless the journey serves.
+    pub fn of(
+        customer: &'a Customer,
+        journey: &Journey,
+        event: Option<&'a EventAtHand<'a>>,
+        turn: Turn<'a>,
+    ) -> Self {
+        JourneyFacts::for_purpose(&journey.purpose, customer, event, turn)
+    }
+
+    /// The same for something with a purpose of its own.
+    pub fn for_purpose(
+        purpose: &str,
+        customer: &'a Customer,
+        event: Option<&'a EventAtHand<'a>>,
+        turn: Turn<'a>,
+    ) -> Self {
+        let reads_tags = is_service(purpose) || customer.consents.permits_profiling("any", turn.now);
+        JourneyFacts { customer, playbook: &turn.active.playbook, event, now: turn.now, reads_tags }
+    }
+}
+
+impl Facts for JourneyFacts<'_> {
+    fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
+        if self.reads_tags { self.customer.fresh_tag(tag, self.playbook, self.now) } else { None }
+    }
+
+    fn context(&self, _path: &str) -> Option<Scalar<'_>> {
+        None
+    }
+
+    fn data(&self, path: &str) -> Option<Scalar<'_>> {
+        Scalar::of(self.event?.data.at(path)?)
+    }
+
+    fn event_time(&self) -> Option<Timestamp> {
+        self.event.map(|event| event.at)
+    }
+
+    fn owns(&self, product: &str) -> bool {
+        self.customer.owns(product)
+    }
+
+    fn now(&self) -> Timestamp {
+        self.now
+    }
+}
+
+/// Where a journey goes on.
+pub(super) enum NextStep {
+    /// It stays where it is.
+    Stay,
+    /// There.
+    To(StepTarget),
+    /// It ends for this reason.
+    End(Name),
+}
+
+impl Customer {
+    /// Begins at the first step.
+    pub(super) fn begin(
+        &mut self,
+        mut instance: JourneyInstance,
+        journey: &Arc<Journey>,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        outcome.changed = true;
+        instance.step_count = 0;
+        self.walk(instance, journey, NextStep::To(Some(0)), turn, outcome);
+    }
+
+    /// Something was said of an offer: those that offer it go on.
+    pub(crate) fn journeys_hear_of(
+        &mut self,
+        offer: &str,
+        kind: ResponseKind,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        if !self.journeys.under_way.iter().any(|one| one.offer.as_deref() == Some(offer)) {
+            return;
+        }
+        self.each_under_way(turn, outcome, |_, instance, _, action| match action {
+            Action::Offer(step) if *step.offer == *offer => match kind {
+                ResponseKind::Accepted => NextStep::To(step.accept),
+                ResponseKind::Rejected => NextStep::To(step.reject),
+                ResponseKind::Ignored => after_silence(instance, step),
+                _ => NextStep::Stay,
+            },
+            _ => NextStep::Stay,
+        });
+        self.advance_journeys(turn, outcome);
+    }
+
+    /// What is due by now goes on, whenever it was due.
+    pub(crate) fn journeys_due(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        if self.journeys.next_at().is_none_or(|at| at > turn.now) {
+            return;
+        }
+        self.each_under_way(turn, outcome, |customer, instance, journey, action| {
+            if instance.due_at.is_none_or(|at| at > turn.now) {
+                return NextStep::Stay;
+            }
+            match action {
+                Action::Wait(wait) => customer.look_at_wait(instance, journey, wait, turn),
+                Action::Offer(step) => {
+                    if let Some(later) = step.capped.filter(|_| instance.is_capped) {
+                        return NextStep::To(later.then);
+                    }
+                    if let Some(until) = customer.answer_awaited_until(&step.offer) {
+                        instance.due_at = Some(until);
+                        return NextStep::Stay;
+                    }
+                    after_silence(instance, step)
+                }
+                Action::Order(step) => customer.look_at_order(instance, step, turn),
+                Action::Message(step) if instance.is_capped => {
+                    NextStep::To(step.capped.map_or(step.otherwise, |later| later.then))
+                }
+                // A step that did not come to its end in one turn.
+                Action::Branch(_)
+                | Action::Message(_)
+                | Action::SetTag { .. }
+                | Action::Goal { .. }
+                | Action::Exit { .. } => NextStep::To(None),
+            }
+        });
+        self.advance_journeys(turn, outcome);
+        self.send_journey_offers(turn, outcome);
+    }
+
+    /// Asks each journey under way where it goes on, and goes there. Whoever is in a version that the playbook leads out of is
+    /// led out first; one whose version nobody knows any more has ended.
+    pub(super) fn each_under_way(
+        &mut self,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+        next: impl Fn(&Customer, &mut JourneyInstance, &Journey, &Action) -> NextStep,
+    ) {
+        let mut place = 0;
+        let mut left = self.journeys.under_way.len();
+        while left > 0 {
+            left -= 1;
+            let Some(mut instance) = self.journeys.under_way.get(place).cloned() else { return };
+            let Some(journey) = turn.active.journey(&instance.journey, &instance.version).cloned() else {
+                self.take_out(place, outcome);
+                self.end_journey(instance, "definition_gone".into(), turn, outcome);
+                continue;
+            };
+            if let Some((newer, target)) = way_out(&instance, turn) {
+                self.switch_journey_version(place, &newer, target, turn, outcome);
+                continue;
+            }
+            let step = journey.step(&instance.step);
+            let leads = step.map_or(NextStep::End("definition_gone".into()), |step| {
+                next(self, &mut instance, &journey, &step.action)
+            });
+            match leads {
+                NextStep::Stay => {
+                    if self.journeys.under_way.get(place) != Some(&instance) {
+                        self.journeys.under_way[place] = instance;
+                        outcome.changed = true;
+                    }
+                    place += 1;
+                }
+                leads => {
+                    self.take_out(place, outcome);
+                    self.walk(instance, &journey, leads, turn, outcome);
+                }
+            }
+        }
+    }
+
+    /// Goes on in another version, at the end when it leads there. Who waits there as here has waited since then, and is not sent the
+    /// same offer a second time.
+    pub(super) fn switch_journey_version(
+        &mut self,
+        place: usize,
+        newer: &Arc<Journey>,
+        target: StepTarget,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let Some(mut instance) = self.journeys.under_way.get(place).cloned() else { return };
+        self.take_out(place, outcome);
+        let Some(step) = target.and_then(|ix| newer.steps.get(ix)) else {
+            return self.end_journey(instance, "migrated".into(), turn, outcome);
+        };
+        let former = turn.active.journey(&instance.journey, &instance.version);
+        let former = former.and_then(|journey| journey.step(&instance.step)).map(|step| &step.action);
+        let former = former.filter(|former| is_same_wait(former, &step.action));
+        let (since, asks_at) = (instance.since, instance.asks_at);
+        instance.version = Name::clone(&newer.version);
+        instance.come_to(&step.id, turn.now);
+        outcome.tell(facts::of_journey(&instance, JourneyEvent::Step, turn.now));
+        if former.is_some() {
+            instance.since = since;
+        }
+        let next = self.arrive(&mut instance, newer, &step.action, turn, outcome);
+        let was_sent = matches!(former, Some(Action::Offer(former)) if former.send.is_some());
+        if was_sent && instance.asks_at.is_some() {
+            instance.asks_at = asks_at;
+        }
+        self.walk(instance, newer, next, turn, outcome);
+    }
+
+    fn end_journey(
+        &mut self,
+        instance: JourneyInstance,
+        reason: Name,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        outcome.tell(facts::of_journey(&instance, JourneyEvent::End(&reason), turn.now));
+        self.journeys.end(instance, reason, turn.now);
+    }
+
+    fn take_out(&mut self, place: usize, outcome: &mut Outcome) {
+        let instance = self.journeys.under_way.remove(place);
+        outcome.changed = true;
+        if instance.offer.is_some() {
+            // Another offer may be the top recommendation now.
+            self.changed_for_decisions();
+        }
+    }
+
+    /// Goes on until a step waits or the journey ends.
+    fn walk(
+        &mut self,
+        mut instance: JourneyInstance,
+        journey: &Arc<Journey>,
+        mut next: NextStep,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        for _ in 0..STEPS_PER_TURN_MAX {
+            let target = match next {
+                NextStep::Stay => return self.journeys.under_way.push(instance),
+                NextStep::End(reason) => return self.end_journey(instance, reason, turn, outcome),
+                NextStep::To(target) => target,
+            };
+            let Some(step) = target.and_then(|ix| journey.steps.get(ix)) else {
+                return self.end_journey(instance, "end".into(), turn, outcome);
+            };
+            instance.come_to(&step.id, turn.now);
+            let is_entry = instance.step_count <= 1;
+            let counts = if is_entry { self.count_entry(&instance, turn) } else { Vec::new() };
+            outcome.tell(facts::of_journey(&instance, JourneyEvent::Step, turn.now).counting(counts));
+            next = self.arrive(&mut instance, journey, &step.action, turn, outcome);
+        }
+        instance.due_at = Some(turn.now.plus_ms(MINUTE_MS));
+        self.journeys.under_way.push(instance);
+    }
+
+    /// Does what the step does on arrival.
+    fn arrive(
+        &mut self,
+        instance: &mut JourneyInstance,
+        journey: &Journey,
+        action: &Action,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> NextStep {
+        match action {
+            Action::Wait(wait) => self.look_at_wait(instance, journey, wait, turn),
+            Action::Branch(ways) => {
+                let facts = JourneyFacts::of(self, journey, None, turn);
+                let holds = |when: &Rule| when.holds(&facts) == Some(true);
+                let taken = ways.iter().find(|(when, _)| when.as_ref().is_none_or(holds));
+                NextStep::To(taken.and_then(|(_, then)| *then))
+            }
+            Action::Offer(step) => self.arrive_at_offer(instance, step, turn),
+            Action::Message(step) => match self.send(instance, step, turn, outcome) {
+                MessageOutcome::Yes => NextStep::To(step.then),
+                MessageOutcome::Capped if step.capped.is_some() => {
+                    instance.is_capped = true;
+                    instance.due_at = step.capped.map(|later| turn.now.plus_ms(later.after_ms));
+                    NextStep::Stay
+                }
+                MessageOutcome::Capped | MessageOutcome::No => NextStep::To(step.otherwise),
+            },
+            Action::Order(step) => self.arrive_at_order(instance, step, turn, outcome),
+            Action::SetTag { tags, then } => {
+                for (number, value) in tags {
+                    self.set_by_journey(*number, value.as_ref(), turn);
+                }
+                NextStep::To(*then)
+            }
+            Action::Goal { name, then } => {
+                if !instance.goals.contains(name) {
+                    instance.goals.push(Name::clone(name));
+                    let counts = self.count_goal(&instance.journey, name);
+                    outcome.tell(
+                        facts::of_journey(instance, JourneyEvent::Goal(name), turn.now).counting(counts),
+                    );
+                }
+                NextStep::To(*then)
+            }
+            Action::Exit { reason } => NextStep::End(Name::clone(reason)),
+        }
+    }
+
+    /// Until when the customer may answer the offer, where it was sent and the playbook gives it a time: before that nobody is
+    /// silent, and then the journey hears of it.
+    fn answer_awaited_until(&self, offer: &str) -> Option<Timestamp> {
+        let about = |awaited: &&AwaitedAnswer| {
+            self.contacts.get(&awaited.contact_id).is_some_and(|contact| *contact.offer == *offer)
+        };
+        self.outbox.awaited().iter().filter(about).map(|awaited| awaited.until).next()
+    }
+
+    /// Makes the offer a candidate. One that was refused for good is not offered again: the journey goes its other way.
+    fn arrive_at_offer(
+        &mut self,
+        instance: &mut JourneyInstance,
+        step: &OfferStep,
+        turn: Turn<'_>,
+    ) -> NextStep {
+        let playbook = &turn.active.playbook;
+        let Some(offer) = playbook.offer(&step.offer) else { return NextStep::End("offer_gone".into()) };
+        if self.has_refused(offer, playbook, turn.now) {
+            return NextStep::To(step.reject);
+        }
+        let mut silent_at = instance.since.plus_ms(step.ignore.after_ms);
+        // Who comes from another version may have been silent for longer than this one waits.
+        if silent_at <= turn.now && instance.since < turn.now {
+            match self.answer_awaited_until(&step.offer).filter(|until| *until > turn.now) {
+                Some(until) => silent_at = until,
+                None => return after_silence(instance, step),
+            }
+        }
+        instance.offer = Some(Name::clone(&step.offer));
+        instance.due_at = Some(silent_at);
+        instance.asks_at = step.send.is_some().then_some(turn.now);
+        if let Some(later) = step.capped.filter(|_| self.is_capped(offer, turn)) {
+            instance.is_capped = true;
+            instance.due_at = Some(turn.now.plus_ms(later.after_ms));
+            instance.asks_at = None;
+        }
+        self.changed_for_decisions();
+        NextStep::Stay
+    }
+
+    fn has_refused(&self, offer: &Offer, playbook: &Playbook, now: Timestamp) -> bool {
+        let refused = |channel: &str| {
+            let suppressed = self.refusals.against(offer, playbook, channel, now);
+            suppressed.is_some_and(|suppressed| suppressed.until.is_none())
+        };
+        match channels_of(offer, playbook) {
+            channels if channels.is_empty() => refused(""),
+            channels => channels.iter().all(|channel| refused(channel)),
+        }
+    }
+
+    /// Whether caps leave no room for a contact with the offer in any channel that we may begin in.
+    pub(super) fn is_capped(&self, offer: &Offer, turn: Turn<'_>) -> bool {
+        let playbook = &turn.active.playbook;
+        let moment = Moment { decision_id: String::new(), ..self.moment(turn) };
+        let is_full = |channel: &Name| {
+            let request = outbound(channel);
+            let case = Case::new(self, playbook, &request, &moment);
+            let found = case.find_full_cap_or_quiet_hours(offer);
+            matches!(found, Some(ExclusionReason::Cap(_) | ExclusionReason::ContactsFull))
+        };
+        let may_begin =
+            |channel: &&Name| playbook.channels.get(*channel).is_none_or(|known| !known.inbound_only);
+        let channels = channels_of(offer, playbook);
+        let mut open = channels.iter().filter(may_begin).peekable();
+        open.peek().is_some() && open.all(is_full)
+    }
+
+    /// Sets a tag, or removes it. The stage of the life cycle is one as well, and what a tag says may lead on to another stage.
+    fn set_by_journey(&mut self, number: TagNumber, value: Option<&TagValue>, turn: Turn<'_>) {
+        let playbook = &turn.active.playbook;
+        let Some(tag) = playbook.tags.get(&number).filter(|tag| self.may_use(tag, turn.now)) else { return };
+        let present = self.present(playbook, turn.now);
+        let heard = AppliedEvent { playbook, data: &Value::Null, at: turn.now, present };
+        let is_stage = playbook.life_cycle.as_ref().is_some_and(|cycle| cycle.tag == number);
+        let staged = value.filter(|_| is_stage).and_then(|value| self.set_stage(value, &heard));
+        let written = staged.unwrap_or_else(|| match value {
+            Some(value) => self.write_tag(tag, value.clone(), turn.now, &SOURCE.into(), &heard.present),
+            None => self.unset(tag, turn.now, &heard.present),
+        });
+        if written == TagWrite::Changed {
+            self.note_change(number, playbook);
+            self.move_on(None, &heard);
+        }
+    }
+}
+
+/// Counts the silence; so many times it is followed, then the journey ends.
+fn after_silence(instance: &mut JourneyInstance, step: &OfferStep) -> NextStep {
+    let count = instance.count_ignored();
+    match step.ignore.times_max {
+        Some(times_max) if count > times_max => NextStep::End("ignored".into()),
+        _ => NextStep::To(step.ignore.then),
+    }
+}
+
+/// Whether who comes from one step to the other in a newer version goes on waiting: for whatever, or for the answer to the same offer.
+fn is_same_wait(former: &Action, newer: &Action) -> bool {
+    match (former, newer) {
+        (Action::Wait(_), Action::Wait(_)) => true,
+        (Action::Offer(former), Action::Offer(newer)) => former.offer == newer.offer,
+        _ => false,
+    }
+}
+
+/// Where the playbook in force leads those who stand at this step of another version.
+fn way_out(instance: &JourneyInstance, turn: Turn<'_>) -> Option<(Arc<Journey>, StepTarget)> {
+    let newer = turn.active.playbook.journeys.get(&instance.journey)?;
+    if newer.version == instance.version {
+        return None;
+    }
+    let target = newer.migrate.get(&instance.step)?;
+    Some((Arc::clone(newer), *target))
+}
+
+fn channels_of(offer: &Offer, playbook: &Playbook) -> Vec<Name> {
+    match offer.channels.is_empty() {
+        true => {
+            let speaks = playbook.channels.iter().filter(|(_, channel)| !channel.orders_only);
+            speaks.map(|(name, _)| Name::clone(name)).collect()
+        }
+        false => offer.channels.to_vec(),
+    }
+}
+
+fn outbound(channel: &Name) -> DecisionRequest {
+    DecisionRequest { limit: 1, ..DecisionRequest::plain(Name::clone(channel), Direction::Outbound) }
+}

@@ -1,0 +1,130 @@
+//! What a wait waits for, and where it leads: an event, a condition, a length of time, a date that may move.
+//!
+//! Leaves out what other steps do ([`super::steps`]).
+
+use super::entry::{EventAtHand, key_of};
+use super::steps::{JourneyFacts, NextStep};
+use crate::command::outcome::{Outcome, Turn};
+use crate::customer::Customer;
+use crate::customer::journey::JourneyInstance;
+use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::journeys::{Action, Awaits, Wait};
+use playbook::{Derived, Journey, Rule, Tag, TagNumber, TagValue};
+
+impl Customer {
+    /// An event was heard: those that wait for it go on, unless it is history from before the wait.
+    pub(super) fn go_on_with(&mut self, event: &EventAtHand<'_>, turn: Turn<'_>, outcome: &mut Outcome) {
+        self.each_under_way(turn, outcome, |customer, instance, journey, action| match action {
+            Action::Wait(wait) if instance.key.is_some() && matches!(wait.awaits, Awaits::MomentIn(_)) => {
+                // The tag holds one date: an event with another key speaks of another one.
+                let key = key_of(journey, &JourneyFacts::of(customer, journey, Some(event), turn));
+                match key.is_none_or(|key| key == instance.key) {
+                    true => customer.look_at_wait(instance, journey, wait, turn),
+                    false => NextStep::Stay,
+                }
+            }
+            Action::Wait(Wait { awaits: Awaits::Event { kind, when }, then, .. })
+                if **kind == *event.kind
+                    && (event.at >= instance.since || !journey.entry.is_history(event.at, turn.now)) =>
+            {
+                let facts = JourneyFacts::of(customer, journey, Some(event), turn);
+                let meant = when.as_ref().is_none_or(|when| when.holds(&facts) == Some(true));
+                if !meant {
+                    return NextStep::Stay;
+                }
+                // The words in force may name other fields than the way that the customer goes.
+                let in_force = turn.active.playbook.journeys.get(&journey.id);
+                instance.remember_event(journey, event.data);
+                in_force.into_iter().for_each(|journey| instance.remember_event(journey, event.data));
+                NextStep::To(*then)
+            }
+            _ => NextStep::Stay,
+        });
+    }
+
+    /// Something changed: those whose condition holds now go on, and those that wait for a date follow it.
+    pub(super) fn go_on_when_true(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        self.each_under_way(turn, outcome, |customer, instance, journey, action| match action {
+            Action::Wait(wait) if instance.key.is_none() && matches!(wait.awaits, Awaits::MomentIn(_)) => {
+                customer.look_at_wait(instance, journey, wait, turn)
+            }
+            Action::Wait(Wait { awaits: Awaits::Condition(rule), then, .. }) => {
+                let facts = JourneyFacts::of(customer, journey, None, turn);
+                if rule.holds(&facts) == Some(true) { NextStep::To(*then) } else { NextStep::Stay }
+            }
+            _ => NextStep::Stay,
+        });
+    }
+
+    /// Tags were loaded, which names no key: who waits for a date in a journey with one follows it, where nobody else can be meant.
+    pub(crate) fn follow_loaded_dates(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        if self.stirred.is_still() {
+            return;
+        }
+        self.each_under_way(turn, outcome, |customer, instance, journey, action| {
+            let alike = customer.journeys.under_way().filter(|one| one.journey == instance.journey);
+            match action {
+                Action::Wait(wait) if matches!(wait.awaits, Awaits::MomentIn(_)) && alike.count() == 1 => {
+                    customer.look_at_wait(instance, journey, wait, turn)
+                }
+                _ => NextStep::Stay,
+            }
+        });
+    }
+
+    /// Where a wait leads now, without an event. One that is not over notes when it is to be looked at again.
+    pub(super) fn look_at_wait(
+        &self,
+        instance: &mut JourneyInstance,
+        journey: &Journey,
+        wait: &Wait,
+        turn: Turn<'_>,
+    ) -> NextStep {
+        let timeout = wait.timeout_ms.map(|ms| instance.since.plus_ms(ms));
+        let (ends_at, leads) = match &wait.awaits {
+            Awaits::Length { ms } => (Some(instance.since.plus_ms(*ms)), wait.then),
+            Awaits::Moment(at) => (Some(*at), wait.then),
+            Awaits::MomentIn(tag) => match self.date_in(*tag, instance, turn) {
+                Some(at) => (Some(at), wait.then),
+                None => return NextStep::To(wait.otherwise),
+            },
+            Awaits::Event { .. } => (timeout, wait.otherwise),
+            Awaits::Condition(rule) => {
+                if rule.holds(&JourneyFacts::of(self, journey, None, turn)) == Some(true) {
+                    return NextStep::To(wait.then);
+                }
+                (timeout, wait.otherwise)
+            }
+        };
+        if ends_at.is_some_and(|ends_at| ends_at <= turn.now) {
+            return NextStep::To(leads);
+        }
+        instance.due_at = match &wait.awaits {
+            Awaits::Condition(rule) => looks_at(rule, ends_at, turn),
+            _ => ends_at,
+        };
+        NextStep::Stay
+    }
+
+    /// The date that a tag holds for who waits. One that has become too old to be used meanwhile is still the date; so is one that has
+    /// come for its key, whatever the tag holds for another one by now.
+    fn date_in(&self, tag: TagNumber, instance: &JourneyInstance, turn: Turn<'_>) -> Option<Timestamp> {
+        let known = instance.due_at;
+        if instance.key.is_some() && known.is_some_and(|at| at <= turn.now) {
+            return known;
+        }
+        match self.fresh_tag(tag, &turn.active.playbook, turn.now) {
+            Some(TagValue::Time(at)) => Some(*at),
+            _ => known.filter(|_| self.tags.get(tag).is_some()),
+        }
+    }
+}
+
+/// When a waiting step checks its rule without an event: at its timeout, and daily before that if time alone can make the
+/// rule true.
+fn looks_at(rule: &Rule, timeout: Option<Timestamp>, turn: Turn<'_>) -> Option<Timestamp> {
+    let moves = |tag: &Tag| tag.age_max_ms.is_some() || !matches!(tag.derived, None | Some(Derived::Ledger));
+    let tags = &turn.active.playbook.tags;
+    let time_moves = rule.reads_clock() || rule.reads_tags().any(|tag| tags.get(&tag).is_some_and(moves));
+    timeout.into_iter().chain(time_moves.then(|| turn.now.plus_ms(DAY_MS))).min()
+}

@@ -1,0 +1,120 @@
+//! What a command has at hand besides the customer, and what it did.
+
+use crate::command::Reply;
+use crate::command::send_and_retry::OutboundMessage;
+use crate::command::wake::DueMoves;
+use crate::customer::contact_history::Contact;
+use crate::customer::fact::Fact;
+use crate::customer::orders::Order;
+use crate::customer::plans::LedgerEntry;
+use crate::customer::trace::TraceStep;
+use crate::decision::log::LoggedDecision;
+use crate::decision::totals::{UnitMoves, UnitsLeft};
+use learning::OutcomeChange;
+use learning::active::Active;
+use playbook::TagNumber;
+use playbook::base::command_error::CommandError;
+use playbook::base::timestamp::Timestamp;
+
+/// What a turn has at hand besides the customer and the command.
+#[derive(Clone, Copy, Debug)]
+pub struct Turn<'a> {
+    /// The playbook in force.
+    pub active: &'a Active,
+    /// Now.
+    pub now: Timestamp,
+    /// The customer as encoded before the turn; empty for one never seen.
+    pub before: &'a [u8],
+    /// Totals that have little or nothing left for this turn; of all others there is enough.
+    pub left: &'a [UnitsLeft],
+}
+
+/// What a command did.
+#[derive(Debug)]
+pub struct Outcome {
+    /// The answer; to be given only after what changed is saved.
+    pub reply: Reply,
+    /// Whether the customer has to be saved.
+    pub changed: bool,
+    /// Contacts made or changed.
+    pub contacts: Vec<Contact>,
+    /// The steps of those contacts, as far as some are known; filled in when the command is done.
+    pub traces: Vec<ContactTrace>,
+    /// Decisions taken.
+    pub decisions: Vec<LoggedDecision>,
+    /// What is to be counted as evidence once the turn is saved.
+    pub evidence: Vec<OutcomeChange>,
+    /// Units of totals taken and given back.
+    pub units: UnitMoves,
+    /// What is due at another moment than before; filled in when the command is done.
+    pub due: DueMoves,
+    /// Plans issued and cancelled: for the ledger.
+    pub plans: Vec<LedgerEntry>,
+    /// What leaves for the channels' adapters once the turn is saved.
+    pub dispatches: Vec<OutboundMessage>,
+    /// What others are told of the turn.
+    pub facts: Vec<Fact>,
+    /// Each change of an order to another system, as the order was then: made, taken, done or failed.
+    pub orders: Vec<Order>,
+    /// Journeys that found no room.
+    pub turned_away: usize,
+    /// The tag that refused a value.
+    pub refused_by: Option<TagNumber>,
+}
+
+/// What became of one contact, step by step.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ContactTrace {
+    /// The contact.
+    pub contact_id: String,
+    /// Its steps.
+    pub steps: Vec<TraceStep>,
+}
+
+impl Outcome {
+    pub(crate) fn unchanged(reply: Reply) -> Self {
+        Outcome {
+            reply,
+            changed: false,
+            contacts: Vec::new(),
+            traces: Vec::new(),
+            decisions: Vec::new(),
+            evidence: Vec::new(),
+            units: UnitMoves::default(),
+            due: DueMoves::default(),
+            plans: Vec::new(),
+            dispatches: Vec::new(),
+            facts: Vec::new(),
+            orders: Vec::new(),
+            turned_away: 0,
+            refused_by: None,
+        }
+    }
+
+    pub(crate) fn changed(reply: Reply) -> Self {
+        Outcome { changed: true, ..Outcome::unchanged(reply) }
+    }
+
+    /// Adds what another did in the same turn; the reply stays.
+    pub(crate) fn absorb(&mut self, other: Outcome) {
+        self.changed |= other.changed;
+        for contact in other.contacts {
+            // The row of a contact that was moved on twice holds what it is now.
+            self.contacts.retain(|known| known.id != contact.id);
+            self.contacts.push(contact);
+        }
+        self.decisions.extend(other.decisions);
+        self.evidence.extend(other.evidence);
+        self.units.absorb(other.units);
+        self.plans.extend(other.plans);
+        self.dispatches.extend(other.dispatches);
+        self.facts.extend(other.facts);
+        self.orders.extend(other.orders);
+        self.turned_away += other.turned_away;
+    }
+
+    /// A refusal that changes nothing.
+    pub fn refused(code: &'static str, detail: impl Into<String>) -> Self {
+        Outcome::unchanged(Reply::Refused(CommandError { code, detail: detail.into() }))
+    }
+}

@@ -1,0 +1,138 @@
+//! Plans of a customer: issued by an acceptance, cancelled, shown.
+
+use crate::command::Reply;
+use crate::command::entry::StoredEntry;
+use crate::command::outcome::{Outcome, Turn};
+use crate::command::tags::plausible_time;
+use crate::customer::Customer;
+use crate::customer::contact_history::Contact;
+use crate::customer::plans::{Acceptance, Cancelled, IssuedPlans, LedgerEntry, OfferedPlan};
+use crate::customer::snapshot::Snapshot;
+use crate::decision::Decision;
+use playbook::Playbook;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseBy;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::unreadable::Unreadable;
+use playbook::base::value::Name;
+use std::sync::Arc;
+
+/// A plan to be cancelled.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct PlanCancel {
+    /// The plan, as its terms name it.
+    pub instance: Name,
+    /// From when on; the time of arrival when left out.
+    pub at: Option<Timestamp>,
+    /// Why, as a code or in words.
+    pub reason: Option<Name>,
+    /// Who says so.
+    pub by: ResponseBy,
+}
+
+impl Customer {
+    pub(super) fn on_plans(&self) -> Outcome {
+        let mine = self.plans.issued().iter().filter(|plan| self.answers_for(&plan.holder));
+        let view = IssuedPlans {
+            issued: mine.cloned().collect(),
+            complete_since: self.plans.complete_since(),
+            billing: self.billing.state(),
+        };
+        Outcome::unchanged(Reply::Plans(Box::new(view)))
+    }
+
+    pub(super) fn on_plan_cancelled(&mut self, cancel: &PlanCancel, turn: Turn<'_>) -> Outcome {
+        let at = cancel.at.unwrap_or(turn.now);
+        if let Err(refusal) = plausible_time("at", at, turn.now) {
+            return Outcome::unchanged(Reply::Refused(refusal));
+        }
+        let mine = self.plans.issued().iter().find(|plan| plan.terms.instance == cancel.instance);
+        if !mine.is_some_and(|plan| self.answers_for(&plan.holder)) {
+            let detail = format!("no plan {} was issued to this customer", cancel.instance);
+            return Outcome::refused("unknown_plan", detail);
+        }
+        let (instance, reason) = (Name::clone(&cancel.instance), cancel.reason.clone());
+        let mut plans = (*self.plans).clone();
+        let Some(entry) = plans.cancel(Cancelled { instance, at, reason, by: cancel.by }) else {
+            return Outcome::unchanged(Reply::PlanCancelled { applied: false });
+        };
+        if self.is_billing_behind(&turn.active.playbook) {
+            let detail =
+                "too many instructions about this customer's plans wait for billing; try again later";
+            return Outcome::refused("billing_behind", detail);
+        }
+        *self.plans = plans;
+        let mut outcome =
+            Outcome { plans: vec![entry], ..Outcome::changed(Reply::PlanCancelled { applied: true }) };
+        self.instruct_billing(turn, &mut outcome);
+        outcome
+    }
+
+    /// Remembers the plans that a decision told, so that they can be accepted. What stands as top recommendation or was sent outlasts what
+    /// stood further down in lists.
+    pub(super) fn tell_plans(&mut self, decision: &Decision) {
+        if decision.items.iter().all(|item| item.plan.is_none()) {
+            return;
+        }
+        // The best last: of one list the lowest is the oldest.
+        for item in decision.items.iter().rev() {
+            if let Some(terms) = &item.plan {
+                self.plans.tell(terms, &decision.decision_id, &item.offer);
+            }
+        }
+        let (standing, contacts) = (&self.standing, &self.contacts);
+        let stands = |told: &OfferedPlan| {
+            let heard = standing.told(decision.at).map(|one| &one.first);
+            let mut plans = standing.iter().chain(heard).filter_map(|one| one.plan.as_ref());
+            plans.any(|plan| plan.instance == told.terms.instance)
+        };
+        let was_sent = |told: &OfferedPlan| {
+            let is_ours = |one: &Contact| {
+                one.direction == Direction::Outbound && told.tellings().any(|(_, offer)| *one.offer == *offer)
+            };
+            let mut sent = contacts.about(is_ours).filter(|one| one.progress.holds_slot());
+            sent.any(|one| told.tellings().any(|(decision_id, _)| one.is_of(decision_id)))
+        };
+        self.plans.let_surplus_go(|told| stands(told) || was_sent(told));
+    }
+
+    /// What a word of acceptance does for the plan that the decision told with the offer: nothing for an offer without one.
+    pub(super) fn accept_plan(
+        &mut self,
+        decision_id: &str,
+        offer: &str,
+        (at, by): (Timestamp, ResponseBy),
+        playbook: &Playbook,
+    ) -> (Option<Acceptance>, Option<LedgerEntry>) {
+        let makes_plan = playbook.offer(offer).is_some_and(|offer| offer.price_plan().is_some());
+        if !makes_plan && self.plans.acceptance(decision_id, offer).is_none() {
+            return (None, None);
+        }
+        let mut plans = (*self.plans).clone();
+        let (accepted, entry) = plans.accept(decision_id, offer, &self.id, at, by);
+        if entry.is_some() {
+            if self.is_billing_behind(playbook) {
+                let refused = Acceptance { issued: false, reason: Some("billing_behind"), ..accepted };
+                return (Some(refused), None);
+            }
+            *self.plans = plans;
+        }
+        (Some(accepted), entry)
+    }
+}
+
+/// How many entries the ledger must hold under an id, by what is kept there: a customer, or one that was merged in.
+///
+/// # Errors
+/// [`Unreadable`] when it is damaged or of a newer version.
+pub fn entries_due(id: &CustomerId, kept: &Arc<[u8]>) -> Result<u64, Unreadable> {
+    let kept = Snapshot::check_entry(Arc::clone(kept))?;
+    match StoredEntry::open(id, &kept) {
+        StoredEntry::Customer(customer) => Ok(customer.plans.entered()),
+        StoredEntry::Alias(alias) => match alias.kept_customer() {
+            Some(bytes) => Ok(Customer::decode(id, bytes)?.plans.entered()),
+            None => Ok(0),
+        },
+    }
+}

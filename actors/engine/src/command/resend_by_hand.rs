@@ -1,0 +1,60 @@
+//! A message that was given up is sent anew, when a person says so.
+
+use crate::command::Reply;
+use crate::command::outcome::{Outcome, Turn};
+use crate::command::send_and_retry::{MessageToSend, PendingQuestion};
+use crate::customer::Customer;
+use crate::customer::outbox::OutboundContent;
+use crate::decision::holds::CODE;
+use playbook::base::hold::HoldMarks;
+use playbook::base::question::DecisionRequest;
+use playbook::base::value::Name;
+
+impl Customer {
+    /// Sends anew what was given up: a question is decided again, a message is cleared again. It gets a contact of its own.
+    pub(super) fn resend_message(&mut self, contact_id: &str, turn: Turn<'_>) -> Outcome {
+        let found = self.outbox.unsent().iter().find(|one| one.contact_id.as_deref() == Some(contact_id));
+        let Some(unsent) = found.cloned() else {
+            let detail = format!("nothing was given up under {contact_id}, or it was sent anew already");
+            return Outcome::refused("unknown_message", detail);
+        };
+        if unsent.doubtful {
+            let detail = "it may have been sent, and counts as sent: it is not sent a second time";
+            return Outcome::refused("may_have_been_sent", detail);
+        }
+        let of_channel = HoldMarks::of_channel(&unsent.channel);
+        if let Some(hold) = turn.active.holds.against(&of_channel) {
+            return Outcome::refused(CODE, hold.told());
+        }
+        let letter = unsent.letter.map(|letter| *letter);
+        let sent = match letter {
+            None => return Outcome::refused("unknown_message", "it was given up before contents were kept"),
+            Some(OutboundContent::Answer(question)) => {
+                let question = DecisionRequest { request_id: None, ..question };
+                if let Some(refusal) = self.check_delivery_channel(&question, &turn.active.playbook) {
+                    return Outcome::unchanged(Reply::Refused(refusal));
+                }
+                let before = self.encode();
+                self.decide_and_reserve(
+                    &PendingQuestion { question: &question, since: turn.now, give_up_at: None },
+                    &before,
+                    turn,
+                )
+            }
+            Some(OutboundContent::Message { content, purpose, about }) => {
+                let key = format!("again\n{contact_id}");
+                let channel = Some(Name::clone(&unsent.channel));
+                let message = MessageToSend { key, channel, purpose, about, content };
+                let step = self.outbox.draft(contact_id).and_then(|draft| draft.step.clone());
+                match self.write_message(&message, step.as_ref(), turn) {
+                    Ok(sent) => sent,
+                    Err(objection) => return Outcome::refused(objection.code, objection.detail),
+                }
+            }
+        };
+        self.outbox.take_unsent(contact_id);
+        let contact_id = sent.contacts.first().map(|contact| contact.id.clone());
+        let reply = Reply::SentAnew { contact_id };
+        Outcome { reply, changed: true, ..sent }
+    }
+}

@@ -1,0 +1,462 @@
+//! What a response does: moves the contact on, suppresses what was refused, and ends what stood when it is an answer.
+
+use crate::command::Reply;
+use crate::command::answer_time::{EXPIRED, Presentation, REPEATED};
+use crate::command::evidence::{change, learns_in, silent_at};
+use crate::command::facts;
+use crate::command::orders::OrderReceipt;
+use crate::command::outcome::{Outcome, Turn};
+use crate::command::repeats;
+use crate::command::tags::plausible_time;
+use crate::customer::Customer;
+use crate::customer::contact_history::{Contact, ReceiptEffect, Unit};
+use crate::customer::dedupe::{IdHash, UsedFor};
+use crate::customer::feedback::AgentFeedback;
+use crate::customer::outbox::Outbox;
+use crate::customer::plans::{Acceptance, LedgerEntry};
+use crate::customer::standing::StandingOffer;
+use crate::customer::suppression::{Subject, SuppressionInput};
+use crate::decision::best_hour::local_hour;
+use crate::decision::totals::UnitMoves;
+use learning::audience::Showing;
+use learning::{OutcomeChange, Outcomes};
+use playbook::Playbook;
+use playbook::base::command_error::CommandError;
+use playbook::base::question::Direction;
+use playbook::base::response::{ResponseBy, ResponseKind};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::base::word::Word;
+
+impl Customer {
+    pub(super) fn on_response(&mut self, response: &Response, turn: Turn<'_>) -> Outcome {
+        let playbook = &turn.active.playbook;
+        let at = response.at.unwrap_or(turn.now);
+        if let Err(refusal) = plausible_time("at", at, turn.now) {
+            return Outcome::unchanged(Reply::Refused(refusal));
+        }
+        let target = match self.target(response, playbook) {
+            Ok(target) => target,
+            Err(reply) => return Outcome::unchanged(*reply),
+        };
+        let (by_id, by_content) = identities(response, &target);
+        let said = repeats::response(response, &target);
+        if let (Some(hash), Some(id)) = (by_id, &response.response_id)
+            && self.recent.knows_response(hash)
+            && self.recent.used_for(hash, said) == UsedFor::Other
+        {
+            return repeats::id_taken("response_id", id);
+        }
+        let knows = |hash: &Option<IdHash>| hash.is_some_and(|hash| self.recent.knows_response(hash));
+        if knows(&by_id) || knows(&by_content) {
+            return Outcome::unchanged(Reply::Response(ResponseOutcome {
+                contact_state: self.state_of(&target, turn),
+                code: Some(REPEATED),
+                detail: Some(why_not(REPEATED)),
+                plan: self.accepted_before(response, &target),
+                order: self.ordered_before(response, &target),
+                ..ResponseOutcome::default()
+            }));
+        }
+        if let Some(hash) = by_id {
+            self.recent.hear_response(hash, turn.now);
+            self.recent.note_contents(hash, said, turn.now);
+        }
+        let flaw = self.answer_flaw(response, &target, at, playbook);
+        if let Some(flaw) = flaw.filter(|_| response.kind == ResponseKind::Accepted) {
+            return self.on_void_yes(response, &target, at, flaw, turn);
+        }
+        if let Some(hash) = by_content {
+            self.recent.hear_response(hash, turn.now);
+        }
+        let contact = target.contact.as_ref().and_then(|id| self.contacts.get_mut(id));
+        let before = contact.as_ref().map(|contact| contact.outcomes());
+        let mut units = UnitMoves::default();
+        let (hearing, moved) = match contact {
+            Some(contact) => {
+                let held: Vec<Unit> = contact.units_held().cloned().collect();
+                let hearing = contact.record(response.kind, at);
+                units.given_back.extend(
+                    held.iter().filter(|unit| !contact.units_held().any(|now| now == *unit)).cloned(),
+                );
+                units.owed.extend(contact.units_held().filter(|unit| !held.contains(unit)).cloned());
+                (hearing, Some(contact.clone()))
+            }
+            None => (ReceiptEffect::First, None),
+        };
+        let evidence = self.evidence_of(response, &target, moved.as_ref().zip(before), playbook);
+        let (plan, entered) = self.plan_accepted(response, &target, moved.as_ref(), at, playbook);
+        let is_yes = response.kind == ResponseKind::Accepted && hearing == ReceiptEffect::First;
+        // A plan that was not issued is not carried out either.
+        let is_yes = is_yes && plan.as_ref().is_none_or(|plan| plan.issued);
+        let decision_id = self.decision_answered(response, &target).filter(|_| is_yes).map(str::to_owned);
+        let order = decision_id.as_deref().and_then(|id| self.order_accepted(&target, id, turn));
+        let news = hearing != ReceiptEffect::HeardBefore;
+        let moved = moved.filter(|_| news);
+        // The same word about the same contact counts once, whatever times it comes with.
+        let suppressed = match hearing {
+            ReceiptEffect::First => {
+                let said = SuppressionInput { kind: response.kind, by: response.by, at };
+                self.refusals.record(said, &target.subject, &playbook.suppress)
+            }
+            ReceiptEffect::EarlierThanKnown | ReceiptEffect::HeardBefore => Vec::new(),
+        };
+        let looks =
+            matches!(response.kind, ResponseKind::Seen | ResponseKind::Clicked | ResponseKind::Accepted);
+        if looks
+            && hearing == ReceiptEffect::First
+            && response.by == ResponseBy::Customer
+            && playbook.best_hour.is_some()
+        {
+            let hour = local_hour(at, &self.zone(playbook, turn.now));
+            self.hours.note(hour);
+        }
+        if news && (is_an_answer(response.kind) || !suppressed.is_empty()) {
+            self.changed_for_decisions();
+        }
+        if news {
+            self.note_telling(response, &target, turn);
+        }
+        if news && response.by == ResponseBy::Agent {
+            let offer = Name::clone(&target.subject.offer);
+            let reason = response.reason.as_deref().map(Name::from);
+            self.feedback.note(AgentFeedback { offer, kind: response.kind, reason, at });
+        }
+        let code = if news { flaw } else { Some(REPEATED) };
+        let reply = Reply::Response(ResponseOutcome {
+            applied: code.is_none(),
+            contact_state: self.state_of(&target, turn),
+            suppressed,
+            code,
+            detail: code.map(why_not),
+            plan,
+            order: order.as_ref().map(OrderReceipt::from),
+        });
+        if let Some(contact) = &moved {
+            Outbox::await_answer(&mut self.outbox, &contact.id, contact.silent_at());
+        }
+        let mut outcome = Outcome {
+            contacts: moved.into_iter().collect(),
+            changed: news || by_id.or(by_content).is_some() || entered.is_some(),
+            evidence: evidence.into_iter().collect(),
+            plans: entered.into_iter().collect(),
+            orders: order.into_iter().collect(),
+            units,
+            ..Outcome::unchanged(reply)
+        };
+        self.instruct_billing(turn, &mut outcome);
+        if hearing == ReceiptEffect::First {
+            let offer = &target.subject.offer;
+            let told = facts::of_response(response, offer, outcome.contacts.first(), at, code);
+            let channel = self.channel_of(response, &outcome);
+            let told = if outcome.contacts.is_empty() { told.in_channel(&channel) } else { told };
+            let counts = match code {
+                None => self.count_response(offer, response.kind, (&channel, at), turn),
+                Some(_) => Vec::new(),
+            };
+            outcome.tell(told.counting(counts));
+            self.journeys_hear_of(&target.subject.offer, response.kind, turn, &mut outcome);
+        }
+        outcome
+    }
+
+    /// A yes that was said before, or comes too late, shows that the message arrived, and does nothing else.
+    fn on_void_yes(
+        &mut self,
+        response: &Response,
+        target: &ResponseTarget,
+        at: Timestamp,
+        flaw: Word,
+        turn: Turn<'_>,
+    ) -> Outcome {
+        let contact = target.contact.as_ref();
+        let mut outcome = match contact {
+            Some(id) => {
+                let seen = Response::to_contact(id, ResponseKind::Seen, at);
+                self.on_response(&Response { by: response.by, ..seen }, turn)
+            }
+            None => Outcome::unchanged(Reply::Woken { next_at: None }),
+        };
+        // That it was seen is no news beside the yes.
+        outcome.facts.clear();
+        let late = contact.filter(|_| flaw == EXPIRED).and_then(|id| self.contacts.get_mut(id));
+        if let Some(late) = late
+            && late.note_late_yes()
+        {
+            outcome.tell(facts::of_response(response, &target.subject.offer, Some(late), at, Some(flaw)));
+            outcome.contacts = vec![late.clone()];
+        }
+        let plan = self.accepted_before(response, target);
+        let plan = plan.map(|told| Acceptance { reason: (!told.issued).then_some("too_late"), ..told });
+        outcome.changed |= response.response_id.is_some();
+        outcome.reply = Reply::Response(ResponseOutcome {
+            contact_state: self.state_of(target, turn),
+            code: Some(flaw),
+            detail: Some(why_not(flaw)),
+            plan,
+            order: self.ordered_before(response, target),
+            ..ResponseOutcome::default()
+        });
+        outcome
+    }
+
+    /// A word of acceptance issues the plan that was told with the offer.
+    fn plan_accepted(
+        &mut self,
+        response: &Response,
+        target: &ResponseTarget,
+        contact: Option<&Contact>,
+        at: Timestamp,
+        playbook: &Playbook,
+    ) -> (Option<Acceptance>, Option<LedgerEntry>) {
+        let of_contact = contact.map(|contact| contact.decision_id.as_str());
+        match response.decision_id.as_deref().or(of_contact) {
+            Some(decision_id) if response.kind == ResponseKind::Accepted => {
+                self.accept_plan(decision_id, &target.subject.offer, (at, response.by), playbook)
+            }
+            _ => (None, None),
+        }
+    }
+
+    /// What became of the plan when the same word was heard first.
+    fn accepted_before(&self, response: &Response, target: &ResponseTarget) -> Option<Acceptance> {
+        if response.kind != ResponseKind::Accepted {
+            return None;
+        }
+        self.plans.acceptance(self.decision_answered(response, target)?, &target.subject.offer)
+    }
+
+    /// What became of the order when the same word was heard first.
+    fn ordered_before(&self, response: &Response, target: &ResponseTarget) -> Option<OrderReceipt> {
+        if response.kind != ResponseKind::Accepted {
+            return None;
+        }
+        let decision_id = self.decision_answered(response, target)?;
+        self.orders().of_acceptance(decision_id, &target.subject.offer).map(OrderReceipt::from)
+    }
+
+    /// The decision whose offer the response is about.
+    pub(super) fn decision_answered<'a>(
+        &'a self,
+        response: &'a Response,
+        target: &ResponseTarget,
+    ) -> Option<&'a str> {
+        let of_contact = || Some(self.contacts.get(target.contact.as_ref()?)?.decision_id.as_str());
+        response.decision_id.as_deref().or_else(of_contact)
+    }
+
+    /// What the response adds to the counts: of a contact we began, what it made of it; of a top recommendation shown when the
+    /// customer came to us, what is news.
+    fn evidence_of(
+        &mut self,
+        response: &Response,
+        target: &ResponseTarget,
+        contact: Option<(&Contact, Outcomes)>,
+        playbook: &Playbook,
+    ) -> Option<OutcomeChange> {
+        if let Some((contact, before)) =
+            contact.filter(|(contact, _)| contact.direction == Direction::Outbound)
+        {
+            let outcomes = contact.outcomes().since(before);
+            let learns = learns_in(playbook, &contact.channel);
+            let change = change(&contact.offer, &contact.channel, outcomes).filter(|_| learns)?;
+            let lean = match outcomes.signed()[0] {
+                0 => 0.0,
+                _ => self.lean(&contact.offer, &contact.channel, playbook, contact.reserved_at),
+            };
+            return Some(OutcomeChange { showing: Showing { lean, silent_at: None }, ..change });
+        }
+        let of_contact = contact.map(|(contact, _)| contact.decision_id.as_str());
+        let decision_id = response.decision_id.as_deref().or(of_contact)?;
+        let offer = &target.subject.offer;
+        let tells = matches!(response.kind, ResponseKind::Clicked | ResponseKind::Accepted);
+        if !tells || !self.exposures.knows(offer) {
+            return None;
+        }
+        let shown_at = self.exposures.shown_at(offer, decision_id)?;
+        let (channel, outcomes) = self.exposures.record(offer, decision_id, response.kind)?;
+        let showing = Showing { lean: 0.0, silent_at: silent_at(playbook, offer, &channel, shown_at) };
+        let change = change(offer, &channel, outcomes).filter(|_| learns_in(playbook, &channel))?;
+        Some(OutcomeChange { showing, ..change })
+    }
+
+    /// The contact and the offer that a response is about. A decision is believed when the customer remembers it or its log
+    /// was looked at.
+    fn target(&self, response: &Response, playbook: &Playbook) -> Result<ResponseTarget, Box<Reply>> {
+        let refused = |code, detail: String| Err(Box::new(Reply::Refused(CommandError { code, detail })));
+        let contact = match (&response.contact_id, &response.decision_id) {
+            (Some(id), _) => match self.contacts.get(id) {
+                Some(contact) => Some(contact),
+                None => return refused("unknown_contact", format!("this customer has no contact {id}")),
+            },
+            (None, Some(id)) => self.contacts.of_decision(id, response.offer.as_deref()),
+            (None, None) => {
+                return refused("nothing_named", "name the contact_id or the decision_id".to_owned());
+            }
+        };
+        if let Some(contact) = contact {
+            let named = response.offer.as_deref().unwrap_or(&contact.offer);
+            if *named != *contact.offer {
+                return refused(
+                    "wrong_offer",
+                    format!("contact {} is about {}, not {named}", contact.id, contact.offer),
+                );
+            }
+            if let Some(other) = response.decision_id.as_ref().filter(|id| **id != contact.decision_id) {
+                return refused(
+                    "wrong_decision",
+                    format!("contact {} is of decision {}, not {other}", contact.id, contact.decision_id),
+                );
+            }
+            let subject = Subject::from(contact);
+            return Ok(ResponseTarget { contact: Some(contact.id.clone()), subject });
+        }
+        let decision_id = response.decision_id.as_deref().unwrap_or_default();
+        let of_decision = |standing: &&StandingOffer| standing.decision_id == decision_id;
+        let number_one = self.standing.iter().find(of_decision).map(|standing| &standing.offer);
+        let remembered =
+            number_one.filter(|offer| response.offer.as_deref().is_none_or(|named| *named == ***offer));
+        let offer = match (remembered, &response.shown) {
+            (Some(offer), _) => offer,
+            (None, None) => {
+                let taken_in =
+                    self.identity.links(&self.id).filter(|link| link.merged).map(|link| link.alias);
+                let taken_for = std::iter::once(self.id.clone()).chain(taken_in).collect();
+                return Err(Box::new(Reply::DecisionNotRemembered { taken_for }));
+            }
+            (None, Some(shown)) => match (response.offer.as_deref(), &shown[..]) {
+                (None, [only]) => only,
+                (None, [_, _, ..]) => {
+                    return refused("offer_needed", "name the offer: the decision had several".to_owned());
+                }
+                (named, _) => match shown.iter().find(|offer| Some(&***offer) == named) {
+                    Some(offer) => offer,
+                    None => {
+                        let named = named.unwrap_or("offer at all");
+                        return refused("wrong_offer", format!("decision {decision_id} showed no {named}"));
+                    }
+                },
+            },
+        };
+        // What the playbook has no longer can be answered all the same: the offer may come back, a refusal stays.
+        let subject = playbook.offer(offer).map_or_else(|| Subject::gone(offer), Subject::from);
+        Ok(ResponseTarget { contact: None, subject })
+    }
+
+    /// Where the offer was told or shown; empty: nobody knows.
+    fn channel_of(&self, response: &Response, outcome: &Outcome) -> Name {
+        let of_contact = outcome.contacts.first().map(|contact| Name::clone(&contact.channel));
+        of_contact.or_else(|| Some(self.presentation(response)?.channel)).unwrap_or_default()
+    }
+
+    fn state_of(&self, target: &ResponseTarget, turn: Turn<'_>) -> Option<&'static str> {
+        let id = target.contact.as_ref()?;
+        let contact = self.contacts.get(id)?;
+        Some(contact.state(turn.now))
+    }
+}
+
+/// Whether it says what the customer thinks of the offer, so that another may be the top recommendation now. Receipts tell only how far a
+/// message came; who clicks wants to see the same offer behind the link.
+fn is_an_answer(kind: ResponseKind) -> bool {
+    matches!(kind, ResponseKind::Accepted | ResponseKind::Rejected | ResponseKind::Ignored)
+}
+
+/// What tells a repeated response: its own id, and, where no contact does, what is answered to which offer of which decision.
+/// A receipt with an id goes by the id alone.
+fn identities(response: &Response, target: &ResponseTarget) -> (Option<IdHash>, Option<IdHash>) {
+    let by_id = response.response_id.as_deref().map(IdHash::response);
+    let decision = response.decision_id.as_deref().filter(|_| target.contact.is_none());
+    let by_content = decision.filter(|_| by_id.is_none() || is_an_answer(response.kind)).map(|decision| {
+        let word = match response.by {
+            ResponseBy::Customer => response.kind.word().to_owned(),
+            ResponseBy::Agent => format!("{} by agent", response.kind.word()),
+        };
+        IdHash::nameless_response(decision, &target.subject.offer, &word)
+    });
+    (by_id, by_content)
+}
+
+/// Why a response was not applied, for people.
+fn why_not(code: Word) -> String {
+    let words = match code {
+        EXPIRED => "the time to answer was over",
+        _ => "received before",
+    };
+    words.to_owned()
+}
+
+/// What a response is about.
+pub(super) struct ResponseTarget {
+    /// The contact, where there is one.
+    pub contact: Option<String>,
+    /// The offer.
+    pub subject: Subject,
+}
+
+/// What became of a contact or an offer.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct Response {
+    /// The contact it is about.
+    pub contact_id: Option<String>,
+    /// The decision it is about.
+    pub decision_id: Option<String>,
+    /// The offer it is about; the contact's offer when left out.
+    pub offer: Option<String>,
+    /// What happened.
+    pub kind: ResponseKind,
+    /// When; the time of arrival when the sender gave none.
+    pub at: Option<Timestamp>,
+    /// The same id has one effect.
+    pub response_id: Option<String>,
+    /// Why, in the customer's or agent's words.
+    pub reason: Option<String>,
+    /// Who says so.
+    pub by: ResponseBy,
+    /// The offers that the decision showed, best first, as its log tells; `None`: nobody has looked yet.
+    pub shown: Option<Vec<Name>>,
+    /// When and where it showed them, as its log tells.
+    #[serde(default)]
+    pub presentation: Option<Presentation>,
+}
+
+impl Response {
+    /// What became of a contact, or what its customer says to it, where the node itself found that out.
+    #[must_use]
+    pub fn to_contact(contact_id: &str, kind: ResponseKind, at: Timestamp) -> Response {
+        Response {
+            contact_id: Some(contact_id.to_owned()),
+            decision_id: None,
+            offer: None,
+            kind,
+            at: Some(at),
+            response_id: None,
+            reason: None,
+            by: ResponseBy::Customer,
+            shown: None,
+            presentation: None,
+        }
+    }
+}
+
+/// What a response did.
+#[derive(Clone, Debug, PartialEq, Eq, Default, serde::Serialize, serde::Deserialize)]
+pub struct ResponseOutcome {
+    /// False when it had been heard before, or came too late.
+    pub applied: bool,
+    /// The contact's state afterwards.
+    #[serde(deserialize_with = "playbook::base::word::known_if_any")]
+    pub contact_state: Option<Word>,
+    /// What is suppressed from now on, as `scope:id`.
+    pub suppressed: Vec<String>,
+    /// For a word of acceptance: what became of the plan that was told with the offer.
+    pub plan: Option<Acceptance>,
+    /// Why it was not applied: `expired` or `repeated`.
+    #[serde(default, deserialize_with = "playbook::base::word::known_if_any")]
+    pub code: Option<Word>,
+    /// The same, for people.
+    pub detail: Option<String>,
+    /// For a word of acceptance: the order that it made.
+    #[serde(default)]
+    pub order: Option<OrderReceipt>,
+}

@@ -1,0 +1,469 @@
+//! How a message leaves: from a decision into the outbox, past the clearance, to its channel's adapter, until the adapter
+//! says what became of it or its time is over.
+//!
+//! What leaves is an effect ([`OutboundMessage`]): the shard hands it out after the save. It carries the contact's id as its key, so
+//! that a gateway which hears it twice sends it once. Before every attempt the contact is cleared anew
+//! ([`crate::decision::clearance`]). A contact that meets quiet hours is decided again when they end, never sent blind. One that
+//! somebody holds keeps its slot and looks now and then whether it is released ([`playbook::base::hold`]).
+//! What was to go by whichever channel the customer prefers, and failed in one, goes by the next. Leaves out which message is the
+//! next one ([`super::sending_order`]) and the adapters (the node's).
+
+use crate::command::Reply;
+use crate::command::dispatch_report::shortened;
+use crate::command::facts;
+use crate::command::outcome::{Outcome, Turn};
+use crate::command::respond::Response;
+use crate::customer::Customer;
+use crate::customer::billing::Instruction;
+use crate::customer::contact_history::{Contact, ContactSubject, MESSAGE, Reservation};
+use crate::customer::orders::Order;
+use crate::customer::outbox::drafts::MessageDraft;
+use crate::customer::outbox::{
+    AwaitedAnswer, Deferred, DeliveryState, OutboundContent, UnsentMessage, WaitingMessage,
+};
+use crate::decision::clearance::{Objection, caps_matched, may_send, units_shared};
+use crate::decision::holds::{hold_against, keys_of, marks_of_contact};
+use crate::decision::reason::CONTACTS_FULL;
+use crate::decision::totals::{TakenUnit, UnitsLeft};
+use crate::decision::{Decision, QuietHold};
+use playbook::Adapter;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::hold::HoldMarks;
+use playbook::base::limits::CONTACT_LIVES_MS;
+use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::{Name, Value};
+use playbook::contact_rules::OnQuiet;
+
+/// One attempt to send a contact, to be handed to its channel's adapter once the turn is saved.
+#[derive(Clone, Debug, PartialEq)]
+pub struct OutboundMessage {
+    /// To whom.
+    pub customer: CustomerId,
+    /// The contact: the key under which it is sent, however often.
+    pub contact_id: String,
+    /// Which attempt, from 1.
+    pub attempt: u32,
+    /// By which channel.
+    pub channel: Name,
+    /// What for.
+    pub purpose: Name,
+    /// About what.
+    pub offer: Name,
+    /// To which line; `None`: whichever.
+    pub line: Option<Name>,
+    /// What the channel shows.
+    pub content: Value,
+    /// What an agent can say.
+    pub script: String,
+    /// For billing: the entry of the ledger that it is told.
+    pub instruction: Option<Box<Instruction>>,
+    /// For a system that carries out orders: the order.
+    pub order: Option<Box<Order>>,
+    /// What holds ask of it; `None`: none may stop it.
+    pub marks: Option<HoldMarks>,
+    /// When it was handed out.
+    pub handed_at: Timestamp,
+    /// An attempt that has not begun by then is not to begin: the contact is cleared anew first.
+    pub begin_by: Timestamp,
+    /// It must not be sent at or after this.
+    pub expires_at: Timestamp,
+}
+
+/// A message that no decision chose: a step of a journey.
+#[derive(Clone, Debug, PartialEq)]
+pub struct MessageToSend {
+    /// Makes the contact's id: the same key sends nothing twice.
+    pub key: String,
+    /// By which channel; `None`: the preferred one.
+    pub channel: Option<Name>,
+    /// What for.
+    pub purpose: Name,
+    /// What stands as the contact's offer.
+    pub about: Name,
+    /// What the channel shows.
+    pub content: Value,
+}
+
+impl Customer {
+    /// Puts what a decision chose into the outbox: it leaves at the end of the turn, if its turn has come. Where quiet hours let
+    /// nothing through, the question waits for their end.
+    pub(super) fn put_into_outbox(
+        &mut self,
+        asked: &PendingQuestion<'_>,
+        decision: &Decision,
+        rest: Option<QuietHold>,
+        turn: Turn<'_>,
+    ) {
+        let playbook = &turn.active.playbook;
+        let first = decision.items.first().and_then(|item| Some((item, item.contact_id.clone()?)));
+        let Some((item, contact_id)) = first else {
+            if let Some(rest) = rest.filter(|rest| rest.on_hit == OnQuiet::Defer) {
+                self.defer(asked, rest, turn);
+            }
+            return;
+        };
+        let Some(adapter) = playbook.adapter(&decision.channel) else { return };
+        let Some(contact) = self.contacts.get(&contact_id) else { return };
+        let draft =
+            MessageDraft { contact_id: contact_id.clone(), playbook: Name::clone(&playbook.id), step: None };
+        let message = WaitingMessage {
+            give_up_at: contact.expires_at.min(turn.now.plus_ms(adapter.give_up_after_ms)),
+            contact_id,
+            content: item.content.clone(),
+            script: item.script.clone(),
+            attempts: 0,
+            next_at: turn.now,
+            standing: DeliveryState::NotSent,
+            last_error: None,
+            question: Some(Box::new(asked.question.clone())),
+            others: self.channels_after(&decision.channel, asked.question, playbook),
+        };
+        self.outbox.wait(message);
+        self.outbox.keep_draft(draft);
+    }
+
+    fn defer(&mut self, asked: &PendingQuestion<'_>, rest: QuietHold, turn: Turn<'_>) {
+        let delivery = Delivery::OutboxNow;
+        let question = DecisionRequest { request_id: None, delivery, ..asked.question.clone() };
+        let give_up_at = asked.give_up_at.unwrap_or_else(|| turn.now.plus_ms(rest.expire_ms));
+        if rest.until >= give_up_at || self.outbox.is_full() {
+            return self.give_up_question(
+                &question,
+                "expired",
+                "quiet hours last longer than it may wait",
+                turn,
+            );
+        }
+        self.outbox.defer(Deferred { question, since: asked.since, next_at: rest.until, give_up_at });
+    }
+
+    pub(super) fn give_up_question(
+        &mut self,
+        question: &DecisionRequest,
+        code: &str,
+        why: &str,
+        turn: Turn<'_>,
+    ) {
+        let unsent = UnsentMessage {
+            contact_id: None,
+            channel: Name::clone(&question.channel),
+            code: code.into(),
+            detail: why.to_owned(),
+            at: turn.now,
+            attempts: 0,
+            doubtful: false,
+            letter: Some(Box::new(OutboundContent::Answer(question.clone()))),
+        };
+        self.outbox.give_up(unsent);
+    }
+
+    /// Puts a message that no decision chose into the outbox. The contact takes its slot now; when it rests in quiet hours that defer,
+    /// it leaves when they end, if nothing speaks against it then. Takes units of what customers share, and none of other totals.
+    ///
+    /// # Errors
+    /// What speaks against it; nothing was changed.
+    pub fn send_message(&mut self, message: &MessageToSend, turn: Turn<'_>) -> Result<Outcome, Objection> {
+        let playbook = &turn.active.playbook;
+        let id = self.message_id(&message.key);
+        if self.contacts.get(&id).is_some() {
+            return Ok(Outcome::unchanged(Reply::Woken { next_at: None }));
+        }
+        let channels = match &message.channel {
+            Some(channel) => vec![Name::clone(channel)],
+            None => self.preferred_channels(playbook),
+        };
+        let objection = |code, detail: String| Objection { code, detail, until: None, on_hit: None };
+        if self.outbox.is_full() {
+            return Err(objection("outbox_full", "too many messages wait for this customer already".into()));
+        }
+        self.make_contact_room(turn);
+        if !self.has_contact_room(turn.active) {
+            return Err(objection(
+                CONTACTS_FULL,
+                "too many contacts of this customer are still needed".into(),
+            ));
+        }
+        let mut against = objection("no_adapter", "no channel that it may go by has an adapter".into());
+        let mut held = None;
+        for (place, channel) in channels.iter().enumerate() {
+            let Some(adapter) = playbook.adapter(channel) else { continue };
+            let mut contact = self.contact_for(&id, message, channel, turn);
+            let mut objections = may_send(&contact, self, playbook, turn.now);
+            let taken = units_shared(&contact, self, playbook, turn.now);
+            objections.extend(used_up(&taken, turn.left));
+            contact.units = taken.iter().map(|one| one.unit.clone()).collect();
+            let rests_until = deferred_until(&objections).filter(|until| *until < contact.expires_at);
+            if objections.is_empty() || rests_until.is_some() {
+                let others = channels[place + 1..].to_vec();
+                if let Some(hold) = hold_against(&contact, self, playbook, &turn.active.holds) {
+                    let looks_at = hold.looks_again_at(&id, turn.now).max(rests_until.unwrap_or(turn.now));
+                    held.get_or_insert((contact, adapter, looks_at, others, taken));
+                    continue;
+                }
+                let mut sent = self.let_wait(contact, message, adapter, rests_until, others, turn);
+                sent.units.taken = taken;
+                return Ok(sent);
+            }
+            against = objections.swap_remove(0);
+        }
+        // Another channel would do; where all are held, it waits for the first.
+        let (contact, adapter, looks_at, others, taken) = held.ok_or(against)?;
+        let mut waits = self.let_wait(contact, message, adapter, Some(looks_at), others, turn);
+        waits.units.taken = taken;
+        Ok(waits)
+    }
+
+    /// The contact of a message with this key.
+    pub(super) fn message_id(&self, key: &str) -> String {
+        format!("m-{:032x}", xxhash_rust::xxh3::xxh3_128(format!("{}\n{key}", self.id()).as_bytes()))
+    }
+
+    fn contact_for(&self, id: &str, message: &MessageToSend, channel: &Name, turn: Turn<'_>) -> Contact {
+        let playbook = &turn.active.playbook;
+        let reservation = Reservation {
+            id: id.to_owned(),
+            decision_id: String::new(),
+            channel: Name::clone(channel),
+            line: None,
+            provider: playbook.provider(channel).cloned(),
+            direction: Direction::Outbound,
+            at: turn.now,
+            expires_at: turn.now.plus_ms(CONTACT_LIVES_MS),
+            matched_caps: Vec::new(),
+            units: Vec::new(),
+            answer_within_ms: None,
+        };
+        let about = ContactSubject {
+            offer: Name::clone(&message.about),
+            family: "".into(),
+            group: "".into(),
+            owner: "own".into(),
+            kind: MESSAGE.into(),
+            purpose: Name::clone(&message.purpose),
+        };
+        let mut contact = Contact::reserve(reservation, about);
+        contact.matched_caps = caps_matched(&contact, self, playbook, turn.now);
+        contact
+    }
+
+    fn let_wait(
+        &mut self,
+        contact: Contact,
+        message: &MessageToSend,
+        adapter: &Adapter,
+        rests_until: Option<Timestamp>,
+        others: Vec<Name>,
+        turn: Turn<'_>,
+    ) -> Outcome {
+        self.outbox.wait(WaitingMessage {
+            contact_id: contact.id.clone(),
+            content: message.content.clone(),
+            script: String::new(),
+            attempts: 0,
+            next_at: rests_until.unwrap_or(turn.now),
+            give_up_at: contact.expires_at.min(turn.now.plus_ms(adapter.give_up_after_ms)),
+            standing: DeliveryState::NotSent,
+            last_error: None,
+            question: None,
+            others,
+        });
+        self.contacts.add(contact.clone());
+        let mut outcome = Outcome::changed(Reply::Woken { next_at: None });
+        outcome.tell(facts::of_contact(&contact, "reserved", turn.now));
+        outcome.contacts.push(contact);
+        outcome
+    }
+
+    /// Decides again what has waited for its time, and takes silence for an answer where that time is over. With nothing due it does
+    /// nothing.
+    pub(super) fn settle_due_questions(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+        if self.outbox.next_at().is_none_or(|next| next > turn.now) {
+            return;
+        }
+        outcome.changed = true;
+        for deferred in self.outbox.take_due_questions(turn.now) {
+            self.decide_again(deferred, turn, outcome);
+        }
+        for AwaitedAnswer { contact_id, until } in self.outbox.take_silent(turn.now) {
+            self.record_contact_status(&contact_id, ResponseKind::Ignored, until, turn, outcome);
+        }
+    }
+
+    /// Clears a message once more, and hands it out or gives it up. What this very turn decided is clear.
+    pub(super) fn clear_and_send(&mut self, contact_id: &str, turn: Turn<'_>, outcome: &mut Outcome) {
+        let playbook = &turn.active.playbook;
+        let Some(message) = self.outbox.message(contact_id) else { return };
+        let Some(contact) = self.contacts.get(contact_id) else {
+            self.outbox.take(contact_id);
+            return;
+        };
+        if !matches!(contact.state(turn.now), "reserved" | "expired") {
+            // A receipt came before the adapter's word.
+            self.outbox.take(contact_id);
+            return;
+        }
+        if turn.now >= message.give_up_at {
+            let why = message.last_error.as_deref().unwrap_or("nothing was heard of it");
+            let detail = format!("it was not sent in time; {why}");
+            return self.end_message(contact_id, "expired", detail, turn, outcome);
+        }
+        let is_decided_now =
+            message.question.is_some() && outcome.contacts.iter().any(|one| one.id == *contact_id);
+        let objections =
+            if is_decided_now { Vec::new() } else { may_send(contact, self, playbook, turn.now) };
+        let hold = hold_against(contact, self, playbook, &turn.active.holds);
+        if let Some(hold) = hold.filter(|_| objections.is_empty()) {
+            let looks_at = hold.looks_again_at(contact_id, turn.now);
+            if let Some(message) = self.outbox.message_mut(contact_id) {
+                message.next_at = looks_at.min(message.give_up_at);
+                message.last_error = Some(shortened(&hold.told()));
+            }
+            return;
+        }
+        let Some(first) = objections.first() else {
+            let Some(adapter) = playbook.adapter(&contact.channel) else {
+                let detail = format!("channel {} has no adapter any more", contact.channel);
+                return self.end_message(contact_id, "no_adapter", detail, turn, outcome);
+            };
+            if self.renew_words(contact_id, turn, outcome) {
+                self.send_to_adapter(contact_id, adapter, turn, outcome);
+            }
+            return;
+        };
+        match deferred_until(&objections) {
+            Some(until) => self.defer_for_quiet_hours(contact_id, until, turn, outcome),
+            None => {
+                let (code, detail) = (first.code, first.detail.clone());
+                self.end_message(contact_id, code, detail, turn, outcome);
+            }
+        }
+    }
+
+    /// Quiet hours have come before it left. What was certainly not sent gives its slot back and is decided again; what
+    /// may have been sent waits under its key.
+    fn defer_for_quiet_hours(
+        &mut self,
+        contact_id: &str,
+        until: Timestamp,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let Some(message) = self.outbox.message_mut(contact_id) else { return };
+        if message.question.is_some() && !message.is_doubtful() && until < message.give_up_at {
+            if let Some(deferred) = self.take_question_back(contact_id, until, turn, outcome) {
+                self.outbox.defer(deferred);
+            }
+            return;
+        }
+        message.next_at = until.min(message.give_up_at);
+    }
+
+    /// Gives back the slot of a message that was certainly not sent. What is left is the question that it answered, for then.
+    pub(super) fn take_question_back(
+        &mut self,
+        contact_id: &str,
+        next_at: Timestamp,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> Option<Deferred> {
+        let since = self.contacts.get(contact_id).map_or(turn.now, |contact| contact.reserved_at);
+        let message = self.outbox.take(contact_id)?;
+        self.record_contact_status(contact_id, ResponseKind::Cancelled, turn.now, turn, outcome);
+        let question = *message.question?;
+        Some(Deferred { question, since, next_at, give_up_at: message.give_up_at })
+    }
+
+    pub(super) fn decide_again(&mut self, deferred: Deferred, turn: Turn<'_>, outcome: &mut Outcome) {
+        let Deferred { question, since, give_up_at, .. } = deferred;
+        if turn.now >= give_up_at {
+            return self.give_up_question(&question, "expired", "it waited too long", turn);
+        }
+        if let Some(refusal) = self.check_delivery_channel(&question, &turn.active.playbook) {
+            return self.give_up_question(&question, refusal.code, &refusal.detail, turn);
+        }
+        self.make_contact_room(turn);
+        let before = self.encode();
+        let moment = self.moment(turn);
+        let (request, decided) = self.decide_in_turn(&question, &turn.active.playbook, &moment);
+        if let Some(hold) = decided.decision.held.first().filter(|_| decided.decision.items.is_empty()) {
+            let next_at = hold.looks_again_at(self.id(), turn.now).min(give_up_at);
+            return self.outbox.defer(Deferred { question, since, next_at, give_up_at });
+        }
+        let asked = PendingQuestion { question: &question, since, give_up_at: Some(give_up_at) };
+        outcome.absorb(self.record_decision(&asked, request, decided, moment, &before, turn));
+    }
+
+    fn send_to_adapter(
+        &mut self,
+        contact_id: &str,
+        adapter: &Adapter,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        let Some(contact) = self.contacts.get(contact_id).cloned() else { return };
+        let customer = self.id.clone();
+        let playbook = &turn.active.playbook;
+        let marks = marks_of_contact(&contact, self, playbook);
+        let marks = HoldMarks { customer: keys_of(self, playbook), ..marks };
+        let Some(message) = self.outbox.message_mut(contact_id) else { return };
+        message.hand_out(adapter, turn.now);
+        outcome.changed = true;
+        outcome.dispatches.push(OutboundMessage {
+            customer,
+            contact_id: contact.id,
+            attempt: message.attempts,
+            channel: contact.channel,
+            purpose: contact.purpose,
+            offer: contact.offer,
+            line: contact.line,
+            content: message.content.clone(),
+            script: message.script.clone(),
+            instruction: None,
+            order: None,
+            marks: Some(marks),
+            handed_at: turn.now,
+            begin_by: turn.now.plus_ms(adapter.retry_first_ms - adapter.timeout_ms).min(message.give_up_at),
+            expires_at: contact.expires_at,
+        });
+    }
+
+    /// Moves the contact on as a receipt would.
+    pub(crate) fn record_contact_status(
+        &mut self,
+        contact_id: &str,
+        kind: ResponseKind,
+        at: Timestamp,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) {
+        outcome.absorb(self.on_response(&Response::to_contact(contact_id, kind, at), turn));
+    }
+}
+
+/// A question on its way to an answer.
+pub(crate) struct PendingQuestion<'a> {
+    /// As it was asked.
+    pub question: &'a DecisionRequest,
+    /// When it was first asked.
+    pub since: Timestamp,
+    /// Until when it may wait; `None`: the first quiet hours that delay it set the limit.
+    pub give_up_at: Option<Timestamp>,
+}
+
+/// The cap that others who share something with the customer have filled.
+fn used_up(taken: &[TakenUnit], left: &[UnitsLeft]) -> Option<Objection> {
+    let is_full = |one: &&TakenUnit| left.iter().any(|told| told.units == 0 && told.name == one.unit.name());
+    let full = taken.iter().find(is_full)?;
+    let cap = full.unit.cap.split('/').next().unwrap_or_default();
+    let detail = format!("cap {cap} is used up by those who share something with the customer");
+    Some(Objection { code: "cap", detail, until: full.unit.to, on_hit: None })
+}
+
+/// When everything that speaks against a contact has ended, if that is quiet hours alone and all of them defer.
+fn deferred_until(objections: &[Objection]) -> Option<Timestamp> {
+    let rests = |one: &Objection| one.until.filter(|_| one.on_hit == Some(OnQuiet::Defer));
+    let until: Option<Vec<Timestamp>> = objections.iter().map(rests).collect();
+    until?.into_iter().max()
+}

@@ -1,0 +1,280 @@
+//! Tags from outside: checked as a whole, then written as of their time.
+
+use crate::command::Reply;
+use crate::command::event::AppliedEvent;
+use crate::command::outcome::{Outcome, Turn};
+use crate::customer::Customer;
+use crate::customer::derived_tags::ledger::LedgerStep;
+use crate::customer::derived_tags::{LocalNow, TagInput};
+use crate::customer::tags::TagWrite;
+use playbook::affinity::number;
+use playbook::base::command_error::CommandError;
+use playbook::base::limits::{FUTURE_MAX_MS, PAST_MAX_MS};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::{Name, Value};
+use playbook::base::zones::find_zone;
+use playbook::dictionary::tag_value;
+use playbook::{Derived, Playbook, Tag, TagValue};
+
+impl Customer {
+    pub(super) fn on_patch(&mut self, patch: &TagPatch, turn: Turn<'_>) -> Outcome {
+        let playbook = &turn.active.playbook;
+        let as_of = patch.as_of.unwrap_or(turn.now);
+        if let Err(refusal) = plausible_time("as_of", as_of, turn.now) {
+            return Outcome::unchanged(Reply::Refused(refusal));
+        }
+        let mut refused_by = None;
+        let on_its_ground = |(tag, value)| self.lawful(tag, turn.now).map(|()| (tag, value));
+        let check = |(id, value): &(String, Value)| {
+            let checked = typed(playbook, id, value).and_then(on_its_ground);
+            checked.inspect_err(|_| refused_by = playbook.tag(id).map(|tag| tag.number))
+        };
+        let checked: Result<Vec<_>, CommandError> = patch.set.iter().map(check).collect();
+        let unset: Result<Vec<_>, CommandError> =
+            patch.unset.iter().map(|id| removable(playbook, id)).collect();
+        let (set, unset) = match (checked, unset) {
+            (Ok(set), Ok(unset)) => (set, unset),
+            (Err(refusal), _) | (_, Err(refusal)) => {
+                return Outcome { refused_by, ..Outcome::unchanged(Reply::Refused(refusal)) };
+            }
+        };
+        let source: Name = patch.source.as_str().into();
+        let present = self.present(playbook, turn.now);
+        let mut outcome = PatchOutcome::default();
+        let mut matters = false;
+        let mut refreshed = false;
+        let heard = AppliedEvent { playbook, data: &Value::Null, at: as_of, present };
+        let present = &heard.present;
+        for (tag, value) in set {
+            let staged = if is_stage(playbook, tag) { self.set_stage(&value, &heard) } else { None };
+            match staged.unwrap_or_else(|| self.write_tag(tag, value, as_of, &source, present)) {
+                TagWrite::Changed => {
+                    outcome.changed += 1;
+                    matters |= playbook.read_tags.contains(&tag.number);
+                    self.stir(tag.number, playbook);
+                }
+                TagWrite::Refreshed => {
+                    outcome.kept += 1;
+                    refreshed = true;
+                }
+                TagWrite::Kept => outcome.kept += 1,
+            }
+        }
+        for tag in unset {
+            match self.unset(tag, as_of, present) {
+                TagWrite::Changed => {
+                    outcome.changed += 1;
+                    matters |= playbook.read_tags.contains(&tag.number);
+                    self.stir(tag.number, playbook);
+                }
+                TagWrite::Refreshed => {
+                    outcome.kept += 1;
+                    refreshed = true;
+                }
+                TagWrite::Kept => outcome.kept += 1,
+            }
+        }
+        if outcome.changed > 0 {
+            self.move_on(None, &heard);
+        }
+        if matters {
+            self.changed_for_decisions();
+        }
+        let changed = outcome.changed > 0 || refreshed;
+        let mut outcome = Outcome { changed, ..Outcome::unchanged(Reply::Tags(outcome)) };
+        self.follow_loaded_dates(turn, &mut outcome);
+        self.advance_journeys(turn, &mut outcome);
+        outcome
+    }
+
+    /// Writes a tag as of a time, unless something newer is known of it. A derived tag begins anew with the value.
+    pub(super) fn write_tag(
+        &mut self,
+        tag: &Tag,
+        value: TagValue,
+        as_of: Timestamp,
+        source: &Name,
+        present: &LocalNow,
+    ) -> TagWrite {
+        if self.derivations.marks.outdate(tag.number, as_of) {
+            return TagWrite::Kept;
+        }
+        let Some(derived) = &tag.derived else {
+            let written = self.tags.write(tag.number, value, as_of, source);
+            match (written, tag.counted_on) {
+                (TagWrite::Kept, _) => {}
+                (_, true) => {
+                    self.derivations.marks.begin(tag.number, as_of);
+                }
+                (_, false) if self.derivations.marks.begun_at(tag.number).is_some() => {
+                    self.derivations.marks.settle(tag.number);
+                }
+                (_, false) => {}
+            }
+            return written;
+        };
+        let amount = match value {
+            TagValue::Int(int) => int as f64,
+            TagValue::Number(number) => number,
+            _ => return TagWrite::Kept,
+        };
+        if *derived == Derived::Ledger {
+            let before = self.derivations.newest(tag.number);
+            return match self.update_derived_tag(
+                tag,
+                TagInput::Entry(LedgerStep::Set(amount)),
+                as_of,
+                present,
+            ) {
+                true => TagWrite::Changed,
+                false if self.derivations.newest(tag.number) != before => TagWrite::Refreshed,
+                false => TagWrite::Kept,
+            };
+        }
+        if self.derivations.newest(tag.number).is_some_and(|newest| newest >= as_of) {
+            return TagWrite::Kept;
+        }
+        self.derivations.restart(tag.number, derived, amount, as_of, present);
+        self.refresh_derived(tag, present);
+        TagWrite::Changed
+    }
+
+    /// Removes a tag as of a time. What is newer stays, and what was before comes back no more, however late it is heard.
+    pub(super) fn unset(&mut self, tag: &Tag, at: Timestamp, present: &LocalNow) -> TagWrite {
+        let noted = match &tag.derived {
+            Some(Derived::Ledger) => {
+                let before = self.derivations.newest(tag.number);
+                if self.update_derived_tag(tag, TagInput::Entry(LedgerStep::Unset), at, present) {
+                    return TagWrite::Changed;
+                }
+                self.derivations.newest(tag.number) != before
+            }
+            _ if self.derivations.marks.begun_at(tag.number) >= Some(at) => false,
+            Some(derived) => {
+                let noted = self.derivations.begin(tag.number, derived, at, present);
+                if self.refresh_derived(tag, present) {
+                    return TagWrite::Changed;
+                }
+                noted
+            }
+            None if self.tags.get(tag.number).is_some_and(|entry| entry.as_of > at && !tag.counted_on) => {
+                false
+            }
+            None => {
+                let noted = self.derivations.marks.begin(tag.number, at);
+                if self.tags.remove(tag.number, at) {
+                    return TagWrite::Changed;
+                }
+                noted
+            }
+        };
+        if noted { TagWrite::Refreshed } else { TagWrite::Kept }
+    }
+}
+
+/// Neither so far ahead that clocks can't explain it, nor so old that a unit must have been mistaken. The refusal names
+/// `field`.
+///
+/// # Errors
+/// `time_in_future`, `time_too_old`.
+pub fn plausible_time(field: &str, at: Timestamp, now: Timestamp) -> Result<(), CommandError> {
+    if at.since_ms(now) > FUTURE_MAX_MS {
+        return Err(CommandError {
+            code: "time_in_future",
+            detail: format!("{field} {at} is in the future; send when it happened"),
+        });
+    }
+    if now.since_ms(at) > PAST_MAX_MS {
+        return Err(CommandError {
+            code: "time_too_old",
+            detail: format!("{field} {at} is more than three years ago; check the unit"),
+        });
+    }
+    Ok(())
+}
+
+/// A tag that the playbook has.
+///
+/// # Errors
+/// `unknown_tag`.
+pub fn declared_tag<'a>(playbook: &'a Playbook, id: &str) -> Result<&'a Tag, CommandError> {
+    playbook.tag(id).ok_or_else(|| CommandError {
+        code: "unknown_tag",
+        detail: format!("tag {id} is not declared in the active playbook; declare it under tags"),
+    })
+}
+
+/// The stage of the life cycle is moved, never removed.
+fn is_stage(playbook: &Playbook, tag: &Tag) -> bool {
+    playbook.life_cycle.as_ref().is_some_and(|cycle| cycle.tag == tag.number)
+}
+
+fn removable<'a>(playbook: &'a Playbook, id: &str) -> Result<&'a Tag, CommandError> {
+    let tag = declared_tag(playbook, id)?;
+    if is_stage(playbook, tag) {
+        let detail =
+            format!("tag {id} is the stage of the life cycle and can't be removed; set another stage");
+        return Err(CommandError { code: "derived_tag", detail });
+    }
+    Ok(tag)
+}
+
+fn typed<'a>(playbook: &'a Playbook, id: &str, value: &Value) -> Result<(&'a Tag, TagValue), CommandError> {
+    let tag = declared_tag(playbook, id)?;
+    if let Some(
+        Derived::Distinct { .. } | Derived::Crosses { .. } | Derived::Near { .. } | Derived::Dwell { .. },
+    ) = tag.derived
+    {
+        let detail = format!("tag {id} is made of events and can't be set; unset it, or send the events");
+        return Err(CommandError { code: "derived_tag", detail });
+    }
+    let value = tag_value(&playbook.dictionary, tag, value).map_err(|expected| CommandError {
+        code: "bad_tag_value",
+        detail: format!("tag {id} takes {expected}, not {}", told(value)),
+    })?;
+    if let Some(range) = tag.range().filter(|range| !range.holds(&value)) {
+        let value = number(&value).unwrap_or_default();
+        let detail = format!("tag {id} takes {range}, not {value}");
+        return Err(CommandError { code: "bad_tag_value", detail });
+    }
+    if let TagValue::Text(zone) = &value
+        && playbook.tenant.zone_tag == Some(tag.number)
+        && find_zone(zone).is_none()
+    {
+        // The customer's nights hang on it.
+        let detail = format!("tag {id} takes a time zone such as Europe/Berlin or +01:00, not {zone:?}");
+        return Err(CommandError { code: "bad_tag_value", detail });
+    }
+    Ok((tag, value))
+}
+
+/// A value as an error names it: texts by what they say, if that is short.
+fn told(value: &Value) -> String {
+    match value {
+        Value::Text(text) if text.chars().count() <= 40 => format!("{text:?}"),
+        Value::Text(text) => format!("{} bytes of text", text.len()),
+        other => other.kind().to_owned(),
+    }
+}
+
+/// Tags from outside, as of a time.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct TagPatch {
+    /// Who says so, at most 64 bytes.
+    pub source: String,
+    /// When it was true; the time of arrival when left out.
+    pub as_of: Option<Timestamp>,
+    /// Tags to set by id. An older `as_of` than the tag's own changes nothing.
+    pub set: Vec<(String, Value)>,
+    /// Tags to remove by id.
+    pub unset: Vec<String>,
+}
+
+/// What a tag patch did.
+#[derive(Clone, Debug, PartialEq, Eq, Default, serde::Serialize, serde::Deserialize)]
+pub struct PatchOutcome {
+    /// Tags changed.
+    pub changed: usize,
+    /// Tags left alone because a newer (or the same) value was there.
+    pub kept: usize,
+}

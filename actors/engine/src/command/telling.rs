@@ -1,0 +1,151 @@
+//! When an offer counts as told, and until when it stands then.
+//!
+//! Told is what was handed to a gateway, and what somebody at a desk or a voice menu read out. What was only shown in a list is
+//! not. Leaves out what follows for the next question ([`crate::decision::told`]).
+
+use crate::command::outcome::Turn;
+use crate::command::respond::{Response, ResponseTarget};
+use crate::customer::Customer;
+use crate::customer::standing::{StandingOffer, Telling, ToldOffer};
+use crate::customer::suppression::Subject;
+use playbook::arms::Arm;
+use playbook::base::question::Direction;
+use playbook::base::response::{ResponseBy, ResponseKind};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+
+/// What a response is about, as it was told.
+struct TellingSource {
+    decision_id: String,
+    telling: Telling,
+    was_sent: bool,
+    holds_unit: bool,
+}
+
+impl Customer {
+    /// Notes what a response says of the offer's being told: that it was, that it was not after all, or that it was answered.
+    pub(super) fn note_telling(&mut self, response: &Response, target: &ResponseTarget, turn: Turn<'_>) {
+        use ResponseKind::{
+            Accepted, Cancelled, Clicked, Delivered, Expired, Failed, Ignored, Rejected, Seen, Sent,
+        };
+        let offer = &target.subject.offer;
+        match response.kind {
+            Accepted | Rejected | Ignored => {
+                let answered = self.decision_answered(response, target);
+                let plan = answered.and_then(|decision| self.plans.told_by(decision, offer));
+                let plan = plan.map(|plan| Name::clone(&plan.instance));
+                let is_same_plan = |one: &ToldOffer| {
+                    one.first.plan.as_ref().is_some_and(|told| Some(&told.instance) == plan.as_ref())
+                };
+                let is_answered = |one: &ToldOffer| one.first.offer == *offer || is_same_plan(one);
+                if self.standing.told(turn.now).any(is_answered) {
+                    self.standing.end(is_answered);
+                }
+            }
+            Failed | Expired | Cancelled => {
+                let contact = target.contact.as_ref().and_then(|id| self.contacts.get(id));
+                let gone =
+                    contact.filter(|contact| !contact.holds_slot()).map(|one| Name::clone(&one.channel));
+                if let Some(channel) = gone.filter(|_| self.standing.has_told(offer)) {
+                    self.standing.take_back(offer, &channel);
+                }
+            }
+            Sent | Delivered | Seen | Clicked => {
+                if let Some((told, was_sent)) = self.told_by(response, target, turn) {
+                    self.standing.tell(told, was_sent, turn.now);
+                }
+            }
+        }
+    }
+
+    /// A message may have reached its gateway, though nobody knows: the customer may have it.
+    pub(super) fn note_perhaps_told(&mut self, contact_id: &str, at: Timestamp, turn: Turn<'_>) {
+        let Some(contact) = self.contacts.get(contact_id) else { return };
+        let subject = Subject::from(contact);
+        let target = ResponseTarget { contact: Some(contact_id.to_owned()), subject };
+        self.note_telling(&Response::to_contact(contact_id, ResponseKind::Sent, at), &target, turn);
+    }
+
+    /// The offer as it was told; `None`: it was not, that is known, or it is answered or over.
+    fn told_by(
+        &self,
+        response: &Response,
+        target: &ResponseTarget,
+        turn: Turn<'_>,
+    ) -> Option<(ToldOffer, bool)> {
+        let (offer, playbook) = (&target.subject.offer, &turn.active.playbook);
+        let by = self.telling(response, target, turn)?;
+        let mut known = self.standing.told(turn.now).filter(|one| one.first.offer == *offer);
+        if known.any(|one| one.told_by(&by.telling.channel).is_some_and(|at| at >= by.telling.at)) {
+            return None;
+        }
+        let time = self.time_to_answer(response, target, playbook)?;
+        let plan = self.plans.told_by(&by.decision_id, offer).cloned();
+        let until = plan.as_ref().map_or(time.until, |plan| time.until.min(plan.accept_until));
+        if turn.now >= until || self.has_answered(offer, time.from) {
+            return None;
+        }
+        let instance = |one: &StandingOffer| one.plan.as_ref().map(|plan| Name::clone(&plan.instance));
+        let told_instance = plan.as_ref().map(|plan| Name::clone(&plan.instance));
+        let is_repeated = |one: &&StandingOffer| {
+            one.offer == *offer && one.at <= time.from && instance(one) == told_instance
+        };
+        let first = match self.standing.iter().find(is_repeated) {
+            Some(first) => StandingOffer { expires_at: until, ..first.clone() },
+            None => StandingOffer {
+                decision_id: by.decision_id,
+                offer: Name::clone(offer),
+                at: time.from,
+                expires_at: until,
+                channel: Name::clone(&by.telling.channel),
+                playbook: Name::clone(&playbook.id),
+                asked_purpose: None,
+                moment_mark: 0,
+                arm: Arm::Optimised,
+                shown_probability: 1.0,
+                plan,
+            },
+        };
+        let price = playbook.offer(offer).and_then(|offer| offer.price).filter(|_| first.plan.is_none());
+        let told = ToldOffer { first, tellings: vec![by.telling], price, holds_unit: by.holds_unit };
+        Some((told, by.was_sent))
+    }
+
+    /// Who told it, when and where.
+    fn telling(&self, response: &Response, target: &ResponseTarget, turn: Turn<'_>) -> Option<TellingSource> {
+        let read_out =
+            |channel: &Name| response.kind == ResponseKind::Seen && matches!(&**channel, "desk" | "ivr");
+        let at = response.at.unwrap_or(turn.now).min(turn.now);
+        let Some(contact) = target.contact.as_ref().and_then(|id| self.contacts.get(id)) else {
+            let channel = self.presentation(response)?.channel;
+            let decision_id = response.decision_id.clone()?;
+            return read_out(&channel).then_some(TellingSource {
+                decision_id,
+                telling: Telling { channel, at },
+                was_sent: false,
+                holds_unit: false,
+            });
+        };
+        let was_sent = contact.direction == Direction::Outbound;
+        let is_told = !contact.decision_id.is_empty()
+            && contact.holds_slot()
+            && contact.answer().is_none()
+            && (was_sent || read_out(&contact.channel));
+        is_told.then(|| TellingSource {
+            decision_id: contact.decision_id.clone(),
+            telling: Telling {
+                channel: Name::clone(&contact.channel),
+                at: contact.sent_at.filter(|_| was_sent).unwrap_or(at),
+            },
+            was_sent,
+            holds_unit: contact.units_held().next().is_some(),
+        })
+    }
+
+    /// Whether the customer, or an agent for them, answered the offer after this moment, wherever that was.
+    fn has_answered(&self, offer: &str, after: Timestamp) -> bool {
+        let answers = [ResponseKind::Accepted, ResponseKind::Rejected, ResponseKind::Ignored];
+        let by = [ResponseBy::Customer, ResponseBy::Agent];
+        answers.iter().any(|kind| by.iter().any(|by| self.refusals.heard_after(after, (*kind, *by), offer)))
+    }
+}

@@ -1,0 +1,382 @@
+//! What a customer writes back to a message: STOP ends consent, START gives back what STOP took, YES and NO answer the last offer,
+//! everything is kept as an event.
+//!
+//! What the words mean is the playbook's ([`playbook::replies`]). Leaves out how a gateway brings them.
+
+use crate::command::Reply;
+use crate::command::answer_time::REPEATED;
+use crate::command::event::{Event, EventOutcome};
+use crate::command::outcome::{Outcome, Turn};
+use crate::command::repeats;
+use crate::command::respond::Response;
+use crate::command::tags::plausible_time;
+use crate::customer::Customer;
+use crate::customer::consent::REPLY_SOURCE;
+use crate::customer::contact_history::Contact;
+use crate::customer::dedupe::{IdHash, UsedFor};
+use playbook::base::consent::{ConsentRecord, ConsentState, MARKETING};
+use playbook::base::limits::FUTURE_MAX_MS;
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
+use playbook::base::spelling::is_same_word;
+use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::base::value::{Name, Value};
+use playbook::base::word::Word;
+use playbook::lawful::needs_consent;
+use playbook::replies::Meaning;
+use playbook::{Playbook, TagValue};
+
+/// The event type as which every text is heard, where a playbook declares it.
+pub const REPLY_EVENT: &str = "rapport.reply";
+/// Who sends these events, as far as their identity goes.
+const EVENT_SOURCE: &str = "reply";
+/// STOP is about the last message of its channel that is not older than this: two weeks. A later YES or NO still answers the
+/// last offer: whether it counts is the offer's to say.
+const ANSWERS_FOR_MS: i64 = 14 * DAY_MS;
+
+impl Customer {
+    /// Hears a text. The same id has one effect.
+    pub(super) fn on_text(&mut self, text: &TextReply, turn: Turn<'_>) -> Outcome {
+        let playbook = &turn.active.playbook;
+        let at = text.at.unwrap_or(turn.now);
+        if let Err(refusal) = plausible_time("at", at, turn.now) {
+            return Outcome::unchanged(Reply::Refused(refusal));
+        }
+        let text = &TextReply { channel: playbook.vocabulary.channels.spelt(&text.channel), ..text.clone() };
+        let language = text.language.clone().or_else(|| self.language(playbook));
+        let means = playbook.replies.meaning(&text.text, language.as_deref());
+        let (hash, written) = (IdHash::response(&format!("text\n{}", text.reply_id)), repeats::text(text));
+        let is_known = self.recent.knows_response(hash);
+        let used_for = self.recent.used_for(hash, written);
+        let is_repeated = match (used_for, means) {
+            (UsedFor::Same, _) => true,
+            (UsedFor::Unknown, Meaning::Stop) => self.has_stopped_by(text),
+            (UsedFor::Unknown, _) => true,
+            (UsedFor::Other, _) => false,
+        };
+        if is_known && is_repeated {
+            let heard = TextOutcome {
+                code: Some(REPEATED),
+                detail: Some("received before".to_owned()),
+                ..TextOutcome::nothing(means)
+            };
+            return Outcome::unchanged(Reply::TextHeard(heard));
+        }
+        // A STOP counts whatever its id was used for.
+        if is_known && means != Meaning::Stop {
+            return repeats::id_taken("reply_id", &text.reply_id);
+        }
+        let contact = match &text.contact_id {
+            None => self.answered(text, means, at),
+            Some(id) => match self.contacts.get(id) {
+                Some(contact) => Some(contact.clone()),
+                None => {
+                    return Outcome::refused("unknown_contact", format!("this customer has no contact {id}"));
+                }
+            },
+        };
+        // A refusal counts for everything that it may have meant.
+        let others = match (&text.contact_id, &contact) {
+            (None, Some(contact)) => self.others_meant(text, means, at, contact),
+            _ => Vec::new(),
+        };
+        self.recent.hear_response(hash, turn.now);
+        self.recent.note_contents(hash, written, turn.now);
+        let mut outcome = Outcome::changed(Reply::Woken { next_at: None });
+        let contact_id = contact.as_ref().map(|contact| contact.id.clone());
+        let detail = is_known
+            .then(|| format!("reply_id {} was used before; a STOP counts all the same", text.reply_id));
+        let mut heard = TextOutcome { contact_id, detail, ..TextOutcome::nothing(means) };
+        match means {
+            Meaning::Stop => {
+                let purpose = contact.as_ref().map(|contact| &contact.purpose);
+                for other in others.iter().filter(|other| Some(&other.purpose) != purpose) {
+                    self.stop(text, Some(other), at, turn, &mut heard, &mut outcome);
+                }
+                let stopped_more = heard.applied;
+                self.stop(text, contact.as_ref(), at, turn, &mut heard, &mut outcome);
+                heard.applied |= stopped_more;
+            }
+            Meaning::Start => self.start(text, at, turn, &mut heard, &mut outcome),
+            Meaning::Yes => self.answer_offer(
+                ResponseKind::Accepted,
+                contact.as_ref(),
+                at,
+                turn,
+                &mut heard,
+                &mut outcome,
+            ),
+            Meaning::No => {
+                let kind = ResponseKind::Rejected;
+                self.answer_offer(kind, contact.as_ref(), at, turn, &mut heard, &mut outcome);
+                for other in &others {
+                    let mut also = heard.clone();
+                    self.answer_offer(kind, Some(other), at, turn, &mut also, &mut outcome);
+                    heard = if also.applied { also } else { heard };
+                }
+            }
+            Meaning::Unknown => {
+                heard.detail = Some("it asks for nothing that is known; nothing was answered".into());
+            }
+        }
+        heard.kept = self.keep(text, means, contact.as_ref(), at, turn, &mut outcome);
+        outcome.reply = Reply::TextHeard(heard);
+        outcome
+    }
+
+    /// Whether a text with this id has withdrawn a consent: the record names it.
+    fn has_stopped_by(&self, text: &TextReply) -> bool {
+        let source = format!("{REPLY_SOURCE}{}", text.reply_id);
+        let withdrawn = |record: &&ConsentRecord| record.state == ConsentState::Withdrawn;
+        self.consents.history().iter().filter(withdrawn).any(|record| record.source.as_ref() == Some(&source))
+    }
+
+    /// The last contact of the channel that a text may answer. YES and NO answer an offer. What a gateway has not answered for yet
+    /// may have arrived all the same.
+    fn answered(&self, text: &TextReply, means: Meaning, at: Timestamp) -> Option<Contact> {
+        let found = self.contacts.iter().filter(|contact| self.may_be_meant(contact, text, means, at));
+        // STOP is about what was sent for certain, where there is any.
+        let is_sure = |contact: &Contact| means != Meaning::Stop || contact.sent_at.is_some();
+        found.max_by_key(|contact| (is_sure(contact), self.told_at(contact), &contact.id)).cloned()
+    }
+
+    /// Beside the contact that a text is taken to answer: the last one that was certainly sent, and those that may have come
+    /// after it.
+    fn others_meant(
+        &self,
+        text: &TextReply,
+        means: Meaning,
+        at: Timestamp,
+        answered: &Contact,
+    ) -> Vec<Contact> {
+        let meant = |contact: &&Contact| self.may_be_meant(contact, text, means, at);
+        let all: Vec<&Contact> = self.contacts.iter().filter(meant).collect();
+        let last = all.iter().filter_map(|contact| contact.sent_at).max();
+        let may_be_last = |contact: &&Contact| match contact.sent_at {
+            Some(sent_at) => Some(sent_at) == last,
+            None => last.is_none_or(|last| contact.span().1 >= last),
+        };
+        all.into_iter().filter(may_be_last).filter(|one| one.id != answered.id).cloned().collect()
+    }
+
+    fn may_be_meant(&self, contact: &Contact, text: &TextReply, means: Meaning, at: Timestamp) -> bool {
+        let answers = matches!(means, Meaning::Yes | Meaning::No);
+        let is_said = !answers || !contact.decision_id.is_empty();
+        let same_line = contact.line.is_none() || text.line.is_none() || contact.line == text.line;
+        // Clocks of gateways go a little wrong.
+        let told_at = self.told_at(contact).filter(|told_at| told_at.since_ms(at) <= FUTURE_MAX_MS);
+        let is_fresh = told_at.is_some_and(|told_at| answers || at.since_ms(told_at) <= ANSWERS_FOR_MS);
+        is_same_word(&contact.channel, &text.channel)
+            && contact.direction == Direction::Outbound
+            && contact.holds_slot()
+            && same_line
+            && is_fresh
+            && is_said
+    }
+
+    /// Since when the customer may have it; `None`: certainly not yet.
+    fn told_at(&self, contact: &Contact) -> Option<Timestamp> {
+        let handed_at = || (!self.outbox.holds_back(&contact.id)).then_some(contact.reserved_at);
+        contact.sent_at.or_else(handed_at)
+    }
+
+    /// Withdraws the consent for what the message was for, by its channel. The record says what was written.
+    fn stop(
+        &mut self,
+        text: &TextReply,
+        contact: Option<&Contact>,
+        at: Timestamp,
+        turn: Turn<'_>,
+        heard: &mut TextOutcome,
+        outcome: &mut Outcome,
+    ) {
+        let of_contact = contact.map(|contact| &contact.purpose).filter(|purpose| needs_consent(purpose));
+        // STOP ends marketing where the message needed no consent, or nobody knows which message was meant.
+        let purpose = of_contact.cloned().unwrap_or_else(|| MARKETING.into());
+        let about = contact.map_or_else(String::new, |contact| format!(" in reply to {}", contact.id));
+        let record = ConsentRecord {
+            purpose: Name::clone(&purpose),
+            channel: Name::clone(&text.channel),
+            state: ConsentState::Withdrawn,
+            basis: Some(format!("wrote {:?} by {}{about}", text.text, text.channel)),
+            source: Some(format!("{REPLY_SOURCE}{}", text.reply_id)),
+            text_version: None,
+            at,
+            expires_at: None,
+        };
+        let noted = self.on_consents(&[record], turn);
+        heard.applied = noted.changed;
+        heard.withdrawn = Some((purpose, Name::clone(&text.channel)));
+        outcome.absorb(noted);
+    }
+
+    /// Gives back each consent that a STOP by the same channel took, as it was. Who had given none before has given none now.
+    fn start(
+        &mut self,
+        text: &TextReply,
+        at: Timestamp,
+        turn: Turn<'_>,
+        heard: &mut TextOutcome,
+        outcome: &mut Outcome,
+    ) {
+        let taken = self.consents.taken_by_stop(&text.channel, at);
+        let grant = |before: &ConsentRecord| ConsentRecord {
+            purpose: Name::clone(&before.purpose),
+            channel: Name::clone(&text.channel),
+            state: ConsentState::Granted,
+            basis: Some(format!("wrote {:?} by {}", text.text, text.channel)),
+            source: Some(format!("{REPLY_SOURCE}{}", text.reply_id)),
+            text_version: before.text_version.clone(),
+            at,
+            expires_at: before.expires_at,
+        };
+        let grants: Vec<ConsentRecord> = taken.into_iter().map(grant).collect();
+        if grants.is_empty() {
+            heard.detail = Some("no STOP by this channel took a consent that START could give back".into());
+            return;
+        }
+        let noted = self.on_consents(&grants, turn);
+        match &noted.reply {
+            Reply::Refused(refusal) => heard.detail = Some(refusal.detail.clone()),
+            _ => {
+                heard.applied = noted.changed;
+                let given_back = grants.into_iter().map(|grant| (grant.purpose, grant.channel));
+                heard.given_back = Some(given_back.collect());
+            }
+        }
+        outcome.absorb(noted);
+    }
+
+    fn answer_offer(
+        &mut self,
+        kind: ResponseKind,
+        contact: Option<&Contact>,
+        at: Timestamp,
+        turn: Turn<'_>,
+        heard: &mut TextOutcome,
+        outcome: &mut Outcome,
+    ) {
+        let Some(contact) = contact.filter(|contact| !contact.decision_id.is_empty()) else {
+            heard.code = Some("no_offer");
+            heard.detail = Some("no offer was sent by this channel that this could answer".into());
+            return;
+        };
+        let mut answered = self.on_response(&Response::to_contact(&contact.id, kind, at), turn);
+        match std::mem::replace(&mut answered.reply, Reply::Woken { next_at: None }) {
+            Reply::Response(told) => {
+                (heard.applied, heard.code, heard.detail) = (told.applied, told.code, told.detail);
+            }
+            Reply::Refused(refusal) => {
+                (heard.code, heard.detail) = (Some(refusal.code), Some(refusal.detail));
+            }
+            _ => {}
+        }
+        outcome.absorb(answered);
+    }
+
+    /// Hears the text as an event, for journeys and tags; false where the playbook declares none.
+    fn keep(
+        &mut self,
+        text: &TextReply,
+        means: Meaning,
+        contact: Option<&Contact>,
+        at: Timestamp,
+        turn: Turn<'_>,
+        outcome: &mut Outcome,
+    ) -> bool {
+        if !turn.active.playbook.events.contains_key(REPLY_EVENT) {
+            return false;
+        }
+        let said = |text: &str| Value::Text(text.to_owned());
+        let offer = contact.map_or("", |contact| &contact.offer);
+        let fields =
+            [("channel", &*text.channel), ("text", &text.text), ("means", means.word()), ("offer", offer)];
+        // A STOP under a used id is news.
+        let is_used = self.recent.knows_event(IdHash::event(EVENT_SOURCE, &text.reply_id));
+        let id = if is_used { format!("{} {}", text.reply_id, means.word()) } else { text.reply_id.clone() };
+        let event = Event {
+            id: id.into(),
+            source: EVENT_SOURCE.into(),
+            kind: REPLY_EVENT.into(),
+            at: Some(at),
+            data: Value::Map(fields.into_iter().map(|(name, text)| (name.to_owned(), said(text))).collect()),
+        };
+        self.on_event(&event, turn, outcome) == EventOutcome::Accepted
+    }
+
+    /// The customer's language as the playbook's tag says.
+    fn language(&self, playbook: &Playbook) -> Option<Name> {
+        let tag = playbook.languages.tag?;
+        match self.tags.get(tag).map(|entry| &entry.value)? {
+            TagValue::Text(text) => Some(Name::from(&**text)),
+            TagValue::Enum(value) => {
+                playbook.dictionary.enum_text(tag, *value).map(|text| Name::from(&**text))
+            }
+            _ => None,
+        }
+    }
+}
+
+/// What a customer wrote back to a message.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct TextReply {
+    /// Its id with the gateway: the same one has one effect.
+    pub reply_id: String,
+    /// By which channel it came.
+    pub channel: Name,
+    /// As it was written.
+    pub text: String,
+    /// When; the time of arrival when the gateway gave none.
+    pub at: Option<Timestamp>,
+    /// The contact that it answers; `None`: the last of the channel.
+    pub contact_id: Option<String>,
+    /// In which language; `None`: the customer's.
+    pub language: Option<Name>,
+    /// From which line; `None`: whichever.
+    pub line: Option<Name>,
+}
+
+/// What became of a customer's text.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct TextOutcome {
+    /// What it means. Nodes of version 0.1.0 know no START: to them it is unknown, and `given_back` tells the others.
+    #[serde(serialize_with = "as_known_before")]
+    pub means: Meaning,
+    /// Whether it changed what is known: a consent withdrawn, an offer answered.
+    pub applied: bool,
+    /// The contact that it answers.
+    pub contact_id: Option<String>,
+    /// The purpose and channel for which consent was withdrawn.
+    pub withdrawn: Option<(Name, Name)>,
+    /// Whether it was heard as an event too.
+    pub kept: bool,
+    /// Why nothing was applied: `repeated`, `expired` or `no_offer`.
+    #[serde(default, deserialize_with = "playbook::base::word::known_if_any")]
+    pub code: Option<Word>,
+    /// The same, for people.
+    pub detail: Option<String>,
+    /// The purposes and channels for which START gave consent back; `None`: it was none.
+    #[serde(default)]
+    pub given_back: Option<Vec<(Name, Name)>>,
+}
+
+impl TextOutcome {
+    /// A text that has changed nothing yet.
+    fn nothing(means: Meaning) -> Self {
+        TextOutcome {
+            means,
+            applied: false,
+            contact_id: None,
+            withdrawn: None,
+            kept: false,
+            code: None,
+            detail: None,
+            given_back: (means == Meaning::Start).then(Vec::new),
+        }
+    }
+}
+
+fn as_known_before<S: serde::Serializer>(means: &Meaning, serializer: S) -> Result<S::Ok, S::Error> {
+    let means = if *means == Meaning::Start { Meaning::Unknown } else { *means };
+    serde::Serialize::serialize(&means, serializer)
+}

@@ -1,0 +1,359 @@
+//! Everything known of a customer, for a person to read.
+//!
+//! Leaves out how it is written down: the node turns it into JSON.
+
+use crate::customer::Customer;
+use crate::customer::contact_history::{Contact, ContactView};
+use crate::customer::feedback::AgentFeedback;
+use crate::customer::journey::{JourneyInstance, MissedJourney};
+use crate::customer::orders::Order;
+use crate::customer::outbox::Outbox;
+use crate::customer::overrides::Override;
+use crate::customer::standing::{StandingOffer, Telling};
+use crate::customer::suppression::Suppressed;
+use crate::customer::tags::TagEntry;
+use crate::customer::trace::{TraceEvent, TraceStep};
+use crate::decision::CapUse;
+use crate::decision::contact_policy::{AskedSlot, SendingSpan, cap_use};
+use crate::decision::script::outside_value;
+use crate::decision::totals::is_total;
+use playbook::Playbook;
+use playbook::base::consent::ConsentRecord;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::Link;
+use playbook::base::limits::CONTACT_LIVES_MS;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::{Name, Value};
+use playbook::base::word::Word;
+use playbook::contact_rules::SuppressScope;
+
+/// The 360-degree view.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct CustomerView {
+    /// The customer's id.
+    pub customer: CustomerId,
+    /// Tags by id, sorted, with values as the outside writes them.
+    pub tags: Vec<TagView>,
+    /// Current consents.
+    pub consents: Vec<ConsentRecord>,
+    /// All consents ever recorded, oldest first.
+    pub consent_history: Vec<ConsentRecord>,
+    /// Contacts inside the longest cap window, oldest first.
+    pub contacts: Vec<ContactView>,
+    /// Caps of the customer and how far they are used.
+    pub caps: Vec<CapUse>,
+    /// What is suppressed, for ever or for a time.
+    pub refusals: Vec<RefusalView>,
+    /// What people decided by hand, in force, by offer.
+    pub overrides: Vec<Override>,
+    /// What agents said of offers, oldest first.
+    pub feedback: Vec<AgentFeedback>,
+    /// The decisions that stand.
+    pub open_decisions: Vec<OpenDecision>,
+    /// Owned products, sorted.
+    pub products: Vec<Name>,
+    /// Other ids of the same customer, sorted.
+    pub links: Vec<Link>,
+    /// Customers taken in, oldest first.
+    pub merges: Vec<MergeView>,
+    /// What waits to be sent, and what was not sent after all.
+    pub outbox: Outbox,
+    /// Journeys under way, in the order of their entry.
+    pub journeys: Vec<JourneyView>,
+    /// The last journey that found no room beside them.
+    #[serde(default)]
+    pub turned_away: Option<MissedJourney>,
+    /// What was answered to offers and messages in the last weeks, oldest first.
+    #[serde(default)]
+    pub answers: Vec<AnswerView>,
+    /// Orders to other systems, oldest first.
+    #[serde(default)]
+    pub orders: Vec<Order>,
+}
+
+/// An answer to an offer or a message.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct AnswerView {
+    /// Which offer; the journey for its own message.
+    pub offer: Name,
+    /// Its title; `None`: the playbook in force has no such offer.
+    pub title: Option<Name>,
+    /// Where it was offered; `None`: several channels showed it, or none is remembered.
+    pub channel: Option<Name>,
+    /// The contact that was answered; `None`: it was shown when the customer came to us.
+    pub contact_id: Option<String>,
+    /// accepted, accepted_late, rejected, ignored or stopped.
+    #[serde(deserialize_with = "playbook::base::word::known")]
+    pub answer: Word,
+    /// When.
+    pub at: Timestamp,
+}
+
+/// A journey under way.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct JourneyView {
+    /// Its id.
+    pub journey: Name,
+    /// The step it stands at.
+    pub step: Name,
+    /// Since when.
+    pub since: Timestamp,
+    /// The version of its definition that the customer goes by.
+    pub version: Name,
+    /// The offer that the step makes.
+    #[serde(default)]
+    pub offer: Option<Name>,
+    /// The offer's title; `None`: there is no offer, or the playbook in force does not have it.
+    #[serde(default)]
+    pub title: Option<Name>,
+    /// When it goes on by itself; `None`: not before something happens.
+    #[serde(default)]
+    pub next_at: Option<Timestamp>,
+}
+
+/// A customer that was taken in.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct MergeView {
+    /// The merge's name.
+    pub merge_id: Name,
+    /// Who was taken in.
+    pub from: CustomerId,
+    /// Since when.
+    pub at: Timestamp,
+}
+
+/// A tag as read by a person.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct TagView {
+    /// Its id.
+    pub id: Name,
+    /// Its value.
+    pub value: Value,
+    /// When it was true.
+    pub as_of: Timestamp,
+    /// Who said so.
+    pub source: Name,
+    /// Older than its `max_age`: counts as missing.
+    pub stale: bool,
+    /// The lawful basis that it is kept on, such as `consent to enrichment`; `None`: the playbook names none.
+    #[serde(default)]
+    pub basis: Option<String>,
+}
+
+/// Something that is not offered.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct RefusalView {
+    /// How far it reaches.
+    pub scope: SuppressScope,
+    /// What: an offer's, family's, group's or partner's id; `*` for all.
+    pub id: Name,
+    /// Only in these channels; empty: all.
+    pub channels: Vec<Name>,
+    /// Since when.
+    pub at: Timestamp,
+    /// Until when; `None`: for ever.
+    pub until: Option<Timestamp>,
+    /// The title of a single offer; `None`: it is more than one, or the playbook in force does not have it.
+    #[serde(default)]
+    pub title: Option<Name>,
+    /// The answer that led to it; `None`: nobody knows any more.
+    #[serde(default)]
+    pub after: Option<ResponseKind>,
+}
+
+/// A decision that stands.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct OpenDecision {
+    /// Its id.
+    pub decision_id: String,
+    /// Its top recommendation.
+    pub offer: Name,
+    /// When it was taken.
+    pub at: Timestamp,
+    /// Until when it stands.
+    pub expires_at: Timestamp,
+    /// The channel it was first given in.
+    pub channel: Name,
+    /// The title of its top recommendation; `None`: the playbook in force has no such offer.
+    #[serde(default)]
+    pub title: Option<Name>,
+    /// When each channel told the customer of it last; empty: it was only shown.
+    #[serde(default)]
+    pub told: Vec<Telling>,
+}
+
+impl Customer {
+    /// Everything known, as it stands at `now`.
+    #[must_use]
+    pub fn view(&self, playbook: &Playbook, now: Timestamp) -> CustomerView {
+        let zone = self.zone(playbook, now);
+        let sending = SendingSpan { from: now, until: now.plus_ms(CONTACT_LIVES_MS) };
+        let slot = AskedSlot { sending, line: None, zone: &zone, words: &playbook.vocabulary };
+        let mut tags: Vec<TagView> =
+            self.tags.iter().filter_map(|entry| self.tag_view(entry, playbook, now)).collect();
+        tags.sort_by(|a, b| a.id.cmp(&b.id));
+        let mut links: Vec<Link> = self.identity.links(&self.id).collect();
+        links.sort_by(|a, b| a.alias.cmp(&b.alias));
+        let title = |offer: &str| playbook.offer(offer).map(|offer| Name::clone(&offer.title));
+        let contact = |contact: &Contact| ContactView {
+            // A journey or another tool's campaign may be called like an offer.
+            title: title(&contact.offer).filter(|_| !contact.decision_id.is_empty()),
+            text: self.feedback.trace.told(&contact.id).cloned(),
+            ..contact.view(now)
+        };
+        let mut contacts: Vec<ContactView> = self.contacts.iter().map(contact).collect();
+        contacts.sort_by_key(|contact| contact.at);
+        let refusal = |one: &Suppressed| RefusalView {
+            title: title(&one.id).filter(|_| one.scope == SuppressScope::Offer),
+            after: self.refusals.cause(one),
+            ..RefusalView::from(one)
+        };
+        CustomerView {
+            customer: self.id.clone(),
+            tags,
+            consents: self.consents.current(),
+            consent_history: self.consents.history().to_vec(),
+            answers: self.answers(&contacts, title),
+            contacts,
+            caps: playbook
+                .caps
+                .iter()
+                .filter(|cap| !is_total(cap))
+                .map(|cap| cap_use(cap, &self.contacts, slot))
+                .collect(),
+            refusals: self.refusals.iter().filter(|one| one.lasts_at(now)).map(refusal).collect(),
+            overrides: self.overrides.in_force(now).cloned().collect(),
+            feedback: self.feedback.all().to_vec(),
+            open_decisions: self.open_decisions(now, title),
+            products: self.products.iter().cloned().collect(),
+            links,
+            merges: self.identity.merges().map(MergeView::from).collect(),
+            outbox: Outbox::clone(&self.outbox),
+            journeys: self
+                .journeys
+                .under_way()
+                .map(|one| JourneyView {
+                    title: one.offer.as_deref().and_then(title),
+                    ..JourneyView::from(one)
+                })
+                .collect(),
+            turned_away: self.journeys.turned_away().cloned(),
+            orders: self.orders().all().to_vec(),
+        }
+    }
+
+    /// What leads while nothing is answered; of what was told, when and where.
+    fn open_decisions(&self, now: Timestamp, title: impl Fn(&str) -> Option<Name>) -> Vec<OpenDecision> {
+        let is_shown = |one: &&StandingOffer| now < one.expires_at && !self.standing.has_told(&one.offer);
+        let shown = self.standing.iter().filter(is_shown).map(|one| (one, Vec::new()));
+        let told = self.standing.told(now).map(|one| (&one.first, one.tellings.clone()));
+        let open = |(standing, told): (&StandingOffer, Vec<Telling>)| OpenDecision {
+            title: title(&standing.offer),
+            told,
+            ..OpenDecision::from(standing)
+        };
+        shown.chain(told).map(open).collect()
+    }
+
+    /// Answers have their time in the trace. One to a decision without a contact names its offer there.
+    fn answers(&self, contacts: &[ContactView], title: impl Fn(&str) -> Option<Name>) -> Vec<AnswerView> {
+        let trace = &self.feedback.trace;
+        let to_contact = |contact: &ContactView, step: &TraceStep| AnswerView {
+            offer: Name::clone(&contact.offer),
+            title: contact.title.clone(),
+            channel: Some(Name::clone(&contact.channel)),
+            contact_id: Some(contact.contact_id.clone()),
+            answer: step.event.word(),
+            at: step.at,
+        };
+        let of_contacts = contacts.iter().flat_map(|contact| {
+            let steps = trace.of(&contact.contact_id).filter(|step| is_answer(step.event));
+            steps.map(move |step| to_contact(contact, step))
+        });
+        let to_decision = |step: &TraceStep| {
+            let offer = step.note.as_ref().filter(|_| is_answer(step.event))?;
+            Some(AnswerView {
+                offer: Name::clone(offer),
+                title: title(offer),
+                channel: self.exposures.only_channel(offer).cloned(),
+                contact_id: None,
+                answer: step.event.word(),
+                at: step.at,
+            })
+        };
+        let mut answers: Vec<AnswerView> = of_contacts.collect();
+        answers.extend(trace.steps().iter().filter_map(to_decision));
+        answers.sort_by_key(|answer| answer.at);
+        answers
+    }
+
+    /// Tags of earlier playbooks that are declared no longer are kept, and not shown.
+    fn tag_view(&self, entry: &TagEntry, playbook: &Playbook, now: Timestamp) -> Option<TagView> {
+        let tag = playbook.tags.get(&entry.number)?;
+        Some(TagView {
+            id: Name::clone(&tag.id),
+            value: outside_value(playbook, entry.number, &entry.value),
+            as_of: entry.as_of,
+            source: Name::clone(self.tags.source(entry)),
+            stale: self.fresh_tag(entry.number, playbook, now).is_none(),
+            basis: tag.basis.as_ref().map(ToString::to_string),
+        })
+    }
+}
+
+fn is_answer(event: TraceEvent) -> bool {
+    use ResponseKind::{Accepted, Ignored, Rejected};
+    matches!(
+        event,
+        TraceEvent::Response(Accepted | Rejected | Ignored) | TraceEvent::AcceptedLate | TraceEvent::Stopped
+    )
+}
+
+impl From<(&Name, &CustomerId, Timestamp)> for MergeView {
+    fn from((merge_id, from, at): (&Name, &CustomerId, Timestamp)) -> Self {
+        MergeView { merge_id: Name::clone(merge_id), from: from.clone(), at }
+    }
+}
+
+impl From<&JourneyInstance> for JourneyView {
+    fn from(instance: &JourneyInstance) -> Self {
+        JourneyView {
+            journey: Name::clone(&instance.journey),
+            step: Name::clone(&instance.step),
+            since: instance.since,
+            version: Name::clone(&instance.version),
+            offer: instance.offer.clone(),
+            title: None,
+            next_at: [instance.due_at, instance.asks_at].into_iter().flatten().min(),
+        }
+    }
+}
+
+impl From<&Suppressed> for RefusalView {
+    fn from(one: &Suppressed) -> Self {
+        RefusalView {
+            scope: one.scope,
+            id: Name::clone(&one.id),
+            channels: one.channels.clone(),
+            at: one.at,
+            until: one.until,
+            title: None,
+            after: None,
+        }
+    }
+}
+
+impl From<&StandingOffer> for OpenDecision {
+    fn from(standing: &StandingOffer) -> Self {
+        OpenDecision {
+            decision_id: standing.decision_id.clone(),
+            offer: Name::clone(&standing.offer),
+            at: standing.at,
+            expires_at: standing.expires_at,
+            channel: Name::clone(&standing.channel),
+            title: None,
+            told: Vec::new(),
+        }
+    }
+}

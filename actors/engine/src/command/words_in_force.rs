@@ -1,0 +1,64 @@
+//! A message that has waited leaves in the words in force, and not at all once it has become pointless.
+//!
+//! The playbook may have been mended while the message rested for the night, was held by hand or waited for its gateway. A journey's
+//! message is then written anew by its step, and an offer is decided again: nobody was told it yet. What may have been sent stays as
+//! it is, under its key.
+
+use crate::command::journey::message::Unwritten;
+use crate::command::outcome::{Outcome, Turn};
+use crate::command::send_and_retry::MessageToSend;
+use crate::customer::Customer;
+use crate::customer::outbox::drafts::{MessageDraft, WritingStep};
+use crate::decision::clearance::Objection;
+use playbook::base::value::Name;
+
+impl Customer {
+    /// Sends what a step of a journey writes, and keeps what it is written from as long as it waits.
+    ///
+    /// # Errors
+    /// As [`Customer::send_message`].
+    pub(super) fn write_message(
+        &mut self,
+        message: &MessageToSend,
+        step: Option<&WritingStep>,
+        turn: Turn<'_>,
+    ) -> Result<Outcome, Objection> {
+        let sent = self.send_message(message, turn)?;
+        if let Some(step) = step {
+            for contact in &sent.contacts {
+                let (contact_id, playbook) = (contact.id.clone(), Name::clone(&turn.active.playbook.id));
+                self.outbox.keep_draft(MessageDraft { contact_id, playbook, step: Some(step.clone()) });
+            }
+        }
+        Ok(sent)
+    }
+
+    /// Brings the words of a message up to date. Whether it is still to leave.
+    pub(super) fn renew_words(&mut self, contact_id: &str, turn: Turn<'_>, outcome: &mut Outcome) -> bool {
+        let is_unsent = self.outbox.message(contact_id).is_some_and(|message| !message.is_doubtful());
+        let draft = self.outbox.draft(contact_id).filter(|_| is_unsent).cloned();
+        let (Some(draft), Some(contact)) = (draft, self.contacts.get(contact_id)) else { return true };
+        let Some(step) = &draft.step else {
+            if draft.playbook == turn.active.playbook.id {
+                return true;
+            }
+            if let Some(deferred) = self.take_question_back(contact_id, turn.now, turn, outcome) {
+                self.decide_again(deferred, turn, outcome);
+            }
+            return false;
+        };
+        match self.text_of_step(&contact.offer, step, &contact.purpose, turn) {
+            Ok(content) => {
+                if let Some(message) = self.outbox.message_mut(contact_id) {
+                    message.content = content;
+                }
+                true
+            }
+            Err(Unwritten::Forgotten) => true,
+            Err(untold) => {
+                self.end_message(contact_id, untold.code(), untold.detail(), turn, outcome);
+                false
+            }
+        }
+    }
+}

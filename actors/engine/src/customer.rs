@@ -1,0 +1,379 @@
+//! One customer: everything remembered of a subscriber, as data.
+//!
+//! Knows how to read itself, to bring itself up to now, and to be one with another customer. Leaves out what commands do to it
+//! ([`crate::command`]) and when a turn happens (`actors::serving`).
+
+pub mod tags;
+pub mod derived_tags;
+mod scores;
+pub mod tag_quality;
+pub mod life;
+pub mod consent;
+pub mod lawful;
+pub mod contact_history;
+pub mod suppression;
+pub mod standing;
+pub mod exposure;
+pub mod hours;
+pub mod feedback;
+pub mod trace;
+pub mod trials;
+pub mod results;
+pub mod overrides;
+pub mod plans;
+pub mod billing;
+pub mod orders;
+pub mod outbox;
+pub mod journey;
+pub mod fact;
+pub mod agenda;
+pub mod dedupe;
+pub mod identity;
+pub mod alias;
+pub(crate) mod merges;
+pub(crate) mod union;
+pub mod section;
+mod packed;
+pub mod snapshot;
+
+use crate::customer::life::Life;
+use crate::customer::standing::{StandingOffer, StandingOffers};
+use consent::Consents;
+use contact_history::ContactHistory;
+use dedupe::RecentIds;
+use derived_tags::calendar::Calendar;
+use derived_tags::{Derivations, DerivedValue, LocalNow};
+use exposure::Exposures;
+use feedback::Feedback;
+use hours::Hours;
+use identity::Identity;
+use journey::{ChangedTags, Journeys};
+use orders::{BillingWithOrders, Orders};
+use outbox::drafts::OutboxWithDrafts;
+use overrides::Overrides;
+use plans::Plans;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::LinkState;
+use playbook::base::limits::{CLOCK_STEP_MS_MAX, CONTACT_KEPT_MS_MIN, CONTACT_LIVES_MS};
+use playbook::base::timestamp::{DAY_MS, MINUTE_MS, Timestamp};
+use playbook::base::value::Name;
+use playbook::base::zones::find_zone;
+use playbook::contact_rules::CapWindow;
+use playbook::{Derived, EventType, Playbook, Tag, TagKind, TagNumber, TagValue, Update};
+use results::TrialsWithResults;
+use section::Section;
+use std::collections::BTreeSet;
+use suppression::Refusals;
+use tags::{DERIVED_SOURCE, TagVector};
+
+/// Standing top recommendations kept: one for each purpose that is asked for by name, and one for any.
+const STANDING_MAX: usize = 4;
+
+/// Everything remembered of one subscriber.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Customer {
+    pub(crate) id: CustomerId,
+    /// What is known.
+    pub tags: Section<TagVector>,
+    /// What windows and fading sums are made of.
+    pub derivations: Section<Derivations>,
+    /// What was consented to.
+    pub consents: Section<Consents>,
+    /// What was offered by us.
+    pub contacts: Section<ContactHistory>,
+    /// What is not offered any more.
+    pub refusals: Section<Refusals>,
+    /// Products owned.
+    pub products: Section<BTreeSet<Name>>,
+    /// Ids heard before.
+    pub recent: Section<RecentIds>,
+    /// Number ones that stand, and what was told.
+    pub standing: Section<StandingOffers>,
+    /// How many decisions were taken: makes their ids differ.
+    pub decision_count: Section<u64>,
+    /// What agents said of offers.
+    pub feedback: Section<Feedback>,
+    /// The stages it went through.
+    pub life: Section<Life>,
+    /// The day (since 1970, UTC) on which what is past was last dropped.
+    pub swept_on: Section<i64>,
+    /// Other ids of the same customer.
+    pub identity: Section<Identity>,
+    /// Number ones shown when the customer came to us.
+    pub exposures: Section<Exposures>,
+    /// Price plans told and issued.
+    pub plans: Section<Plans>,
+    /// What waits to be sent.
+    pub outbox: Section<OutboxWithDrafts>,
+    /// What billing has not heard yet of plans, and orders to other systems.
+    pub billing: Section<BillingWithOrders>,
+    /// What came of experiments, and for what it counts in reports.
+    pub trials: Section<TrialsWithResults>,
+    /// What people decided by hand.
+    pub overrides: Section<Overrides>,
+    /// Journeys under way and past.
+    pub journeys: Section<Journeys>,
+    /// At which hours it looks at what we send.
+    pub hours: Section<Hours>,
+    /// What changed in this turn that journeys listen to; never kept.
+    pub(crate) stirred: ChangedTags,
+}
+
+impl Customer {
+    /// The customer's id.
+    #[must_use]
+    pub fn id(&self) -> &str {
+        self.id.as_str()
+    }
+
+    /// The same as a [`CustomerId`].
+    #[must_use]
+    pub fn customer_id(&self) -> &CustomerId {
+        &self.id
+    }
+
+    /// All ids of the customer, its own first. Those that are about to end are left out.
+    pub fn ids(&self) -> impl Iterator<Item = CustomerId> + '_ {
+        let links = self.identity.links(&self.id).filter(|link| link.state != LinkState::Ending);
+        std::iter::once(self.id.clone()).chain(links.map(|link| link.alias))
+    }
+
+    /// Brings everything that time alone moves up to `now`. Doing it twice changes nothing more.
+    pub fn refresh(&mut self, playbook: &Playbook, now: Timestamp) {
+        self.sweep_once_a_day(playbook, now);
+        let unheeded = self.consents.unheeded(&playbook.vocabulary);
+        if !unheeded.is_empty() {
+            self.consents.absorb(unheeded.iter());
+        }
+        self.forget_places(now);
+        self.forget_unlawful(playbook, now);
+        self.refresh_moving(playbook, now);
+        for model in &playbook.models {
+            self.score(model, playbook, now);
+        }
+    }
+
+    fn refresh_moving(&mut self, playbook: &Playbook, now: Timestamp) {
+        let moving = self.derivations.moving_tags();
+        if moving.is_empty() {
+            return;
+        }
+        let present = self.present(playbook, now);
+        for number in moving {
+            if let Some(tag) = playbook.tags.get(&number) {
+                self.refresh_derived(tag, &present);
+            }
+        }
+    }
+
+    /// Whether something that the playbook derives of places is kept; told by the tags alone.
+    pub(crate) fn may_know_places(&self, playbook: &Playbook) -> bool {
+        let of_places = |tag: &Tag| matches!(tag.derived, Some(Derived::Dwell { .. }));
+        self.derivations.tags().any(|number| playbook.tags.get(&number).is_some_and(of_places))
+    }
+
+    /// Without consent to `location` nothing stays of where the customer was.
+    pub(crate) fn forget_places(&mut self, now: Timestamp) {
+        let places = self.derivations.place_tags();
+        if places.is_empty() || self.consents.permits_location(now) {
+            return;
+        }
+        for tag in places {
+            self.derivations.forget(tag);
+            self.tags.remove(tag, Timestamp::from_ms(i64::MAX));
+        }
+    }
+
+    /// What time alone moves, as far as an event of this kind reads or changes it.
+    pub(crate) fn refresh_for(&mut self, kind: &EventType, playbook: &Playbook, present: &LocalNow) {
+        for number in kind.updates.iter().flat_map(Update::tags) {
+            let derived = playbook.tags.get(&number).filter(|tag| tag.derived.is_some());
+            if let Some(tag) = derived.filter(|tag| self.derivations.moves(tag.number)) {
+                self.refresh_derived(tag, present);
+            }
+        }
+    }
+
+    pub(crate) fn sweep_once_a_day(&mut self, playbook: &Playbook, now: Timestamp) {
+        let today = now.ms().div_euclid(DAY_MS);
+        if self.swept_on != today {
+            self.sweep(playbook, now);
+            self.forget_places(now);
+            self.forget_unlawful(playbook, now);
+            *self.swept_on = today;
+        }
+    }
+
+    /// Drops what is past: what nothing that reads it would count any more. Once a day is enough, so that most turns
+    /// need not even look.
+    fn sweep(&mut self, playbook: &Playbook, now: Timestamp) {
+        self.recent.forget_old(now);
+        self.refusals.forget_old(now);
+        self.contacts.forget_old(contact_kept_ms(playbook), now);
+        self.standing.forget_old(now);
+        let present = self.present(playbook, now);
+        let declared = |number| playbook.tags.get(&number).map(|tag| tag.derived.as_ref());
+        self.derivations.forget_old(declared, &present);
+        if !self.exposures.is_empty() {
+            self.exposures.forget_old(now);
+        }
+        if self.overrides.in_force(now).count() < self.overrides.all().len() {
+            self.overrides.forget_old(now);
+        }
+        if self.plans.has_old(now) {
+            self.plans.forget_old(now);
+        }
+        if self.outbox.has_old(now) {
+            self.outbox.forget_old(now);
+        }
+        if self.orders().has_old(now) {
+            self.billing.orders.forget_old(now);
+        }
+    }
+
+    /// The tag's value if rules may use it: declared, there, not stale, and on a lawful basis that is in force.
+    #[must_use]
+    pub fn fresh_tag(&self, number: TagNumber, playbook: &Playbook, now: Timestamp) -> Option<&TagValue> {
+        let tag = playbook.tags.get(&number)?;
+        let entry = self.tags.get(number)?;
+        (!is_stale(tag.age_max_ms, entry.as_of, now) && self.may_use(tag, now)).then_some(&entry.value)
+    }
+
+    /// Whether the tag adds up months of which one or more had no event: nobody knows whether nothing was used then, or not told.
+    #[must_use]
+    pub fn lacks_a_month(&self, number: TagNumber, playbook: &Playbook, now: Timestamp) -> bool {
+        let derived = playbook.tags.get(&number).and_then(|tag| tag.derived.as_ref());
+        derived.is_some_and(|derived| {
+            matches!(derived, Derived::Months(_))
+                && self.derivations.lacks_a_month(number, derived, &self.present(playbook, now))
+        })
+    }
+
+    /// Orders to other systems.
+    #[must_use]
+    pub fn orders(&self) -> &Orders {
+        &self.billing.orders
+    }
+
+    /// Whether the customer owns the product.
+    #[must_use]
+    pub fn owns(&self, product: &str) -> bool {
+        self.products.contains(product)
+    }
+
+    /// The zone of the customer's calendar: the customer's own, else the tenant's.
+    #[must_use]
+    pub fn zone(&self, playbook: &Playbook, now: Timestamp) -> jiff::tz::TimeZone {
+        let own = playbook.tenant.zone_tag.and_then(|number| self.fresh_tag(number, playbook, now));
+        let named = match own {
+            Some(TagValue::Text(name)) => find_zone(name),
+            _ => None,
+        };
+        named.unwrap_or_else(|| playbook.tenant.zone.clone())
+    }
+
+    /// Now and the customer's calendar, which is looked up only where the playbook derives something by it.
+    pub(crate) fn present(&self, playbook: &Playbook, now: Timestamp) -> LocalNow {
+        if !playbook.goes_by_calendar {
+            return LocalNow { now, calendar: Calendar::default() };
+        }
+        LocalNow { now, calendar: self.calendar(playbook, now) }
+    }
+
+    /// The customer's zone and billing day.
+    pub(crate) fn calendar(&self, playbook: &Playbook, now: Timestamp) -> Calendar {
+        let bill_day = playbook.tenant.bill_day_tag.and_then(|number| self.fresh_tag(number, playbook, now));
+        let bill_day = match bill_day {
+            Some(TagValue::Int(day)) => (*day).clamp(1, 31) as i8,
+            _ => 1,
+        };
+        Calendar { zone: self.zone(playbook, now), bill_day }
+    }
+
+    /// Something that decisions read has changed: what was only shown stands no longer.
+    pub(crate) fn changed_for_decisions(&mut self) {
+        if !self.standing.is_empty() {
+            self.standing.clear();
+        }
+    }
+
+    pub(crate) fn stand(&mut self, standing: StandingOffer) {
+        let stays = |other: &StandingOffer| {
+            other.asked_purpose != standing.asked_purpose && standing.at < other.expires_at
+        };
+        self.standing.retain(stays);
+        self.standing.push(standing);
+        if self.standing.len() > STANDING_MAX {
+            self.standing.remove(0);
+        }
+    }
+
+    /// Tells the tag vector what a derived tag is now, or that it is nothing now. Whether its value is another one.
+    pub(crate) fn refresh_derived(&mut self, tag: &Tag, present: &LocalNow) -> bool {
+        let Some(derived) = &tag.derived else { return false };
+        let before = self.tags.get(tag.number);
+        let Some((made, as_of)) = self.derivations.value(tag.number, derived, present) else {
+            let was_there = before.is_some();
+            if was_there {
+                self.tags.remove(tag.number, Timestamp::from_ms(i64::MAX));
+            }
+            return was_there;
+        };
+        let value = match (made, tag.kind) {
+            (DerivedValue::Number(number), TagKind::Int) => TagValue::Int(number.round() as i64),
+            (DerivedValue::Number(number), _) => TagValue::Number(number),
+            (DerivedValue::Stay { fence, .. }, TagKind::Text) => TagValue::Text((*fence).into()),
+            (DerivedValue::Stay { since, .. }, TagKind::Time) => TagValue::Time(since),
+            (DerivedValue::Stay { .. }, TagKind::Bool) => TagValue::Bool(true),
+            (DerivedValue::Stay { lasted_ms, .. }, TagKind::Int) => TagValue::Int(lasted_ms / MINUTE_MS),
+            (DerivedValue::Stay { lasted_ms, .. }, _) => TagValue::Number((lasted_ms / MINUTE_MS) as f64),
+        };
+        let changed = before.is_none_or(|entry| entry.value != value);
+        if changed || before.is_none_or(|entry| entry.as_of != as_of) {
+            match derived {
+                // A ledger's number stays as it is until somebody changes it.
+                Derived::Ledger => {
+                    self.tags.put(tag.number, value, as_of, &DERIVED_SOURCE);
+                    self.tags.set_apart(tag.number);
+                }
+                _ => Section::unwritten(&mut self.tags).move_to(tag.number, value, as_of),
+            }
+        }
+        changed
+    }
+
+    pub(super) fn note_change(&mut self, number: TagNumber, playbook: &Playbook) {
+        if playbook.read_tags.contains(&number) {
+            self.changed_for_decisions();
+        }
+        self.stir(number, playbook);
+    }
+
+    /// Notes that a tag has changed.
+    pub(crate) fn stir(&mut self, number: TagNumber, playbook: &Playbook) {
+        if playbook.journeys.listens_to(number) || !self.journeys.is_idle() {
+            self.stirred.tags.push(number);
+        }
+    }
+}
+
+/// Whether a value is too old to be used. A stale tag is a missing tag.
+#[must_use]
+pub fn is_stale(age_max_ms: Option<i64>, as_of: Timestamp, now: Timestamp) -> bool {
+    age_max_ms.is_some_and(|age_max_ms| now.since_ms(as_of) > age_max_ms)
+}
+
+/// How long contacts stay with their customer: the longest window of any cap, or time off limits.
+pub(crate) fn contact_kept_ms(playbook: &Playbook) -> i64 {
+    let windows = playbook.caps.iter().map(|cap| match cap.window {
+        CapWindow::Rolling { length_ms } => kept_for_ms(length_ms),
+        CapWindow::Calendar(_) | CapWindow::Life => CONTACT_KEPT_MS_MIN,
+    });
+    let off_limits = playbook.off_limits.iter().map(|rule| kept_for_ms(rule.for_ms.max(rule.engaged_for_ms)));
+    windows.chain(off_limits).max().unwrap_or(0).max(CONTACT_KEPT_MS_MIN)
+}
+
+/// How long a contact is kept for a window of this length: it may leave late, and clocks may step.
+pub(crate) fn kept_for_ms(length_ms: i64) -> i64 {
+    length_ms.saturating_add(CONTACT_LIVES_MS + CLOCK_STEP_MS_MAX)
+}

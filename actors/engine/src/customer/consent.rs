@@ -1,0 +1,294 @@
+//! Consent: what a customer said to each purpose and channel, with proof.
+//!
+//! Fails closed: what was not asked is not allowed, except for service and regulatory messages, which need no consent.
+
+use playbook::Vocabulary;
+use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState};
+use playbook::base::spelling::is_same_word;
+use playbook::base::timestamp::Timestamp;
+use playbook::lawful::needs_consent;
+use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
+
+/// Consent to be known as a person: denied, only the moment itself is used to decide.
+pub const PROFILING: &str = "profiling";
+
+/// Consent to be seen in places.
+pub const LOCATION: &str = "location";
+
+/// Records kept for one customer at most: proof of several hundred changes of mind is a loop somewhere.
+pub const RECORDS_MAX: usize = 512;
+
+/// Every consent ever recorded, in the order of `at`. Nothing is ever removed.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Consents {
+    records: Vec<ConsentRecord>,
+    /// Consents that may be another person's. They stopped counting when a wrong merge was undone, and are kept to prove
+    /// what was sent on them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    given_back: Vec<ConsentRecord>,
+}
+
+impl Consents {
+    /// Whether messages of this purpose may go by this channel now.
+    #[must_use]
+    pub fn permits(&self, purpose: &str, channel: &str, now: Timestamp) -> bool {
+        !needs_consent(purpose) || self.granted(purpose, channel, now)
+    }
+
+    /// Whether tags may be used to decide.
+    #[must_use]
+    pub fn permits_profiling(&self, channel: &str, now: Timestamp) -> bool {
+        self.granted(PROFILING, channel, now)
+    }
+
+    /// Whether it may be noted where the customer is.
+    #[must_use]
+    pub fn permits_location(&self, now: Timestamp) -> bool {
+        self.permits_use(LOCATION, now)
+    }
+
+    /// Whether what was consented to under this purpose, whatever the channel, may be kept and used.
+    #[must_use]
+    pub fn permits_use(&self, purpose: &str, now: Timestamp) -> bool {
+        self.granted(purpose, ANY_CHANNEL, now)
+    }
+
+    /// All records, oldest first.
+    #[must_use]
+    pub fn history(&self) -> &[ConsentRecord] {
+        &self.records
+    }
+
+    /// The record in force for each purpose and channel named so far, as recorded.
+    #[must_use]
+    pub fn current(&self) -> Vec<ConsentRecord> {
+        let mut current: Vec<ConsentRecord> = Vec::new();
+        for record in &self.records {
+            current.retain(|other| {
+                !is_same_word(&other.purpose, &record.purpose)
+                    || !is_same_word(&other.channel, &record.channel)
+            });
+            current.push(record.clone());
+        }
+        current.sort_by(|a, b| (&a.purpose, &a.channel).cmp(&(&b.purpose, &b.channel)));
+        current
+    }
+
+    /// Whether a record adds something: one that is there already does not.
+    #[must_use]
+    pub fn is_news(&self, record: &ConsentRecord) -> bool {
+        !self.records.contains(record)
+    }
+
+    /// Adds a record at its place in time. The latest `at` counts, not the latest arrival; of several with the same `at`
+    /// the one that permits least, so that the order of arrival plays no part.
+    pub fn add(&mut self, record: ConsentRecord) {
+        let place = self.records.partition_point(|other| weight(other) <= weight(&record));
+        self.records.insert(place, record);
+    }
+
+    /// The oldest no that stands against a yes without a time, and that the yes would undo if it counted from now on: a withdrawal, or
+    /// what another source was told. Who repeats what was once granted has not asked the customer again.
+    #[must_use]
+    pub fn standing_against(&self, undated: &ConsentRecord) -> Option<&ConsentRecord> {
+        let may_undo = |no: &ConsentRecord| no.state == ConsentState::Denied && no.source == undated.source;
+        let is_no = |one: &&ConsentRecord| {
+            matches!(one.state, ConsentState::Denied | ConsentState::Withdrawn) && !may_undo(one)
+        };
+        let is_of_one = !is_same_word(&undated.channel, ANY_CHANNEL);
+        let is_undone = |no: &ConsentRecord| {
+            let reaches = |channel: &str| {
+                covers(channel, &no.channel) || is_of_one && covers(channel, &undated.channel)
+            };
+            self.records.iter().any(|one| {
+                one.state == ConsentState::Granted
+                    && weight(one) > weight(no)
+                    && is_same_word(&one.purpose, &no.purpose)
+                    && reaches(&one.channel)
+            })
+        };
+        let meets = |no: &&ConsentRecord| {
+            is_same_word(&no.purpose, &undated.purpose)
+                && (covers(&no.channel, &undated.channel) || covers(&undated.channel, &no.channel))
+        };
+        self.records.iter().filter(is_no).filter(meets).find(|no| !is_undone(no))
+    }
+
+    /// What STOP took by this channel and nobody has decided on since: the yes to each purpose as it was.
+    #[must_use]
+    pub fn taken_by_stop(&self, channel: &str, now: Timestamp) -> Vec<&ConsentRecord> {
+        let by_channel = |one: &&ConsentRecord| covers(&one.channel, channel);
+        let stops = self.records.iter().filter(|one| is_stop(one) && is_same_word(&one.channel, channel));
+        let mut taken: Vec<&ConsentRecord> = Vec::new();
+        for stop in stops {
+            let said = || {
+                let of_purpose = self.records.iter().filter(by_channel);
+                of_purpose.filter(|one| is_same_word(&one.purpose, &stop.purpose))
+            };
+            let is_last = said().max_by_key(|one| weight(one)).is_some_and(is_stop);
+            let before = said().filter(|one| !is_stop(one)).max_by_key(|one| weight(one));
+            let was_granted = before.filter(|one| {
+                one.state == ConsentState::Granted && one.expires_at.is_none_or(|end| now < end)
+            });
+            if let Some(grant) = was_granted.filter(|_| is_last)
+                && !taken.iter().any(|one| is_same_word(&one.purpose, &grant.purpose))
+            {
+                taken.push(grant);
+            }
+        }
+        taken
+    }
+
+    /// What a no means that was noted for a channel that the playbook does not have, and is not noted yet.
+    #[must_use]
+    pub fn unheeded(&self, words: &Vocabulary) -> Vec<ConsentRecord> {
+        let named = self.records.iter().filter(|record| !words.purposes.lacks(&record.purpose));
+        named.flat_map(|record| words.meanings(record, &[])).filter(|meant| self.is_news(meant)).collect()
+    }
+
+    /// Adds those that add something, and returns the grants among them.
+    pub fn absorb<'a>(&mut self, records: impl Iterator<Item = &'a ConsentRecord>) -> Vec<ConsentRecord> {
+        let news: Vec<&ConsentRecord> = records.filter(|record| self.is_news(record)).collect();
+        for record in &news {
+            self.add((*record).clone());
+        }
+        news.into_iter().filter(|record| record.state == ConsentState::Granted).cloned().collect()
+    }
+
+    /// Takes grants that somebody else gave out of force.
+    pub fn give_back(&mut self, grants: &[ConsentRecord]) {
+        self.records.retain(|record| !grants.contains(record));
+        for grant in grants {
+            if !self.given_back.contains(grant) {
+                self.given_back.push(grant.clone());
+            }
+        }
+        let surplus = self.given_back.len().saturating_sub(RECORDS_MAX);
+        self.given_back.drain(..surplus);
+    }
+
+    /// Grants that are in force no more because it was not this customer who gave them.
+    #[must_use]
+    pub fn given_back(&self) -> &[ConsentRecord] {
+        &self.given_back
+    }
+
+    /// A denial counts at once, even when the clock of whoever recorded it runs ahead.
+    fn granted(&self, purpose: &str, channel: &str, now: Timestamp) -> bool {
+        self.records
+            .iter()
+            .filter(|record| {
+                is_same_word(&record.purpose, purpose)
+                    && covers(&record.channel, channel)
+                    && (record.at <= now || record.state != ConsentState::Granted)
+            })
+            .max_by_key(|record| weight(record))
+            .is_some_and(|record| {
+                record.state == ConsentState::Granted && record.expires_at.is_none_or(|end| now < end)
+            })
+    }
+}
+
+/// Whether what is said of one channel is said of the other, too.
+fn covers(said_of: &str, channel: &str) -> bool {
+    is_same_word(said_of, channel) || is_same_word(said_of, ANY_CHANNEL)
+}
+
+/// How the source of a consent begins that the customer wrote by text; the id of the text follows.
+pub const REPLY_SOURCE: &str = "reply ";
+
+fn is_stop(record: &ConsentRecord) -> bool {
+    let is_reply = record.source.as_deref().is_some_and(|source| source.starts_with(REPLY_SOURCE));
+    record.state == ConsentState::Withdrawn && is_reply
+}
+
+/// Orders records by time, and those of one moment by how little they permit: a yes that ends sooner permits less.
+fn weight(record: &ConsentRecord) -> (Timestamp, u8, Reverse<Timestamp>) {
+    let no = match record.state {
+        ConsentState::Granted => 0,
+        ConsentState::Unknown => 1,
+        ConsentState::Denied => 2,
+        ConsentState::Withdrawn => 3,
+    };
+    (record.at, no, Reverse(record.expires_at.unwrap_or(Timestamp::from_ms(i64::MAX))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn record(channel: &str, state: ConsentState, at: i64, expires_at: Option<i64>) -> ConsentRecord {
+        ConsentRecord {
+            purpose: "marketing".into(),
+            channel: channel.into(),
+            state,
+            basis: None,
+            source: None,
+            text_version: None,
+            at: Timestamp::from_ms(at),
+            expires_at: expires_at.map(Timestamp::from_ms),
+        }
+    }
+
+    fn check(records: &[ConsentRecord], now: i64, expected: bool) {
+        let mut consents = Consents::default();
+        for record in records {
+            consents.add(record.clone());
+        }
+        let now = Timestamp::from_ms(now);
+        assert_eq!(consents.permits("marketing", "sms", now), expected, "{records:?}");
+    }
+
+    #[test]
+    fn what_was_not_asked_is_not_allowed() {
+        check(&[], 10, false);
+        check(&[record("sms", ConsentState::Unknown, 1, None)], 10, false);
+        check(&[record("email", ConsentState::Granted, 1, None)], 10, false);
+    }
+
+    #[test]
+    fn the_latest_word_counts_whenever_it_arrives() {
+        use ConsentState::{Denied, Granted, Withdrawn};
+        check(&[record("sms", Granted, 1, None)], 10, true);
+        check(&[record("sms", Withdrawn, 5, None), record("sms", Granted, 1, None)], 10, false);
+        check(&[record("sms", Denied, 1, None), record("sms", Granted, 5, None)], 10, true);
+        check(&[record("any", Granted, 1, None)], 10, true);
+        check(&[record("sms", Granted, 1, None), record("any", Withdrawn, 5, None)], 10, false);
+    }
+
+    #[test]
+    fn a_no_counts_however_channel_and_purpose_are_written() {
+        let shouted = |channel: &str| ConsentRecord {
+            purpose: "Marketing".into(),
+            ..record(channel, ConsentState::Withdrawn, 5, None)
+        };
+        for channel in ["SMS", "sms", "Any"] {
+            check(&[record("sms", ConsentState::Granted, 1, None), shouted(channel)], 10, false);
+        }
+        check(&[record("sms", ConsentState::Granted, 1, None), shouted("email")], 10, true);
+    }
+
+    #[test]
+    fn a_consent_ends_when_it_expires_and_begins_when_it_was_given() {
+        check(&[record("sms", ConsentState::Granted, 1, Some(10))], 9, true);
+        check(&[record("sms", ConsentState::Granted, 1, Some(10))], 10, false);
+        check(&[record("sms", ConsentState::Granted, 20, None)], 10, false);
+        let fast_clock = record("sms", ConsentState::Withdrawn, 12, None);
+        check(&[record("sms", ConsentState::Granted, 1, None), fast_clock], 10, false);
+    }
+
+    #[test]
+    fn service_messages_need_no_consent() {
+        let none = Consents::default();
+        for (purpose, expected) in [
+            ("service", true),
+            ("regulatory", true),
+            ("telesales", false),
+            ("location", false),
+            ("new", false),
+        ] {
+            assert_eq!(none.permits(purpose, "sms", Timestamp::from_ms(0)), expected, "{purpose}");
+        }
+    }
+}

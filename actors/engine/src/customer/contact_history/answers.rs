@@ -1,0 +1,106 @@
+//! How long a contact can be answered, what its answer was, and when silence is one.
+
+use super::Contact;
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::word::Word;
+
+/// Beside the receipts: the customer said yes when it was too late.
+const ACCEPTED_LATE: u16 = 1 << 10;
+
+impl Contact {
+    /// The first moment at which an answer comes too late, counted from the last one at which it may have been sent.
+    #[must_use]
+    pub fn answer_until(&self) -> Timestamp {
+        let within_ms = self.answer_within_ms.unwrap_or(self.direction.answer_within_ms());
+        self.span().1.plus_ms(within_ms)
+    }
+
+    /// When silence becomes the answer: of what we sent, where the playbook gives the offer a time. `None`: something was
+    /// said, or silence says nothing.
+    #[must_use]
+    pub fn silent_at(&self) -> Option<Timestamp> {
+        use ResponseKind::{Accepted, Clicked, Ignored, Rejected};
+        let was_told = self.direction == Direction::Outbound && self.sent_at.is_some() && self.holds_slot();
+        let said = [Clicked, Accepted, Rejected, Ignored].iter().any(|kind| self.heard.has(*kind));
+        (was_told && !said && self.answer_within_ms.is_some()).then(|| self.answer_until())
+    }
+
+    /// Notes a yes that came too late. Whether it is the first.
+    pub fn note_late_yes(&mut self) -> bool {
+        let before = self.heard.0;
+        self.heard.0 |= ACCEPTED_LATE;
+        self.heard.0 != before
+    }
+
+    /// What the customer answered; of several answers the one that binds most.
+    #[must_use]
+    pub fn answer(&self) -> Option<Word> {
+        match self.heard {
+            heard if heard.has(ResponseKind::Accepted) => Some("accepted"),
+            heard if heard.has(ResponseKind::Rejected) => Some("rejected"),
+            heard if heard.0 & ACCEPTED_LATE != 0 => Some("accepted_late"),
+            heard if heard.has(ResponseKind::Ignored) => Some("ignored"),
+            _ => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::contact;
+    use super::*;
+    use ResponseKind::{Accepted, Clicked, Delivered, Failed, Ignored, Rejected, Seen, Sent};
+    use playbook::base::timestamp::{DAY_MS, HOUR_MS};
+
+    fn at(ms: i64) -> Timestamp {
+        Timestamp::from_ms(ms)
+    }
+
+    #[test]
+    fn the_time_to_answer_begins_when_it_was_sent_at_the_latest() {
+        let check = |within_ms, direction, receipts: &[(ResponseKind, i64)], expected: i64| {
+            let mut contact = Contact { answer_within_ms: within_ms, direction, ..contact() };
+            for (kind, ms) in receipts {
+                contact.record(*kind, at(*ms));
+            }
+            assert_eq!(contact.answer_until(), at(expected), "{within_ms:?} {direction:?} {receipts:?}");
+        };
+        check(None, Direction::Outbound, &[], 999 + 14 * DAY_MS);
+        check(None, Direction::Outbound, &[(Sent, 700)], 700 + 14 * DAY_MS);
+        check(None, Direction::Inbound, &[(Sent, 0)], DAY_MS);
+        check(Some(HOUR_MS), Direction::Outbound, &[(Sent, 700)], 700 + HOUR_MS);
+        check(Some(HOUR_MS), Direction::Inbound, &[(Sent, 700)], 700 + HOUR_MS);
+    }
+
+    #[test]
+    fn silence_is_an_answer_only_to_what_was_sent_has_a_time_and_was_not_answered() {
+        let check = |within_ms, receipts: &[ResponseKind], expected: Option<i64>| {
+            let mut contact = Contact { answer_within_ms: within_ms, ..contact() };
+            for kind in receipts {
+                contact.record(*kind, at(5));
+            }
+            assert_eq!(contact.silent_at(), expected.map(at), "{within_ms:?} {receipts:?}");
+            let is_shown = within_ms.is_none() || expected.is_none();
+            let counts = is_shown && !receipts.is_empty() && contact.holds_slot();
+            assert_eq!(contact.outcomes().shown(), u64::from(counts), "{within_ms:?} {receipts:?}");
+        };
+        check(None, &[Sent], None);
+        check(Some(10), &[], None);
+        check(Some(10), &[Sent, Delivered, Seen], Some(15));
+        check(Some(10), &[Sent, Failed], None);
+        for answer in [Clicked, Accepted, Rejected, Ignored] {
+            check(Some(10), &[Sent, answer], None);
+        }
+    }
+
+    #[test]
+    fn a_late_yes_is_remembered_and_no_acceptance() {
+        let mut contact = contact();
+        contact.record(Seen, at(5));
+        assert!(contact.note_late_yes() && !contact.note_late_yes());
+        assert!(!contact.progress().accepted() && contact.outcomes().accepted() == 0);
+        assert_eq!((contact.answer(), contact.state(at(9))), (Some("accepted_late"), "seen"));
+    }
+}

@@ -1,0 +1,192 @@
+use super::*;
+use crate::customer::contact_history::{ContactSubject, Reservation};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS};
+use proptest::prelude::*;
+use std::sync::Arc;
+
+const OFFERS: [&str; 3] = ["data-s", "data-m", "coupon"];
+
+/// Two contacts each are of one decision, every fifth pair is of none, and some ids are like nobody else's.
+fn contact(number: usize, offer: usize, direction: Direction) -> Contact {
+    let pair = number / 2;
+    let (id, decision_id) = match pair % 5 {
+        0 => (format!("x-{number:032x}"), String::new()),
+        1 => (format!("by hand {number}"), format!("d-{pair}-of-then")),
+        _ => (format!("c-{number:016x}"), format!("d-{pair:032x}")),
+    };
+    let at = Timestamp::from_ms(1_790_000_000_000 + pair as i64 * 5 * HOUR_MS);
+    let reservation = Reservation {
+        id,
+        decision_id,
+        channel: "sms".into(),
+        line: (offer == 1).then(|| "mobile".into()),
+        provider: None,
+        direction,
+        at,
+        expires_at: at.plus_ms(DAY_MS - pair as i64),
+        matched_caps: vec![],
+        units: vec![],
+        answer_within_ms: None,
+    };
+    let subject = ContactSubject {
+        offer: OFFERS[offer].into(),
+        family: "data".into(),
+        group: "own".into(),
+        owner: "own".into(),
+        kind: "offer".into(),
+        purpose: "marketing".into(),
+    };
+    Contact::reserve(reservation, subject)
+}
+
+#[derive(Clone, Debug)]
+enum Step {
+    Add(usize, Direction),
+    /// One of another tool, of so many contacts ago.
+    Report(usize),
+    Hear(usize, ResponseKind),
+    ForgetBefore(usize),
+    Pack(usize),
+    SaveAndLoad,
+}
+
+fn any_step() -> impl Strategy<Value = Step> {
+    use ResponseKind::{Accepted, Failed, Rejected, Sent};
+    prop_oneof![
+        8 => (0..3usize, proptest::sample::select(vec![Direction::Inbound, Direction::Outbound]))
+            .prop_map(|(offer, direction)| Step::Add(offer, direction)),
+        1 => (0..20usize).prop_map(Step::Report),
+        4 => (0..40usize, proptest::sample::select(vec![Sent, Failed, Accepted, Rejected]))
+            .prop_map(|(number, kind)| Step::Hear(number, kind)),
+        1 => (0..40usize).prop_map(Step::ForgetBefore),
+        2 => (0..4usize).prop_map(Step::Pack),
+        2 => Just(Step::SaveAndLoad),
+    ]
+}
+
+fn loaded(history: &ContactHistory) -> Result<ContactHistory, Unreadable> {
+    let mut bytes = Vec::new();
+    history.write_form(&mut bytes);
+    let (length, snapshot) = (bytes.len(), Arc::from(bytes));
+    ContactHistory::read_form(&SectionBytes::new(&snapshot, 0..length))
+}
+
+/// All of a history, apart from how it is kept.
+#[derive(Debug, PartialEq)]
+struct Told {
+    contacts: Vec<Contact>,
+    by_id: Vec<[Option<Contact>; 2]>,
+    by_offer: Vec<(Option<(Name, Timestamp)>, bool)>,
+    spans: Vec<(Timestamp, Timestamp)>,
+    accepted: BTreeSet<Name>,
+}
+
+fn told(history: &ContactHistory, ids: &[(String, String)]) -> Told {
+    let mut contacts: Vec<Contact> = history.iter().cloned().collect();
+    assert_eq!(contacts.len(), history.len());
+    contacts.sort_by(|a, b| (a.reserved_at, &a.id).cmp(&(b.reserved_at, &b.id)));
+    let by_id = ids
+        .iter()
+        .map(|(id, decision)| [history.get(id).cloned(), history.of_decision(decision, None).cloned()])
+        .collect();
+    let by_offer = OFFERS.iter().map(|offer| (history.told(offer), history.accepted(offer))).collect();
+    let counted = history.about(|one| &*one.offer == OFFERS[1]).filter(|one| one.progress.holds_slot());
+    let mut spans: Vec<_> = counted.map(|one| one.progress.span()).collect();
+    spans.sort_unstable();
+    let accepted = history.accepted_offers().into_iter().cloned().collect();
+    Told { contacts, by_id, by_offer, spans, accepted }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
+    #[test]
+    fn packed_contacts_say_the_same_as_others(steps in prop::collection::vec(any_step(), 1..60)) {
+        let (mut packed, mut plain) = (ContactHistory::default(), ContactHistory::default());
+        let mut ids: Vec<(String, String)> = Vec::new();
+        for step in steps {
+            let number = ids.len();
+            match step {
+                Step::Add(offer, direction) => {
+                    let contact = contact(number, offer, direction);
+                    let decision_id = Some(contact.decision_id.clone()).filter(|id| !id.is_empty());
+                    ids.push((contact.id.clone(), decision_id.unwrap_or_else(|| "d-none".to_owned())));
+                    packed.add(contact.clone());
+                    plain.add(contact);
+                }
+                Step::Report(ago) => {
+                    let mut late = contact(number, 0, Direction::Outbound);
+                    late.reserved_at = late.reserved_at.plus_ms(-(ago as i64) * HOUR_MS - 1);
+                    (late.id, late.decision_id) = (format!("x-{number:032x}"), String::new());
+                    ids.push((late.id.clone(), "d-none".to_owned()));
+                    packed.add_at_its_time(late.clone());
+                    plain.add_at_its_time(late);
+                }
+                Step::Hear(ago, kind) => {
+                    let Some((id, _)) = number.checked_sub(ago + 1).map(|place| &ids[place]) else { continue };
+                    let heard = [&mut packed, &mut plain].map(|history| {
+                        history.get_mut(id).map(|one| one.record(kind, one.reserved_at.plus_ms(HOUR_MS)))
+                    });
+                    prop_assert_eq!(heard[0], heard[1]);
+                }
+                Step::ForgetBefore(ago) => {
+                    let now = contact(number, 0, Direction::Inbound).reserved_at;
+                    packed.forget_old(ago as i64 * 5 * HOUR_MS, now);
+                    plain.forget_old(ago as i64 * 5 * HOUR_MS, now);
+                }
+                Step::Pack(newest) => packed.pack(newest),
+                Step::SaveAndLoad => packed = loaded(&packed).expect("readable"),
+            }
+            prop_assert_eq!(told(&packed, &ids), told(&plain, &ids));
+        }
+    }
+
+    #[test]
+    fn damaged_contacts_are_refused_or_can_be_used(
+        count in 1..12usize, place in any::<usize>(), value in any::<u8>()
+    ) {
+        let mut history = ContactHistory::default();
+        (0..count).for_each(|number| history.add(contact(number, number % 3, Direction::Outbound)));
+        history.pack(2);
+        let mut bytes = Vec::new();
+        history.write_form(&mut bytes);
+        let place = place % bytes.len();
+        bytes[place] = value;
+        for length in [bytes.len(), place] {
+            let snapshot: Arc<[u8]> = bytes[..length].into();
+            let Ok(mut read) = ContactHistory::read_form(&SectionBytes::new(&snapshot, 0..length)) else { continue };
+            let again = loaded(&read).expect("what we write we read");
+            prop_assert_eq!(format!("{again:?}"), format!("{read:?}"));
+            let ids: Vec<String> = read.iter().map(|contact| contact.id.clone()).collect();
+            for id in &ids {
+                let _ = read.get_mut(id).map(|one| one.record(ResponseKind::Sent, Timestamp::MAX));
+            }
+            read.pack(0);
+        }
+    }
+}
+
+#[test]
+fn a_few_contacts_are_written_as_release_0_1_0_reads_them() {
+    let check = |count: usize, first_byte: u8| {
+        let mut history = ContactHistory::default();
+        (0..count).for_each(|number| history.add(contact(number, 0, Direction::Outbound)));
+        let mut bytes = Vec::new();
+        history.write_form(&mut bytes);
+        assert_eq!(bytes[0], first_byte, "{count}");
+    };
+    let list_of_one_field = 0x91;
+    check(1, list_of_one_field);
+    check(UNPACKED_MAX, list_of_one_field);
+    check(UNPACKED_MAX + 1, PACKED);
+}
+
+#[test]
+fn a_packed_contact_takes_44_bytes() {
+    let mut history = ContactHistory::default();
+    (0..3_000).for_each(|number| history.add(contact(4 + number % 2 + number * 10, 0, Direction::Outbound)));
+    let mut bytes = Vec::new();
+    history.write_form(&mut bytes);
+    assert!(bytes.len() < 3_000 * 44 + 3_000, "{}", bytes.len());
+}

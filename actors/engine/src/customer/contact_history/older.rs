@@ -1,0 +1,331 @@
+//! Older contacts, packed: 44 bytes each, and what many of them have in common once.
+//!
+//! Contacts of one offer by one channel differ in ids, times and receipts alone. A record holds these and names the contact's kind.
+//! Form: how many kinds, each with its length; how many records; the records, oldest first.
+
+use super::{Contact, ContactProgress, ReceivedReceipts};
+use crate::customer::packed::{SectionReader, put_unsigned};
+use crate::customer::section::SectionBytes;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::unreadable::Unreadable;
+use std::ops::Range;
+use std::sync::OnceLock;
+
+/// Where the parts of a record lie; numbers are little-endian.
+const KIND: Range<usize> = 0..2;
+const HEARD: Range<usize> = 2..4;
+/// Milliseconds since 1970.
+const RESERVED_AT: Range<usize> = 4..10;
+/// Milliseconds from the reservation to the end.
+const LIVES_MS: Range<usize> = 10..14;
+/// Milliseconds from the reservation to the sending; [`NOT_SENT`].
+const SENT_AFTER_MS: Range<usize> = 14..20;
+/// The digits of the contact's id and of its decision's.
+const DIGITS: Range<usize> = 20..RECORD_BYTES;
+const RECORD_BYTES: usize = 44;
+type Record = [u8; RECORD_BYTES];
+
+const NOT_SENT: u64 = (1 << 48) - 1;
+
+/// Contacts that are packed, oldest first.
+#[derive(Default)]
+pub(super) struct OlderContacts {
+    kinds: Vec<ContactKind>,
+    records: Vec<Record>,
+    /// As they were; for who wants to see them all.
+    unpacked: OnceLock<Vec<Contact>>,
+}
+
+/// What packed contacts have in common.
+#[derive(Clone, PartialEq)]
+struct ContactKind {
+    /// One of them with zeros for the digits of its ids, reserved when 1970 began, of which nothing was heard.
+    example: Contact,
+    id_bytes: usize,
+    decision_id_bytes: usize,
+}
+
+/// A contact as it is counted, packed or not.
+#[derive(Clone, Copy, Debug)]
+pub struct ContactEntry<'a> {
+    /// What it is about: all but ids, times and receipts.
+    pub about: &'a Contact,
+    /// When it was sent, and what was heard of it.
+    pub progress: ContactProgress,
+    id_digits: &'a [u8],
+    decision_id_digits: &'a [u8],
+}
+
+impl<'a> ContactEntry<'a> {
+    /// A contact that stands as it is.
+    #[must_use]
+    pub fn of(contact: &'a Contact) -> Self {
+        let progress = contact.progress();
+        ContactEntry { about: contact, progress, id_digits: &[], decision_id_digits: &[] }
+    }
+
+    /// Whether this is its id.
+    #[must_use]
+    pub fn is_named(&self, id: &str) -> bool {
+        is_filled_in(&self.about.id, self.id_digits, id)
+    }
+
+    /// Whether this decision reserved it.
+    #[must_use]
+    pub fn is_of(&self, decision_id: &str) -> bool {
+        is_filled_in(&self.about.decision_id, self.decision_id_digits, decision_id)
+    }
+
+    /// Whether it was reserved before another contact; of two at the same moment the lesser id is first.
+    #[must_use]
+    pub fn is_before(&self, other: &Contact) -> bool {
+        let by_time = self.progress.reserved_at.cmp(&other.reserved_at);
+        by_time.then_with(|| filled_in(&self.about.id, self.id_digits).cmp(&other.id)).is_lt()
+    }
+
+    /// The contact as it was.
+    pub(super) fn to_contact(self) -> Contact {
+        let ContactProgress { reserved_at, expires_at, sent_at, heard } = self.progress;
+        Contact {
+            id: filled_in(&self.about.id, self.id_digits),
+            decision_id: filled_in(&self.about.decision_id, self.decision_id_digits),
+            reserved_at,
+            expires_at,
+            sent_at,
+            heard,
+            ..self.about.clone()
+        }
+    }
+}
+
+impl OlderContacts {
+    pub fn len(&self) -> usize {
+        self.records.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.records.is_empty()
+    }
+
+    /// When the last of them was reserved.
+    pub fn reach_to(&self) -> Option<Timestamp> {
+        self.records.last().map(reserved_at)
+    }
+
+    pub fn entries(&self) -> impl Iterator<Item = ContactEntry<'_>> {
+        self.records.iter().map(|record| entry(&self.kinds, record))
+    }
+
+    /// Those of the kinds that are meant.
+    pub fn about<'a>(
+        &'a self,
+        is_meant: &dyn Fn(&Contact) -> bool,
+    ) -> impl Iterator<Item = ContactEntry<'a>> + use<'a> {
+        let meant: Vec<bool> = self.kinds.iter().map(|kind| is_meant(&kind.example)).collect();
+        let records = if meant.contains(&true) { &self.records[..] } else { &[] };
+        let records = records.iter().filter(move |record| meant[kind(record)]);
+        records.map(|record| entry(&self.kinds, record))
+    }
+
+    /// All of them as they were.
+    pub fn unpacked(&self) -> &[Contact] {
+        self.unpacked.get_or_init(|| self.entries().map(ContactEntry::to_contact).collect())
+    }
+
+    /// Packs a contact at its time. False: it can't be packed.
+    pub fn add(&mut self, contact: &Contact) -> bool {
+        let Some(record) = self.record(contact) else { return false };
+        let later = self.records.iter().rev().take_while(|one| reserved_at(one) > contact.reserved_at);
+        let place = self.records.len() - later.count();
+        self.records.insert(place, record);
+        self.unpacked = OnceLock::new();
+        true
+    }
+
+    pub fn retain(&mut self, is_kept: impl Fn(&ContactEntry<'_>) -> bool) {
+        let before = self.len();
+        self.records.retain(|record| is_kept(&entry(&self.kinds, record)));
+        if self.len() < before {
+            self.unpacked = OnceLock::new();
+            self.drop_unused_kinds();
+        }
+    }
+
+    pub fn write(&self, out: &mut Vec<u8>) {
+        put_unsigned(out, self.kinds.len() as u64);
+        for kind in &self.kinds {
+            let example = kind.example.to_row();
+            put_unsigned(out, example.len() as u64);
+            out.extend(example);
+        }
+        put_unsigned(out, self.len() as u64);
+        out.extend_from_slice(self.records.as_flattened());
+    }
+
+    /// Reads what [`OlderContacts::write`] wrote, and returns the bytes behind it.
+    pub fn read(written: &SectionBytes, what: &'static str) -> Result<(Self, SectionBytes), Unreadable> {
+        let mut input = SectionReader::new(written, what);
+        let mut older = OlderContacts::default();
+        for _ in 0..input.count(1)? {
+            let length = input.count(1)?;
+            let example = rmp_serde::from_slice(input.take(length)?);
+            older.kinds.push(ContactKind::of(example.map_err(|error| Unreadable::new(what, error))?));
+        }
+        let records = input.count(RECORD_BYTES)?;
+        older.records = input.take(records * RECORD_BYTES)?.as_chunks().0.to_vec();
+        match older.records.iter().all(|record| kind(record) < older.kinds.len()) {
+            true => Ok((older, input.rest())),
+            false => Err(input.wrong("a contact is of no kind")),
+        }
+    }
+
+    /// A contact as a record. `None` for one from before 1970, or of one kind too many.
+    fn record(&mut self, contact: &Contact) -> Option<Record> {
+        let mut record = [0; RECORD_BYTES];
+        let reserved_at = contact.reserved_at;
+        put(&mut record[RESERVED_AT], reserved_at.ms())?;
+        put(&mut record[LIVES_MS], contact.expires_at.since_ms(reserved_at))?;
+        put(
+            &mut record[SENT_AFTER_MS],
+            match contact.sent_at {
+                Some(sent_at) => sent_at.since_ms(reserved_at),
+                None => NOT_SENT as i64,
+            },
+        )?;
+        put(&mut record[HEARD], i64::from(contact.heard.0))?;
+        let (id, decision_id) = digits_of(contact);
+        let (of_id, rest) = record[DIGITS].split_at_mut(id.len() / 2);
+        hex::decode_to_slice(id, of_id).ok()?;
+        hex::decode_to_slice(decision_id, &mut rest[..decision_id.len() / 2]).ok()?;
+        let example = Contact {
+            id: with_zeros(&contact.id, id),
+            decision_id: with_zeros(&contact.decision_id, decision_id),
+            reserved_at: Timestamp::from_ms(0),
+            expires_at: Timestamp::from_ms(0),
+            sent_at: None,
+            heard: ReceivedReceipts::default(),
+            ..contact.clone()
+        };
+        let known = self.kinds.iter().position(|kind| kind.example == example);
+        put(&mut record[KIND], known.unwrap_or(self.kinds.len()) as i64)?;
+        if known.is_none() {
+            self.kinds.push(ContactKind::of(example));
+        }
+        Some(record)
+    }
+
+    fn drop_unused_kinds(&mut self) {
+        let mut is_used = vec![false; self.kinds.len()];
+        self.records.iter().for_each(|record| is_used[kind(record)] = true);
+        let mut used = 0;
+        let place_of = |is_used: &bool| {
+            used += usize::from(*is_used);
+            used.saturating_sub(1)
+        };
+        let places: Vec<usize> = is_used.iter().map(place_of).collect();
+        for record in &mut self.records {
+            let place = places[kind(record)];
+            put(&mut record[KIND], place as i64).expect("no more kinds than before");
+        }
+        let mut is_used = is_used.into_iter();
+        self.kinds.retain(|_| is_used.next() == Some(true));
+    }
+}
+
+/// Without what was unpacked for somebody.
+impl Clone for OlderContacts {
+    fn clone(&self) -> Self {
+        let (kinds, records) = (self.kinds.clone(), self.records.clone());
+        OlderContacts { kinds, records, unpacked: OnceLock::new() }
+    }
+}
+
+impl ContactKind {
+    fn of(example: Contact) -> Self {
+        let (id, decision_id) = digits_of(&example);
+        let (id_bytes, decision_id_bytes) = (id.len() / 2, decision_id.len() / 2);
+        ContactKind { example, id_bytes, decision_id_bytes }
+    }
+}
+
+fn entry<'a>(kinds: &'a [ContactKind], record: &'a Record) -> ContactEntry<'a> {
+    let kind = &kinds[kind(record)];
+    let (id_digits, rest) = record[DIGITS].split_at(kind.id_bytes);
+    let reserved_at = reserved_at(record);
+    let after = |ms: u64| reserved_at.plus_ms(ms as i64);
+    let sent_after_ms = Some(number(&record[SENT_AFTER_MS])).filter(|ms| *ms != NOT_SENT);
+    ContactEntry {
+        about: &kind.example,
+        progress: ContactProgress {
+            reserved_at,
+            expires_at: after(number(&record[LIVES_MS])),
+            sent_at: sent_after_ms.map(after),
+            heard: ReceivedReceipts(number(&record[HEARD]) as u16),
+        },
+        id_digits,
+        decision_id_digits: &rest[..kind.decision_id_bytes],
+    }
+}
+
+fn kind(record: &Record) -> usize {
+    number(&record[KIND]) as usize
+}
+
+fn reserved_at(record: &Record) -> Timestamp {
+    Timestamp::from_ms(number(&record[RESERVED_AT]) as i64)
+}
+
+fn number(bytes: &[u8]) -> u64 {
+    let mut all = [0; 8];
+    all[..bytes.len()].copy_from_slice(bytes);
+    u64::from_le_bytes(all)
+}
+
+/// `None`: it needs more bytes.
+fn put(bytes: &mut [u8], number: i64) -> Option<()> {
+    let all = u64::try_from(number).ok()?.to_le_bytes();
+    let (low, high) = all.split_at(bytes.len());
+    bytes.copy_from_slice(low);
+    high.iter().all(|byte| *byte == 0).then_some(())
+}
+
+/// The digits of the contact's id and of its decision's, as far as a record has room: all ids that are made here have such.
+fn digits_of(contact: &Contact) -> (&str, &str) {
+    let (id, decision_id) = (digits(&contact.id), digits(&contact.decision_id));
+    match id.len() + decision_id.len() <= 2 * DIGITS.len() {
+        true => (id, decision_id),
+        false => ("", ""),
+    }
+}
+
+/// The hexadecimal digits behind the dash of an id like `c-33334c27d0570509`; nothing of another one.
+fn digits(id: &str) -> &str {
+    let digits = id.split_once('-').map_or("", |(_, digits)| digits);
+    let is_digit = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
+    if digits.len().is_multiple_of(2) && digits.bytes().all(is_digit) { digits } else { "" }
+}
+
+fn with_zeros(id: &str, digits: &str) -> String {
+    id[..id.len() - digits.len()].to_owned() + &"0".repeat(digits.len())
+}
+
+/// An id with zeros, with these digits in their place.
+fn filled_in(zeros: &str, digits: &[u8]) -> String {
+    let mut id = zeros.as_bytes().to_vec();
+    hex::encode_to_slice(digits, &mut id[zeros.len() - 2 * digits.len()..]).expect("two digits per byte");
+    String::from_utf8(id).expect("ASCII digits replaced ASCII zeros")
+}
+
+/// Whether that is this id. Most differ in the first digits.
+fn is_filled_in(zeros: &str, digits: &[u8], id: &str) -> bool {
+    let (before, after) = zeros.as_bytes().split_at(zeros.len() - 2 * digits.len());
+    let pairs = id.as_bytes().get(before.len()..).unwrap_or_default().chunks_exact(2);
+    id.len() == before.len() + after.len()
+        && pairs.zip(digits).all(|(pair, byte)| is_hex_of(pair, *byte))
+        && id.as_bytes().starts_with(before)
+}
+
+fn is_hex_of(pair: &[u8], byte: u8) -> bool {
+    let mut encoded = [0; 2];
+    hex::encode_to_slice([byte], &mut encoded).is_ok() && pair == encoded
+}

@@ -1,0 +1,455 @@
+//! What was heard before: the ids of recent events, responses and requests.
+//!
+//! I9: the same id has one effect, for 48 hours or while so many newer ones have not come.
+
+use crate::customer::packed::{SectionReader, put_unsigned};
+use crate::customer::section::{Section, SectionBytes, SectionFormat};
+use playbook::base::limits::{CALL_IDS_MAX, EVENT_ID_KEPT_MS, EVENT_IDS_MAX};
+use playbook::base::timestamp::{HOUR_MS, Timestamp};
+use playbook::base::unreadable::Unreadable;
+use serde::{Deserialize, Serialize, Serializer};
+use smallvec::SmallVec;
+use std::collections::BTreeSet;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// Hashes that one call leaves among those of responses at most: its id, what came under it, and what it answers.
+const HASHES_PER_CALL: usize = 3;
+
+/// Recent ids as 64-bit hashes, oldest first: two of 4,096 ids share one once in 10^12 customers.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub struct RecentIds {
+    events: RecentHashes,
+    responses: RecentHashes,
+    answered: Section<Vec<AnsweredRequest>>,
+}
+
+/// A request, the decision that answered it, and when.
+type AnsweredRequest = (u64, String, Timestamp);
+
+/// Hashes in the order in which they were heard, eight bytes each, so that a look-up runs over bytes as they are stored.
+#[derive(Clone, Debug, Default)]
+struct RecentHashes {
+    /// (hour since 1970, how many were heard in it), in the order of their first use.
+    hours: SmallVec<[(i64, usize); 2]>,
+    /// The older hashes, where they lie in the snapshot: a turn does not copy up to 32 KB to add one.
+    stored: Option<SectionBytes>,
+    added: SmallVec<[HashBytes; 4]>,
+}
+
+type HashBytes = [u8; 8];
+
+/// Equal when the same was heard, wherever it lies.
+impl PartialEq for RecentHashes {
+    fn eq(&self, other: &Self) -> bool {
+        self.hours == other.hours && self.hashes().eq(other.hashes())
+    }
+}
+
+/// As (hour since 1970, hash) pairs, for the export.
+impl Serialize for RecentHashes {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let text = |mut hash: HashBytes| {
+            hash.reverse();
+            hex::encode(hash)
+        };
+        serializer.collect_seq(self.by_hour().map(|(hour, hash)| (hour, text(hash))))
+    }
+}
+
+/// Of hashes with their hours, in their order.
+impl FromIterator<(i64, HashBytes)> for RecentHashes {
+    fn from_iter<I: IntoIterator<Item = (i64, HashBytes)>>(heard: I) -> Self {
+        let mut ring = RecentHashes::default();
+        heard.into_iter().for_each(|(hour, hash)| ring.add(hour, hash));
+        ring
+    }
+}
+
+impl RecentHashes {
+    fn stored(&self) -> &[HashBytes] {
+        self.stored.as_ref().map_or(&[], |stored| stored.as_chunks().0)
+    }
+
+    fn hashes(&self) -> impl Iterator<Item = HashBytes> {
+        self.stored().iter().chain(&self.added).copied()
+    }
+
+    fn knows(&self, hash: u64) -> bool {
+        let bytes = hash.to_le_bytes();
+        // Most ids are new: without a way out, many are compared at once.
+        self.hashes().fold(false, |is_known, known| is_known | (known == bytes))
+    }
+
+    fn record(&mut self, hash: u64, now: Timestamp, ids_max: usize) {
+        self.add(now.ms().div_euclid(HOUR_MS), hash.to_le_bytes());
+        if self.stored().len() + self.added.len() > ids_max {
+            self.drop_oldest();
+        }
+    }
+
+    fn add(&mut self, hour: i64, hash: HashBytes) {
+        match self.hours.last_mut() {
+            Some((last, count)) if *last == hour => *count += 1,
+            _ => self.hours.push((hour, 1)),
+        }
+        self.added.push(hash);
+    }
+
+    /// Takes another's hashes in. All are kept until their hours go, even if there are more than the bound for a while.
+    fn absorb(&mut self, other: &RecentHashes) {
+        let known: BTreeSet<HashBytes> = self.hashes().collect();
+        let mut all: Vec<_> =
+            self.by_hour().chain(other.by_hour().filter(|(_, hash)| !known.contains(hash))).collect();
+        all.sort_by_key(|(hour, _)| *hour);
+        *self = all.into_iter().collect();
+    }
+
+    /// Each hash with the hour in which it was heard.
+    fn by_hour(&self) -> impl Iterator<Item = (i64, HashBytes)> {
+        let hours = self.hours.iter().flat_map(|(hour, count)| std::iter::repeat_n(*hour, *count));
+        hours.zip(self.hashes())
+    }
+
+    /// An hour goes when its last moment is 48 hours ago.
+    fn forget_old(&mut self, now: Timestamp) {
+        let is_old = |hour: i64| {
+            now.ms().saturating_sub(hour.saturating_add(1).saturating_mul(HOUR_MS)) > EVENT_ID_KEPT_MS
+        };
+        if self.hours.iter().any(|(hour, _)| is_old(*hour)) {
+            *self = self.by_hour().filter(|(hour, _)| !is_old(*hour)).collect();
+        }
+    }
+
+    fn drop_oldest(&mut self) {
+        match &mut self.stored {
+            Some(stored) if !stored.is_empty() => *stored = stored.part(size_of::<HashBytes>()..stored.len()),
+            _ => _ = self.added.remove(0),
+        }
+        if let Some((_, first)) = self.hours.first_mut() {
+            *first -= 1;
+        }
+        self.hours.retain(|(_, count)| *count > 0);
+    }
+
+    fn write(&self, out: &mut Vec<u8>) {
+        put_unsigned(out, self.hours.len() as u64);
+        for (hour, count) in &self.hours {
+            put_unsigned(out, *hour as u64);
+            put_unsigned(out, *count as u64);
+        }
+        out.extend_from_slice(self.stored().as_flattened());
+        out.extend_from_slice(self.added.as_flattened());
+    }
+
+    fn read(input: &mut SectionReader<'_>) -> Result<Self, Unreadable> {
+        let hour_count = input.count(2)?;
+        let mut ring = RecentHashes { hours: SmallVec::with_capacity(hour_count), ..RecentHashes::default() };
+        let mut hash_count = 0usize;
+        for _ in 0..hour_count {
+            let hour = input.unsigned()? as i64;
+            let count = input.count(1)?;
+            if count == 0 {
+                return Err(input.wrong("an hour holds nothing"));
+            }
+            hash_count = hash_count.checked_add(count).ok_or_else(|| input.wrong("a count is too large"))?;
+            ring.hours.push((hour, count));
+        }
+        let bytes = hash_count.checked_mul(8).ok_or_else(|| input.wrong("a count is too large"))?;
+        ring.stored = (bytes > 0).then(|| input.part(bytes)).transpose()?;
+        Ok(ring)
+    }
+}
+
+/// Two rings, then the answers.
+impl SectionFormat for RecentIds {
+    fn write_form(&self, out: &mut Vec<u8>) {
+        self.events.write(out);
+        self.responses.write(out);
+        Section::write(&self.answered, out);
+    }
+
+    fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
+        let mut input = SectionReader::new(section, "recent ids");
+        let events = RecentHashes::read(&mut input)?;
+        let responses = RecentHashes::read(&mut input)?;
+        Ok(RecentIds { events, responses, answered: Section::stored(input.rest()) })
+    }
+
+    fn check_form(&self) -> Result<(), Unreadable> {
+        Section::check(&self.answered)
+    }
+}
+
+/// As written by version 1: hashes by the hour.
+#[derive(Deserialize)]
+pub(super) struct RecentIdsOfVersion1 {
+    events: RingOfVersion1,
+    responses: RingOfVersion1,
+    answered: Vec<AnsweredRequest>,
+}
+
+#[derive(Deserialize)]
+struct RingOfVersion1 {
+    hours: Vec<(i64, serde_bytes::ByteBuf)>,
+}
+
+impl From<RecentIdsOfVersion1> for RecentIds {
+    fn from(old: RecentIdsOfVersion1) -> Self {
+        let ring = |old: RingOfVersion1| {
+            let hours = old.hours.iter();
+            hours.flat_map(|(hour, hashes)| hashes.as_chunks().0.iter().map(|hash| (*hour, *hash))).collect()
+        };
+        RecentIds { events: ring(old.events), responses: ring(old.responses), answered: old.answered.into() }
+    }
+}
+
+/// An id heard, as remembered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct IdHash(u64);
+
+impl IdHash {
+    /// The identity of an event: its source and id.
+    #[must_use]
+    pub fn event(source: &str, id: &str) -> Self {
+        IdHash::of(&["event", source, id])
+    }
+
+    /// The identity of a response.
+    #[must_use]
+    pub fn response(id: &str) -> Self {
+        IdHash::of(&["response", id])
+    }
+
+    /// The identity of a response without an id of its own: the same word about the same offer of the same decision.
+    #[must_use]
+    pub fn nameless_response(decision_id: &str, offer: &str, word: &str) -> Self {
+        IdHash::of(&["nameless", decision_id, offer, word])
+    }
+
+    /// The identity of a request for a decision.
+    #[must_use]
+    pub fn request(id: &str) -> Self {
+        IdHash::of(&["request", id])
+    }
+
+    fn of(parts: &[&str]) -> Self {
+        IdHash(hash_of(parts))
+    }
+
+    /// Stands among the hashes of responses: the first half says under which id something came, the second half what.
+    fn with(self, contents: CallContents) -> u64 {
+        hash_of(&["contents", &self.0.to_string()]) & CONTENTS_OF | u64::from(contents.0)
+    }
+}
+
+/// The bits of a hash that say whose contents it stands for.
+const CONTENTS_OF: u64 = !(u32::MAX as u64);
+
+/// Each part with its length, so that no two lists of parts read the same.
+fn hash_of(parts: &[&str]) -> u64 {
+    let mut bytes = SmallVec::<[u8; 256]>::new();
+    for part in parts {
+        bytes.extend_from_slice(&(part.len() as u64).to_le_bytes());
+        bytes.extend_from_slice(part.as_bytes());
+    }
+    xxh3_64(&bytes)
+}
+
+/// What came under an id, as far as it is remembered: 32 bits tell a repeat from another call under the same id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CallContents(u32);
+
+impl CallContents {
+    /// Of these parts, in this order.
+    #[must_use]
+    pub fn of(parts: &[&str]) -> Self {
+        CallContents(hash_of(parts) as u32)
+    }
+}
+
+/// What came under an id before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UsedFor {
+    /// The same.
+    Same,
+    /// Something else.
+    Other,
+    /// Nobody noted it: the id was heard by version 0.1.0.
+    Unknown,
+}
+
+impl RecentIds {
+    /// Whether the event was heard before.
+    #[must_use]
+    pub fn knows_event(&self, id: IdHash) -> bool {
+        self.events.knows(id.0)
+    }
+
+    /// Remembers an event heard now.
+    pub fn hear_event(&mut self, id: IdHash, now: Timestamp) {
+        self.events.record(id.0, now, EVENT_IDS_MAX);
+    }
+
+    /// Whether the response was heard before.
+    #[must_use]
+    pub fn knows_response(&self, id: IdHash) -> bool {
+        self.responses.knows(id.0)
+    }
+
+    /// Remembers a response heard now.
+    pub fn hear_response(&mut self, id: IdHash, now: Timestamp) {
+        self.responses.record(id.0, now, HASHES_PER_CALL * CALL_IDS_MAX);
+    }
+
+    /// What came under an id that was heard before, of a response or a request.
+    #[must_use]
+    pub fn used_for(&self, id: IdHash, contents: CallContents) -> UsedFor {
+        let asked = id.with(contents);
+        let is_of_id = |hash: u64| (hash ^ asked) & CONTENTS_OF == 0;
+        let known = self.responses.hashes().map(u64::from_le_bytes);
+        let noted: Vec<u64> = known.filter(|hash| is_of_id(*hash)).collect();
+        match noted.contains(&asked) {
+            true => UsedFor::Same,
+            false if noted.is_empty() => UsedFor::Unknown,
+            false => UsedFor::Other,
+        }
+    }
+
+    /// Remembers what comes under an id now.
+    pub fn note_contents(&mut self, id: IdHash, contents: CallContents, now: Timestamp) {
+        self.responses.record(id.with(contents), now, HASHES_PER_CALL * CALL_IDS_MAX);
+    }
+
+    /// The decision that answered a request before.
+    #[must_use]
+    pub fn answer(&self, request: IdHash) -> Option<&str> {
+        self.answered.iter().find(|(hash, _, _)| *hash == request.0).map(|(_, decision, _)| decision.as_str())
+    }
+
+    /// Remembers which decision answered a request.
+    pub fn answered(&mut self, request: IdHash, decision_id: &str, now: Timestamp) {
+        self.answered.push((request.0, decision_id.to_owned(), now));
+        if self.answered.len() > CALL_IDS_MAX {
+            self.answered.remove(0);
+        }
+    }
+
+    /// Also knows all that another heard. Of one request that both answered, the own answer counts.
+    pub fn absorb(&mut self, other: &RecentIds) {
+        self.events.absorb(&other.events);
+        self.responses.absorb(&other.responses);
+        for answered in other.answered.iter() {
+            if self.answer(IdHash(answered.0)).is_none() {
+                self.answered.push(answered.clone());
+            }
+        }
+        self.answered.sort_by_key(|(_, _, at)| *at);
+    }
+
+    /// Drops ids that were heard long ago.
+    pub fn forget_old(&mut self, now: Timestamp) {
+        self.events.forget_old(now);
+        self.responses.forget_old(now);
+        let is_old = |(_, _, heard_at): &AnsweredRequest| now.since_ms(*heard_at) > EVENT_ID_KEPT_MS;
+        if self.answered.iter().any(is_old) {
+            self.answered.retain(|answered| !is_old(answered));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Stored rings hold hashes that were taken piece by piece.
+    #[test]
+    fn an_id_of_any_length_has_the_hash_that_is_stored() {
+        for length in 0..600_usize {
+            let (id, mut hasher) = ("e".repeat(length), xxhash_rust::xxh3::Xxh3::new());
+            hasher.update(&(length as u64).to_le_bytes());
+            hasher.update(id.as_bytes());
+            assert_eq!(hash_of(&[&id]), hasher.digest());
+        }
+    }
+
+    #[test]
+    fn an_event_is_known_for_48_hours_or_4096_newer_ones() {
+        let start = Timestamp::from_ms(0);
+        let mut ids = RecentIds::default();
+        let first = IdHash::event("crm", "1");
+        assert!(!ids.knows_event(first));
+        ids.hear_event(first, start);
+        ids.forget_old(start.plus_ms(EVENT_ID_KEPT_MS));
+        assert!(ids.knows_event(first));
+        ids.forget_old(start.plus_ms(EVENT_ID_KEPT_MS + HOUR_MS + 1));
+        assert!(!ids.knows_event(first));
+
+        ids.hear_event(first, start);
+        for n in 1..EVENT_IDS_MAX {
+            ids.hear_event(IdHash::event("crm", &format!("x{n}")), start.plus_ms(n as i64 * 1_000));
+        }
+        assert!(ids.knows_event(first));
+        ids.hear_event(IdHash::event("crm", "one more"), start);
+        assert!(!ids.knows_event(first));
+    }
+
+    #[test]
+    fn a_ring_that_is_stored_between_events_knows_what_one_in_memory_knows() {
+        let bytes_of = |ring: &RecentHashes| {
+            let mut bytes = Vec::new();
+            ring.write(&mut bytes);
+            bytes
+        };
+        let saved = |ring: &RecentHashes| {
+            let bytes = bytes_of(ring);
+            let section = SectionBytes::new(&bytes.as_slice().into(), 0..bytes.len());
+            RecentHashes::read(&mut SectionReader::new(&section, "ring")).expect("readable")
+        };
+        // Turns that add fewer hashes than the ring holds, and more.
+        for turn_length in [1, 3, 7] {
+            let (mut kept, mut stored) = (RecentHashes::default(), RecentHashes::default());
+            for hash in 0..30_u64 {
+                let now = Timestamp::from_ms(hash as i64 / 2 * HOUR_MS);
+                kept.record(hash, now, 5);
+                stored.record(hash, now, 5);
+                let known: Vec<u64> = (0..30).filter(|hash| stored.knows(*hash)).collect();
+                assert_eq!(known, (hash.saturating_sub(4)..=hash).collect::<Vec<_>>());
+                assert_eq!(bytes_of(&stored), bytes_of(&kept));
+                if hash % turn_length == 0 {
+                    stored = saved(&stored);
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn an_id_is_told_from_the_same_one_with_other_contents() {
+        let now = Timestamp::from_ms(0);
+        let (id, said) = (IdHash::response("r-1"), |text: &str| CallContents::of(&[text]));
+        let mut ids = RecentIds::default();
+        ids.hear_response(id, now);
+        assert_eq!(ids.used_for(id, said("yes")), UsedFor::Unknown, "as version 0.1.0 left it");
+        ids.note_contents(id, said("yes"), now);
+        ids.note_contents(IdHash::request("r-1"), said("no"), now);
+        assert_eq!(ids.used_for(id, said("yes")), UsedFor::Same);
+        assert_eq!(ids.used_for(id, said("no")), UsedFor::Other);
+        ids.note_contents(id, said("no"), now);
+        assert_eq!(
+            (ids.used_for(id, said("yes")), ids.used_for(id, said("no"))),
+            (UsedFor::Same, UsedFor::Same)
+        );
+    }
+
+    #[test]
+    fn ids_of_different_kinds_and_sources_do_not_meet() {
+        let all = [
+            IdHash::event("a", "bc"),
+            IdHash::event("ab", "c"),
+            IdHash::response("abc"),
+            IdHash::request("abc"),
+        ];
+        for (ix, id) in all.iter().enumerate() {
+            assert!(all[ix + 1..].iter().all(|other| other != id));
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! What came together in each of the last billing months: one of them, or the mean of several complete ones.
+
+use super::calendar::Calendar;
+use playbook::MonthPick;
+use playbook::base::timestamp::Timestamp;
+use serde::{Deserialize, Serialize};
+
+/// Sums by month.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Months {
+    /// The month of the first event ever heard: before it nothing is known.
+    first: i64,
+    /// (month, sum), sorted.
+    sums: Vec<(i64, f64)>,
+    newest: Timestamp,
+}
+
+impl Months {
+    /// Nothing yet.
+    #[must_use]
+    pub fn new(at: Timestamp, calendar: &Calendar) -> Self {
+        Months { first: calendar.month(at), sums: Vec::new(), newest: at }
+    }
+
+    /// What is known when somebody says that the tag was `amount` at `at`: of the month asked for, or of the last one for a mean.
+    #[must_use]
+    pub fn said(pick: MonthPick, amount: f64, at: Timestamp, calendar: &Calendar) -> Self {
+        let back = match pick {
+            MonthPick::Back(back) => i64::from(back),
+            MonthPick::MeanOf(_) => 1,
+        };
+        let month = calendar.month(at) - back;
+        Months { first: month, sums: vec![(month, amount)], newest: at }
+    }
+
+    /// Adds an amount to the month of that time.
+    pub fn record(&mut self, amount: f64, at: Timestamp, calendar: &Calendar) {
+        let month = calendar.month(at);
+        self.first = self.first.min(month);
+        self.newest = self.newest.max(at);
+        self.add(month, amount);
+    }
+
+    /// Also adds the months of another. Months are counted by each one's own billing day, and meet by their number.
+    pub fn unite(&mut self, other: &Months) {
+        self.first = self.first.min(other.first);
+        self.newest = self.newest.max(other.newest);
+        for (month, sum) in &other.sums {
+            self.add(*month, *sum);
+        }
+    }
+
+    /// The month asked for, or the mean of those complete since the first event; `None` when none is.
+    #[must_use]
+    pub fn value(&self, pick: MonthPick, now: Timestamp, calendar: &Calendar) -> Option<f64> {
+        let current = calendar.month(now);
+        let sum_of = |month: i64| {
+            let found = self.sums.binary_search_by_key(&month, |(month, _)| *month);
+            found.map_or(0.0, |ix| self.sums[ix].1)
+        };
+        match pick {
+            MonthPick::Back(back) => {
+                let month = current - i64::from(back);
+                (month >= self.first).then(|| sum_of(month))
+            }
+            MonthPick::MeanOf(count) => {
+                let from = self.first.max(current - i64::from(count));
+                let complete = current - from;
+                (complete > 0).then(|| (from..current).map(sum_of).sum::<f64>() / complete as f64)
+            }
+        }
+    }
+
+    /// Whether something was heard in each month that the value is made of. A month in which nothing was heard counts as 0 there,
+    /// which need not mean that there was nothing.
+    #[must_use]
+    pub fn is_complete(&self, pick: MonthPick, now: Timestamp, calendar: &Calendar) -> bool {
+        let current = calendar.month(now);
+        let mut months = match pick {
+            MonthPick::Back(back) => current - i64::from(back)..current - i64::from(back) + 1,
+            MonthPick::MeanOf(count) => self.first.max(current - i64::from(count))..current,
+        };
+        months.all(|month| self.sums.binary_search_by_key(&month, |(month, _)| *month).is_ok())
+    }
+
+    /// The time of the newest event heard.
+    #[must_use]
+    pub fn newest(&self) -> Timestamp {
+        self.newest
+    }
+
+    /// Drops months that nobody asks for any more.
+    pub fn forget_old(&mut self, pick: MonthPick, now: Timestamp, calendar: &Calendar) {
+        let reach = match pick {
+            MonthPick::Back(months) | MonthPick::MeanOf(months) => i64::from(months),
+        };
+        let oldest = calendar.month(now) - reach;
+        self.sums.retain(|(month, _)| *month >= oldest);
+    }
+
+    fn add(&mut self, month: i64, amount: f64) {
+        match self.sums.binary_search_by_key(&month, |(month, _)| *month) {
+            Ok(ix) => self.sums[ix].1 += amount,
+            Err(ix) => self.sums.insert(ix, (month, amount)),
+        }
+    }
+
+    /// Drops the months before that of `at`.
+    pub fn begin(&mut self, at: Timestamp, calendar: &Calendar) {
+        let month = calendar.month(at);
+        self.first = self.first.max(month);
+        self.sums.retain(|(other, _)| *other >= month);
+    }
+}

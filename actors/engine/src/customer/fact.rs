@@ -1,0 +1,295 @@
+//! What happened to a customer, as others read it: warehouses, reports, whoever learns from it.
+//!
+//! A fact has two parts. One says what happened and stays; the other holds ids, reasons and the words of people, and goes when the
+//! customer is erased. Both are maps of names and plain values, so that a reader passes over what it does not know. Leaves out when a fact
+//! is one (`command::facts`) and where it is kept ([`storage::FactLog`]).
+
+use playbook::base::timestamp::Timestamp;
+use playbook::base::unreadable::Unreadable;
+use playbook::base::value::Name;
+use serde::ser::SerializeMap;
+use serde::{Deserialize, Serialize, Serializer};
+
+/// What a fact is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum FactKind {
+    /// A question was answered.
+    Decision,
+    /// A slot was taken for a message, or the message came further.
+    Contact,
+    /// Somebody said something of an offer.
+    Response,
+    /// A consent was given or taken.
+    Consent,
+    /// A journey was entered, went on, reached a goal or ended.
+    Journey,
+    /// Somebody decided by hand.
+    Override,
+    /// A price plan was issued or cancelled.
+    Plan,
+    /// An order to another system was made, taken, done or failed.
+    Order,
+    /// An event that counts as a result.
+    Outcome,
+}
+
+impl FactKind {
+    /// All of them.
+    pub const ALL: [FactKind; 9] = [
+        FactKind::Decision,
+        FactKind::Contact,
+        FactKind::Response,
+        FactKind::Consent,
+        FactKind::Journey,
+        FactKind::Override,
+        FactKind::Plan,
+        FactKind::Order,
+        FactKind::Outcome,
+    ];
+
+    /// The word of the API, which is stored as well.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            FactKind::Decision => "decision",
+            FactKind::Contact => "contact",
+            FactKind::Response => "response",
+            FactKind::Consent => "consent",
+            FactKind::Journey => "journey",
+            FactKind::Override => "override",
+            FactKind::Plan => "plan",
+            FactKind::Order => "order",
+            FactKind::Outcome => "outcome",
+        }
+    }
+}
+
+/// One thing that happened.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Fact {
+    /// What it is about.
+    pub kind: FactKind,
+    /// When.
+    pub at: Timestamp,
+    /// What happened.
+    pub body: FactFields,
+    /// What only the customer's own data may hold.
+    pub personal: FactFields,
+}
+
+impl Fact {
+    /// The same, of an offer that was shown in this channel; an empty name says nothing.
+    #[must_use]
+    pub fn in_channel(mut self, channel: &Name) -> Self {
+        self.body = self.body.with_some("channel", Some(channel));
+        self
+    }
+
+    /// The same with what it adds to the counts of reports.
+    #[must_use]
+    pub fn counting(mut self, counts: Vec<FactFields>) -> Self {
+        if !counts.is_empty() {
+            self.body = self.body.with("counts", counts);
+        }
+        self
+    }
+}
+
+/// Values by name, in the order in which they are told.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct FactFields(Vec<(&'static str, FactValue)>);
+
+/// A value of a fact.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[serde(untagged)]
+pub enum FactValue {
+    /// A name, a code, a text.
+    Text(Name),
+    /// A moment; readers get it as RFC 3339.
+    Time(String),
+    /// A number.
+    Number(f64),
+    /// Yes or no.
+    Bool(bool),
+    /// Names.
+    Names(Vec<Name>),
+    /// Several of a kind.
+    List(Vec<FactFields>),
+}
+
+impl FactFields {
+    /// Nothing yet.
+    #[must_use]
+    pub fn new() -> Self {
+        FactFields::default()
+    }
+
+    /// Adds a value.
+    #[must_use]
+    pub fn with(mut self, name: &'static str, value: impl Into<FactValue>) -> Self {
+        self.0.push((name, value.into()));
+        self
+    }
+
+    /// A text by its name.
+    #[must_use]
+    pub fn text(&self, name: &str) -> Option<&Name> {
+        self.0.iter().find_map(|(known, value)| match value {
+            FactValue::Text(text) if *known == name => Some(text),
+            _ => None,
+        })
+    }
+
+    /// Whether this is there and true.
+    #[must_use]
+    pub fn flag(&self, name: &str) -> bool {
+        self.0.iter().any(|(known, value)| *known == name && *value == FactValue::Bool(true))
+    }
+
+    /// Adds a value where there is one. An empty text is none.
+    #[must_use]
+    pub fn with_some(self, name: &'static str, value: Option<impl Into<FactValue>>) -> Self {
+        match value.map(Into::into) {
+            Some(FactValue::Text(text)) if text.is_empty() => self,
+            Some(value) => self.with(name, value),
+            None => self,
+        }
+    }
+}
+
+impl Serialize for FactFields {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut map = serializer.serialize_map(Some(self.0.len()))?;
+        for (name, value) in &self.0 {
+            map.serialize_entry(name, value)?;
+        }
+        map.end()
+    }
+}
+
+impl From<&Name> for FactValue {
+    fn from(name: &Name) -> Self {
+        FactValue::Text(Name::clone(name))
+    }
+}
+
+impl From<&str> for FactValue {
+    fn from(text: &str) -> Self {
+        FactValue::Text(text.into())
+    }
+}
+
+impl From<&String> for FactValue {
+    fn from(text: &String) -> Self {
+        FactValue::Text(text.as_str().into())
+    }
+}
+
+impl From<Timestamp> for FactValue {
+    fn from(at: Timestamp) -> Self {
+        FactValue::Time(at.to_string())
+    }
+}
+
+impl From<f64> for FactValue {
+    fn from(number: f64) -> Self {
+        FactValue::Number(number)
+    }
+}
+
+impl From<bool> for FactValue {
+    fn from(yes: bool) -> Self {
+        FactValue::Bool(yes)
+    }
+}
+
+impl From<Vec<Name>> for FactValue {
+    fn from(names: Vec<Name>) -> Self {
+        FactValue::Names(names)
+    }
+}
+
+impl From<Vec<FactFields>> for FactValue {
+    fn from(list: Vec<FactFields>) -> Self {
+        FactValue::List(list)
+    }
+}
+
+/// The facts of one turn as stored: what happened, and apart from it whose words and ids.
+#[must_use]
+pub fn encode(facts: &[Fact]) -> (Vec<u8>, Vec<u8>) {
+    let bodies: Vec<_> = facts.iter().map(|fact| (fact.kind.word(), fact.at, &fact.body)).collect();
+    let personal: Vec<_> = facts.iter().map(|fact| &fact.personal).collect();
+    let write = |written: Result<Vec<u8>, rmp_serde::encode::Error>| written.expect("facts are plain data");
+    (write(rmp_serde::to_vec(&bodies)), write(rmp_serde::to_vec(&personal)))
+}
+
+/// A fact as read: `Fields` is whatever the reader takes maps for.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ToldFact<Fields> {
+    /// What it is about: a [`FactKind`], or a newer program's.
+    pub kind: String,
+    /// When.
+    pub at: Timestamp,
+    /// What happened.
+    pub body: Fields,
+    /// Ids and words; `None`: the customer was erased.
+    pub personal: Option<Fields>,
+}
+
+/// Reads what [`encode`] wrote; `personal` is empty for a customer who was erased.
+///
+/// # Errors
+/// [`Unreadable`] when it is damaged.
+pub fn decode<Fields: for<'de> Deserialize<'de>>(
+    bodies: &[u8],
+    personal: &[u8],
+) -> Result<Vec<ToldFact<Fields>>, Unreadable> {
+    let wrong = |error| Unreadable::new("facts", error);
+    let bodies: Vec<(String, Timestamp, Fields)> = rmp_serde::from_slice(bodies).map_err(wrong)?;
+    let mut personal: Vec<Option<Fields>> = match personal.is_empty() {
+        true => Vec::new(),
+        false => rmp_serde::from_slice(personal).map_err(wrong)?,
+    };
+    personal.resize_with(bodies.len(), || None);
+    let facts = bodies.into_iter().zip(personal);
+    Ok(facts.map(|((kind, at, body), personal)| ToldFact { kind, at, body, personal }).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeMap;
+
+    #[derive(Debug, PartialEq, Deserialize)]
+    #[serde(untagged)]
+    enum Plain {
+        Bool(bool),
+        Number(f64),
+        Text(String),
+        List(Vec<BTreeMap<String, Plain>>),
+    }
+
+    #[test]
+    fn facts_read_back_and_without_the_person_they_keep_what_happened() {
+        let offer = FactFields::new().with("offer", "data-xl").with("propensity", 0.25);
+        let fact = Fact {
+            kind: FactKind::Decision,
+            at: Timestamp::from_ms(7),
+            body: FactFields::new().with("pinned", true).with("offers", vec![offer]),
+            personal: FactFields::new().with("decision_id", "d-1").with_some("line", None::<&str>),
+        };
+        let (bodies, personal) = encode(&[fact.clone(), fact]);
+        let read = |personal: &[u8]| decode::<BTreeMap<String, Plain>>(&bodies, personal).expect("readable");
+        let told = read(&personal);
+        assert_eq!((told.len(), &*told[0].kind, told[0].at.ms()), (2, "decision", 7));
+        assert_eq!(told[1].body["pinned"], Plain::Bool(true));
+        let Plain::List(offers) = &told[0].body["offers"] else { panic!("{told:?}") };
+        assert_eq!(offers[0]["propensity"], Plain::Number(0.25));
+        let ids = told[0].personal.as_ref().expect("known");
+        assert_eq!((ids.len(), &ids["decision_id"]), (1, &Plain::Text("d-1".into())));
+        assert!(
+            read(&[]).iter().zip(&told).all(|(gone, told)| gone.personal.is_none() && gone.body == told.body)
+        );
+    }
+}

@@ -1,0 +1,132 @@
+//! The other ids of a customer, as the customer itself lists them.
+//!
+//! The list is the truth about erasure and about who may speak for whom: it names an alias before the alias' own entry
+//! points here and until it no longer does, so every entry that points here is on it. A call by an alias that is
+//! not on it is not answered. Leaves out the entries of aliases ([`crate::command::entry`]) and the order of steps
+//! (`actors::serving::identity`).
+
+use crate::customer::merges::{Merge, MergeStage};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::{Elsewhere, Link, LinkState, Pointer, Via};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use serde::{Deserialize, Serialize};
+
+/// Aliases of one customer at most: a person with more lines and devices than this is a loop somewhere.
+pub const ALIASES_MAX: usize = 64;
+
+/// Other ids of a customer.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Identity {
+    pub(crate) aliases: Vec<ListedAlias>,
+    /// The number given last.
+    proof: u64,
+    /// The customer is being erased: no id is added any more.
+    pub(crate) erasing: bool,
+    /// Customers taken in.
+    #[serde(default)]
+    pub(crate) merges: Vec<Merge>,
+    /// Names of merges that were undone, the latest last.
+    #[serde(default)]
+    pub(crate) undone: Vec<Name>,
+}
+
+/// An alias on the list.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct ListedAlias {
+    pub(crate) alias: CustomerId,
+    /// The customer that the alias' entry names.
+    names: CustomerId,
+    pub(crate) line: Option<Name>,
+    since: Timestamp,
+    pub(crate) proof: u64,
+    pub(crate) state: LinkState,
+    /// The merge by which the link came here.
+    #[serde(default)]
+    pub(crate) came_with: Option<u64>,
+    /// A customer that the one which came here had taken in.
+    #[serde(default)]
+    merged: bool,
+}
+
+impl ListedAlias {
+    pub(crate) fn new(link: &Link, came_with: Option<u64>) -> Self {
+        ListedAlias {
+            alias: link.alias.clone(),
+            names: link.pointer.customer.clone(),
+            line: link.pointer.line.clone(),
+            since: link.since,
+            proof: link.pointer.proof,
+            state: link.state,
+            came_with,
+            merged: link.merged,
+        }
+    }
+
+    pub(crate) fn link(&self) -> Link {
+        let pointer = Pointer { customer: self.names.clone(), line: self.line.clone(), proof: self.proof };
+        let (alias, merged) = (self.alias.clone(), self.merged);
+        Link { alias, pointer, since: self.since, state: self.state, merged }
+    }
+
+    pub(crate) fn is(&self, via: &Via) -> bool {
+        self.alias == via.alias && self.proof == via.proof
+    }
+}
+
+impl Identity {
+    /// All links of the customer with this id, in the order in which they were made.
+    pub fn links<'a>(&'a self, id: &'a CustomerId) -> impl Iterator<Item = Link> + 'a {
+        let merged = self.merges.iter().map(|merge| merge.link(id));
+        self.aliases.iter().map(ListedAlias::link).chain(merged)
+    }
+
+    /// Customers taken in for good: the merge's name, who, and since when.
+    pub fn merges(&self) -> impl Iterator<Item = (&Name, &CustomerId, Timestamp)> {
+        let joined = self
+            .merges
+            .iter()
+            .filter(|merge| matches!(merge.stage, MergeStage::Absorbed | MergeStage::Joined));
+        joined.map(|merge| (&merge.merge_id, &merge.from, merge.since))
+    }
+
+    pub(crate) fn admits(&self, via: &Via) -> bool {
+        let merged = |merge: &Merge| {
+            merge.from == via.alias && merge.proof == via.proof && merge.stage != MergeStage::Open
+        };
+        self.aliases.iter().any(|listed| listed.is(via)) || self.merges.iter().any(merged)
+    }
+
+    /// One that was taken in and is being released answers for itself before anybody else is asked by its name.
+    pub(crate) fn leaves(&self, id: &CustomerId, via: &Via) -> Option<Elsewhere> {
+        let released = |merge: &&Merge| merge.proof == via.proof && merge.stage == MergeStage::Released;
+        self.merges.iter().find(released).and_then(|merge| merge.elsewhere(id))
+    }
+
+    /// Greater than every number given before, also before an erasure of the customer.
+    pub(crate) fn next_proof(&mut self, now: Timestamp) -> u64 {
+        self.proof = (self.proof + 1).max(u64::try_from(now.ms()).unwrap_or(0));
+        self.proof
+    }
+
+    pub(crate) fn get_mut(&mut self, alias: &CustomerId) -> Option<&mut ListedAlias> {
+        self.aliases.iter_mut().find(|listed| listed.alias == *alias)
+    }
+
+    /// A merge that has to be brought to its end before the customer can be merged or erased.
+    pub(crate) fn unfinished(&self, id: &CustomerId) -> Option<Elsewhere> {
+        self.merges.iter().find_map(|merge| merge.elsewhere(id))
+    }
+
+    pub(crate) fn merge_mut(&mut self, proof: u64) -> Option<&mut Merge> {
+        self.merges.iter_mut().find(|merge| merge.proof == proof)
+    }
+
+    pub(crate) fn merge(&self, proof: u64) -> Option<&Merge> {
+        self.merges.iter().find(|merge| merge.proof == proof)
+    }
+
+    pub(crate) fn depth(&self) -> u32 {
+        self.merges.iter().map(|merge| merge.depth).max().unwrap_or(0)
+    }
+}

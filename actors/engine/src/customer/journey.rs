@@ -1,0 +1,276 @@
+//! The journeys a customer is in, and those it was in: where it stands, since when, and when it goes on by itself.
+//!
+//! A step is a turn: what a step does and where the customer stands afterwards are saved together, so no step has its effect
+//! twice and none is passed over. Leaves out what moves the customer on
+//! ([`crate::command::journey`]).
+
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::{Name, Value};
+use playbook::{Journey, TagNumber};
+use serde::{Deserialize, Serialize};
+
+/// Journeys that a customer is in at once, at most: more conversations than a person can follow.
+pub const INSTANCES_MAX: usize = 16;
+/// Journeys left that are remembered, so that nobody enters twice; of more, those with a key go first, the oldest before others.
+pub const PAST_MAX: usize = 256;
+/// Steps that are remembered of one journey, for people who ask how the customer came there.
+const TRAIL_MAX: usize = 16;
+/// A longer text of an event is not remembered, bytes: no message has room for it.
+const EVENT_TEXT_BYTES_MAX: usize = 1_024;
+
+/// All of a customer's journeys.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Journeys {
+    pub(crate) under_way: Vec<JourneyInstance>,
+    past: Vec<PastJourney>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) turned_away: Option<MissedJourney>,
+}
+
+/// A journey that was not entered, though its entry was open: the customer was in [`INSTANCES_MAX`] others.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct MissedJourney {
+    /// The journey's id.
+    pub journey: Name,
+    /// When.
+    pub at: Timestamp,
+}
+
+/// One way through a journey.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct JourneyInstance {
+    /// The journey's id.
+    pub journey: Name,
+    /// The version of its definition that the customer goes by.
+    pub version: Name,
+    /// What tells this way from others of the same journey.
+    pub key: Option<Name>,
+    /// The journey's group.
+    pub group: Option<Name>,
+    /// When it was entered.
+    pub entered_at: Timestamp,
+    /// The step it stands at.
+    pub step: Name,
+    /// Since when.
+    pub since: Timestamp,
+    /// When it goes on by itself.
+    pub due_at: Option<Timestamp>,
+    /// The step found no room under the caps: at `due_at` it goes where that leads.
+    pub is_capped: bool,
+    /// The offer that is a candidate while it stands here.
+    pub offer: Option<Name>,
+    /// How often silence was followed, by step.
+    pub ignored: Vec<(Name, u32)>,
+    /// Goals reached.
+    pub goals: Vec<Name>,
+    /// Steps taken so far.
+    pub step_count: u32,
+    /// The last steps, oldest first.
+    pub trail: Vec<(Name, Timestamp)>,
+    /// When we go to the customer with the offer of the step, if arbitration puts it first then.
+    #[serde(default)]
+    pub asks_at: Option<Timestamp>,
+    /// What the events that led here said, as far as messages of the journey name it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub event: Vec<(Name, Value)>,
+}
+
+/// A way that has ended.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PastJourney {
+    /// The journey's id.
+    pub journey: Name,
+    /// What told this way from others.
+    pub key: Option<Name>,
+    /// When it was entered.
+    pub entered_at: Timestamp,
+    /// When it ended.
+    pub ended_at: Timestamp,
+    /// Why: `end`, the reason of an exit, `ignored`, `offer_gone`, `definition_gone`, `migrated`.
+    pub reason: Name,
+    /// Goals reached.
+    pub goals: Vec<Name>,
+}
+
+/// What changed in a turn that a journey may listen to.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ChangedTags {
+    /// Tags, in the order of their change.
+    pub tags: Vec<TagNumber>,
+    /// What is owned.
+    pub products: bool,
+}
+
+impl ChangedTags {
+    /// Whether nothing did.
+    #[must_use]
+    pub fn is_still(&self) -> bool {
+        self.tags.is_empty() && !self.products
+    }
+}
+
+impl JourneyInstance {
+    pub(crate) fn new(journey: &Journey, key: Option<Name>, now: Timestamp) -> Self {
+        JourneyInstance {
+            journey: Name::clone(&journey.id),
+            version: Name::clone(&journey.version),
+            key,
+            group: journey.group.clone(),
+            entered_at: now,
+            step: Name::clone(&journey.steps[0].id),
+            since: now,
+            due_at: None,
+            is_capped: false,
+            offer: None,
+            ignored: Vec::new(),
+            goals: Vec::new(),
+            step_count: 0,
+            trail: Vec::new(),
+            asks_at: None,
+            event: Vec::new(),
+        }
+    }
+
+    /// Remembers of an event what messages of the journey name; what it does not say stays as an earlier one said it.
+    pub(crate) fn remember_event(&mut self, journey: &Journey, data: &Value) {
+        for field in &journey.told_fields {
+            let Some(value) = data.at(field).filter(|value| is_short(value)) else { continue };
+            self.remember(field, value.clone());
+        }
+    }
+
+    /// Remembers something that messages of the journey may name.
+    pub(crate) fn remember(&mut self, field: &str, value: Value) {
+        self.event.retain(|(known, _)| **known != *field);
+        self.event.push((field.into(), value));
+    }
+
+    /// Comes to a step.
+    pub(crate) fn come_to(&mut self, step: &Name, now: Timestamp) {
+        (self.step, self.since) = (Name::clone(step), now);
+        (self.due_at, self.is_capped, self.offer, self.asks_at) = (None, false, None, None);
+        self.step_count += 1;
+        if self.trail.len() == TRAIL_MAX {
+            self.trail.remove(0);
+        }
+        self.trail.push((Name::clone(step), now));
+    }
+
+    /// Counts silence at this step; how often there was.
+    pub(crate) fn count_ignored(&mut self) -> u32 {
+        match self.ignored.iter_mut().find(|(step, _)| *step == self.step) {
+            Some((_, count)) => {
+                *count += 1;
+                *count
+            }
+            None => {
+                self.ignored.push((Name::clone(&self.step), 1));
+                1
+            }
+        }
+    }
+
+    fn is_same_way(&self, other: &JourneyInstance) -> bool {
+        self.journey == other.journey && self.key == other.key
+    }
+}
+
+fn is_short(value: &Value) -> bool {
+    value.as_text().is_none_or(|text| text.len() <= EVENT_TEXT_BYTES_MAX)
+}
+
+impl Journeys {
+    /// The ways under way, in the order of their entry.
+    pub fn under_way(&self) -> impl Iterator<Item = &JourneyInstance> {
+        self.under_way.iter()
+    }
+
+    /// The ways that have ended, in the order of their end.
+    pub fn past(&self) -> impl Iterator<Item = &PastJourney> {
+        self.past.iter()
+    }
+
+    /// The last journey that found no room.
+    #[must_use]
+    pub fn turned_away(&self) -> Option<&MissedJourney> {
+        self.turned_away.as_ref()
+    }
+
+    /// Whether nothing is under way.
+    #[must_use]
+    pub fn is_idle(&self) -> bool {
+        self.under_way.is_empty()
+    }
+
+    /// When the first of them goes on by itself.
+    #[must_use]
+    pub fn next_at(&self) -> Option<Timestamp> {
+        self.under_way.iter().flat_map(|one| [one.due_at, one.asks_at]).flatten().min()
+    }
+
+    /// Whether some step offers this now.
+    #[must_use]
+    pub fn offers(&self, offer: &str) -> bool {
+        self.offering(offer).is_some()
+    }
+
+    /// The way whose step offers this now.
+    #[must_use]
+    pub fn offering(&self, offer: &str) -> Option<&JourneyInstance> {
+        self.under_way.iter().find(|one| one.offer.as_deref() == Some(offer))
+    }
+
+    /// The last entry into a journey, with this key.
+    pub(crate) fn last_entry(&self, journey: &str, key: Option<&Name>) -> Option<Timestamp> {
+        let past = self.past.iter().filter(|past| *past.journey == *journey && past.key.as_ref() == key);
+        past.map(|past| past.entered_at).max()
+    }
+
+    pub(crate) fn end(&mut self, instance: JourneyInstance, reason: Name, now: Timestamp) {
+        let JourneyInstance { journey, key, entered_at, goals, .. } = instance;
+        self.remember(PastJourney { journey, key, entered_at, ended_at: now, reason, goals });
+    }
+
+    /// Of a way without a key only the last is of use.
+    fn remember(&mut self, past: PastJourney) {
+        if self.last_entry(&past.journey, past.key.as_ref()) > Some(past.entered_at) {
+            return;
+        }
+        self.past.retain(|one| one.journey != past.journey || one.key != past.key);
+        self.past.push(past);
+        if self.past.len() > PAST_MAX {
+            let place = self.past.iter().position(|one| one.key.is_some()).unwrap_or(0);
+            self.past.remove(place);
+        }
+    }
+
+    /// Takes another customer's in: its ways go on here, unless the same one was or is gone here too.
+    pub fn take_in(&mut self, other: &Journeys) {
+        for past in &other.past {
+            self.remember(past.clone());
+        }
+        for instance in &other.under_way {
+            let is_known = self.under_way.iter().any(|one| one.is_same_way(instance))
+                || self.last_entry(&instance.journey, instance.key.as_ref()).is_some();
+            let is_full = self.under_way.len() >= INSTANCES_MAX;
+            let in_group =
+                instance.group.is_some() && self.under_way.iter().any(|one| one.group == instance.group);
+            match is_known || is_full || in_group {
+                true => self.end(instance.clone(), "merged".into(), instance.since),
+                false => self.under_way.push(instance.clone()),
+            }
+        }
+    }
+
+    /// Leaves a survivor, who keeps what was under way, and remembers all that either went through: nobody takes a step twice.
+    pub fn leave(&mut self, survivor: &Journeys) {
+        for instance in std::mem::take(&mut self.under_way) {
+            let since = instance.since;
+            self.end(instance, "unmerged".into(), since);
+        }
+        survivor.past.iter().for_each(|past| self.remember(past.clone()));
+        for instance in &survivor.under_way {
+            self.end(instance.clone(), "unmerged".into(), instance.since);
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! Tags that rest on a consent of their own: refused, not used and forgotten without it.
+//!
+//! Leaves out consent to profiling, which is about all tags in a decision, and what a ground is
+//! ([`playbook::lawful`]).
+
+use crate::customer::Customer;
+use playbook::base::command_error::CommandError;
+use playbook::base::timestamp::Timestamp;
+use playbook::{Playbook, Tag, TagNumber};
+
+impl Customer {
+    /// Whether the tag's lawful basis is there now.
+    #[must_use]
+    pub fn may_use(&self, tag: &Tag, now: Timestamp) -> bool {
+        let consent = tag.basis.as_deref().and_then(|basis| basis.consent.as_deref());
+        consent.is_none_or(|purpose| self.consents.permits_use(purpose, now))
+    }
+
+    /// What comes from outside without its basis is refused by name.
+    pub(crate) fn lawful(&self, tag: &Tag, now: Timestamp) -> Result<(), CommandError> {
+        match &tag.basis {
+            Some(basis) if !self.may_use(tag, now) => Err(CommandError {
+                code: "no_lawful_basis",
+                detail: format!("tag {} is kept on {basis}, which is not in force", tag.id),
+            }),
+            _ => Ok(()),
+        }
+    }
+
+    /// Tags whose lawful basis is not in force now.
+    #[must_use]
+    pub fn barred(&self, playbook: &Playbook, now: Timestamp) -> Vec<TagNumber> {
+        let barred =
+            |number: &&TagNumber| playbook.tags.get(number).is_some_and(|tag| !self.may_use(tag, now));
+        playbook.consent_tags.iter().filter(barred).copied().collect()
+    }
+
+    /// Whether something may be noted in a tag, from whatever event.
+    pub(crate) fn may_note(&self, number: TagNumber, playbook: &Playbook, now: Timestamp) -> bool {
+        let on_consent = playbook.consent_tags.binary_search(&number).is_ok();
+        !on_consent || playbook.tags.get(&number).is_none_or(|tag| self.may_use(tag, now))
+    }
+
+    /// Forgets what is kept on a consent that is in force no more, whoever said it.
+    pub(crate) fn forget_unlawful(&mut self, playbook: &Playbook, now: Timestamp) {
+        for number in &playbook.consent_tags {
+            let Some(tag) = playbook.tags.get(number) else { continue };
+            let known =
+                self.tags.get(*number).is_some() || self.derivations.tags().any(|kept| kept == *number);
+            if !known || self.may_use(tag, now) {
+                continue;
+            }
+            self.derivations.forget(*number);
+            self.tags.remove(*number, Timestamp::from_ms(i64::MAX));
+            self.note_change(*number, playbook);
+            self.score_again(playbook, now);
+        }
+    }
+}

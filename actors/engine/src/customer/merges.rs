@@ -1,0 +1,69 @@
+//! Merges as the survivor remembers them.
+
+use crate::customer::union::TakenOver;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::{Elsewhere, Link, LinkState, MergeRef, Pointer, Unfinished, UnfinishedStage};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use serde::{Deserialize, Serialize};
+
+/// Customers that one takes in at most, and undone merges that are remembered.
+pub const MERGES_MAX: usize = 32;
+
+/// A merge, as the survivor remembers it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Merge {
+    pub merge_id: Name,
+    pub from: CustomerId,
+    pub proof: u64,
+    pub since: Timestamp,
+    pub stage: MergeStage,
+    pub(crate) depth: u32,
+    pub(crate) over: TakenOver,
+    pub(crate) lost: Vec<Name>,
+}
+
+/// How far a merge has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum MergeStage {
+    Open,
+    Absorbed,
+    Joined,
+    Released,
+}
+
+impl Merge {
+    pub(crate) fn named(&self, into: &CustomerId) -> MergeRef {
+        MergeRef {
+            merge_id: self.merge_id.clone(),
+            into: into.clone(),
+            from: self.from.clone(),
+            proof: self.proof,
+        }
+    }
+
+    pub(crate) fn unfinished(&self) -> Option<UnfinishedStage> {
+        match self.stage {
+            MergeStage::Open => Some(UnfinishedStage::Open),
+            MergeStage::Absorbed => Some(UnfinishedStage::Absorbed),
+            MergeStage::Joined => None,
+            MergeStage::Released => Some(UnfinishedStage::Released),
+        }
+    }
+
+    /// What has to be done before somebody else's turn; `None` when the merge is at its end.
+    pub(super) fn elsewhere(&self, into: &CustomerId) -> Option<Elsewhere> {
+        let stage = self.unfinished()?;
+        Some(Elsewhere::Unfinished(Unfinished { merge: self.named(into), stage }))
+    }
+
+    pub(super) fn link(&self, into: &CustomerId) -> Link {
+        let pointer = Pointer { customer: into.clone(), line: None, proof: self.proof };
+        let state = match self.stage {
+            MergeStage::Open => LinkState::Pending,
+            MergeStage::Absorbed | MergeStage::Joined => LinkState::Active,
+            MergeStage::Released => LinkState::Ending,
+        };
+        Link { alias: self.from.clone(), pointer, since: self.since, state, merged: true }
+    }
+}

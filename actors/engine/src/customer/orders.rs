@@ -1,0 +1,338 @@
+//! Orders to other systems: what was promised to the customer, until the system that does it says what became of it.
+//!
+//! An order waits from the turn that makes it, in the same save, and is handed out under one key until the system takes it or its time
+//! is over. What became of it is remembered for a while. Orders stand behind the instructions to billing that nodes of every release
+//! read: one of an earlier release passes them over, and drops them only when it writes such an instruction. Leaves out how an order
+//! leaves (the node's gateway) and what follows from its result ([`crate::command::orders`]).
+
+use crate::customer::billing::Billing;
+use crate::customer::journey::JourneyInstance;
+use crate::customer::section::{SectionBytes, SectionFormat, read_with_addition};
+use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::base::unreadable::Unreadable;
+use playbook::base::value::{Name, Value};
+use serde::{Deserialize, Serialize};
+use std::ops::{Deref, DerefMut};
+
+/// Orders of one customer without a result at most, some 300 bytes each. With more, a new one fails at once.
+pub const OPEN_MAX: usize = 32;
+/// Orders with a result that are remembered at most; the oldest go first.
+const SETTLED_MAX: usize = 32;
+/// They are remembered this long.
+const SETTLED_KEPT_MS: i64 = 90 * DAY_MS;
+
+/// Something that another system is to do for the customer.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Order {
+    /// The key under which it is sent, however often: the system follows it once.
+    pub key: Name,
+    /// What is ordered, as the playbook names it.
+    pub order: Name,
+    /// The channel that leads to the system.
+    pub channel: Name,
+    /// The offer whose acceptance ordered it.
+    #[serde(default)]
+    pub offer: Option<Name>,
+    /// The decision that made the offer.
+    #[serde(default)]
+    pub decision_id: Option<Name>,
+    /// The journey that ordered it, or waits for its result.
+    #[serde(default)]
+    pub journey: Option<JourneyWay>,
+    /// The line that it is for.
+    #[serde(default)]
+    pub line: Option<Name>,
+    /// What the system is told beside that; emptied when the order is taken.
+    #[serde(default)]
+    pub data: Vec<(Name, Value)>,
+    /// When it was ordered.
+    pub made_at: Timestamp,
+    /// How far it has come.
+    pub state: OrderState,
+    /// Since when, as the system tells the time.
+    pub changed_at: Timestamp,
+    /// Why it failed, or why the last attempt to hand it over did.
+    #[serde(default)]
+    pub reason: Option<Name>,
+    /// What the customer gets by it and needs to know: a voucher's code, an activation key.
+    #[serde(default)]
+    pub code: Option<Name>,
+    /// How often it was handed out.
+    pub attempts: u32,
+    /// When it wants a turn: for the next attempt, or because its time is over.
+    #[serde(default)]
+    pub next_at: Option<Timestamp>,
+    /// It is not handed out at or after this.
+    pub give_up_at: Timestamp,
+    /// How long the system may take to report a result; `None`: taken is done.
+    #[serde(default)]
+    pub report_within_ms: Option<i64>,
+    /// The time of the latest report that the system gave of its result.
+    #[serde(default)]
+    pub reported_at: Option<Timestamp>,
+    /// Whether the system may have taken it, though nobody heard so.
+    #[serde(default)]
+    pub is_doubtful: bool,
+}
+
+/// How far an order has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum OrderState {
+    /// The system has not taken it yet.
+    Waiting,
+    /// The system has taken it.
+    Taken,
+    /// It is done.
+    Done,
+    /// It is not done, and will not be.
+    Failed,
+}
+
+impl OrderState {
+    /// The word used in answers.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            OrderState::Waiting => "waiting",
+            OrderState::Taken => "taken",
+            OrderState::Done => "done",
+            OrderState::Failed => "failed",
+        }
+    }
+}
+
+/// One way through a journey, as an order remembers it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JourneyWay {
+    /// The journey's id.
+    pub journey: Name,
+    /// What tells this way from others of the same journey.
+    #[serde(default)]
+    pub key: Option<Name>,
+    /// When it was entered.
+    pub entered_at: Timestamp,
+}
+
+impl From<&JourneyInstance> for JourneyWay {
+    fn from(instance: &JourneyInstance) -> Self {
+        JourneyWay {
+            journey: Name::clone(&instance.journey),
+            key: instance.key.clone(),
+            entered_at: instance.entered_at,
+        }
+    }
+}
+
+impl Order {
+    /// Whether its result is not known yet.
+    #[must_use]
+    pub fn is_open(&self) -> bool {
+        matches!(self.state, OrderState::Waiting | OrderState::Taken)
+    }
+
+    /// When its result is known at the latest.
+    #[must_use]
+    pub fn ends_by(&self) -> Timestamp {
+        let last = if self.state == OrderState::Taken { self.changed_at } else { self.give_up_at };
+        self.next_at.unwrap_or(last).max(last.plus_ms(self.report_within_ms.unwrap_or(0)))
+    }
+
+    fn is_old(&self, now: Timestamp) -> bool {
+        !self.is_open() && now.since_ms(self.changed_at) > SETTLED_KEPT_MS
+    }
+
+    /// Comes to an end.
+    pub(crate) fn settle(&mut self, state: OrderState, reason: Option<Name>, at: Timestamp) {
+        (self.state, self.reason, self.changed_at) = (state, reason, at);
+        self.next_at = None;
+        self.data.clear();
+    }
+}
+
+/// All orders of a customer, oldest first.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Orders(Vec<Order>);
+
+impl Orders {
+    /// All that are known, oldest first.
+    #[must_use]
+    pub fn all(&self) -> &[Order] {
+        &self.0
+    }
+
+    /// One of them by its key.
+    #[must_use]
+    pub fn get(&self, key: &str) -> Option<&Order> {
+        self.0.iter().find(|order| *order.key == *key)
+    }
+
+    pub(crate) fn get_mut(&mut self, key: &str) -> Option<&mut Order> {
+        self.0.iter_mut().find(|order| *order.key == *key)
+    }
+
+    /// The order that the acceptance of this offer of this decision made.
+    #[must_use]
+    pub fn of_acceptance(&self, decision_id: &str, offer: &str) -> Option<&Order> {
+        let is_of = |order: &&Order| {
+            order.decision_id.as_deref() == Some(decision_id) && order.offer.as_deref() == Some(offer)
+        };
+        self.0.iter().find(is_of)
+    }
+
+    /// The last order of this kind that a journey made or waits for.
+    #[must_use]
+    pub fn of_journey(&self, way: &JourneyWay, order: &str) -> Option<&Order> {
+        self.0.iter().rfind(|one| one.journey.as_ref() == Some(way) && *one.order == *order)
+    }
+
+    /// When the first of them wants a turn.
+    #[must_use]
+    pub fn next_at(&self) -> Option<Timestamp> {
+        self.0.iter().filter_map(|order| order.next_at).min()
+    }
+
+    /// Whether no more fit in.
+    #[must_use]
+    pub fn are_full(&self) -> bool {
+        self.0.iter().filter(|order| order.is_open()).count() >= OPEN_MAX
+    }
+
+    /// Adds one.
+    pub fn add(&mut self, order: Order) {
+        let now = order.made_at;
+        self.0.push(order);
+        self.forget_old(now);
+    }
+
+    /// Whether there are results to forget.
+    #[must_use]
+    pub fn has_old(&self, now: Timestamp) -> bool {
+        self.0.iter().any(|order| order.is_old(now))
+    }
+
+    /// Forgets results that are old, or too many.
+    pub fn forget_old(&mut self, now: Timestamp) {
+        self.0.retain(|order| !order.is_old(now));
+        let settled = self.0.iter().filter(|order| !order.is_open()).count();
+        for _ in SETTLED_MAX..settled {
+            let oldest = self.0.iter().position(|order| !order.is_open());
+            oldest.map(|place| self.0.remove(place));
+        }
+    }
+
+    /// Takes another customer's in. A merge loses none, so there may be more than fit in.
+    pub fn absorb(&mut self, other: &Orders) {
+        for order in &other.0 {
+            if self.get(&order.key).is_none() {
+                self.0.push(order.clone());
+            }
+        }
+        self.0.sort_by_key(|order| order.made_at);
+    }
+
+    /// Leaves those without a result to somebody else.
+    pub fn leave_to_other(&mut self) {
+        self.0.retain(|order| !order.is_open());
+    }
+}
+
+/// What other systems are told of a customer: billing of plans, and orders.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct BillingWithOrders {
+    billing: Billing,
+    /// The orders.
+    pub orders: Orders,
+}
+
+impl Deref for BillingWithOrders {
+    type Target = Billing;
+
+    fn deref(&self) -> &Billing {
+        &self.billing
+    }
+}
+
+impl DerefMut for BillingWithOrders {
+    fn deref_mut(&mut self) -> &mut Billing {
+        &mut self.billing
+    }
+}
+
+impl SectionFormat for BillingWithOrders {
+    fn write_form(&self, out: &mut Vec<u8>) {
+        self.billing.write_form(out);
+        if !self.orders.0.is_empty() {
+            // By name, so that nodes of the next release may add to an order.
+            rmp_serde::encode::write_named(out, &self.orders).expect("orders are plain data");
+        }
+    }
+
+    fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
+        let (billing, orders) = read_with_addition(section, ["billing", "orders"])?;
+        Ok(BillingWithOrders { billing, orders })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::Arc;
+
+    fn order(key: &str, state: OrderState) -> Order {
+        let at = Timestamp::from_ms(5);
+        Order {
+            key: key.into(),
+            order: "pass".into(),
+            channel: "crm".into(),
+            offer: Some("pass-5".into()),
+            decision_id: Some("d-1".into()),
+            journey: None,
+            line: None,
+            data: vec![("gb".into(), Value::Int(5))],
+            made_at: at,
+            state,
+            changed_at: at,
+            reason: None,
+            code: None,
+            attempts: 1,
+            next_at: Some(at),
+            give_up_at: at.plus_ms(DAY_MS),
+            report_within_ms: Some(DAY_MS),
+            reported_at: None,
+            is_doubtful: false,
+        }
+    }
+
+    fn read(bytes: Vec<u8>) -> Result<BillingWithOrders, Unreadable> {
+        let snapshot: Arc<[u8]> = bytes.into();
+        let end = snapshot.len();
+        BillingWithOrders::read_form(&SectionBytes::new(&snapshot, 0..end))
+    }
+
+    #[test]
+    fn nodes_of_two_releases_read_each_others_instructions() {
+        let mut both = BillingWithOrders::default();
+        let mut earlier = Vec::new();
+        Billing::default().write_form(&mut earlier);
+        assert_eq!(read(earlier.clone()), Ok(both.clone()), "as an earlier release wrote it");
+        both.orders.add(order("o-1", OrderState::Waiting));
+        let mut bytes = Vec::new();
+        both.write_form(&mut bytes);
+        assert_eq!(read(bytes.clone()), Ok(both));
+        let as_earlier: Billing = rmp_serde::from_slice(&bytes).expect("an earlier release reads it");
+        assert_eq!(as_earlier, Billing::default());
+        assert!(bytes.starts_with(&earlier));
+        assert!(read(bytes[..bytes.len() - 1].to_vec()).is_err(), "no order is lost in silence");
+    }
+
+    #[test]
+    fn what_has_a_result_makes_room_and_what_has_none_stays() {
+        let mut orders = Orders::default();
+        orders.add(order("o-open", OrderState::Taken));
+        (0..40).for_each(|number| orders.add(order(&format!("o-{number}"), OrderState::Done)));
+        assert_eq!(orders.all().len(), 1 + SETTLED_MAX);
+        assert!(orders.get("o-open").is_some() && orders.get("o-7").is_none() && orders.get("o-8").is_some());
+        orders.forget_old(Timestamp::from_ms(5 + 91 * DAY_MS));
+        assert_eq!(orders.all().len(), 1);
+    }
+}

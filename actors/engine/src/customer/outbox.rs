@@ -1,0 +1,348 @@
+//! What waits to be sent to a customer, and what was not sent after all.
+//!
+//! A message waits beside its contact, which holds the slot: here is only what is to be said, how often it was handed to its
+//! channel's adapter, and when it wants its next attempt. Every hand-out notes the next one first, so that nothing is lost
+//! when nobody answers. A deferred question waits too; it holds no slot, for it is decided again. Leaves out what a
+//! message does when its time has come ([`crate::command::send_and_retry`]), and from what it was written ([`drafts`]).
+
+pub mod drafts;
+
+use crate::customer::section::Section;
+use drafts::OutboxWithDrafts;
+use playbook::Adapter;
+use playbook::base::limits::{AWAITED_ANSWERS_MAX, OUTBOX_MAX, UNSENT_KEPT_MS, UNSENT_MAX};
+use playbook::base::question::DecisionRequest;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::{Name, Value};
+use serde::{Deserialize, Serialize};
+
+/// A customer's messages on their way out.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Outbox {
+    waiting: Vec<WaitingMessage>,
+    deferred: Vec<Deferred>,
+    unsent: Vec<UnsentMessage>,
+    /// The first to be over in front.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    awaited: Vec<AwaitedAnswer>,
+}
+
+/// An answer that may yet come to a message that was sent.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct AwaitedAnswer {
+    /// The message's contact.
+    pub contact_id: String,
+    /// From then on silence is the answer.
+    pub until: Timestamp,
+}
+
+/// A message that waits.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct WaitingMessage {
+    /// Its contact, and the key under which it is sent however often.
+    pub contact_id: String,
+    /// What the channel shows.
+    pub content: Value,
+    /// What an agent can say.
+    pub script: String,
+    /// How often it was handed out.
+    pub attempts: u32,
+    /// When it wants its next attempt.
+    pub next_at: Timestamp,
+    /// It is not sent at or after this.
+    pub give_up_at: Timestamp,
+    /// What became of the attempts so far.
+    pub standing: DeliveryState,
+    /// What was last heard of it.
+    pub last_error: Option<Name>,
+    /// The question that it answers, to be decided again; `None`: it is sent as it is.
+    pub question: Option<Box<DecisionRequest>>,
+    /// By which channels it may go instead should this one fail, the next first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub others: Vec<Name>,
+}
+
+/// What is known of a message's attempts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DeliveryState {
+    /// It was certainly not sent.
+    NotSent,
+    /// One attempt is under way; those before were certainly not sent.
+    InHand,
+    /// It may have been sent.
+    Doubtful,
+}
+
+/// A question that is decided again when its time has come.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Deferred {
+    /// The question.
+    pub question: DecisionRequest,
+    /// When it was first asked.
+    pub since: Timestamp,
+    /// When it is decided again.
+    pub next_at: Timestamp,
+    /// Not at or after this.
+    pub give_up_at: Timestamp,
+}
+
+/// A message that was given up.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct UnsentMessage {
+    /// Its contact; `None` for a deferred question, which had none.
+    pub contact_id: Option<String>,
+    /// By which channel.
+    pub channel: Name,
+    /// expired, failed, no_adapter, quiet_hours, or why it was not to leave: what is in
+    /// [`Objection::code`](crate::decision::clearance::Objection::code).
+    pub code: Name,
+    /// For people.
+    pub detail: String,
+    /// When it was given up.
+    pub at: Timestamp,
+    /// How often it was handed out.
+    pub attempts: u32,
+    /// Whether it may have been sent all the same; its slot stays taken then.
+    pub doubtful: bool,
+    /// What was to be sent, for whoever sends it anew.
+    #[serde(default)]
+    pub letter: Option<Box<OutboundContent>>,
+}
+
+/// What was to be sent.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum OutboundContent {
+    /// The answer to this question.
+    Answer(DecisionRequest),
+    /// This, as it is.
+    Message {
+        /// What the channel shows.
+        content: Value,
+        /// What for.
+        purpose: Name,
+        /// What stands as the contact's offer.
+        about: Name,
+    },
+}
+
+impl Outbox {
+    /// The earliest moment at which something in it wants a turn.
+    #[must_use]
+    pub fn next_at(&self) -> Option<Timestamp> {
+        let waiting = self.waiting.iter().map(|one| one.next_at);
+        let deferred = self.deferred.iter().map(|one| one.next_at);
+        waiting.chain(deferred).chain(self.awaited.first().map(|one| one.until)).min()
+    }
+
+    /// The earliest moment at which a message wants its next attempt.
+    #[must_use]
+    pub fn next_message_at(&self) -> Option<Timestamp> {
+        self.waiting.iter().map(|one| one.next_at).min()
+    }
+
+    /// Whether nothing more fits in.
+    #[must_use]
+    pub fn is_full(&self) -> bool {
+        self.waiting.len() + self.deferred.len() >= OUTBOX_MAX
+    }
+
+    /// Lets a message wait.
+    pub fn wait(&mut self, message: WaitingMessage) {
+        debug_assert!(
+            !self.waiting.iter().any(|one| one.contact_id == message.contact_id),
+            "one message a contact"
+        );
+        self.waiting.push(message);
+    }
+
+    /// Lets a question wait.
+    pub fn defer(&mut self, deferred: Deferred) {
+        self.deferred.push(deferred);
+    }
+
+    /// Messages that wait.
+    pub fn waiting(&self) -> impl Iterator<Item = &WaitingMessage> {
+        self.waiting.iter()
+    }
+
+    /// Messages that wait, to change them.
+    pub fn waiting_mut(&mut self) -> impl Iterator<Item = &mut WaitingMessage> {
+        self.waiting.iter_mut()
+    }
+
+    /// Questions that wait.
+    pub fn deferred(&self) -> impl Iterator<Item = &Deferred> {
+        self.deferred.iter()
+    }
+
+    /// What was given up, oldest first.
+    #[must_use]
+    pub fn unsent(&self) -> &[UnsentMessage] {
+        &self.unsent
+    }
+
+    /// Takes out what was given up, to send it anew.
+    pub fn take_unsent(&mut self, contact_id: &str) -> Option<UnsentMessage> {
+        let place = self.unsent.iter().position(|one| one.contact_id.as_deref() == Some(contact_id))?;
+        Some(self.unsent.remove(place))
+    }
+
+    /// Whether a message waits, or was given up and can be sent anew.
+    #[must_use]
+    pub fn knows(&self, contact_id: &str) -> bool {
+        let given_up = |one: &UnsentMessage| one.contact_id.as_deref() == Some(contact_id);
+        self.message(contact_id).is_some() || self.unsent.iter().any(given_up)
+    }
+
+    /// A message that waits.
+    #[must_use]
+    pub fn message(&self, contact_id: &str) -> Option<&WaitingMessage> {
+        self.waiting.iter().find(|one| one.contact_id == contact_id)
+    }
+
+    /// A message that waits, to change it.
+    pub fn message_mut(&mut self, contact_id: &str) -> Option<&mut WaitingMessage> {
+        self.waiting.iter_mut().find(|one| one.contact_id == contact_id)
+    }
+
+    /// Takes a message out.
+    pub fn take(&mut self, contact_id: &str) -> Option<WaitingMessage> {
+        let place = self.waiting.iter().position(|one| one.contact_id == contact_id)?;
+        Some(self.waiting.remove(place))
+    }
+
+    /// Takes the questions out that are due, the one that was asked first in front.
+    pub fn take_due_questions(&mut self, now: Timestamp) -> Vec<Deferred> {
+        let (mut due, rest): (Vec<Deferred>, Vec<Deferred>) =
+            std::mem::take(&mut self.deferred).into_iter().partition(|one| one.next_at <= now);
+        self.deferred = rest;
+        due.sort_by_key(|one| one.since);
+        due
+    }
+
+    /// Answers that are awaited.
+    #[must_use]
+    pub fn awaited(&self) -> &[AwaitedAnswer] {
+        &self.awaited
+    }
+
+    /// Awaits the answer to a contact until then; `None`: no more. Where that is so already, nothing is touched.
+    pub fn await_answer(this: &mut Section<OutboxWithDrafts>, contact_id: &str, until: Option<Timestamp>) {
+        let known = this.awaited.iter().find(|one| one.contact_id == contact_id);
+        if known.map(|one| one.until) == until {
+            return;
+        }
+        let awaited = &mut this.awaited;
+        awaited.retain(|one| one.contact_id != contact_id);
+        if let Some(until) = until {
+            let place = awaited.partition_point(|one| one.until <= until);
+            awaited.insert(place, AwaitedAnswer { contact_id: contact_id.to_owned(), until });
+            if awaited.len() > AWAITED_ANSWERS_MAX {
+                awaited.remove(0);
+            }
+        }
+    }
+
+    /// Takes out the contacts whose time to be answered is over.
+    pub fn take_silent(&mut self, now: Timestamp) -> Vec<AwaitedAnswer> {
+        let over = self.awaited.partition_point(|one| one.until <= now);
+        self.awaited.drain(..over).collect()
+    }
+
+    /// Whether a message waits that has certainly not been sent yet.
+    #[must_use]
+    pub fn holds_back(&self, contact_id: &str) -> bool {
+        self.message(contact_id).is_some_and(|message| !message.is_doubtful())
+    }
+
+    /// Takes out the questions that wait and for which this holds.
+    pub fn take_questions(&mut self, wanted: impl Fn(&DecisionRequest) -> bool) -> Vec<Deferred> {
+        let (taken, rest) =
+            std::mem::take(&mut self.deferred).into_iter().partition(|one| wanted(&one.question));
+        self.deferred = rest;
+        taken
+    }
+
+    /// Remembers what was given up.
+    pub fn give_up(&mut self, unsent: UnsentMessage) {
+        if self.unsent.len() >= UNSENT_MAX {
+            self.unsent.remove(0);
+        }
+        self.unsent.push(unsent);
+    }
+
+    /// Takes in what waits in another's, as far as there is room. What does not find room is told to its contact when it expires.
+    pub fn absorb(&mut self, other: &Outbox) {
+        for message in &other.waiting {
+            if self.message(&message.contact_id).is_none() && !self.is_full() {
+                self.waiting.push(message.clone());
+            }
+        }
+        for deferred in &other.deferred {
+            if !self.deferred.contains(deferred) && !self.is_full() {
+                self.deferred.push(deferred.clone());
+            }
+        }
+        other.unsent.iter().cloned().for_each(|unsent| self.give_up(unsent));
+        for awaited in &other.awaited {
+            if !self.awaited.iter().any(|one| one.contact_id == awaited.contact_id) {
+                self.awaited.push(awaited.clone());
+            }
+        }
+        self.awaited.sort_by_key(|one| one.until);
+        self.awaited.drain(..self.awaited.len().saturating_sub(AWAITED_ANSWERS_MAX));
+    }
+
+    /// Empties the outbox after an unmerge: the other customer sends these messages, and awaits their answers.
+    pub fn leave_to_other(&mut self) {
+        self.waiting.clear();
+        self.deferred.clear();
+        self.awaited.clear();
+    }
+
+    /// Whether something was given up so long ago that nobody asks any more.
+    #[must_use]
+    pub fn has_old(&self, now: Timestamp) -> bool {
+        self.unsent.iter().any(|one| now.since_ms(one.at) > UNSENT_KEPT_MS)
+    }
+
+    /// Drops that.
+    pub fn forget_old(&mut self, now: Timestamp) {
+        self.unsent.retain(|one| now.since_ms(one.at) <= UNSENT_KEPT_MS);
+    }
+
+    /// Whether nothing waits and nothing was given up.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        let Outbox { waiting, deferred, unsent, awaited } = self;
+        waiting.is_empty() && deferred.is_empty() && unsent.is_empty() && awaited.is_empty()
+    }
+}
+
+impl WaitingMessage {
+    /// Notes that it is being handed out now, and when the next attempt is due if nothing is heard of this one.
+    pub fn hand_out(&mut self, adapter: &Adapter, now: Timestamp) {
+        self.standing = match self.standing {
+            DeliveryState::NotSent => DeliveryState::InHand,
+            DeliveryState::InHand | DeliveryState::Doubtful => DeliveryState::Doubtful,
+        };
+        self.attempts += 1;
+        self.next_at = now.plus_ms(patience_ms(&self.contact_id, self.attempts, adapter));
+    }
+
+    /// Whether it may have been sent.
+    #[must_use]
+    pub fn is_doubtful(&self) -> bool {
+        self.standing != DeliveryState::NotSent
+    }
+}
+
+/// From this attempt to the next: twice as long each time, up to the adapter's most, and up to a quarter more, so that
+/// what failed together does not come again together. Always the same for the same key and attempt.
+#[must_use]
+pub fn patience_ms(key: &str, attempt: u32, adapter: &Adapter) -> i64 {
+    let doublings = attempt.saturating_sub(1).min(20);
+    let base = adapter.retry_first_ms.saturating_mul(1 << doublings).min(adapter.retry_most_ms);
+    let draw = xxhash_rust::xxh3::xxh3_64_with_seed(key.as_bytes(), u64::from(attempt));
+    base + (draw % (base as u64 / 4 + 1)) as i64
+}

@@ -1,0 +1,32 @@
+//! Tags that the playbook's models answer. They are worked out in each turn and never stored, so a new model counts for everybody at once.
+
+use crate::customer::Customer;
+use crate::customer::section::Section;
+use playbook::base::timestamp::Timestamp;
+use playbook::models::ImportedModel;
+use playbook::{Playbook, TagValue};
+
+impl Customer {
+    /// Asks all models again after tags have changed, and notes which of them answer otherwise.
+    pub(crate) fn score_again(&mut self, playbook: &Playbook, now: Timestamp) {
+        for model in &playbook.models {
+            if self.score(model, playbook, now) {
+                self.note_change(model.tag, playbook);
+            }
+        }
+    }
+
+    /// Asks a model. Whether its tag has another value now.
+    pub(super) fn score(&mut self, model: &ImportedModel, playbook: &Playbook, now: Timestamp) -> bool {
+        let value = |customer: &Customer| customer.tags.get(model.tag).map(|entry| entry.value.clone());
+        let before = value(self);
+        let answer = model.answer(|tag| self.fresh_tag(tag, playbook, now));
+        match answer.filter(|_| self.may_note(model.tag, playbook, now)) {
+            Some(answer) => {
+                Section::unwritten(&mut self.tags).move_to(model.tag, TagValue::Number(answer), now);
+            }
+            None => Section::unwritten(&mut self.tags).stand_still(model.tag),
+        }
+        value(self) != before
+    }
+}

@@ -1,0 +1,57 @@
+//! Snapshots of version 1, read for ever: one MessagePack array of everything.
+//!
+//! Leaves out writing: what is read here is written as the version of today.
+
+mod tags;
+
+use crate::customer::Customer;
+use crate::customer::consent::Consents;
+use crate::customer::contact_history::{Contact, ContactHistory, PlainContacts};
+use crate::customer::dedupe::{RecentIds, RecentIdsOfVersion1};
+use crate::customer::derived_tags::{Derivations, DerivationsOfVersion1};
+use crate::customer::standing::{StandingOffer, StandingOffers};
+use crate::customer::suppression::Refusals;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::unreadable::Unreadable;
+use playbook::base::value::Name;
+use serde::Deserialize;
+use serde_bytes::ByteBuf;
+use std::collections::BTreeSet;
+
+#[derive(Deserialize)]
+struct Version1 {
+    tags: ByteBuf,
+    derivations: DerivationsOfVersion1,
+    consents: Consents,
+    contacts: PlainContacts<Vec<Contact>>,
+    refusals: Refusals,
+    products: BTreeSet<Name>,
+    recent: RecentIdsOfVersion1,
+    standing: Vec<StandingOffer>,
+    decision_count: u64,
+}
+
+/// Reads what follows the version byte.
+pub(super) fn decode(id: &CustomerId, body: &[u8]) -> Result<Customer, Unreadable> {
+    let body: Version1 =
+        rmp_serde::from_slice(body).map_err(|error| Unreadable::new("customer snapshot", error))?;
+    let derivations = Derivations::from(body.derivations);
+    let mut tags = tags::decode(&body.tags)?;
+    for number in derivations.moving_tags() {
+        // Was written beside what it follows from.
+        tags.remove(number, Timestamp::from_ms(i64::MAX));
+    }
+    Ok(Customer {
+        tags: tags.into(),
+        derivations: derivations.into(),
+        consents: body.consents.into(),
+        contacts: ContactHistory::from(body.contacts).into(),
+        refusals: body.refusals.into(),
+        products: body.products.into(),
+        recent: RecentIds::from(body.recent).into(),
+        standing: StandingOffers::from(body.standing).into(),
+        decision_count: body.decision_count.into(),
+        ..Customer::new(id)
+    })
+}

@@ -1,0 +1,283 @@
+//! The same offer everywhere: what was told stands until it is answered, and what was only shown until something that matters
+//! changes.
+//!
+//! I7. An offer is **told** when a message with it was handed to its gateway, or somebody read it out. It stands for as long as it
+//! can be answered, whatever changes meanwhile; whether the customer may still have it is asked at each question
+//! ([`crate::decision::told`]). What was only **shown** first stands until a tag that some rule or weight reads, an owned
+//! product, a consent or an answer changes (the customer drops it then), another playbook, the end of the decision's time, or
+//! a moment that weighs offers differently (the customer walked into a shop).
+
+use crate::customer::plans::PlanTerms;
+use crate::customer::section::{SectionBytes, SectionFormat, read_with_addition};
+use playbook::arms::Arm;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::unreadable::Unreadable;
+use playbook::base::value::Name;
+use serde::{Deserialize, Serialize};
+use std::ops::{Deref, DerefMut};
+
+/// Offers told that can yet be answered, kept for one customer.
+const TOLD_MAX: usize = 8;
+
+/// What stands for a customer: as a list the top recommendations that were shown, and beside it what was told.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct StandingOffers {
+    shown: Vec<StandingOffer>,
+    told: Vec<ToldOffer>,
+}
+
+/// An offer that was told and can yet be answered.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ToldOffer {
+    /// How it came to be first, and the plan it was told with. Stands until it can't be answered any more.
+    pub first: StandingOffer,
+    /// When it was last told, by each channel that told it.
+    pub tellings: Vec<Telling>,
+    /// Its price then, where it has no plan.
+    pub price: Option<f64>,
+    /// Whether a unit of the stock is kept for it.
+    pub holds_unit: bool,
+}
+
+/// When and where an offer was told.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Telling {
+    /// By which channel.
+    pub channel: Name,
+    /// When.
+    pub at: Timestamp,
+}
+
+/// A top recommendation that stands.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct StandingOffer {
+    /// The first decision that put it first.
+    pub decision_id: String,
+    /// The offer.
+    pub offer: Name,
+    /// When it was taken.
+    pub at: Timestamp,
+    /// Until when it stands.
+    pub expires_at: Timestamp,
+    /// The channel it was first given in.
+    pub channel: Name,
+    /// The playbook it was taken with.
+    pub playbook: Name,
+    /// The purpose that was asked for: questions for another purpose have a top recommendation of their own.
+    pub asked_purpose: Option<Name>,
+    /// The moment, as [`moment_mark`](crate::decision::arbitration::moment_mark) saw it.
+    pub moment_mark: u64,
+    /// How it came to be first.
+    pub arm: Arm,
+    /// With which probability it was put first.
+    pub shown_probability: f64,
+    /// The plan it was told with.
+    #[serde(default)]
+    pub plan: Option<PlanTerms>,
+}
+
+/// What a new question has to share with a standing top recommendation.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Question<'a> {
+    /// The active playbook.
+    pub playbook: &'a Name,
+    /// The purpose asked for.
+    pub purpose: Option<&'a Name>,
+    /// The moment's mark.
+    pub moment_mark: u64,
+    /// Now.
+    pub now: Timestamp,
+}
+
+impl StandingOffer {
+    /// Whether it answers the question.
+    #[must_use]
+    pub fn answers(&self, question: &Question<'_>) -> bool {
+        self.playbook == *question.playbook
+            && self.asked_purpose.as_ref() == question.purpose
+            && self.moment_mark == question.moment_mark
+            && self.at <= question.now
+            && question.now < self.expires_at
+    }
+}
+
+impl ToldOffer {
+    /// When and where it was told last.
+    #[must_use]
+    pub fn last(&self) -> Option<&Telling> {
+        self.tellings.iter().max_by_key(|one| one.at)
+    }
+
+    /// When this channel told it.
+    #[must_use]
+    pub fn told_by(&self, channel: &str) -> Option<Timestamp> {
+        self.tellings.iter().find(|one| *one.channel == *channel).map(|one| one.at)
+    }
+
+    /// Knows of another telling of the same offer: what it was told with first stays.
+    fn repeat(&mut self, again: ToldOffer) {
+        self.first.expires_at = self.first.expires_at.max(again.first.expires_at);
+        self.holds_unit |= again.holds_unit;
+        for telling in again.tellings {
+            match self.tellings.iter_mut().find(|one| one.channel == telling.channel) {
+                Some(known) => known.at = known.at.max(telling.at),
+                None => self.tellings.push(telling),
+            }
+        }
+    }
+}
+
+impl StandingOffers {
+    /// What was told and can yet be answered. What leads comes first: the last message, then what was read out.
+    pub fn told(&self, now: Timestamp) -> impl Iterator<Item = &ToldOffer> {
+        self.told.iter().filter(move |one| now < one.first.expires_at)
+    }
+
+    /// Notes that an offer was told. One that was sent leads from now on; one that was read out leads nothing that stands.
+    pub fn tell(&mut self, told: ToldOffer, was_sent: bool, now: Timestamp) {
+        self.told.retain(|one| now < one.first.expires_at);
+        match self.told.iter_mut().find(|one| one.first.offer == told.first.offer) {
+            Some(known) => known.repeat(told),
+            None if was_sent => self.told.insert(0, told),
+            None => self.told.push(told),
+        }
+        self.told.truncate(TOLD_MAX);
+    }
+
+    /// Whether the offer was told and has not ended.
+    #[must_use]
+    pub fn has_told(&self, offer: &str) -> bool {
+        self.told.iter().any(|one| *one.first.offer == *offer)
+    }
+
+    /// These were answered: they stand no longer.
+    pub fn end(&mut self, is_answered: impl Fn(&ToldOffer) -> bool) {
+        self.told.retain(|one| !is_answered(one));
+    }
+
+    /// A message did not arrive: by this channel the offer was not told.
+    pub fn take_back(&mut self, offer: &str, channel: &str) {
+        for one in self.told.iter_mut().filter(|one| *one.first.offer == *offer) {
+            one.tellings.retain(|telling| *telling.channel != *channel);
+        }
+        self.told.retain(|one| !one.tellings.is_empty());
+    }
+
+    /// What another was told, who is the same customer, was told to this one.
+    pub fn absorb_told(&mut self, other: &StandingOffers, now: Timestamp) {
+        for one in other.told(now) {
+            self.tell(one.clone(), false, now);
+        }
+        self.told.sort_by_key(|one| std::cmp::Reverse(one.last().map(|telling| telling.at)));
+    }
+
+    /// Drops what can't be answered any more.
+    pub fn forget_old(&mut self, now: Timestamp) {
+        self.shown.retain(|one| now < one.expires_at);
+        self.told.retain(|one| now < one.first.expires_at);
+    }
+}
+
+impl From<Vec<StandingOffer>> for StandingOffers {
+    fn from(shown: Vec<StandingOffer>) -> Self {
+        StandingOffers { shown, told: Vec::new() }
+    }
+}
+
+impl Deref for StandingOffers {
+    type Target = Vec<StandingOffer>;
+
+    fn deref(&self) -> &Vec<StandingOffer> {
+        &self.shown
+    }
+}
+
+impl DerefMut for StandingOffers {
+    fn deref_mut(&mut self) -> &mut Vec<StandingOffer> {
+        &mut self.shown
+    }
+}
+
+/// What was told stands behind the list that nodes of earlier releases read, which pass it over.
+impl SectionFormat for StandingOffers {
+    fn write_form(&self, out: &mut Vec<u8>) {
+        rmp_serde::encode::write(out, &self.shown).expect("offers are plain data");
+        if !self.told.is_empty() {
+            rmp_serde::encode::write(out, &self.told).expect("offers are plain data");
+        }
+    }
+
+    fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
+        let (shown, told) = read_with_addition(section, ["standing offers"; 2])?;
+        Ok(StandingOffers { shown, told })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::Arc;
+
+    fn standing(offer: &str, expires_at: i64) -> StandingOffer {
+        StandingOffer {
+            decision_id: format!("d-{offer}"),
+            offer: offer.into(),
+            at: Timestamp::from_ms(1),
+            expires_at: Timestamp::from_ms(expires_at),
+            channel: "app".into(),
+            playbook: "p".into(),
+            asked_purpose: None,
+            moment_mark: 7,
+            arm: Arm::Optimised,
+            shown_probability: 1.0,
+            plan: None,
+        }
+    }
+
+    fn told(offer: &str, channel: &str, at: i64) -> ToldOffer {
+        let tellings = vec![Telling { channel: channel.into(), at: Timestamp::from_ms(at) }];
+        ToldOffer { first: standing(offer, 100), tellings, price: Some(9.5), holds_unit: false }
+    }
+
+    fn leading(offers: &StandingOffers, now: i64) -> Vec<&str> {
+        offers.told(Timestamp::from_ms(now)).map(|one| &*one.first.offer).collect()
+    }
+
+    #[test]
+    fn what_was_told_is_kept_where_earlier_releases_pass_it_over() {
+        let mut offers = StandingOffers::from(vec![standing("phone", 50)]);
+        let mut earlier = Vec::new();
+        offers.to_vec().write_form(&mut earlier);
+        let read = |bytes: &[u8]| {
+            let all: Arc<[u8]> = bytes.into();
+            StandingOffers::read_form(&SectionBytes::new(&all, 0..all.len())).expect("readable")
+        };
+        assert_eq!(read(&earlier), offers, "as an earlier release wrote it");
+        offers.tell(told("data", "sms", 5), true, Timestamp::from_ms(5));
+        let mut bytes = Vec::new();
+        offers.write_form(&mut bytes);
+        assert_eq!(read(&bytes), offers);
+        let as_earlier: Vec<StandingOffer> =
+            rmp_serde::from_slice(&bytes).expect("an earlier release reads it");
+        assert_eq!(as_earlier, [standing("phone", 50)]);
+        assert!(bytes.starts_with(&earlier));
+    }
+
+    #[test]
+    fn the_last_message_leads_and_what_was_read_out_follows() {
+        let mut offers = StandingOffers::default();
+        let now = Timestamp::from_ms(9);
+        offers.tell(told("data", "sms", 5), true, now);
+        offers.tell(told("phone", "desk", 6), false, now);
+        assert_eq!(leading(&offers, 9), ["data", "phone"]);
+        offers.tell(told("coupon", "email", 7), true, now);
+        offers.tell(told("data", "desk", 8), false, now);
+        assert_eq!(leading(&offers, 9), ["coupon", "data", "phone"]);
+        offers.take_back("data", "sms");
+        assert_eq!(leading(&offers, 9), ["coupon", "data", "phone"], "the desk told it as well");
+        offers.take_back("coupon", "email");
+        offers.end(|one| *one.first.offer == *"phone");
+        assert_eq!(leading(&offers, 9), ["data"]);
+        assert!(leading(&offers, 100).is_empty(), "it can't be answered any more");
+    }
+}

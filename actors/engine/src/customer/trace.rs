@@ -1,0 +1,354 @@
+//! What became of messages and of offers that were shown, step by step with times: for people who ask later.
+//!
+//! No rule and no decision reads it. A customer keeps the steps of the last weeks, and each contact's row those of the contact. In both
+//! they stand behind what nodes of earlier releases read, which pass them over. Leaves out who asks (the node).
+
+use crate::customer::contact_history::{Contact, ContactView};
+use playbook::base::limits::{SEND_ERROR_BYTES_MAX, TOLD_BYTES_MAX, TRACE_KEPT_MS, TRACE_STEPS_MAX};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::unreadable::Unreadable;
+use playbook::base::value::{Name, Value};
+use serde::{Deserialize, Serialize};
+
+/// What a step was.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "u8", into = "u8")]
+pub enum TraceEvent {
+    /// A receipt or an answer came.
+    Response(ResponseKind),
+    /// The gateway did not take it, or was not asked.
+    NotTaken,
+    /// Nobody knows whether the gateway took it.
+    PerhapsTaken,
+    /// The gateway refused it for good.
+    Refused,
+    /// It was given up.
+    GivenUp,
+    /// The customer wrote that it wants no more.
+    Stopped,
+    /// A yes came when the time to answer was over.
+    AcceptedLate,
+    /// A message of a journey was handed out, with these words: they stand in no decision.
+    Told,
+    /// What a newer program noted.
+    Other(u8),
+}
+
+/// Kinds of responses in the order of their numbers, which are stored.
+const RESPONSES: [ResponseKind; 10] = [
+    ResponseKind::Sent,
+    ResponseKind::Delivered,
+    ResponseKind::Seen,
+    ResponseKind::Clicked,
+    ResponseKind::Accepted,
+    ResponseKind::Rejected,
+    ResponseKind::Ignored,
+    ResponseKind::Failed,
+    ResponseKind::Expired,
+    ResponseKind::Cancelled,
+];
+
+impl From<u8> for TraceEvent {
+    fn from(number: u8) -> Self {
+        match number {
+            32 => TraceEvent::NotTaken,
+            33 => TraceEvent::PerhapsTaken,
+            34 => TraceEvent::Refused,
+            35 => TraceEvent::GivenUp,
+            36 => TraceEvent::Stopped,
+            37 => TraceEvent::AcceptedLate,
+            38 => TraceEvent::Told,
+            _ => RESPONSES
+                .get(usize::from(number))
+                .map_or(TraceEvent::Other(number), |kind| TraceEvent::Response(*kind)),
+        }
+    }
+}
+
+impl From<TraceEvent> for u8 {
+    fn from(event: TraceEvent) -> Self {
+        match event {
+            TraceEvent::Response(kind) => {
+                RESPONSES.iter().position(|one| *one == kind).map_or(u8::MAX, |place| place as u8)
+            }
+            TraceEvent::NotTaken => 32,
+            TraceEvent::PerhapsTaken => 33,
+            TraceEvent::Refused => 34,
+            TraceEvent::GivenUp => 35,
+            TraceEvent::Stopped => 36,
+            TraceEvent::AcceptedLate => 37,
+            TraceEvent::Told => 38,
+            TraceEvent::Other(number) => number,
+        }
+    }
+}
+
+impl TraceEvent {
+    /// Everything that can be heard of a contact.
+    #[must_use]
+    pub fn responses() -> [ResponseKind; 10] {
+        RESPONSES
+    }
+
+    /// The word used in answers.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            TraceEvent::Response(kind) => kind.word(),
+            TraceEvent::NotTaken => "not_taken",
+            TraceEvent::PerhapsTaken => "perhaps_taken",
+            TraceEvent::Refused => "refused",
+            TraceEvent::GivenUp => "given_up",
+            TraceEvent::Stopped => "stopped",
+            TraceEvent::AcceptedLate => "accepted_late",
+            TraceEvent::Told => "told",
+            TraceEvent::Other(_) => "other",
+        }
+    }
+}
+
+/// One step.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct TraceStep {
+    /// Of which contact, or decision: a hash of its id.
+    about: u32,
+    /// What it was.
+    pub event: TraceEvent,
+    /// When; of attempts in a row the last.
+    pub at: Timestamp,
+    /// How many attempts in a row ended so.
+    pub times: u32,
+    /// Why an attempt failed; which offer of a decision was answered; what a journey's message said.
+    pub note: Option<Name>,
+}
+
+/// The last steps of a customer's messages, oldest first.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Trace(Vec<TraceStep>);
+
+impl Trace {
+    /// Notes a step of a contact or a decision. Attempts that fail one after the other are one step, with the last reason given.
+    pub fn note(&mut self, id: &str, event: TraceEvent, at: Timestamp, note: Option<&str>) {
+        let about = hash(id);
+        let bytes_max = if event == TraceEvent::Told { TOLD_BYTES_MAX } else { SEND_ERROR_BYTES_MAX };
+        let note = note.map(|text| Name::from(&text[..text.floor_char_boundary(bytes_max)]));
+        let last = self.0.iter_mut().rev().find(|step| step.about == about);
+        if let Some(last) = last.filter(|last| last.event == event && is_attempt(event)) {
+            (last.at, last.note) = (last.at.max(at), note.or(last.note.take()));
+            last.times = last.times.saturating_add(1);
+            return;
+        }
+        self.0.retain(|step| at.since_ms(step.at) <= TRACE_KEPT_MS);
+        if self.0.len() >= TRACE_STEPS_MAX {
+            self.0.remove(0);
+        }
+        self.0.push(TraceStep { about, event, at, times: 1, note });
+    }
+
+    /// The steps of one contact or decision, as they were noted.
+    pub fn of<'a>(&'a self, id: &str) -> impl Iterator<Item = &'a TraceStep> + use<'a> {
+        let about = hash(id);
+        self.0.iter().filter(move |step| step.about == about)
+    }
+
+    /// What a journey's message said last.
+    #[must_use]
+    pub fn told(&self, contact_id: &str) -> Option<&Name> {
+        words_told(self.of(contact_id))
+    }
+
+    /// Knows the steps of another's messages too.
+    pub fn absorb(&mut self, other: &Trace) {
+        for step in &other.0 {
+            if !self.0.contains(step) {
+                self.0.push(step.clone());
+            }
+        }
+        self.0.sort_by_key(|step| step.at);
+        self.0.drain(..self.0.len().saturating_sub(TRACE_STEPS_MAX));
+    }
+
+    /// Whether nothing was noted.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// All steps, oldest first.
+    #[must_use]
+    pub fn steps(&self) -> &[TraceStep] {
+        &self.0
+    }
+}
+
+/// A contact's row with its steps.
+#[must_use]
+pub fn row_with_steps(contact: &Contact, steps: &[TraceStep]) -> Vec<u8> {
+    let mut row = contact.to_row();
+    if !steps.is_empty() {
+        rmp_serde::encode::write(&mut row, steps).expect("steps are plain data");
+    }
+    row
+}
+
+/// Reads what [`row_with_steps`] wrote. A row of an earlier release has no steps.
+///
+/// # Errors
+/// [`Unreadable`] when the contact in it is damaged or of a newer version.
+pub fn read_row_with_steps(row: &[u8]) -> Result<(Contact, Vec<TraceStep>), Unreadable> {
+    let mut input = rmp_serde::Deserializer::from_read_ref(row);
+    let contact = Contact::deserialize(&mut input).map_err(|error| Unreadable::new("contact", error))?;
+    // Nothing, or what a newer program wrote otherwise: it is for people alone.
+    let steps = Vec::deserialize(&mut input).unwrap_or_default();
+    Ok((contact, steps))
+}
+
+/// Reads a row for a person, as the contact stands at `now`.
+///
+/// # Errors
+/// [`Unreadable`] when the row is damaged or of a newer version.
+pub fn view_of_row(row: &[u8], now: Timestamp) -> Result<ContactView, Unreadable> {
+    let (contact, steps) = read_row_with_steps(row)?;
+    Ok(ContactView { text: words_told(steps.iter()).cloned(), ..contact.view(now) })
+}
+
+fn words_told<'a>(steps: impl Iterator<Item = &'a TraceStep>) -> Option<&'a Name> {
+    steps.filter(|step| step.event == TraceEvent::Told).last()?.note.as_ref()
+}
+
+/// The words of a channel's content in one line: its title first. What it links to and how it looks is left out.
+#[must_use]
+pub fn words_of(content: &Value) -> String {
+    let parts = ["title", "subject", "text", "body", "script"];
+    let mut told = String::new();
+    for words in parts.iter().filter_map(|part| content.at(part)?.as_text()).map(str::trim) {
+        // A text may begin with its title.
+        match words.starts_with(&told) {
+            true => words.clone_into(&mut told),
+            false if words.is_empty() => {}
+            false => told.extend([": ", words]),
+        }
+    }
+    told
+}
+
+fn is_attempt(event: TraceEvent) -> bool {
+    matches!(event, TraceEvent::NotTaken | TraceEvent::PerhapsTaken)
+}
+
+fn hash(id: &str) -> u32 {
+    xxhash_rust::xxh3::xxh3_64(id.as_bytes()) as u32
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::customer::contact_history::{ContactSubject, MESSAGE, Reservation};
+    use playbook::base::question::Direction;
+    use playbook::base::timestamp::DAY_MS;
+
+    fn at(ms: i64) -> Timestamp {
+        Timestamp::from_ms(ms)
+    }
+
+    /// A journey's message.
+    fn contact(id: &str) -> Contact {
+        let reservation = Reservation {
+            id: id.to_owned(),
+            decision_id: String::new(),
+            channel: "sms".into(),
+            line: None,
+            provider: None,
+            direction: Direction::Outbound,
+            at: at(0),
+            expires_at: at(1_000),
+            matched_caps: Vec::new(),
+            units: Vec::new(),
+            answer_within_ms: None,
+        };
+        let none = || Name::from("");
+        let about = ContactSubject {
+            offer: "welcome".into(),
+            family: none(),
+            group: none(),
+            owner: "own".into(),
+            kind: MESSAGE.into(),
+            purpose: "service".into(),
+        };
+        Contact::reserve(reservation, about)
+    }
+
+    #[test]
+    fn attempts_that_fail_in_a_row_are_one_step_and_the_contact_is_told_from_others() {
+        let mut trace = Trace::default();
+        trace.note("c-1", TraceEvent::NotTaken, at(1), Some("nobody listens"));
+        trace.note("c-2", TraceEvent::NotTaken, at(2), None);
+        trace.note("c-1", TraceEvent::NotTaken, at(3), Some("busy"));
+        trace.note("c-1", TraceEvent::Response(ResponseKind::Sent), at(4), None);
+        let told: Vec<_> = trace
+            .of("c-1")
+            .map(|step| (step.event.word(), step.at.ms(), step.times, step.note.as_deref()))
+            .collect();
+        assert_eq!(told, [("not_taken", 3, 2, Some("busy")), ("sent", 4, 1, None)]);
+    }
+
+    #[test]
+    fn a_trace_is_bounded_in_steps_and_in_time() {
+        let mut trace = Trace::default();
+        for n in 0..1_000 {
+            trace.note(
+                &format!("c-{n}"),
+                TraceEvent::Response(ResponseKind::Sent),
+                at(n),
+                Some(&"é".repeat(500)),
+            );
+        }
+        assert_eq!(trace.steps().len(), TRACE_STEPS_MAX);
+        assert!(
+            trace
+                .steps()
+                .iter()
+                .all(|step| step.note.as_ref().is_some_and(|it| it.len() <= SEND_ERROR_BYTES_MAX))
+        );
+        trace.note("c", TraceEvent::GivenUp, at(TRACE_KEPT_MS + DAY_MS), None);
+        assert_eq!(trace.steps().len(), 1);
+    }
+
+    #[test]
+    fn the_words_of_a_message_go_with_its_row_and_stay_whole() {
+        let text = "é".repeat(150);
+        let mut trace = Trace::default();
+        trace.note("k", TraceEvent::Told, at(1), Some("before it was mended"));
+        trace.note("k", TraceEvent::Told, at(2), Some(&text));
+        trace.note("k", TraceEvent::Response(ResponseKind::Sent), at(3), None);
+        assert_eq!(trace.told("k").map(|told| &**told), Some(&*text));
+        assert_eq!(trace.told("another"), None);
+        let contact = contact("k");
+        let row = row_with_steps(&contact, trace.steps());
+        let expected = ContactView { text: Some(text.into()), ..contact.view(at(5)) };
+        assert_eq!(view_of_row(&row, at(5)), Ok(expected));
+        assert_eq!(view_of_row(&contact.to_row(), at(5)), Ok(contact.view(at(5))), "of an earlier release");
+        assert!(view_of_row(b"rubbish", at(5)).is_err());
+    }
+
+    #[test]
+    fn a_content_is_told_in_one_line() {
+        let check = |parts: &[(&str, &str)], expected: &str| {
+            let value = |(name, text): &(&str, &str)| ((*name).to_owned(), Value::Text((*text).to_owned()));
+            assert_eq!(words_of(&Value::Map(parts.iter().map(value).collect())), expected);
+        };
+        check(&[("text", "Paid. Thank you!")], "Paid. Thank you!");
+        check(&[("body", "18 GB"), ("title", "Data M"), ("image", "m.png")], "Data M: 18 GB");
+        check(&[("title", "Paid"), ("text", "Paid. Thank you!")], "Paid. Thank you!");
+        check(&[("title", " "), ("url", "https://a")], "");
+    }
+
+    #[test]
+    fn every_event_has_a_number_that_it_is_read_from() {
+        for number in 0..=u8::MAX {
+            assert_eq!(u8::from(TraceEvent::from(number)), number);
+        }
+    }
+}

@@ -1,0 +1,293 @@
+//! What two customers are together, and what each gets back.
+//!
+//! What protects is a union and stays one: refusals, denials of consent, contacts, ids heard, agents' words. A grant goes
+//! back to whom it was given by: nobody is contacted on somebody else's consent. What is made of events adds up. What
+//! describes is taken from whoever knew it last. Both what the survivor has then and what it had before are remembered, so
+//! that it can be given up again as long as nobody has changed it since.
+
+use crate::customer::Customer;
+use crate::customer::derived_tags::LocalNow;
+use crate::customer::feedback::Feedback;
+use crate::customer::orders::Order;
+use crate::customer::tags::TagVector;
+use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::{Folding, Playbook, Tag, TagNumber, TagValue};
+use serde::{Deserialize, Serialize};
+use serde_bytes::ByteBuf;
+use std::collections::BTreeSet;
+
+impl Customer {
+    /// Takes all of another customer over.
+    pub(crate) fn unite(&mut self, other: &Customer, playbook: &Playbook, now: Timestamp) -> TakenOver {
+        self.protect_like(other);
+        let grants = self.consents.absorb(other.consents.history().iter());
+        self.unite_plans(other);
+        if !other.outbox.is_empty() {
+            self.outbox.absorb(&other.outbox);
+        }
+        if !other.trials.is_empty() {
+            self.trials.absorb(&other.trials);
+        }
+        if !other.trials.results.is_empty() {
+            self.trials.results.absorb(&other.trials.results);
+        }
+        if !other.billing.is_empty() {
+            self.billing.absorb(&other.billing);
+        }
+        if !other.orders().all().is_empty() {
+            self.billing.orders.absorb(other.orders());
+        }
+        self.journeys.take_in(&other.journeys);
+        if other.hours.count() > 0 {
+            self.hours.absorb(&other.hours);
+        }
+        if !other.exposures.is_empty() {
+            self.exposures.absorb(&other.exposures);
+        }
+        self.changed_for_decisions();
+        if other.standing.told(now).next().is_some() {
+            self.standing.absorb_told(&other.standing, now);
+        }
+        let (mut taken, mut replaced) = (Customer::new(&self.id), Customer::new(&self.id));
+        let present = self.present(playbook, now);
+        for tag in other.tags_known() {
+            let as_of = other.known_at(tag);
+            if as_of.is_none_or(|as_of| self.derivations.marks.outdate(tag, as_of)) {
+                continue;
+            }
+            replaced.take_tag(self, tag);
+            if self.add_tag(other, tag, playbook, &present) {
+                taken.take_tag(self, tag);
+            } else if as_of > self.known_at(tag) {
+                self.take_tag(other, tag);
+                taken.take_tag(self, tag);
+            } else {
+                replaced.take_tag(&taken, tag);
+            }
+        }
+        self.forget_unlawful(playbook, now);
+        self.unite_life(other, playbook, [&mut taken, &mut replaced]);
+        self.derivations.marks.absorb(&other.derivations.marks);
+        let products: BTreeSet<Name> = other.products.difference(&self.products).cloned().collect();
+        if !products.is_empty() {
+            self.products.extend(products.iter().cloned());
+        }
+        TakenOver {
+            taken: ByteBuf::from(taken.encode()),
+            replaced: ByteBuf::from(replaced.encode()),
+            products,
+            owned: (*other.products).clone(),
+            grants,
+        }
+    }
+
+    /// Gives up what was taken over and is still as it was taken. Returns the other's products that were given up while
+    /// the two were one.
+    pub(crate) fn give_up(&mut self, over: &TakenOver, stacked: &mut [&mut TakenOver]) -> Vec<Name> {
+        self.changed_for_decisions();
+        self.consents.give_back(&over.grants);
+        let (Some(taken), Some(replaced)) = (over.taken(&self.id), over.replaced(&self.id)) else {
+            return Vec::new();
+        };
+        if self.life == taken.life {
+            *self.life = (*replaced.life).clone();
+        }
+        for later in stacked.iter_mut() {
+            later.forget_replaced_life(&self.id, &taken, &replaced);
+        }
+        for tag in taken.tags_known() {
+            if self.has_like(&taken, tag) {
+                self.take_tag(&replaced, tag);
+            }
+            // A later merge may have replaced what this one took: it must not come back from there.
+            for later in stacked.iter_mut() {
+                later.forget_replaced(&self.id, &taken, &replaced, tag);
+            }
+        }
+        let lost = over.owned.iter().filter(|product| !self.products.contains(*product)).cloned().collect();
+        for product in &over.products {
+            self.products.remove(product);
+        }
+        lost
+    }
+
+    /// What the survivor of a merge protected, the one that leaves it protects as well. `grants` were given under its ids.
+    pub(crate) fn leave(&mut self, survivor: &Customer, grants: &[ConsentRecord], lost: &[Name]) {
+        self.protect_like(survivor);
+        let denials = survivor.consents.history().iter().filter(|one| one.state != ConsentState::Granted);
+        self.consents.absorb(denials.chain(grants));
+        self.take_back_plans(survivor);
+        if !self.outbox.is_empty() {
+            // The survivor has it, and sends it.
+            self.outbox.leave_to_other();
+        }
+        if !self.billing.is_empty() {
+            self.billing.leave_to_other();
+        }
+        if self.orders().all().iter().any(Order::is_open) {
+            self.billing.orders.leave_to_other();
+        }
+        self.journeys.leave(&survivor.journeys);
+        self.changed_for_decisions();
+        for product in lost {
+            self.products.remove(product);
+        }
+    }
+
+    fn protect_like(&mut self, other: &Customer) {
+        self.refusals.absorb(&other.refusals);
+        self.contacts.absorb(&other.contacts);
+        if !other.overrides.all().is_empty() {
+            self.overrides.absorb(&other.overrides);
+        }
+        self.recent.absorb(&other.recent);
+        if *other.feedback != Feedback::default() {
+            self.feedback.absorb(&other.feedback);
+        }
+        *self.decision_count = (*self.decision_count).max(*other.decision_count);
+    }
+
+    /// Adds up what both know of a tag, if it is made of events alone. Whether it was.
+    fn add_tag(&mut self, other: &Customer, tag: TagNumber, playbook: &Playbook, present: &LocalNow) -> bool {
+        let Some(declared) = playbook.tags.get(&tag) else { return false };
+        let Some(derived) = &declared.derived else { return self.add_number(other, declared, playbook) };
+        let adds_up = self.derivations.add_up(&other.derivations, tag, derived);
+        if adds_up {
+            self.derivations.unite_tag(&other.derivations, tag, derived, present);
+            self.refresh_derived(declared, present);
+        }
+        adds_up
+    }
+
+    /// Adds up numbers that events only ever count on, in one way.
+    fn add_number(&mut self, other: &Customer, tag: &Tag, playbook: &Playbook) -> bool {
+        let (Some(ours), Some(theirs)) = (self.tags.get(tag.number), other.tags.get(tag.number)) else {
+            return false;
+        };
+        let newer = if theirs.as_of > ours.as_of { (other, theirs) } else { (&*self, ours) };
+        let source = Name::clone(newer.0.tags.source(newer.1));
+        let fold = |one: f64, another: f64| match playbook.only_folding(tag.number) {
+            Some(Folding::Add) => Some(one + another),
+            Some(Folding::Max) => Some(one.max(another)),
+            Some(Folding::Min) => Some(one.min(another)),
+            Some(Folding::Take) | None => None,
+        };
+        let value = match (&ours.value, &theirs.value) {
+            (TagValue::Int(one), TagValue::Int(another)) => {
+                fold(*one as f64, *another as f64).map(|sum| TagValue::Int(sum.round() as i64))
+            }
+            (TagValue::Number(one), TagValue::Number(another)) => {
+                fold(*one, *another).filter(|sum| sum.is_finite()).map(TagValue::Number)
+            }
+            _ => None,
+        };
+        let (Some(value), as_of) = (value, newer.1.as_of) else { return false };
+        self.tags.put(tag.number, value, as_of, &source);
+        true
+    }
+
+    /// The way through the life cycle is that of both, and so is the stage.
+    fn unite_life(&mut self, other: &Customer, playbook: &Playbook, noted: [&mut Customer; 2]) {
+        let [taken, replaced] = noted;
+        *replaced.life = (*self.life).clone();
+        let united = self.life.united(&other.life);
+        if united != *self.life {
+            *self.life = united;
+        }
+        *taken.life = (*self.life).clone();
+        let Some(cycle) = &playbook.life_cycle else { return };
+        if !taken.tags_known().contains(&cycle.tag) {
+            replaced.take_tag(self, cycle.tag);
+        }
+        self.show_stage(cycle, playbook);
+        taken.take_tag(self, cycle.tag);
+    }
+
+    fn tags_known(&self) -> BTreeSet<TagNumber> {
+        self.tags.iter().map(|entry| entry.number).chain(self.derivations.tags()).collect()
+    }
+
+    /// How new what is known of a tag is.
+    fn known_at(&self, tag: TagNumber) -> Option<Timestamp> {
+        let as_of = self.tags.get(tag).map(|entry| entry.as_of);
+        as_of.max(self.derivations.newest(tag))
+    }
+
+    /// Whether both know the same of a tag. The value of one that moves with time follows from what it is derived of.
+    fn has_like(&self, other: &Customer, tag: TagNumber) -> bool {
+        let derived = other.derivations.tags().any(|kept| kept == tag);
+        let value = |tags: &TagVector| {
+            tags.get(tag).map(|entry| (entry.value.clone(), entry.as_of, Name::clone(tags.source(entry))))
+        };
+        self.derivations.alike(&other.derivations, tag)
+            && (derived || value(&self.tags) == value(&other.tags))
+    }
+
+    /// Knows of a tag what the other does, nothing included.
+    fn take_tag(&mut self, other: &Customer, tag: TagNumber) {
+        match other.tags.get(tag) {
+            Some(entry) => {
+                self.tags.put(tag, entry.value.clone(), entry.as_of, &Name::clone(other.tags.source(entry)));
+            }
+            None => {
+                self.tags.remove(tag, Timestamp::from_ms(i64::MAX));
+            }
+        }
+        self.derivations.take_tag(&other.derivations, tag);
+    }
+}
+
+/// What a survivor took over, and what it had instead.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct TakenOver {
+    /// Tags, what they are derived of, and the life cycle as the survivor has them then: a customer that has nothing else.
+    taken: ByteBuf,
+    /// What the survivor had of the same before.
+    replaced: ByteBuf,
+    /// Products that only the other had.
+    products: BTreeSet<Name>,
+    /// All products of the other.
+    owned: BTreeSet<Name>,
+    /// Consents that only the other gave: before, or under its own ids since.
+    #[serde(default)]
+    grants: Vec<ConsentRecord>,
+}
+
+impl TakenOver {
+    /// Consents that only the one taken in gave.
+    pub(crate) fn grants(&self) -> &[ConsentRecord] {
+        &self.grants
+    }
+
+    /// The one taken in gives a consent.
+    pub(crate) fn note_grants(&mut self, grants: Vec<ConsentRecord>) {
+        self.grants.extend(grants);
+    }
+
+    fn taken(&self, id: &CustomerId) -> Option<Customer> {
+        Customer::decode(id, &self.taken).ok()
+    }
+
+    fn replaced(&self, id: &CustomerId) -> Option<Customer> {
+        Customer::decode(id, &self.replaced).ok()
+    }
+
+    fn forget_replaced_life(&mut self, id: &CustomerId, taken: &Customer, instead: &Customer) {
+        let Some(mut replaced) = self.replaced(id) else { return };
+        if replaced.life == taken.life {
+            *replaced.life = (*instead.life).clone();
+            self.replaced = ByteBuf::from(replaced.encode());
+        }
+    }
+
+    fn forget_replaced(&mut self, id: &CustomerId, taken: &Customer, instead: &Customer, tag: TagNumber) {
+        let Some(mut replaced) = self.replaced(id) else { return };
+        if replaced.known_at(tag).is_some() && replaced.has_like(taken, tag) {
+            replaced.take_tag(instead, tag);
+            self.replaced = ByteBuf::from(replaced.encode());
+        }
+    }
+}

@@ -1,0 +1,186 @@
+//! Which offer an exploring decision puts first, and how likely each offer was at its place.
+//!
+//! While the first rung decides, the best are drawn evenly. The learned model draws by inverse gaps (Foster and Rakhlin 2020): the
+//! further an offer lies behind the best, and the more is known, the more rarely it is tried. An offer with so few outcomes that its gap may
+//! be chance is tried more often: one bad start would bury it. One draw in ten goes to any offer that may be shown, so that each is
+//! reached in the end. Every draw replays: it is made from the decision's id.
+
+use crate::decision::Selection;
+use crate::decision::arbitration::ScoredOffer;
+use crate::decision::offer_checks::Case;
+use playbook::arms;
+use playbook::base::limits::ITEMS_MAX;
+use smallvec::SmallVec;
+
+/// The share of draws that go to any offer that may be shown.
+const ANY_SHARE: f64 = 0.1;
+/// How fast draws narrow down to the best: this times the root of the outcomes learned from.
+const NARROWING: f64 = 10.0;
+/// An offer without outcomes is as well known as one with so many: it starts from the others.
+const OUTCOMES_AT_START: f64 = 20.0;
+
+/// The draws of one decision.
+#[derive(Debug)]
+pub(crate) enum Draw {
+    /// Evenly from the best.
+    Even { share: f64, pool: usize },
+    /// By inverse gaps.
+    Weighted {
+        share: f64,
+        /// By place in the list, of the draws.
+        chances: SmallVec<[f64; ITEMS_MAX]>,
+        /// Draws that go to one of the offers that are not in the list.
+        beyond: f64,
+        /// Draws that go to one certain offer of those.
+        each_beyond: f64,
+    },
+}
+
+impl Draw {
+    /// The draws from a list, best first, of so many offers that may be shown.
+    pub(crate) fn new(case: &Case<'_>, list: &[ScoredOffer], may_be_shown: usize, share: f64) -> Draw {
+        let (Some(learned), Some(best)) = (case.learned(), list.first()) else {
+            return Draw::Even { share, pool: list.len() };
+        };
+        let known = learned.model.outcomes(&case.facts.request.channel);
+        let narrow = NARROWING * (known as f64).sqrt();
+        let gap = |one: &ScoredOffer| (best.propensity * (1.0 - one.priority / best.priority)).max(0.0);
+        let with_outcomes = |one: &ScoredOffer| Some((*one, learned.model.outcomes_of(one.ix)?));
+        let chance = |one: &ScoredOffer| {
+            let doubt =
+                with_outcomes(best).zip(with_outcomes(one)).map_or(0.0, |(best, one)| doubt(best, one));
+            doubt.max(1.0 / (list.len() as f64 + narrow * gap(one)))
+        };
+        let mut by_gap: SmallVec<[f64; ITEMS_MAX]> = list.iter().map(chance).collect();
+        let others: f64 = by_gap[1..].iter().sum();
+        by_gap.iter_mut().for_each(|chance| *chance /= others.max(1.0));
+        by_gap[0] = (1.0 - others).max(0.0);
+        let each_beyond = ANY_SHARE / may_be_shown.max(list.len()) as f64;
+        let chances = by_gap.iter().map(|chance| (1.0 - ANY_SHARE) * chance + each_beyond).collect();
+        let beyond = each_beyond * may_be_shown.saturating_sub(list.len()) as f64;
+        Draw::Weighted { share, chances, beyond, each_beyond }
+    }
+
+    /// The offer of all that may be shown which this decision tries; `None`: it tries one of the best, or none.
+    pub(crate) fn any(&self, decision_id: &str, selection: &Selection) -> Option<usize> {
+        match self {
+            Draw::Weighted { share, .. }
+                if arms::explores(decision_id, *share) && arms::drawn_for_any(decision_id) < ANY_SHARE =>
+            {
+                selection.any
+            }
+            _ => None,
+        }
+    }
+
+    /// The place in the list that leads instead of the first; `None`: this decision does not explore.
+    pub(crate) fn place(&self, decision_id: &str, any: Option<usize>, list: &[ScoredOffer]) -> Option<usize> {
+        match self {
+            Draw::Even { share, pool } => arms::explored(decision_id, *share, *pool),
+            Draw::Weighted { share, chances, each_beyond, .. } => {
+                if !arms::explores(decision_id, *share) {
+                    return None;
+                }
+                if let Some(place) = any.and_then(|any| list.iter().position(|one| one.ix == any)) {
+                    return Some(place);
+                }
+                let mut left = arms::drawn_place(decision_id) * (1.0 - ANY_SHARE);
+                let mut passed = |chance: &f64| {
+                    left -= chance - each_beyond;
+                    left >= 0.0
+                };
+                Some(chances.iter().take_while(|chance| passed(chance)).count().min(chances.len() - 1))
+            }
+        }
+    }
+
+    /// The probability, over all decision ids, with which the offer at place `best` of the list is shown at place `shown`.
+    pub(crate) fn shown_probability(&self, best: usize, shown: usize) -> f64 {
+        match self {
+            Draw::Even { share, pool } => arms::shown_probability(best, shown, *share, *pool),
+            Draw::Weighted { share, chances, beyond, .. } => {
+                let stays = 1.0 - share;
+                if shown == 0 {
+                    return share * chances[best] + if best == 0 { stays } else { 0.0 };
+                }
+                // An offer stays where it is when a better one moves to the front, and goes one back when a later one does.
+                let before: f64 = chances[..best].iter().sum();
+                match best == shown {
+                    true => stays + share * before,
+                    false => share * (chances[best + 1..].iter().sum::<f64>() + beyond),
+                }
+            }
+        }
+    }
+
+    /// The probability with which an offer that is not in the list is shown first.
+    pub(crate) fn beyond(&self) -> f64 {
+        match self {
+            Draw::Even { .. } => 0.0,
+            Draw::Weighted { share, each_beyond, .. } => share * each_beyond,
+        }
+    }
+}
+
+/// How well the gap between two offers, each with the count of its outcomes, may be chance: 1 where there is none, and falling like the
+/// bell curve with its standard errors.
+fn doubt(best: (ScoredOffer, u32), other: (ScoredOffer, u32)) -> f64 {
+    let variance = |(one, outcomes): (ScoredOffer, u32)| {
+        one.priority.powi(2) * (1.0 / one.propensity - 1.0) / (f64::from(outcomes) + OUTCOMES_AT_START)
+    };
+    let gap = (best.0.priority - other.0.priority).max(0.0);
+    (-gap * gap / (2.0 * (variance(best) + variance(other)))).exp()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_gap_is_doubted_while_either_offer_has_few_outcomes() {
+        let check = |best: (f64, u32), other: (f64, u32), expected: f64| {
+            let known = |(propensity, outcomes): (f64, u32)| {
+                let (context_weight, value, lever, priority) = (1.0, 7.0, 1.0, 7.0 * propensity);
+                (ScoredOffer { ix: 0, propensity, context_weight, value, lever, priority }, outcomes)
+            };
+            let doubt = doubt(known(best), known(other));
+            assert!((doubt - expected).abs() < 1e-3, "{best:?} {other:?}: {doubt}");
+        };
+        check((0.4, 5_000), (0.4, 5_000), 1.0);
+        check((0.4, 5_000), (0.3, 0), 0.623);
+        check((0.4, 0), (0.3, 5_000), 0.660);
+        check((0.4, 5_000), (0.3, 5_000), 0.0);
+    }
+
+    /// Draws as many decisions as it takes, and counts where each offer was shown.
+    #[test]
+    fn told_probabilities_are_those_of_the_draws() {
+        let chances: SmallVec<[f64; ITEMS_MAX]> = [0.56, 0.25, 0.15].into_iter().collect();
+        // Five offers may be shown, three are in the list: 0.1 / 5 of the draws go to each.
+        let draw = Draw::Weighted { share: 0.5, chances, beyond: 0.04, each_beyond: 0.02 };
+        let scored = |ix| ScoredOffer {
+            ix,
+            propensity: 0.0,
+            context_weight: 1.0,
+            value: 1.0,
+            lever: 1.0,
+            priority: 0.0,
+        };
+        let list = [scored(0), scored(1), scored(2)];
+        let mut first = [0u32; 3];
+        let decisions = 40_000;
+        for n in 0..decisions {
+            let id = format!("d-{n}");
+            first[draw.place(&id, None, &list).unwrap_or(0)] += 1;
+        }
+        // Without draws for any offer, the others share their part.
+        for (place, expected) in [(1, 0.5 * 0.23 / 0.9), (2, 0.5 * 0.13 / 0.9)] {
+            let seen = f64::from(first[place]) / f64::from(decisions);
+            assert!((seen - expected).abs() < 0.01, "{place}: {seen} for {expected}");
+        }
+        let leads: f64 = (0..3).map(|best| draw.shown_probability(best, 0)).sum();
+        assert!((leads + 2.0 * draw.beyond() - 1.0).abs() < 1e-9, "{leads}: some offer is always first");
+        assert!((draw.shown_probability(1, 1) - (0.5 + 0.5 * 0.56)).abs() < 1e-12);
+        assert!((draw.shown_probability(1, 2) - 0.5 * (0.15 + 0.04)).abs() < 1e-12);
+    }
+}

@@ -1,0 +1,95 @@
+//! Which hold stops a message: asked when an outbound question is decided, and again whenever something is about to leave.
+//!
+//! Leaves out what a hold is ([`playbook::base::hold`]), and what becomes of a message that meets one
+//! ([`crate::command::send_and_retry`]).
+
+use crate::customer::Customer;
+use crate::customer::contact_history::{Contact, MESSAGE};
+use crate::decision::clearance::Objection;
+use learning::active::Active;
+use playbook::Playbook;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::hold::{Hold, HoldMarks, Holds};
+use playbook::base::value::Name;
+use playbook::lawful::needs_consent;
+use playbook::offer::Offer;
+use std::borrow::Cow;
+use std::sync::Arc;
+
+/// The code of everything that a hold keeps back.
+pub const CODE: &str = "held";
+
+/// The hold that stops a contact.
+#[must_use]
+pub fn hold_against<'a>(
+    contact: &Contact,
+    customer: &Customer,
+    playbook: &Playbook,
+    holds: &'a Holds,
+) -> Option<&'a Hold> {
+    if holds.is_empty() { None } else { holds.against(&marks_of_contact(contact, customer, playbook)) }
+}
+
+/// The same for whoever sends a contact by himself, and asks before.
+#[must_use]
+pub fn objection(hold: &Hold) -> Objection {
+    Objection { code: CODE, detail: hold.told(), until: None, on_hit: None }
+}
+
+/// By which an import of consents knows a customer: hashes of all ids, as they are written and in their one spelling.
+#[must_use]
+pub fn keys_of(customer: &Customer, playbook: &Playbook) -> Vec<u64> {
+    customer.ids().flat_map(|id| keys_of_id(id.as_str(), playbook)).collect()
+}
+
+/// The same for one id.
+pub fn keys_of_id(id: &str, playbook: &Playbook) -> impl Iterator<Item = u64> + use<> {
+    let spelling = playbook.spelling(id).filter(|spelling| spelling != id);
+    std::iter::once(CustomerId::hash_of(id)).chain(spelling.map(|spelling| CustomerId::hash_of(&spelling)))
+}
+
+/// The holds that concern a customer.
+#[must_use]
+pub fn holds_on<'a>(customer: &Customer, playbook: &Playbook, holds: &'a Arc<Holds>) -> Cow<'a, Arc<Holds>> {
+    match holds.tell_customers_apart() {
+        true => Cow::Owned(Arc::new(holds.of_customer(&keys_of(customer, playbook)))),
+        false => Cow::Borrowed(holds),
+    }
+}
+
+/// What is in force for a customer.
+#[must_use]
+pub fn in_force_for<'a>(customer: &Customer, active: &'a Active) -> Cow<'a, Active> {
+    match holds_on(customer, &active.playbook, &active.holds) {
+        Cow::Owned(holds) => Cow::Owned(Active { holds, ..active.clone() }),
+        Cow::Borrowed(_) => Cow::Borrowed(active),
+    }
+}
+
+/// What holds ask of a contact.
+#[must_use]
+pub fn marks_of_contact(contact: &Contact, customer: &Customer, playbook: &Playbook) -> HoldMarks {
+    let needs_consent = needs_consent(&contact.purpose);
+    let of_channel = HoldMarks { needs_consent, ..HoldMarks::of_channel(&contact.channel) };
+    if *contact.kind == *MESSAGE {
+        return HoldMarks { journeys: vec![Name::clone(&contact.offer)], ..of_channel };
+    }
+    match playbook.offer(&contact.offer) {
+        Some(offer) => marks_of_offer(offer, &contact.channel, customer),
+        None => HoldMarks { offer: Some(Name::clone(&contact.offer)), ..of_channel },
+    }
+}
+
+/// What holds ask of an offer that would go by this channel.
+#[must_use]
+pub fn marks_of_offer(offer: &Offer, channel: &Name, customer: &Customer) -> HoldMarks {
+    let offering = customer.journeys.under_way().filter(|one| one.offer.as_ref() == Some(&offer.id));
+    HoldMarks {
+        channel: Name::clone(channel),
+        offer: Some(Name::clone(&offer.id)),
+        campaign: offer.campaign().cloned(),
+        journeys: offering.map(|one| Name::clone(&one.journey)).collect(),
+        needs_consent: needs_consent(&offer.purpose),
+        customer: Vec::new(),
+    }
+}

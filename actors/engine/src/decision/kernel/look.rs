@@ -1,0 +1,50 @@
+//! One pass over the customer's tags.
+
+use super::{ActiveFeature, Scratch};
+use crate::customer::is_stale;
+use crate::decision::Basis;
+use crate::decision::offer_checks::Case;
+use playbook::index::OfferIndex;
+use playbook::index::rules::apply_shared;
+
+/// Finds what fails in each layer, and the strength of every feature.
+pub fn look(case: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch) {
+    scratch.begin(index);
+    let facts = &case.facts;
+    if facts.basis == Basis::Full {
+        facts.customer.tags.for_each(|entry| {
+            let Some(slot) = index.slots.of(entry.number) else { return };
+            let age_max_ms = index.slots.age_max_ms(entry.number);
+            if is_stale(age_max_ms, entry.as_of, facts.now) || case.is_barred(entry.number) {
+                return;
+            }
+            for number in slot.groups.clone() {
+                scratch.present[number as usize] = true;
+                let group = &index.rules.groups[number as usize];
+                let layer = group.layer as usize;
+                group.apply(
+                    &entry.value,
+                    &mut scratch.fail[layer],
+                    &mut scratch.unknown[layer],
+                    index.offers,
+                );
+            }
+            for feature in slot.features.clone() {
+                if let Some(strength) = index.affinity.features[feature as usize].strength(&entry.value) {
+                    scratch.strengths[feature as usize] = strength;
+                    scratch.active.push(ActiveFeature { feature, strength: strength as f32 });
+                }
+            }
+        });
+    }
+    for (group, _) in index.rules.groups.iter().zip(&scratch.present).filter(|(_, present)| !**present) {
+        group.need.add_to(&mut scratch.unknown[group.layer as usize], index.offers);
+        group.ask.add_to(&mut scratch.fail[group.layer as usize], index.offers);
+    }
+    for product in facts.customer.products.iter() {
+        for (layer, members) in index.rules.failed_by_owning(product).into_iter().flatten().enumerate() {
+            members.add_to(&mut scratch.fail[layer], index.offers);
+        }
+    }
+    apply_shared(&index.rules.shared, facts, &mut scratch.fail, &mut scratch.unknown, index.offers);
+}

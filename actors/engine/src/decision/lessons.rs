@@ -1,0 +1,126 @@
+//! What a logged decision teaches, once it is known what became of it.
+
+use crate::customer::Customer;
+use crate::customer::tags::TagEntry;
+use crate::decision::context::CaseFacts;
+use crate::decision::log::LoggedDecision;
+use crate::decision::propensity::{LearnedModel, OfferAtMoment, PropensityModel, affinities, probability};
+use crate::decision::{Basis, Item};
+use learning::active::Active;
+use learning::{Lesson, OfferModel};
+use playbook::affinity::logit;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::question::Delivery;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::unreadable::Unreadable;
+use playbook::base::value::Name;
+use playbook::{Facts, Playbook, TagNumber, TagValue};
+use std::sync::Arc;
+
+/// Longer texts are no choice that many customers share.
+const TEXT_BYTES_MAX: usize = 64;
+
+/// A lesson, and what the rungs of learning tell of it.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ToldLesson {
+    /// The lesson.
+    pub lesson: Lesson,
+    /// The probability of a yes by the first rung.
+    pub first: f64,
+    /// The same by each of the learned models.
+    pub learned: Vec<f64>,
+}
+
+impl LoggedDecision {
+    /// What its first offer teaches, by the playbook in force; `None`: nothing, because it repeated what had been shown, or the
+    /// offer is gone.
+    ///
+    /// # Errors
+    /// [`Unreadable`] when the remembered customer can't be read.
+    pub fn lesson(
+        &self,
+        customer: &CustomerId,
+        active: &Active,
+        models: &[Arc<OfferModel>],
+        accepted: bool,
+    ) -> Result<Option<ToldLesson>, Unreadable> {
+        let (decision, playbook) = (&self.decision, &active.playbook);
+        let Some((shown, offer_ix)) =
+            self.showing().and_then(|item| Some((item, playbook.offer_ix(&item.offer)?)))
+        else {
+            return Ok(None);
+        };
+        let customer = self.customer(customer, playbook)?;
+        let (offer, now) = (&playbook.offers[offer_ix], decision.at);
+        let (request, basis) = (&self.request, decision.basis);
+        let facts = CaseFacts { customer: &customer, playbook, request, basis, now, offer: Some(offer) };
+        let mut lean = 0.0;
+        affinities(&playbook.index.affinity, offer_ix, &facts, |_, part| lean += part);
+        let channel = &*decision.channel;
+        let learned = models.iter().map(|model| {
+            let held = model.held(channel, |tag| facts.teaching_tag(tag));
+            let learned = LearnedModel { model, held: &held, affinity: &playbook.index.affinity };
+            let seen = OfferAtMoment { offer, offer_ix, channel, facts: &facts, seed: "" };
+            learned.propensity(&seen)
+        });
+        let learned = learned.collect();
+        let lesson = Lesson {
+            offer: Name::clone(&offer.id),
+            family: Name::clone(&offer.family),
+            group: Name::clone(&offer.group),
+            channel: Name::clone(&decision.channel),
+            foretold: logit(offer.prior_in(channel)) + lean,
+            tags: self.tags_seen(&customer, playbook),
+            told: shown.propensity,
+            shown_probability: shown.shown_probability,
+            value: shown.value,
+            accepted,
+        };
+        let first = probability(active.priors.prior_logit(offer_ix, channel) + lean);
+        Ok(Some(ToldLesson { lesson, first, learned }))
+    }
+
+    /// What it showed first; `None`: nothing, what had been shown before, or what may be shown later, which is no evidence.
+    #[must_use]
+    pub fn showing(&self) -> Option<&Item> {
+        let is_showing = self.decision.lineage.is_none() && self.request.delivery != Delivery::Later;
+        self.decision.items.first().filter(|_| is_showing)
+    }
+
+    /// The tags that may be learned from, as the decision saw them.
+    ///
+    /// # Errors
+    /// [`Unreadable`] when the remembered customer can't be read.
+    pub fn features(
+        &self,
+        id: &CustomerId,
+        playbook: &Playbook,
+    ) -> Result<Vec<(TagNumber, TagValue)>, Unreadable> {
+        Ok(self.tags_seen(&self.customer(id, playbook)?, playbook))
+    }
+
+    pub(super) fn tags_seen(&self, customer: &Customer, playbook: &Playbook) -> Vec<(TagNumber, TagValue)> {
+        match self.decision.basis {
+            Basis::Full => teaching_tags(customer, playbook, self.decision.at),
+            Basis::ContextOnly => Vec::new(),
+        }
+    }
+}
+
+/// The tags that may be learned from, of a customer who has consented to profiling; sorted by number.
+#[must_use]
+pub fn teaching_tags(customer: &Customer, playbook: &Playbook, now: Timestamp) -> Vec<(TagNumber, TagValue)> {
+    let tag = |entry: &TagEntry| {
+        let value = customer.fresh_tag(entry.number, playbook, now)?;
+        let is_long = matches!(value, TagValue::Text(text) if text.len() > TEXT_BYTES_MAX);
+        (playbook.teaches(entry.number) && !is_long).then(|| (entry.number, value.clone()))
+    };
+    customer.tags.iter().filter_map(tag).collect()
+}
+
+impl CaseFacts<'_> {
+    /// A tag as learned models see it: one that they were taught with may have been closed to them since.
+    pub(super) fn teaching_tag(&self, tag: TagNumber) -> Option<&TagValue> {
+        self.tag(tag).filter(|_| self.playbook.teaches(tag))
+    }
+}

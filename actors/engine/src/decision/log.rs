@@ -1,0 +1,168 @@
+//! A decision as remembered: the answer, and everything that led to it, so that it can be taken again.
+
+use crate::customer::Customer;
+use crate::customer::contact_history::{CapFinding, ContactFindings};
+use crate::decision::answer::Lineage;
+use crate::decision::explanation::{Explanation, explain};
+use crate::decision::offer_checks::Case;
+use crate::decision::totals::{UnitsLeft, is_total};
+use crate::decision::{CapUse, Decision, Moment, central, decide};
+use learning::PriorTable;
+use learning::active::Active;
+use playbook::Playbook;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::hold::Holds;
+use playbook::base::limits::ITEMS_MAX;
+use playbook::base::question::DecisionRequest;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::unreadable::Unreadable;
+use playbook::base::value::Name;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// So many contacts stand in the log as they are, some 3 KB; of more the row keeps what the decision found in them.
+const CONTACTS_LOGGED_MAX: usize = 16;
+
+/// Everything needed to take a decision again, but for the playbook and the evidence it names. With them it also holds
+/// what an estimate of another policy needs: the features as seen (snapshot and request), every item's probabilities and
+/// value, with which probability the first was put first, the arm, and the models.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct LoggedDecision {
+    /// The answer, shared with whoever asked.
+    pub decision: Arc<Decision>,
+    /// The question.
+    pub request: DecisionRequest,
+    /// What the decision read of the customer as it was before ([`crate::customer::snapshot::logged`]); empty for one never seen.
+    #[serde(with = "serde_bytes")]
+    pub snapshot: Vec<u8>,
+    /// When learning began: places the decision on the exploration schedule.
+    pub learning_since: Timestamp,
+    /// The table of evidence that had moved the priors; `None`: they were as written.
+    #[serde(default)]
+    pub evidence: Option<Name>,
+    /// What the decision was told of totals.
+    #[serde(default)]
+    pub left: Vec<UnitsLeft>,
+    /// The version of the time zones it was taken by: a replay by others may differ. `None`: the row does not tell. Stands behind
+    /// the rest, where programs that don't know of it never look.
+    #[serde(skip)]
+    pub time_zones: Option<Name>,
+    /// The learned rungs that it was taken by: their table, and what of it ([`learning::rungs::Scorer::name`]). `None`: the first rung
+    /// decided. Stands behind the rest as well.
+    #[serde(skip)]
+    pub interactions: Option<Name>,
+    /// The rung that would have decided, and what was wrong with it. Stands behind the rest as well.
+    #[serde(skip)]
+    pub fallback: Option<Name>,
+}
+
+impl LoggedDecision {
+    /// The row's bytes.
+    #[must_use]
+    pub fn encode(&self) -> Vec<u8> {
+        let mut row = rmp_serde::to_vec(self).expect("a decision is plain data");
+        let behind = [&self.time_zones, &self.interactions, &self.fallback];
+        let told = behind.iter().rposition(|one| one.is_some()).map_or(0, |last| last + 1);
+        for one in &behind[..told] {
+            rmp_serde::encode::write(&mut row, one).expect("a name is text");
+        }
+        row
+    }
+
+    /// Reads a row.
+    ///
+    /// # Errors
+    /// [`Unreadable`] when it is damaged or of a newer version.
+    pub fn decode(row: &[u8]) -> Result<Self, Unreadable> {
+        let mut rest = row;
+        let logged: LoggedDecision =
+            rmp_serde::from_read(&mut rest).map_err(|error| Unreadable::new("logged decision", error))?;
+        let mut next = || rmp_serde::from_read::<_, Option<Name>>(&mut rest).ok().flatten();
+        let (time_zones, interactions, fallback) = (next(), next(), next());
+        Ok(LoggedDecision { time_zones, interactions, fallback, ..logged })
+    }
+
+    /// Takes the decision again with the playbook and the evidence it names, and tells the fate of every offer.
+    ///
+    /// # Errors
+    /// [`Unreadable`] when the remembered customer can't be read, or the priors are of other evidence.
+    pub fn explain(
+        &self,
+        customer: &CustomerId,
+        playbook: &Playbook,
+        priors: &Arc<PriorTable>,
+    ) -> Result<Explanation, Unreadable> {
+        if priors.evidence() != self.evidence.as_ref() {
+            let wanted = self.evidence.as_deref().unwrap_or("none");
+            return Err(Unreadable::new("priors", format!("the decision was taken with evidence {wanted}")));
+        }
+        if priors.learned_name() != self.interactions.as_ref() {
+            let wanted = self.interactions.as_deref().unwrap_or("none");
+            let detail = format!("the decision was taken with the table of interactions {wanted}");
+            return Err(Unreadable::new("priors", detail));
+        }
+        let (customer, moment) = self.before(customer, playbook, priors)?;
+        let replayed = decide(&customer, playbook, &self.request, &moment).decision;
+        let replay_matches = rmp_serde::to_vec(&replayed).ok() == rmp_serde::to_vec(&*self.decision).ok();
+        let explained =
+            explain(&customer, playbook, &self.request, &moment, (*self.decision).clone(), replay_matches);
+        Ok(Explanation { fallback: self.fallback.clone(), ..explained })
+    }
+
+    /// Takes the decision under another playbook, with everything else as it was then. Tells all items, however few were asked for.
+    ///
+    /// # Errors
+    /// [`Unreadable`] when the remembered customer can't be read.
+    pub fn retake(&self, customer: &CustomerId, active: &Active) -> Result<Decision, Unreadable> {
+        let (customer, moment) = self.before(customer, &active.playbook, &active.priors)?;
+        let request = DecisionRequest { limit: ITEMS_MAX, ..self.request.clone() };
+        Ok(decide(&customer, &active.playbook, &request, &moment).decision)
+    }
+
+    pub(super) fn before(
+        &self,
+        id: &CustomerId,
+        playbook: &Playbook,
+        priors: &Arc<PriorTable>,
+    ) -> Result<(Customer, Moment), Unreadable> {
+        let moment = Moment {
+            now: self.decision.at,
+            decision_id: self.decision.decision_id.clone(),
+            learning_since: self.learning_since,
+            left: self.left.clone(),
+            priors: Arc::clone(priors),
+            holds: Arc::new(Holds::of(self.decision.held.clone())),
+        };
+        Ok((self.customer(id, playbook)?, moment))
+    }
+
+    pub(super) fn customer(&self, id: &CustomerId, playbook: &Playbook) -> Result<Customer, Unreadable> {
+        let mut customer = match self.snapshot.is_empty() {
+            true => Customer::new(id),
+            false => Customer::decode(id, &self.snapshot)?,
+        };
+        customer.refresh(playbook, self.decision.at);
+        Ok(customer)
+    }
+}
+
+/// What a decision found in the customer's contacts, where they are too many for the log.
+pub(crate) fn found_in_contacts(case: &Case<'_>, lineage: Option<&Lineage>) -> Option<ContactFindings> {
+    let contacts = &case.facts.customer.contacts;
+    if contacts.len() <= CONTACTS_LOGGED_MAX {
+        return None;
+    }
+    let counted = case.caps.iter().filter(|(cap, _)| !is_total(cap));
+    let finding = |used: &CapUse| CapFinding {
+        cap: Name::clone(&used.id),
+        used: used.used,
+        next_free_at: used.next_free_at,
+    };
+    Some(ContactFindings {
+        caps: counted.map(|(_, used)| finding(used)).collect(),
+        off_limits: case.off_limits,
+        told: lineage.and_then(|lineage| lineage.told.clone()),
+        accepted: contacts.accepted_offers().into_iter().cloned().collect(),
+        pressure: central::is_asked(case).then(|| central::pressure(case)),
+    })
+}

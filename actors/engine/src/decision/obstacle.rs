@@ -1,0 +1,113 @@
+//! Why a customer gets nothing, in one word: of all offers that left, the reason of those that came furthest.
+//!
+//! What counts customers by reasons goes by this: a reach before a campaign, and its run. Leaves out why each offer left
+//! ([`super::explanation`]).
+
+use crate::decision::explanation::DecisionStage;
+use crate::decision::reason::ExclusionReason;
+use crate::decision::{Basis, Withheld};
+use playbook::base::timestamp::Timestamp;
+use playbook::layers::Layer;
+use std::collections::HashMap;
+use std::sync::LazyLock;
+
+/// The customer has not consented to profiling, and the rules ask for tags.
+pub const PROFILING: &str = "profiling";
+/// There is no offer for the question at all.
+pub const NO_OFFER: &str = "no_offer";
+
+/// One reason of each code that a decision tells beside others.
+const REASONS: [ExclusionReason; 44] = [
+    ExclusionReason::Channel,
+    ExclusionReason::Purpose,
+    ExclusionReason::InboundOnly,
+    ExclusionReason::NotYetValid,
+    ExclusionReason::NoLongerValid,
+    ExclusionReason::NotInJourney,
+    ExclusionReason::NotRolledOut,
+    ExclusionReason::NoTrigger,
+    ExclusionReason::Expired(Timestamp::MIN),
+    ExclusionReason::NoConsent,
+    ExclusionReason::Calendar,
+    ExclusionReason::OffLimits(Timestamp::MIN),
+    ExclusionReason::Paused,
+    ExclusionReason::Rule(Layer::Eligible),
+    ExclusionReason::MissingTag(Layer::Eligible),
+    ExclusionReason::Rule(Layer::Applicable),
+    ExclusionReason::Requires(0),
+    ExclusionReason::Follows,
+    ExclusionReason::Excluded(0),
+    ExclusionReason::ComponentOwned(0),
+    ExclusionReason::InOwnedBundle(0),
+    ExclusionReason::PlaceUnknown,
+    ExclusionReason::OutOfReach { far_m: 0 },
+    ExclusionReason::Closed { opens_at: None },
+    ExclusionReason::Rule(Layer::Suitable),
+    ExclusionReason::PlanNotFinite,
+    ExclusionReason::PlanVolume,
+    ExclusionReason::PlanPrice,
+    ExclusionReason::Oversized,
+    ExclusionReason::Undersized,
+    ExclusionReason::NoText,
+    ExclusionReason::Refused,
+    ExclusionReason::Suppressed(Timestamp::MIN),
+    ExclusionReason::Blocked(Timestamp::MIN),
+    ExclusionReason::Held,
+    ExclusionReason::Cap(0),
+    ExclusionReason::ContactsFull,
+    ExclusionReason::QuietHours(Timestamp::MIN),
+    ExclusionReason::Holdout,
+    ExclusionReason::NoValue,
+    ExclusionReason::NotFinite,
+    ExclusionReason::BestHour(Timestamp::MIN),
+    ExclusionReason::BetterLater,
+    ExclusionReason::SilenceTried,
+];
+
+/// The reason that is told of a customer who gets nothing. Offers that were not asked for tell nothing.
+#[must_use]
+pub fn main_reason(withheld: &[Withheld], basis: Basis) -> &str {
+    static STAGES: LazyLock<HashMap<&str, DecisionStage>> = LazyLock::new(|| {
+        let stages = REASONS.iter().map(|reason| reason.code());
+        stages.map(|(stage, code)| (code, stage)).collect()
+    });
+    let asked = withheld.iter().filter(|one| *one.code != *ExclusionReason::NotAskedFor.code().1);
+    let stage = |one: &Withheld| STAGES.get(&*one.code).copied().unwrap_or(DecisionStage::Top);
+    match asked.max_by_key(|one| (stage(one), one.offers)).map(|one| &*one.code) {
+        None => NO_OFFER,
+        Some("missing_tag") if basis == Basis::ContextOnly => PROFILING,
+        Some(code) => code,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_reason_is_that_of_the_offers_that_came_furthest() {
+        let check = |codes: &[(&str, usize)], basis: Basis, expected: &str| {
+            let one = |(code, offers): &(&str, usize)| Withheld {
+                code: (*code).into(),
+                offers: *offers,
+                cap: None,
+                next_free_at: None,
+            };
+            let withheld: Vec<Withheld> = codes.iter().map(one).collect();
+            assert_eq!(main_reason(&withheld, basis), expected, "{codes:?}");
+        };
+        check(&[], Basis::Full, NO_OFFER);
+        check(&[("not_asked_for", 90)], Basis::Full, NO_OFFER);
+        check(&[("consent", 9), ("cap", 1), ("not_asked_for", 90)], Basis::Full, "cap");
+        check(&[("not_eligible", 2), ("missing_tag", 3)], Basis::Full, "missing_tag");
+        check(&[("missing_tag", 3)], Basis::ContextOnly, PROFILING);
+        check(&[("holdout", 1), ("cap", 8)], Basis::Full, "holdout");
+        check(&[("reserve_price", 1), ("cap", 8)], Basis::Full, "reserve_price");
+    }
+
+    #[test]
+    fn each_code_is_listed_once() {
+        let codes: std::collections::BTreeSet<&str> = REASONS.iter().map(|reason| reason.code().1).collect();
+        assert_eq!(codes.len(), REASONS.len());
+    }
+}

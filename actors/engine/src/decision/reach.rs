@@ -1,0 +1,236 @@
+//! Whom a question would reach if we went to customers with it now: who could get one of its offers, who would, who does within the
+//! share that use cases let in, and why the others are out.
+//!
+//! One way to count, whoever asks: a campaign before it starts, and a preflight for each offer. A plain function of customers,
+//! playbook and time; takes no decision and no slot. Leaves out who belongs to the audience ([`super::segment`]).
+
+use crate::customer::Customer;
+use crate::decision::arbitration::value;
+use crate::decision::context::CaseFacts;
+use crate::decision::obstacle::main_reason;
+use crate::decision::offer_checks::Case;
+use crate::decision::preflight::rules_let_through;
+use crate::decision::protection::is_service;
+use crate::decision::reason::ExclusionReason;
+use crate::decision::withheld::Withholding;
+use crate::decision::{Basis, Moment, decide, told};
+use learning::active::Active;
+use playbook::Playbook;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::channels::{Channel, PREFERRED};
+use playbook::offer::Offer;
+use playbook::text_message::parts_paid;
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// How many customers a question reaches. Those who get nothing now stand under one reason each.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Reach {
+    /// Customers looked at.
+    pub customers: u64,
+    /// Whom the rules let have an offer, whatever was consented to.
+    pub could_get: u64,
+    /// Who would get one now, if its use case had reached everybody.
+    pub would_get: u64,
+    /// Who gets one now.
+    pub gets_now: u64,
+    /// The others, by the reason of the offer that came furthest.
+    pub out: BTreeMap<String, u64>,
+    /// Messages that are paid for, for those who get one now.
+    pub parts: u64,
+}
+
+/// What a customer may expect of an offer, or of several.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Chances {
+    /// Rules let one through.
+    pub could_get: bool,
+    /// Nothing speaks against it but that its use case has not come that far.
+    pub would_get: bool,
+    /// Nothing does.
+    pub gets_now: bool,
+}
+
+impl Reach {
+    /// Counts a customer, brought up to `now`. `question` is as a campaign would ask it.
+    pub fn count(
+        &mut self,
+        customer: &Customer,
+        question: &DecisionRequest,
+        active: &Active,
+        now: Timestamp,
+    ) {
+        self.customers += 1;
+        let playbook = &*active.playbook;
+        let channels = match *question.channel == *PREFERRED {
+            true => customer.preferred_channels(playbook),
+            false => vec![Name::clone(&question.channel)],
+        };
+        let moment = moment(active, now);
+        let mut chances = Chances::default();
+        let mut why_not = None;
+        for channel in channels.into_iter().filter(|channel| playbook.adapter(channel).is_some()) {
+            let asked = DecisionRequest { channel, request_id: None, ..question.clone() };
+            let outlook = Outlook::new(customer, playbook, &asked, &moment);
+            let mut withheld = Withholding::default();
+            for (ix, offer) in
+                playbook.offers.iter().enumerate().filter(|(_, offer)| outlook.is_asked_for(offer))
+            {
+                let (chance, reason) = outlook.of(ix, offer);
+                chances.add(chance);
+                if let Some(reason) = reason {
+                    withheld.note(&outlook.case, offer, reason, 1);
+                }
+            }
+            if chances.gets_now {
+                let decided = decide(customer, playbook, &asked, &moment).decision;
+                let message = decided.items.first();
+                self.parts += message.map_or(0, |item| parts_paid(&asked.channel, &item.content) as u64);
+                break;
+            }
+            let basis = outlook.case.facts.basis;
+            why_not.get_or_insert_with(|| main_reason(&withheld.told(&outlook.case).0, basis).to_owned());
+        }
+        self.could_get += u64::from(chances.could_get);
+        self.would_get += u64::from(chances.would_get);
+        self.gets_now += u64::from(chances.gets_now);
+        if !chances.gets_now {
+            let no_channel = || ExclusionReason::Channel.code().1.to_owned();
+            *self.out.entry(why_not.unwrap_or_else(no_channel)).or_default() += 1;
+        }
+    }
+}
+
+impl Reach {
+    /// Adds others.
+    pub fn add(&mut self, other: &Reach) {
+        self.customers += other.customers;
+        self.could_get += other.could_get;
+        self.would_get += other.would_get;
+        self.gets_now += other.gets_now;
+        self.parts += other.parts;
+        for (code, count) in &other.out {
+            *self.out.entry(code.clone()).or_default() += count;
+        }
+    }
+}
+
+impl Chances {
+    /// Those of several offers together.
+    pub fn add(&mut self, other: Chances) {
+        self.could_get |= other.could_get;
+        self.would_get |= other.would_get;
+        self.gets_now |= other.gets_now;
+    }
+}
+
+/// A customer and a question, looked at for one offer after the other.
+pub(crate) struct Outlook<'a> {
+    pub case: Case<'a>,
+    moment: &'a Moment,
+    /// As if every use case had reached everybody; made when an offer asks for it.
+    rolled_out: OnceCell<Case<'a>>,
+    /// The offer that was told and leads, whatever chose it once.
+    told: Option<usize>,
+}
+
+impl<'a> Outlook<'a> {
+    pub fn new(
+        customer: &'a Customer,
+        playbook: &'a Playbook,
+        request: &'a DecisionRequest,
+        moment: &'a Moment,
+    ) -> Self {
+        let case = Case::new(customer, playbook, request, moment);
+        let told = told::find_leading(&case).map(|(_, told)| told.ix);
+        Outlook { case, moment, rolled_out: OnceCell::new(), told }
+    }
+
+    fn is_asked_for(&self, offer: &Offer) -> bool {
+        let purpose = self.case.facts.request.purpose.as_ref();
+        self.case.passes_choice(offer).is_ok() && purpose.is_none_or(|purpose| *purpose == offer.purpose)
+    }
+
+    /// What the customer may expect of the offer at this place, and what keeps it away now.
+    pub fn of(&self, ix: usize, offer: &'a Offer) -> (Chances, Option<ExclusionReason>) {
+        if self.told == Some(ix) {
+            return (Chances { could_get: true, would_get: true, gets_now: true }, None);
+        }
+        let known = CaseFacts { basis: Basis::Full, ..self.case.facts };
+        let could_get = rules_let_through(offer, &known.with(offer));
+        let against = stands_against(&self.case, offer);
+        let gets_now = could_get && against.is_none();
+        let waits_for_rollout = || {
+            let CaseFacts { customer, playbook, request, .. } = self.case.facts;
+            let later = || Case::new(customer, playbook, request, self.moment).rolled_out();
+            against == Some(ExclusionReason::NotRolledOut)
+                && stands_against(self.rolled_out.get_or_init(later), offer).is_none()
+        };
+        let would_get = gets_now || could_get && waits_for_rollout();
+        (Chances { could_get, would_get, gets_now }, against)
+    }
+}
+
+/// What keeps the offer from being sent now.
+fn stands_against<'a>(case: &Case<'a>, offer: &'a Offer) -> Option<ExclusionReason> {
+    let is_worth = |()| match value(case, offer)? {
+        value if value > 0.0 => Ok(()),
+        _ => Err(ExclusionReason::NoValue),
+    };
+    case.screen(offer).and_then(is_worth).err()
+}
+
+/// The question by which a preflight asks for the reach of each offer.
+pub(crate) fn question_by(channel: Name) -> DecisionRequest {
+    DecisionRequest {
+        delivery: Delivery::Outbox,
+        limit: 1,
+        ..DecisionRequest::plain(channel, Direction::Outbound)
+    }
+}
+
+/// Channels by which messages leave to customers.
+pub(crate) fn sending_channels(playbook: &Playbook) -> impl Iterator<Item = &Name> {
+    let sends = |(_, channel): &(&Name, &Channel)| channel.adapter.is_some() && !channel.orders_only;
+    playbook.channels.iter().filter(sends).map(|(name, _)| name)
+}
+
+/// Whether some customers are held out of what the question is about, so that its effect can be measured. Service needs no such group.
+#[must_use]
+pub fn has_control_group(question: &DecisionRequest, playbook: &Playbook, now: Timestamp) -> bool {
+    let Some(nobody) = CustomerId::new("nobody") else { return true };
+    let customer = Customer::new(&nobody);
+    let facts =
+        CaseFacts { customer: &customer, playbook, request: question, basis: Basis::Full, now, offer: None };
+    let is_asked_for = |offer: &&Offer| {
+        let chosen = question
+            .about
+            .as_ref()
+            .is_none_or(|about| about.includes(&offer.id, offer.use_case().map(|it| &it.id)));
+        chosen && question.purpose.as_ref().is_none_or(|purpose| *purpose == offer.purpose)
+    };
+    let mut sold =
+        playbook.offers.iter().filter(is_asked_for).filter(|offer| !is_service(&offer.purpose)).peekable();
+    let is_held_out = |offer: &Offer| {
+        playbook.holdouts.iter().filter(|holdout| holdout.buckets > 0).any(|holdout| {
+            holdout.matches.as_ref().is_none_or(|matches| matches.holds(&facts.with(offer)) == Some(true))
+        })
+    };
+    sold.peek().is_none() || sold.any(is_held_out)
+}
+
+/// The moment of a decision that nobody takes.
+pub(crate) fn moment(active: &Active, now: Timestamp) -> Moment {
+    Moment {
+        left: Vec::new(),
+        now,
+        decision_id: "reach".to_owned(),
+        learning_since: active.learning_since,
+        priors: Arc::clone(&active.priors),
+        holds: Arc::clone(&active.holds),
+    }
+}

@@ -1,0 +1,200 @@
+//! Why an offer leaves: one small value for each reason, and its code.
+
+use crate::decision::explanation::DecisionStage;
+use crate::decision::{best_hour, holds};
+use playbook::base::timestamp::Timestamp;
+use playbook::layers::Layer;
+
+/// The code of [`ExclusionReason::ContactsFull`], and of messages that are not sent for the same reason.
+pub const CONTACTS_FULL: &str = "contacts_full";
+
+/// The code of [`ExclusionReason::NoText`], and of messages that are not sent for the same reason.
+pub const NO_TEXT: &str = "no_text";
+
+/// Why an offer left.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ExclusionReason {
+    /// It is for other channels.
+    Channel,
+    /// Another purpose was asked for.
+    Purpose,
+    /// The channel can't be used to begin a conversation.
+    InboundOnly,
+    /// Its time has not come.
+    NotYetValid,
+    /// Its time is over.
+    NoLongerValid,
+    /// It is for journeys only, and none of the customer's offers it now.
+    NotInJourney,
+    /// Its use case does not reach the customer yet.
+    NotRolledOut,
+    /// The question is about other offers.
+    NotAskedFor,
+    /// What it answers to has not happened.
+    NoTrigger,
+    /// What it answers to happened too long ago: its time ended then.
+    Expired(Timestamp),
+    /// The customer has not consented.
+    NoConsent,
+    /// Another campaign has the customer to itself.
+    Calendar,
+    /// Another campaign has just contacted the customer.
+    OffLimits(Timestamp),
+    /// Offers of its purpose rest for now.
+    Paused,
+    /// A rule of this layer says no.
+    Rule(Layer),
+    /// A rule of this layer needs a tag that is missing.
+    MissingTag(Layer),
+    /// This one of what it requires is not owned.
+    Requires(u16),
+    /// None of what it follows was taken.
+    Follows,
+    /// This one of what it excludes is owned.
+    Excluded(u16),
+    /// This one of its components is owned already.
+    ComponentOwned(u16),
+    /// This one of the bundles that hold it is owned already.
+    InOwnedBundle(u16),
+    /// Nobody said where the customer is.
+    PlaceUnknown,
+    /// Its place is too far away.
+    OutOfReach {
+        /// How far, in metres.
+        far_m: u32,
+    },
+    /// Its place is closed.
+    Closed {
+        /// When it opens next.
+        opens_at: Option<Timestamp>,
+    },
+    /// A formula of its plan reads a tag that is missing.
+    PlanUnknown,
+    /// A formula of its plan gives no number.
+    PlanNotFinite,
+    /// Its plan would hold less or more than there is.
+    PlanVolume,
+    /// Its plan would cost less or more than it may.
+    PlanPrice,
+    /// What the customer uses is not known.
+    UsageUnknown,
+    /// It holds more than the customer uses.
+    Oversized,
+    /// It holds less than the customer uses.
+    Undersized,
+    /// Its text for the channel can't be told: there is none, or something in it is not known.
+    NoText,
+    /// The customer refused it for good.
+    Refused,
+    /// It rests for a time.
+    Suppressed(Timestamp),
+    /// Somebody keeps it away by hand, until then.
+    Blocked(Timestamp),
+    /// Its sending is stopped by hand.
+    Held,
+    /// This cap (by place among those that bind) has no room.
+    Cap(usize),
+    /// So many contacts of the customer are still needed that there is no room for another.
+    ContactsFull,
+    /// Contacts rest until then.
+    QuietHours(Timestamp),
+    /// The customer is in a control group.
+    Holdout,
+    /// It is worth nothing for the active KPI.
+    NoValue,
+    /// Its score is not a number.
+    NotFinite,
+    /// Better ones of its family fill the family's places.
+    FamilyMax,
+    /// This offer (by its place in the playbook) is in the list and never stands beside it.
+    Rival(usize),
+    /// The last room in this cap (by place among those that bind) is kept for something worth more.
+    ReservePrice(usize),
+    /// To say nothing is worth more than what is left.
+    Silence,
+    /// Better ones fill the list, or silence is better.
+    Outranked,
+    /// It was chosen, and is sent at a better hour, which begins then.
+    BestHour(Timestamp),
+    /// By the central policy it costs more later than it brings now.
+    BetterLater,
+    /// This decision was drawn to learn what silence brings.
+    SilenceTried,
+    /// Better ones in the same list take the last room in a cap on what is shown.
+    ShownBefore,
+}
+
+impl ExclusionReason {
+    /// Whether an offer that was scored and then left for this reason is told as held back: nothing better took its
+    /// place.
+    #[must_use]
+    pub fn is_told(self) -> bool {
+        matches!(self, ExclusionReason::ReservePrice(_) | ExclusionReason::Silence)
+    }
+
+    /// The reason's code and the stage it belongs to.
+    #[must_use]
+    pub fn code(self) -> (DecisionStage, &'static str) {
+        let layer_stage = |layer| match layer {
+            Layer::Eligible => DecisionStage::Eligible,
+            Layer::Applicable => DecisionStage::Applicable,
+            Layer::Suitable => DecisionStage::Suitable,
+        };
+        match self {
+            ExclusionReason::Channel => (DecisionStage::Validity, "channel"),
+            ExclusionReason::Purpose => (DecisionStage::Validity, "purpose"),
+            ExclusionReason::InboundOnly => (DecisionStage::Validity, "inbound_only"),
+            ExclusionReason::NotYetValid => (DecisionStage::Validity, "not_yet_valid"),
+            ExclusionReason::NoLongerValid => (DecisionStage::Validity, "no_longer_valid"),
+            ExclusionReason::NotInJourney => (DecisionStage::Validity, "not_in_journey"),
+            ExclusionReason::NotRolledOut => (DecisionStage::Validity, "not_rolled_out"),
+            ExclusionReason::NotAskedFor => (DecisionStage::Validity, "not_asked_for"),
+            ExclusionReason::NoTrigger => (DecisionStage::Validity, "no_trigger"),
+            ExclusionReason::Expired(_) => (DecisionStage::Validity, "expired"),
+            ExclusionReason::NoConsent => (DecisionStage::Consent, "consent"),
+            ExclusionReason::Calendar => (DecisionStage::Calendar, "calendar"),
+            ExclusionReason::OffLimits(_) => (DecisionStage::Calendar, "off_limits"),
+            ExclusionReason::Paused => (DecisionStage::Calendar, "paused"),
+            ExclusionReason::Rule(Layer::Eligible) => (DecisionStage::Eligible, "not_eligible"),
+            ExclusionReason::Rule(Layer::Applicable) => (DecisionStage::Applicable, "not_applicable"),
+            ExclusionReason::Rule(Layer::Suitable) => (DecisionStage::Suitable, "not_suitable"),
+            ExclusionReason::MissingTag(layer) => (layer_stage(layer), "missing_tag"),
+            ExclusionReason::Requires(_) => (DecisionStage::Applicable, "requires"),
+            ExclusionReason::Follows => (DecisionStage::Applicable, "follows"),
+            ExclusionReason::Excluded(_) => (DecisionStage::Applicable, "excluded"),
+            ExclusionReason::ComponentOwned(_) => (DecisionStage::Applicable, "component_owned"),
+            ExclusionReason::InOwnedBundle(_) => (DecisionStage::Applicable, "in_owned_bundle"),
+            ExclusionReason::PlaceUnknown => (DecisionStage::Applicable, "place_unknown"),
+            ExclusionReason::OutOfReach { .. } => (DecisionStage::Applicable, "out_of_reach"),
+            ExclusionReason::Closed { .. } => (DecisionStage::Applicable, "closed"),
+            ExclusionReason::PlanUnknown | ExclusionReason::UsageUnknown => {
+                (DecisionStage::Suitable, "missing_tag")
+            }
+            ExclusionReason::PlanNotFinite => (DecisionStage::Suitable, "plan_not_finite"),
+            ExclusionReason::PlanVolume => (DecisionStage::Suitable, "plan_volume"),
+            ExclusionReason::PlanPrice => (DecisionStage::Suitable, "plan_price"),
+            ExclusionReason::Oversized => (DecisionStage::Suitable, "oversized"),
+            ExclusionReason::Undersized => (DecisionStage::Suitable, "undersized"),
+            ExclusionReason::NoText => (DecisionStage::Suitable, NO_TEXT),
+            ExclusionReason::Refused => (DecisionStage::Refusal, "refused"),
+            ExclusionReason::Suppressed(_) => (DecisionStage::Refusal, "suppressed"),
+            ExclusionReason::Blocked(_) => (DecisionStage::Refusal, "blocked"),
+            ExclusionReason::Held => (DecisionStage::Refusal, holds::CODE),
+            ExclusionReason::Cap(_) => (DecisionStage::Caps, "cap"),
+            ExclusionReason::ContactsFull => (DecisionStage::Caps, CONTACTS_FULL),
+            ExclusionReason::QuietHours(_) => (DecisionStage::QuietHours, "quiet_hours"),
+            ExclusionReason::Holdout => (DecisionStage::Holdout, "holdout"),
+            ExclusionReason::NoValue => (DecisionStage::Score, "no_value"),
+            ExclusionReason::NotFinite => (DecisionStage::Score, "not_finite"),
+            ExclusionReason::FamilyMax => (DecisionStage::Diversity, "family_max"),
+            ExclusionReason::Rival(_) => (DecisionStage::Diversity, "rival_in_list"),
+            ExclusionReason::ReservePrice(_) => (DecisionStage::Top, "reserve_price"),
+            ExclusionReason::Silence => (DecisionStage::Top, "silence"),
+            ExclusionReason::Outranked => (DecisionStage::Top, "outranked"),
+            ExclusionReason::BestHour(_) => (DecisionStage::Top, best_hour::CODE),
+            ExclusionReason::BetterLater => (DecisionStage::Top, "better_later"),
+            ExclusionReason::SilenceTried => (DecisionStage::Top, "silence_tried"),
+            ExclusionReason::ShownBefore => (DecisionStage::Top, "cap_in_list"),
+        }
+    }
+}

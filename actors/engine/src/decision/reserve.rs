@@ -1,0 +1,76 @@
+//! The contact that an outbound decision takes, and the units of totals with it.
+
+use crate::customer::contact_history::{Contact, Reservation};
+use crate::decision::answer::Decision;
+use crate::decision::contact_policy;
+use crate::decision::offer_checks::Case;
+use crate::decision::totals::{TakenUnit, is_total};
+use crate::decision::{ListedOffer, ends_at};
+use playbook::base::limits::CONTACT_LIVES_MS;
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
+use playbook::base::value::Name;
+use playbook::contact_rules::{Cap, CountedContacts};
+
+/// Takes the slots: for the top recommendation of an outbound decision, and for everything shown that some cap counts.
+pub(crate) fn reserve(
+    case: &Case<'_>,
+    list: &[ListedOffer],
+    decision: &mut Decision,
+) -> (Vec<Contact>, Vec<TakenUnit>) {
+    let playbook = case.facts.playbook;
+    let outbound = case.facts.request.direction == Direction::Outbound;
+    let (mut contacts, mut taken) = (Vec::new(), Vec::new());
+    let counted: Vec<&Cap> =
+        playbook.caps.iter().filter(|cap| cap.counts == CountedContacts::Shown).collect();
+    if !outbound && counted.is_empty() {
+        return (contacts, taken);
+    }
+    for (item, listed) in decision.items.iter_mut().zip(list) {
+        let offer = &playbook.offers[listed.scored.ix];
+        let lives_until = decision.at.plus_ms(CONTACT_LIVES_MS);
+        let facts = case.facts.with(offer);
+        let matching = |cap: &&Cap| contact_policy::binds(&cap.matches, &facts);
+        let takes_slot = match outbound {
+            true => item.rank == 1,
+            false => contact_policy::is_capped(&offer.purpose) && counted.iter().any(&matching),
+        };
+        if !takes_slot {
+            continue;
+        }
+        let asked_now = playbook
+            .caps
+            .iter()
+            .filter(|cap| !is_total(cap) && contact_policy::asked_when_reserved(cap))
+            .filter(matching);
+        let takings = case.takings(offer);
+        let id = contact_id(&decision.decision_id, item.rank);
+        item.contact_id = Some(id.clone());
+        let mut contact = Contact::reserve(
+            Reservation {
+                id,
+                decision_id: decision.decision_id.clone(),
+                channel: Name::clone(&decision.channel),
+                line: decision.line.clone(),
+                provider: playbook.provider(&decision.channel).cloned(),
+                direction: decision.direction,
+                at: decision.at,
+                expires_at: ends_at(case, offer).map_or(lives_until, |ends| ends.min(lives_until)),
+                matched_caps: asked_now.map(|cap| Name::clone(&cap.id)).collect(),
+                units: takings.iter().map(|taking| taking.unit.clone()).collect(),
+                answer_within_ms: offer.answer_within_ms(&decision.channel),
+            },
+            offer.into(),
+        );
+        if !outbound {
+            contact.record(ResponseKind::Sent, decision.at);
+        }
+        contacts.push(contact);
+        taken.extend(takings);
+    }
+    (contacts, taken)
+}
+
+pub(crate) fn contact_id(decision_id: &str, rank: usize) -> String {
+    format!("c-{:016x}", xxhash_rust::xxh3::xxh3_64_with_seed(decision_id.as_bytes(), rank as u64))
+}

@@ -1,0 +1,30 @@
+//! An offer's message in a customer's words, whether or not the customer may get it now: to be looked at, not to be counted.
+
+use crate::customer::Customer;
+use crate::decision::answer::Item;
+use crate::decision::arbitration::ScoredOffer;
+use crate::decision::full_scan::Walk;
+use crate::decision::item::ItemWriter;
+use crate::decision::offer_checks::Case;
+use crate::decision::voice::Voice;
+use crate::decision::{ListedOffer, Moment};
+use playbook::Playbook;
+use playbook::base::question::DecisionRequest;
+use playbook::base::value::Name;
+
+/// What a decision would send of an offer, were it the first. Its scores say nothing. `None`: the playbook has no such offer.
+#[must_use]
+pub fn write_sample(
+    customer: &Customer,
+    playbook: &Playbook,
+    request: &DecisionRequest,
+    moment: &Moment,
+    offer: &Name,
+) -> Option<Item> {
+    let ix = playbook.offer_ix(offer)?;
+    let case = Case::new(customer, playbook, request, moment);
+    let writer = ItemWriter { case: &case, way: &Walk, voice: Voice::of(&case.facts) };
+    let scored =
+        ScoredOffer { ix, propensity: 0.0, context_weight: 1.0, value: 0.0, lever: 1.0, priority: 0.0 };
+    Some(writer.item(&ListedOffer { scored, shown_probability: 1.0 }, 0, None))
+}

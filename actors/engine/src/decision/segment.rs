@@ -1,0 +1,28 @@
+//! Whether a customer belongs to a segment: a rule over the customer, without an offer or a moment.
+
+use crate::customer::Customer;
+use crate::decision::Basis;
+use crate::decision::context::CaseFacts;
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::{Playbook, Rule};
+
+/// Whether nobody can tell: the rule reads tags, and the customer has not consented to profiling by the channel.
+#[must_use]
+pub fn is_hidden(rule: &Rule, customer: &Customer, channel: &Name, now: Timestamp) -> bool {
+    rule.reads_tags().next().is_some() && !customer.consents.permits_profiling(channel, now)
+}
+
+/// Whether the rule holds. Where the customer has not consented to profiling by the channel, tags are not looked at: a rule
+/// that needs one does not hold.
+#[must_use]
+pub fn is_in(rule: &Rule, customer: &Customer, playbook: &Playbook, channel: &Name, now: Timestamp) -> bool {
+    let basis = match customer.consents.permits_profiling(channel, now) {
+        true => Basis::Full,
+        false => Basis::ContextOnly,
+    };
+    let request = DecisionRequest::plain(Name::clone(channel), Direction::Outbound);
+    let facts = CaseFacts { customer, playbook, request: &request, basis, now, offer: None };
+    rule.holds(&facts) == Some(true)
+}

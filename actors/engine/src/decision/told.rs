@@ -1,0 +1,107 @@
+//! What was told leads: whoever may still have it hears it again, with the price and terms it was told with.
+//!
+//! Asked is only whether the customer may have the offer still, and whether something protects from it now. What chose it once
+//! (suitability, triggers, places, weights, value) is not asked again. To send it again is a new contact, with all that limits
+//! contacts; a journey that wants to send another offer may.
+
+use crate::customer::Customer;
+use crate::customer::standing::ToldOffer;
+use crate::decision::answer::Item;
+use crate::decision::arbitration::{ScoredOffer, score, weights_in_force};
+use crate::decision::context::CaseFacts;
+use crate::decision::offer_checks::Case;
+use crate::decision::propensity::PropensityModel;
+use crate::decision::protection::is_service;
+use crate::decision::relations;
+use crate::decision::totals::is_total;
+use crate::decision::voice::Voice;
+use playbook::base::question::Direction;
+use playbook::layers::Layer;
+use playbook::offer::Offer;
+use playbook::use_cases::RolloutStage;
+
+/// The offer told that leads this decision, with its place among all offers.
+pub(crate) fn find_leading<'a>(case: &Case<'a>) -> Option<(&'a ToldOffer, ScoredOffer)> {
+    let facts = &case.facts;
+    let is_outbound = facts.request.direction == Direction::Outbound;
+    let asked = |told: &ToldOffer| !is_outbound || !asks_for_others(facts.customer, &told.first.offer);
+    facts.customer.standing.told(facts.now).filter(|told| asked(told)).find_map(|told| {
+        let ix = facts.playbook.offer_ix(&told.first.offer)?;
+        let offer = &facts.playbook.offers[ix];
+        let leads = may_still_have(case, offer)
+            && case.pause_of(offer).is_none()
+            && case.refused(offer).is_none()
+            && !case.lacks_contact_room(offer)
+            && !has_full_cap(case, offer, told.holds_unit)
+            && (!is_outbound || may_be_sent(case, offer));
+        leads.then(|| (told, scored(case, ix)))
+    })
+}
+
+/// Gives an item the price that was told, and lets whoever reads it out say when and where that was.
+pub(crate) fn tell_again(
+    told: Option<&ToldOffer>,
+    voice: &Voice<'_>,
+    facts: &CaseFacts<'_>,
+    item: &mut Item,
+) {
+    let Some(told) = told else { return };
+    if let Some(price) = told.price.filter(|_| item.plan.is_none()) {
+        item.price = Some(price);
+    }
+    if let Some(last) = told.last().filter(|_| facts.request.direction == Direction::Inbound) {
+        let zone = facts.customer.zone(facts.playbook, facts.now);
+        let at = zone.to_datetime(last.at.to_jiff()).strftime("%Y-%m-%d %H:%M");
+        item.script.push_str(&format!(" {} {}, {at}.", voice.words.told_before, last.channel));
+    }
+}
+
+/// Whether a journey wants to send the offer now.
+fn is_asked_for(customer: &Customer, offer: &str) -> bool {
+    customer.journeys.under_way().any(|one| one.asks_at.is_some() && one.offer.as_deref() == Some(offer))
+}
+
+/// Whether journeys want to send something now, and not this.
+fn asks_for_others(customer: &Customer, offer: &str) -> bool {
+    let mut asking = customer.journeys.under_way().filter(|one| one.asks_at.is_some() && one.offer.is_some());
+    asking.next().is_some() && !is_asked_for(customer, offer)
+}
+
+/// Whether the playbook has the offer for this question, and the customer may have it.
+fn may_still_have<'a>(case: &Case<'a>, offer: &'a Offer) -> bool {
+    let facts = case.facts.with(offer);
+    let extras = offer.extras.as_ref();
+    let use_case = extras.and_then(|extras| extras.use_case.as_ref());
+    let is_draft = use_case.is_some_and(|it| it.wave == RolloutStage::Draft);
+    let passes = |layer: Layer| layer.rule(offer).is_none_or(|rule| rule.holds(&facts) == Some(true));
+    !is_draft
+        && case.is_meant(offer).is_ok()
+        && case.passes_choice(offer).is_ok()
+        && case.consented(offer)
+        && passes(Layer::Eligible)
+        && passes(Layer::Applicable)
+        && extras.is_none_or(|extras| relations::check(&extras.relations, &facts).is_ok())
+}
+
+/// Whether a cap has no room for it. Of the stock the customer may have a unit already.
+fn has_full_cap(case: &Case<'_>, offer: &Offer, holds_unit: bool) -> bool {
+    case.full_caps_against(offer).any(|ix| !(holds_unit && is_total(case.caps[ix].0)))
+}
+
+/// Whether another message may go out with it: that is a contact like any other.
+fn may_be_sent(case: &Case<'_>, offer: &Offer) -> bool {
+    case.hold_of(offer).is_none()
+        && case.campaign_against(offer).is_none()
+        && (case.off_limits.is_none() || is_service(&offer.purpose))
+        && case.find_full_cap_or_quiet_hours(offer).is_none()
+        && !case.held_out(offer)
+}
+
+/// Its score as things are now; one that is worth nothing any more leads all the same.
+fn scored(case: &Case<'_>, ix: usize) -> ScoredOffer {
+    let facts = case.facts.with(&case.facts.playbook.offers[ix]);
+    let propensity = case.model().propensity(&case.seen(ix, &facts));
+    let worthless =
+        ScoredOffer { ix, propensity, context_weight: 1.0, value: 0.0, lever: 1.0, priority: 0.0 };
+    score(case, ix, propensity, &weights_in_force(case)).unwrap_or(worthless)
+}

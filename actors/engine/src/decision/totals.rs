@@ -1,0 +1,228 @@
+//! Totals: caps over all customers (a stock, a budget, a sender's quota), or over those who share an address or a home, as one
+//! decision sees them.
+//!
+//! A contact takes a unit in every window that it may be sent in, and gives back those of windows that it was not sent in. A
+//! decision does not know how much is left elsewhere: it is told which totals have little or nothing left here, and what
+//! it was told is logged with it. Leaves out where units come from (`actors::serving::shard`).
+
+use crate::customer::Customer;
+use crate::customer::contact_history::Unit;
+use crate::decision::CapUse;
+use crate::decision::contact_policy::SendingSpan;
+use crate::decision::windows::calendar_window;
+use jiff::tz::TimeZone;
+use playbook::TagValue;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::contact_rules::{Cap, CapSubject, CapWindow};
+use serde::{Deserialize, Serialize};
+
+/// Units left of a total in one window, as a decision was told.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnitsLeft {
+    /// Which total and window: [`Unit::name`].
+    pub name: Name,
+    /// How many this decision may take.
+    pub units: u32,
+}
+
+/// Told beside totals when the customer has no room for another contact. No total has this name: theirs hold an `@`.
+pub const CONTACT_ROOM: &str = "contacts";
+
+/// A unit that a decision takes, and how many there are in all.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TakenUnit {
+    /// The unit.
+    pub unit: Unit,
+    /// The cap's limit.
+    pub limit: u32,
+}
+
+/// What a turn moves.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct UnitMoves {
+    /// Taken by new contacts: the turn may be kept only if they were there to take.
+    pub taken: Vec<TakenUnit>,
+    /// Given back by contacts that were not sent, or not in this window.
+    pub given_back: Vec<Unit>,
+    /// Taken again by contacts that were given up and arrived after all: owed, whether there are any or not.
+    pub owed: Vec<Unit>,
+}
+
+impl UnitMoves {
+    /// Adds what moved besides.
+    pub fn absorb(&mut self, other: UnitMoves) {
+        self.taken.extend(other.taken);
+        self.given_back.extend(other.given_back);
+        self.owed.extend(other.owed);
+    }
+}
+
+/// Whether a cap is counted across customers.
+#[must_use]
+pub fn is_total(cap: &Cap) -> bool {
+    matches!(cap.subject, CapSubject::OfferTotal | CapSubject::Shared(_))
+}
+
+/// The units that a contact with this customer, sent within `sending`, takes of a total. Windows are the tenant's: customers
+/// share them.
+#[must_use]
+pub fn units_of(cap: &Cap, customer: &Customer, sending: SendingSpan, tenant_zone: &TimeZone) -> Vec<Unit> {
+    let Some(name) = name_of(cap, customer) else { return Vec::new() };
+    let last = sending.until.plus_ms(-1).max(sending.from);
+    match cap.window {
+        CapWindow::Life => vec![Unit { cap: name, from: None, to: None }],
+        CapWindow::Rolling { length_ms } => rolling_units(&name, length_ms, (sending.from, last)),
+        CapWindow::Calendar(window) => {
+            let mut units = Vec::new();
+            let (mut from, mut to) = calendar_window(window, sending.from, tenant_zone);
+            loop {
+                units.push(Unit { cap: Name::clone(&name), from: Some(from), to: Some(to) });
+                if to > last || to <= from {
+                    return units;
+                }
+                (from, to) = calendar_window(window, to, tenant_zone);
+            }
+        }
+    }
+}
+
+/// A counter can't roll. Windows of twice the length, one beginning with each length, do as well: wherever a stretch of the length
+/// is laid, one of them holds all of it. So the cap is never exceeded, and perhaps not used up.
+fn rolling_units(name: &Name, length_ms: i64, (first, last): (Timestamp, Timestamp)) -> Vec<Unit> {
+    let places = first.ms().div_euclid(length_ms) - 1..=last.ms().div_euclid(length_ms);
+    let unit = |place: i64| Unit {
+        cap: Name::clone(name),
+        from: Some(Timestamp::from_ms(place * length_ms)),
+        to: Some(Timestamp::from_ms((place + 2) * length_ms)),
+    };
+    places.map(unit).collect()
+}
+
+/// What the total is counted under. What customers share is told by its hash alone, in which case and blanks play no part; who
+/// has no such tag shares nothing.
+fn name_of(cap: &Cap, customer: &Customer) -> Option<Name> {
+    let CapSubject::Shared(tag) = cap.subject else { return Some(Name::clone(&cap.id)) };
+    let shared = match &customer.tags.get(tag)?.value {
+        TagValue::Text(text) => {
+            text.chars().filter(|c| !c.is_whitespace()).flat_map(char::to_lowercase).collect()
+        }
+        TagValue::Int(value) => value.to_string(),
+        TagValue::Number(value) => value.to_string(),
+        TagValue::Bool(value) => value.to_string(),
+        TagValue::Enum(value) => value.to_string(),
+        TagValue::Time(at) => at.to_string(),
+    };
+    let hash = xxhash_rust::xxh3::xxh3_128(format!("{}\n{shared}", cap.id).as_bytes());
+    Some(format!("{}/{hash:032x}", cap.id).into())
+}
+
+/// How far a total is used, as far as the decision was told: not at all, unless little is left here. It ends with the
+/// last of its windows that have nothing left, and never when that is its whole life.
+#[must_use]
+pub fn total_use(cap: &Cap, units: &[Unit], left: &[UnitsLeft]) -> CapUse {
+    let left_of = |unit: &Unit| {
+        let name = unit.name();
+        left.iter().find(|told| told.name == name).map(|told| told.units)
+    };
+    let least = units.iter().filter_map(left_of).min().unwrap_or(cap.limit).min(cap.limit);
+    let empty = units.iter().filter(|unit| left_of(unit) == Some(0));
+    let ends = empty.map(|unit| unit.to).max_by_key(|to| to.map_or(i64::MAX, Timestamp::ms)).flatten();
+    CapUse {
+        id: Name::clone(&cap.id),
+        used: cap.limit - least,
+        limit: cap.limit,
+        next_free_at: ends.filter(|_| cap.limit > 0),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use playbook::base::customer_id::CustomerId;
+    use playbook::base::timestamp::DAY_MS;
+    use playbook::contact_rules::{CalendarUnit, CountedContacts};
+    use playbook::rules::Scope;
+    use playbook::{Dictionary, Rule};
+
+    fn cap(window: CapWindow) -> Cap {
+        let matches = Rule::compile("true", &Scope::new(&Dictionary::default())).expect("a rule");
+        let subject = CapSubject::OfferTotal;
+        Cap {
+            id: "stock".into(),
+            matches,
+            subject,
+            limit: 10,
+            window,
+            counts: CountedContacts::Reserved,
+            reserve: None,
+        }
+    }
+
+    fn nobody() -> Customer {
+        Customer::new(&CustomerId::new("nobody").expect("an id"))
+    }
+
+    /// Wherever a stretch of the length is laid, all contacts in it have a unit in common.
+    #[test]
+    fn a_counter_rolls_by_windows_of_twice_the_length() {
+        let length_ms = 7 * DAY_MS;
+        let of = |at_ms: i64| {
+            let at = Timestamp::from_ms(at_ms);
+            let cap = cap(CapWindow::Rolling { length_ms });
+            let units =
+                units_of(&cap, &nobody(), SendingSpan { from: at, until: at.plus_ms(1) }, &TimeZone::UTC);
+            units.iter().map(Unit::name).collect::<Vec<_>>()
+        };
+        for from in (0..30 * DAY_MS).step_by(5 * 3_600_000) {
+            for later in [0, 1, DAY_MS, length_ms - 1] {
+                let (first, last) = (of(from), of(from + later));
+                assert!(first.len() == 2 && first.iter().any(|unit| last.contains(unit)), "{from} {later}");
+            }
+        }
+    }
+
+    fn sending(from: &str, life_ms: i64) -> SendingSpan {
+        let from = Timestamp::parse(from).expect("a time");
+        SendingSpan { from, until: from.plus_ms(life_ms) }
+    }
+
+    #[test]
+    fn a_contact_takes_a_unit_in_every_window_it_may_be_sent_in() {
+        let berlin = TimeZone::get("Europe/Berlin").expect("a zone");
+        let check = |window: CapWindow, from: &str, life_ms: i64, expected: usize| {
+            let units = units_of(&cap(window), &nobody(), sending(from, life_ms), &berlin);
+            assert_eq!(units.len(), expected, "{from}: {units:?}");
+            let mut names: Vec<_> = units.iter().map(Unit::name).collect();
+            names.dedup();
+            assert_eq!(names.len(), expected);
+        };
+        check(CapWindow::Life, "2026-11-30T22:00:00Z", DAY_MS, 1);
+        check(CapWindow::Calendar(CalendarUnit::Month), "2026-11-15T22:00:00Z", DAY_MS, 1);
+        check(CapWindow::Calendar(CalendarUnit::Month), "2026-11-30T22:00:00Z", DAY_MS, 2);
+        check(CapWindow::Calendar(CalendarUnit::Day), "2026-11-30T22:00:00Z", DAY_MS, 2);
+        // The day in the middle has 23 hours.
+        check(CapWindow::Calendar(CalendarUnit::Day), "2026-03-28T22:30:00Z", DAY_MS, 3);
+    }
+
+    #[test]
+    fn a_total_is_as_full_as_its_fullest_window() {
+        let cap = cap(CapWindow::Calendar(CalendarUnit::Month));
+        let units = units_of(&cap, &nobody(), sending("2026-11-30T12:00:00Z", DAY_MS), &TimeZone::UTC);
+        let check = |left: [Option<u32>; 2], used: u32, next_free_at: Option<&str>| {
+            let told: Vec<UnitsLeft> = units
+                .iter()
+                .zip(left)
+                .filter_map(|(unit, left)| Some(UnitsLeft { name: unit.name(), units: left? }))
+                .collect();
+            let found = total_use(&cap, &units, &told);
+            let ends = next_free_at.map(|text| Timestamp::parse(text).expect("a time"));
+            assert_eq!((found.used, found.next_free_at), (used, ends), "{left:?}");
+        };
+        check([None, None], 0, None);
+        check([Some(3), None], 7, None);
+        check([Some(99), Some(1)], 9, None);
+        check([Some(0), Some(5)], 10, Some("2026-12-01T00:00:00Z"));
+        check([Some(2), Some(0)], 10, Some("2027-01-01T00:00:00Z"));
+    }
+}

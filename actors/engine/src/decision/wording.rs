@@ -1,0 +1,199 @@
+//! Fills texts: those of offers, of journeys and of scripts alike.
+//!
+//! `{{ t.first_name | 'there' }}` becomes the customer's name, else `there`. What is filled in stays text: a name with braces
+//! in it is a name. Leaves out where the words come from ([`super::script`], and the journeys' steps).
+
+use crate::decision::voice::Voice;
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Value;
+use playbook::placeholder::{Piece, pieces};
+use playbook::{Facts, Playbook};
+
+/// What is done about a placeholder that has neither a value nor a default.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GapPolicy {
+    /// Its sentence is left out: the customer is with us, and sees or hears the rest.
+    LeaveSentenceOut,
+    /// Nothing is told: half a message is worse than none, and costs as much.
+    TellNothing,
+}
+
+impl GapPolicy {
+    /// What is sent is sent whole. An agent or a voice can do without a sentence.
+    #[must_use]
+    pub fn of(request: &DecisionRequest) -> Self {
+        match (request.direction, &*request.channel) {
+            (Direction::Inbound, _) | (_, "desk" | "ivr") => GapPolicy::LeaveSentenceOut,
+            (Direction::Outbound, _) => GapPolicy::TellNothing,
+        }
+    }
+}
+
+/// Why a text can't be told.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum UntoldText {
+    /// There is none, or it is empty.
+    Missing,
+    /// This is not known and has no default.
+    Unknown(String),
+}
+
+impl UntoldText {
+    /// For people.
+    #[must_use]
+    pub fn detail(&self) -> String {
+        match self {
+            UntoldText::Missing => "there is no text for it".into(),
+            UntoldText::Unknown(name) => format!("{name} is not known, and its text has no default for it"),
+        }
+    }
+}
+
+/// Fills one text. `word` gives what a name stands for; an empty word counts as not known.
+///
+/// # Errors
+/// What is not known, where that leaves nothing to tell.
+pub fn fill(
+    template: &str,
+    gaps: GapPolicy,
+    word: &impl Fn(&str) -> Option<String>,
+) -> Result<String, UntoldText> {
+    if !template.contains("{{") {
+        return Ok(template.to_owned());
+    }
+    let mut told = String::with_capacity(template.len());
+    let mut unknown = None;
+    // Where the sentence at hand begins in `told`, and whether something in it is not known.
+    let (mut begins, mut lacks) = (0, false);
+    for piece in pieces(template) {
+        let name = match piece {
+            Piece::Words(mut words) => {
+                while let Some(end) = end_of_sentence(words) {
+                    let (last, after) = words.split_at(end);
+                    told.push_str(last);
+                    if lacks {
+                        told.truncate(begins);
+                    }
+                    (begins, lacks, words) = (told.len(), false, after);
+                }
+                told.push_str(words);
+                continue;
+            }
+            Piece::Placeholder(placeholder) => {
+                let known = word(placeholder.name).filter(|word| !word.trim().is_empty());
+                if let Some(word) = known.as_deref().or(placeholder.default) {
+                    told.push_str(word);
+                    continue;
+                }
+                placeholder.name
+            }
+            Piece::Unclosed => "{{",
+        };
+        lacks = true;
+        unknown.get_or_insert_with(|| UntoldText::Unknown(name.to_owned()));
+    }
+    if lacks {
+        told.truncate(begins);
+    }
+    match unknown {
+        Some(unknown) if gaps == GapPolicy::TellNothing || told.trim().is_empty() => Err(unknown),
+        _ => {
+            told.truncate(told.trim_end().len());
+            Ok(told)
+        }
+    }
+}
+
+/// Fills every text of a content. `each_text` makes the content anew from what each of its texts becomes. Where sentences may be
+/// left out, so may texts, as long as another is left.
+///
+/// # Errors
+/// Why the first text that can't be told can't be, where that leaves nothing to tell.
+pub fn fill_all(
+    each_text: impl FnOnce(&mut dyn FnMut(&str) -> String) -> Value,
+    gaps: GapPolicy,
+    word: &impl Fn(&str) -> Option<String>,
+) -> Result<Value, UntoldText> {
+    let mut untold = None;
+    let content = each_text(&mut |text| {
+        fill(text, gaps, word).unwrap_or_else(|why| {
+            untold.get_or_insert(why);
+            String::new()
+        })
+    });
+    match untold {
+        None => Ok(content),
+        Some(untold) if gaps == GapPolicy::TellNothing || content.is_blank() => Err(untold),
+        Some(_) => Ok(content.without_blanks()),
+    }
+}
+
+/// What `t.tag` stands for, in words; `None` when it is missing or private.
+pub fn tag_words(name: &str, playbook: &Playbook, facts: &impl Facts, voice: &Voice<'_>) -> Option<String> {
+    let tag = playbook.tag(name.strip_prefix("t.")?).filter(|tag| !tag.private)?;
+    Some(voice.value(tag.number, Some(facts.tag(tag.number)?)))
+}
+
+/// A field of an event in words. Whole numbers are told digit by digit: most are numbers of orders, trips or tickets.
+#[must_use]
+pub fn event_words(value: &Value, voice: &Voice<'_>) -> Option<String> {
+    match value {
+        Value::Text(text) if Timestamp::parse(text).is_some() => text.get(..10).map(str::to_owned),
+        Value::Text(text) => Some(text.clone()),
+        Value::Int(int) => Some(int.to_string()),
+        Value::Number(number) => Some(voice.number(*number)),
+        Value::Bool(yes) => Some(if *yes { &voice.words.yes } else { &voice.words.no }.to_string()),
+        Value::Null | Value::List(_) | Value::Map(_) => None,
+    }
+}
+
+/// The end of the first sentence: after `.`, `!` or `?` and the blank behind it.
+fn end_of_sentence(words: &str) -> Option<usize> {
+    let ends = |pair: &[u8]| matches!(pair, [b'.' | b'!' | b'?', b' ']);
+    words.as_bytes().windows(2).position(ends).map(|ix| ix + 2)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn word(name: &str) -> Option<String> {
+        let known = [("t.name", "Ann"), ("t.odd", "{{ t.name }}. مريم 🙂 "), ("t.blank", " ")];
+        known.iter().find(|(known, _)| *known == name).map(|(_, word)| (*word).to_owned())
+    }
+
+    #[test]
+    fn a_text_is_filled_or_not_told() {
+        let check = |template: &str, shown: Option<&str>, sent: Option<&str>| {
+            let told = |gaps| fill(template, gaps, &word).ok();
+            assert_eq!(told(GapPolicy::LeaveSentenceOut).as_deref(), shown, "{template}");
+            assert_eq!(told(GapPolicy::TellNothing).as_deref(), sent, "{template}");
+        };
+        let both = |template: &str, told: Option<&str>| check(template, told, told);
+        both("2.5 GB. ", Some("2.5 GB. "));
+        both("", Some(""));
+        both("Hi {{ t.name }}!", Some("Hi Ann!"));
+        both("Hi {{ t.name | 'there' }}!", Some("Hi Ann!"));
+        both("Hi {{ t.gone | 'there' }}!", Some("Hi there!"));
+        both("Hi {{ t.blank | 'there' }}!", Some("Hi there!"));
+        both("Hi{{ t.gone | '' }}!", Some("Hi!"));
+        both("Hi {{ t.gone }}!", None);
+        both("Hi {{ t.blank }}!", None);
+        both("Hi {{ t.name", None);
+        check("Hi {{ t.gone }}! Room for 2.5 GB. Really.", Some("Room for 2.5 GB. Really."), None);
+        check("Room. Hi {{ t.gone }} and {{ t.name }}.", Some("Room."), None);
+    }
+
+    #[test]
+    fn what_is_filled_in_stays_text() {
+        let told = fill("{{ t.odd }}| {{ t.gone | '{{ t.name }}' }}", GapPolicy::TellNothing, &word);
+        assert_eq!(told.as_deref(), Ok("{{ t.name }}. مريم 🙂 | {{ t.name }}"));
+    }
+
+    #[test]
+    fn what_is_not_known_is_named() {
+        let told = fill("{{ t.name }} {{ event.order }} {{ t.gone }}", GapPolicy::TellNothing, &word);
+        assert_eq!(told, Err(UntoldText::Unknown("event.order".into())));
+    }
+}

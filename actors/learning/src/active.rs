@@ -1,0 +1,198 @@
+//! The playbook a node decides with, since when, and what it sends no more.
+
+use crate::priors::LearnedRungs;
+use crate::rungs::{RungFault, Scorer};
+use crate::{EvidenceTable, InteractionTable, OfferModel, PriorTable, pace};
+use playbook::base::hold::Holds;
+use playbook::base::limits::CONTACTS_MAX;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::{Journey, Playbook};
+use std::collections::BTreeMap;
+use std::sync::{Arc, RwLock, RwLockWriteGuard};
+use std::time::Duration;
+
+/// A playbook in force.
+#[derive(Clone, Debug)]
+pub struct Active {
+    /// The playbook.
+    pub playbook: Arc<Playbook>,
+    /// When this customer base got its first playbook: exploration is counted from here.
+    pub learning_since: Timestamp,
+    /// Its offers' priors, as far as evidence has moved them.
+    pub priors: Arc<PriorTable>,
+    /// What was counted so far; `None`: nothing yet.
+    pub evidence: Option<Arc<EvidenceTable>>,
+    /// Who likes what, as far as that is known.
+    pub interactions: Option<Arc<InteractionTable>>,
+    /// What keeps that from deciding.
+    pub fault: Option<RungFault>,
+    /// Journeys of earlier playbooks, for customers who go by them still.
+    pub former: Arc<JourneyVersions>,
+    /// Which sending is stopped by hand, whatever the playbook.
+    pub holds: Arc<Holds>,
+    /// Contacts kept for a customer at most: [`CONTACTS_MAX`], and fewer where somebody wants to see what happens then.
+    pub contacts_max: usize,
+}
+
+/// Versions of journeys by id and version.
+pub type JourneyVersions = BTreeMap<(Name, Name), Arc<Journey>>;
+
+/// Versions of journeys kept at most, some kilobytes each; beyond that, those who go by another one leave it.
+const FORMER_MAX: usize = 4_096;
+
+impl Active {
+    /// A playbook with its priors as they are written.
+    #[must_use]
+    pub fn new(playbook: Arc<Playbook>, learning_since: Timestamp) -> Self {
+        let priors = Arc::new(PriorTable::written(&playbook));
+        Active {
+            playbook,
+            learning_since,
+            priors,
+            evidence: None,
+            interactions: None,
+            fault: None,
+            former: Arc::default(),
+            holds: Arc::default(),
+            contacts_max: CONTACTS_MAX,
+        }
+    }
+
+    /// The journey that a customer goes by; `None`: nobody knows that version any more.
+    #[must_use]
+    #[inline]
+    pub fn journey(&self, id: &Name, version: &Name) -> Option<&Arc<Journey>> {
+        let current = self.playbook.journeys.get(id).filter(|journey| journey.version == *version);
+        current.or_else(|| self.former.get(&(Name::clone(id), Name::clone(version))))
+    }
+
+    /// The same playbook, beside journeys of others that customers may go by still. Of too many the first are kept.
+    #[must_use]
+    pub fn with_former<'a>(self, journeys: impl IntoIterator<Item = &'a Arc<Journey>>) -> Self {
+        let mut former = JourneyVersions::clone(&self.former);
+        for journey in journeys {
+            let key = (Name::clone(&journey.id), Name::clone(&journey.version));
+            if former.len() < FORMER_MAX || former.contains_key(&key) {
+                former.insert(key, Arc::clone(journey));
+            }
+        }
+        Active { former: Arc::new(former), ..self }
+    }
+
+    /// The same playbook with its priors as this evidence moves them.
+    #[must_use]
+    pub fn learned(self, evidence: Arc<EvidenceTable>) -> Self {
+        let learned = self.priors.learned_rungs().clone();
+        let priors = Arc::new(PriorTable::learned(&self.playbook, &evidence).with_learned(learned));
+        Active { priors, evidence: Some(evidence), ..self }
+    }
+
+    /// The same playbook with what was learned beyond its priors, as far as the playbook wants it and it is well.
+    #[must_use]
+    pub fn taught(self, table: Arc<InteractionTable>) -> Self {
+        Active { interactions: Some(table), fault: None, ..self }.climbed()
+    }
+
+    /// The same playbook while the learned models can't decide.
+    #[must_use]
+    #[inline]
+    pub fn failing(self, fault: RungFault) -> Self {
+        Active { fault: Some(fault), ..self }.climbed()
+    }
+
+    /// On the highest rung that is well.
+    fn climbed(self) -> Self {
+        let table = self.interactions.as_ref().filter(|_| self.fault.is_none());
+        let choice = self.playbook.learning.model();
+        let (scorer, fallback) = Scorer::choose(choice, table.map(|table| &**table), self.fault);
+        let learned = table.map(|table| LearnedRungs::new(&self.playbook, table, scorer)).unwrap_or_default();
+        let priors = PriorTable::clone(&self.priors).with_learned(learned.instead_of(fallback));
+        Active { priors: Arc::new(priors), ..self }
+    }
+}
+
+/// Where shards find the playbook in force; swapped as a whole, for all of a node at once.
+#[derive(Clone, Debug)]
+pub struct ActivePlaybook(Arc<RwLock<Active>>);
+
+impl ActivePlaybook {
+    /// Begins with `active` in force.
+    #[must_use]
+    pub fn new(active: Active) -> Self {
+        ActivePlaybook(Arc::new(RwLock::new(active)))
+    }
+
+    /// The playbook in force. A turn asks once and keeps it to its end.
+    #[must_use]
+    #[inline]
+    pub fn current(&self) -> Active {
+        self.0.read().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
+    }
+
+    /// Puts another playbook in force, from the next turn on. What was learned so far moves its priors too; what is held stays held.
+    pub fn switch(&self, next: Active) {
+        let before = self.current();
+        let next = next.with_former(before.playbook.journeys.iter().chain(before.former.values()));
+        let next = match (&next.evidence, before.evidence) {
+            (None, Some(evidence)) => next.learned(evidence),
+            _ => next,
+        };
+        let next = match (&next.interactions, before.interactions) {
+            (None, Some(table)) => next.taught(table),
+            _ => next,
+        };
+        let next = match before.fault {
+            Some(fault) => next.failing(fault),
+            None => next.climbed(),
+        };
+        let mut active = self.write();
+        *active = Active { holds: Arc::clone(&active.holds), ..next };
+    }
+
+    /// Stops and releases sending, from the next turn on.
+    pub fn hold(&self, holds: Arc<Holds>) {
+        self.write().holds = holds;
+    }
+
+    /// Moves the priors of the playbook in force, from the next turn on. Takes a few milliseconds with a large catalogue.
+    pub fn learn(&self, evidence: &Arc<EvidenceTable>) {
+        self.change(|active| active.learned(Arc::clone(evidence)));
+    }
+
+    /// Has decisions go by this table, from the next turn on, unless it takes longer than `scoring_max` to score the best offers of one.
+    /// Takes a few milliseconds as well.
+    pub fn teach(&self, table: &Arc<InteractionTable>, scoring_max: Duration) {
+        self.change(|active| {
+            let taught = active.taught(Arc::clone(table));
+            let is_slow = |model: &Arc<OfferModel>| pace::measure(model, &taught.playbook) > scoring_max;
+            match taught.priors.model().is_some_and(is_slow) {
+                true => taught.failing(RungFault::Slow),
+                false => taught,
+            }
+        });
+    }
+
+    /// Has the first rung decide, from the next turn on, until there is a table again.
+    pub fn fail(&self, fault: RungFault) {
+        self.change(|active| active.failing(fault));
+    }
+
+    fn change(&self, changed: impl Fn(Active) -> Active) {
+        loop {
+            let before = self.current();
+            let after = changed(before.clone());
+            let mut active = self.write();
+            // Another playbook may have come into force meanwhile, or something else been learned.
+            if Arc::ptr_eq(&active.playbook, &before.playbook) && Arc::ptr_eq(&active.priors, &before.priors)
+            {
+                *active = Active { holds: Arc::clone(&active.holds), ..after };
+                return;
+            }
+        }
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, Active> {
+        self.0.write().unwrap_or_else(std::sync::PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,167 @@
+//! To whom an offer was shown, and which of them may still answer.
+//!
+//! Two things that plain counts hide. Offers go to customers whose affinities speak for them, so the share that accepts is not
+//! the prior's: how far affinities moved those who were shown the offer is kept as three sums. And silence is no answer before
+//! the time to answer is over: showings whose time runs are kept apart, by the hour at which it ends. Everything adds up in any
+//! order, as the counts do.
+
+use playbook::base::timestamp::Timestamp;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// Log-odds are summed up in thousandths: whole numbers add up alike in any order.
+const STEPS: f64 = 1_000.0;
+/// Affinities beyond this change no probability that anybody could tell apart.
+const LEAN_MAX: f64 = 12.0;
+/// A time to answer is rounded up by an eighth at most, so that a pair has few times at once.
+const TIME_PARTS: i64 = 8;
+/// The shortest step between two times, in milliseconds: 250 ms.
+const TIME_STEP_MS_MIN: i64 = 250;
+
+/// What is known of one showing beyond that it happened.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Showing {
+    /// What the customer's affinities add to the log-odds of a yes.
+    pub lean: f64,
+    /// When the time to answer is over; `None`: silence counts at once.
+    pub silent_at: Option<Timestamp>,
+}
+
+impl Showing {
+    /// When silence counts for an offer shown at `at` that can be answered for `within_ms`: the same for the showing and for
+    /// what is said of it later.
+    #[must_use]
+    pub fn silent_at(at: Timestamp, within_ms: i64) -> Timestamp {
+        let step = (within_ms / TIME_PARTS).max(TIME_STEP_MS_MIN);
+        Timestamp::from_ms((at.ms() + within_ms).div_euclid(step).saturating_add(1).saturating_mul(step))
+    }
+}
+
+/// All showings of an offer in a channel.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Audience {
+    /// Sums of the leans, of their squares and of their cubes.
+    leans: [i64; 3],
+    /// By the end of their time to answer, in milliseconds: showings and acceptances.
+    awaited: BTreeMap<i64, (i64, i64)>,
+}
+
+impl Audience {
+    /// Adds showings and acceptances that are alike; negative ones are taken back.
+    pub fn add(&mut self, showing: Showing, shown: i64, accepted: i64) {
+        let lean = if showing.lean.is_finite() { showing.lean.clamp(-LEAN_MAX, LEAN_MAX) } else { 0.0 };
+        for (power, sum) in (1..).zip(&mut self.leans) {
+            *sum = sum.wrapping_add(shown.wrapping_mul((lean.powi(power) * STEPS).round() as i64));
+        }
+        if let Some(silent_at) = showing.silent_at {
+            self.add_awaited(silent_at.ms(), (shown, accepted));
+        }
+    }
+
+    /// Adds another's.
+    pub fn merge(&mut self, other: &Audience) {
+        for (sum, more) in self.leans.iter_mut().zip(other.leans) {
+            *sum = sum.wrapping_add(more);
+        }
+        for (silent_at, counts) in &other.awaited {
+            self.add_awaited(*silent_at, *counts);
+        }
+    }
+
+    /// Counts silence from now on where its time has come.
+    pub fn settle(&mut self, now: Timestamp) {
+        self.awaited.retain(|silent_at, _| *silent_at > now.ms());
+    }
+
+    /// When silence counts next.
+    #[must_use]
+    pub fn next_silence(&self) -> Option<Timestamp> {
+        self.awaited.keys().next().map(|at| Timestamp::from_ms(*at))
+    }
+
+    /// Showings that may still be answered, and how many of them were accepted already.
+    #[must_use]
+    pub fn awaited(&self) -> (u64, u64) {
+        let sum = self.awaited.values().fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
+        (sum.0.max(0) as u64, sum.1.clamp(0, sum.0.max(0)) as u64)
+    }
+
+    /// Whether it says no more than the counts do.
+    #[must_use]
+    pub fn is_plain(&self) -> bool {
+        *self == Audience::default()
+    }
+
+    /// Two customers that stand for all `shown`: what affinities add to the log-odds of each, and the share that each stands for.
+    /// They have the mean, the spread and the skew of all; where affinities take only two values, they are these.
+    #[must_use]
+    pub fn two_for_all(&self, shown: u64) -> [(f64, f64); 2] {
+        if shown == 0 || self.leans == [0; 3] {
+            return [(0.0, 1.0), (0.0, 0.0)];
+        }
+        let [mean, squares, cubes] = self.leans.map(|sum| sum as f64 / STEPS / shown as f64);
+        let variance = squares - mean * mean;
+        // Less is rounding.
+        if variance < 1e-4 {
+            return [(mean, 1.0), (mean, 0.0)];
+        }
+        let spread = variance.sqrt();
+        let skew = (cubes - 3.0 * mean * variance - mean.powi(3)) / spread.powi(3);
+        let root = (skew * skew + 4.0).sqrt();
+        let (above, below) = (f64::midpoint(skew, root), f64::midpoint(skew, -root));
+        let share = -below / (above - below);
+        [(mean + spread * above, share), (mean + spread * below, 1.0 - share)]
+    }
+
+    fn add_awaited(&mut self, silent_at: i64, counts: (i64, i64)) {
+        let sum = self.awaited.entry(silent_at).or_default();
+        *sum = (sum.0.wrapping_add(counts.0), sum.1.wrapping_add(counts.1));
+        if *sum == (0, 0) {
+            self.awaited.remove(&silent_at);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn of(leans: &[(f64, i64)]) -> Audience {
+        let mut audience = Audience::default();
+        for (lean, shown) in leans {
+            audience.add(Showing { lean: *lean, silent_at: None }, *shown, 0);
+        }
+        audience
+    }
+
+    #[test]
+    fn two_customers_stand_for_all() {
+        let check = |leans: &[(f64, i64)], expected: [(f64, f64); 2]| {
+            let shown = leans.iter().map(|one| one.1).sum::<i64>() as u64;
+            let found = of(leans).two_for_all(shown);
+            let close =
+                |(a, b): (&(f64, f64), &(f64, f64))| (a.0 - b.0).abs() < 0.01 && (a.1 - b.1).abs() < 0.01;
+            assert!(found.iter().zip(&expected).all(close), "{found:?} for {expected:?}");
+        };
+        check(&[], [(0.0, 1.0), (0.0, 0.0)]);
+        check(&[(1.5, 200)], [(1.5, 1.0), (1.5, 0.0)]);
+        check(&[(1.5, 100), (0.0, 900)], [(1.5, 0.1), (0.0, 0.9)]);
+        check(&[(2.0, 50), (-1.0, 50)], [(2.0, 0.5), (-1.0, 0.5)]);
+    }
+
+    #[test]
+    fn silence_counts_when_the_time_to_answer_is_over() {
+        let shown_at = Timestamp::from_ms(10_000);
+        let silent_at = Showing::silent_at(shown_at, 8_000);
+        assert!((18_000..=19_000).contains(&silent_at.ms()), "an eighth later at most: {}", silent_at.ms());
+        let mut audience = Audience::default();
+        let showing = Showing { lean: 0.0, silent_at: Some(silent_at) };
+        audience.add(showing, 3, 0);
+        audience.add(showing, 0, 1);
+        assert_eq!((audience.awaited(), audience.next_silence()), ((3, 1), Some(silent_at)));
+        audience.settle(silent_at.plus_ms(-1));
+        assert_eq!(audience.awaited(), (3, 1));
+        audience.settle(silent_at);
+        assert!(audience.is_plain());
+    }
+}

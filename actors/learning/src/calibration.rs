@@ -1,0 +1,54 @@
+//! Whether what decisions told came true: outcomes in bands of the probability that was told before them.
+
+use crate::Lesson;
+use serde::{Deserialize, Serialize};
+
+/// Where bands meet: close together where most offers are.
+const EDGES: [f64; 11] = [0.0, 0.01, 0.02, 0.05, 0.1, 0.2, 0.3, 0.4, 0.6, 0.8, 1.0];
+
+/// The bands that have outcomes, lowest first.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Calibration(pub Vec<CalibrationBand>);
+
+/// Outcomes of which about the same was told.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct CalibrationBand {
+    /// How many.
+    pub outcomes: u64,
+    /// The mean probability that was told.
+    pub told: f64,
+    /// The share that was accepted.
+    pub seen: f64,
+}
+
+impl Calibration {
+    /// Of these outcomes.
+    pub fn of<'a>(lessons: impl Iterator<Item = &'a Lesson>) -> Calibration {
+        let mut bands = vec![CalibrationBand::default(); EDGES.len() + 1];
+        for lesson in lessons {
+            let band = &mut bands[EDGES.partition_point(|edge| *edge <= lesson.told)];
+            band.outcomes += 1;
+            band.told += (lesson.told - band.told) / band.outcomes as f64;
+            band.seen += (f64::from(lesson.accepted) - band.seen) / band.outcomes as f64;
+        }
+        bands.retain(|band| band.outcomes > 0);
+        Calibration(bands)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn outcomes_stand_with_those_of_which_the_like_was_told() {
+        let lessons = [(0.625, true), (0.125, false), (0.75, false)].map(|(told, accepted)| Lesson {
+            told,
+            accepted,
+            ..Lesson::default()
+        });
+        let bands: Vec<_> =
+            Calibration::of(lessons.iter()).0.iter().map(|it| (it.outcomes, it.told, it.seen)).collect();
+        assert_eq!(bands, [(1, 0.125, 0.0), (2, 0.6875, 0.5)]);
+    }
+}

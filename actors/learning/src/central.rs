@@ -1,0 +1,235 @@
+//! The fourth rung: one policy over all channels for what to say now, and when to say nothing.
+//!
+//! The rungs below tell what an offer brings now. This one adds what follows from it: tired customers, lost consents, better chances
+//! later. It is learned from the earlier part of customers' histories and judged on the later. Leaves out which decisions it
+//! is asked for (`engine::decision::central`).
+
+use crate::boosting::Answers;
+use crate::fitted_q::{ActionValues, Experience, Transition, best};
+use crate::traits::{Trait, held_of, traits_of};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::statistics::means::Amounts;
+use playbook::{TagNumber, TagValue};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// Fewer steps teach no policy.
+pub const STEPS_MIN: usize = 1_000;
+/// From this number on stands what is known of an occasion beside the customer's tags. No dictionary gets so far.
+pub const BESIDE_TAGS: u32 = u32::MAX - 16;
+/// The next occasion counts this much: the policy looks about ten ahead.
+const DISCOUNT: f64 = 0.9;
+/// Questions about tags, and as many about the rest.
+const TRAITS_MAX: usize = 48;
+/// Families that are an action of their own; all others are one together.
+const FAMILIES_MAX: usize = 12;
+/// The action of saying nothing.
+const SILENCE: usize = 0;
+/// One in so many steps, the latest, judges and does not teach.
+const JUDGING_PART: usize = 3;
+/// Standard errors that are no chance.
+const ERRORS_MIN: f64 = 2.0;
+/// No step stands for more others than this.
+const WEIGHT_MAX: f64 = 100.0;
+
+/// An offer that could be sent.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Sendable {
+    /// Which.
+    pub offer: Name,
+    /// Of which family.
+    pub family: Name,
+    /// What it brings now, by the rungs below.
+    pub expected: f64,
+    /// The same with levers and context weights.
+    pub priority: f64,
+}
+
+/// A time at which somebody asked whether to go to a customer.
+#[derive(Clone, Debug)]
+pub struct Occasion {
+    /// When.
+    pub at: Timestamp,
+    /// By which channel.
+    pub channel: Name,
+    /// What was known, sorted by number.
+    pub known: Vec<(TagNumber, TagValue)>,
+    /// What could be sent, best first.
+    pub options: Vec<Sendable>,
+    /// What was; `None`: nothing.
+    pub sent: Option<Sendable>,
+    /// How likely that was.
+    pub probability: f64,
+    /// What a yes to it brought, and to other offers until the next occasion, in units of the active KPI.
+    pub reward: f64,
+}
+
+/// An occasion, and the customer's next; `None`: there was none any more.
+pub type OccasionPair<'a> = (&'a Occasion, Option<&'a Occasion>);
+
+/// The policy, frozen.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct CentralPolicy {
+    /// What it asks.
+    pub traits: Vec<Trait>,
+    families: ActionFamilies,
+    /// What an action is worth beyond what the rungs below expect of it.
+    later: ActionValues,
+    /// When it was learned.
+    pub learned_at: Timestamp,
+    /// From how many steps.
+    pub learned_from: u64,
+    /// On how many later ones it was judged.
+    pub judged: u64,
+    /// What it gained at each of them over the rung below, in units of the active KPI.
+    pub gain: f64,
+    /// Whether that is no chance, and no family for everybody is better.
+    pub leads: bool,
+}
+
+/// Actions from 1 on; behind them that of all other families.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct ActionFamilies(Vec<Name>);
+
+impl CentralPolicy {
+    /// Learns and judges; `None`: the steps are too few.
+    #[must_use]
+    pub fn learn(mut pairs: Vec<OccasionPair<'_>>, now: Timestamp) -> Option<CentralPolicy> {
+        if pairs.len() < STEPS_MIN {
+            return None;
+        }
+        pairs.sort_by_key(|(occasion, _)| occasion.at);
+        let teaching = pairs.len() - pairs.len() / JUDGING_PART;
+        let (traits, families) = (questions(&pairs[..teaching]), ActionFamilies::of(&pairs[..teaching]));
+        let state = |one: &Occasion| held_of(&traits, &one.channel, &one.known).into_iter().collect();
+        let step = |(one, next): &OccasionPair<'_>| Transition {
+            state: state(one),
+            action: one.sent.as_ref().map_or(SILENCE, |sent| families.action(sent)),
+            reward: one.reward,
+            next: next.map(|next| (state(next), families.open(next))),
+        };
+        let steps: Vec<Transition> = pairs.iter().map(step).collect();
+        let experience = Experience::of(&steps[..teaching], traits.len(), families.actions());
+        let values = experience.iterate(DISCOUNT);
+        let worth = |(state, open): (Answers, u64)| best(&values.of(&state), open).1;
+        let ahead = |step: &Transition| DISCOUNT * step.next.map_or(0.0, worth);
+        let both = || pairs.iter().map(|(one, _)| *one).zip(&steps);
+        // Their errors are part of it: they know nothing of contacts, and beside too little for now it would always be better to wait.
+        let expected = |one: &Occasion| one.sent.as_ref().map_or(0.0, |sent| sent.expected);
+        let later = experience.fit(both().map(|(one, step)| step.reward - expected(one) + ahead(step)));
+        let trial = |(occasion, step): (_, &Transition)| {
+            let surprise = step.reward + ahead(step) - worth((step.state, families.open(occasion)));
+            PolicyTrial { occasion, state: step.state, surprise }
+        };
+        let trials: Vec<PolicyTrial<'_>> = both().skip(teaching).map(trial).collect();
+        let (learned_from, judged) = (teaching as u64, trials.len() as u64);
+        let policy = CentralPolicy {
+            traits,
+            families,
+            later,
+            learned_at: now,
+            learned_from,
+            judged,
+            gain: 0.0,
+            leads: false,
+        };
+        Some(policy.judge(&trials))
+    }
+
+    /// The place of the option that is worth most, now and later together; `None`: to say nothing is.
+    #[must_use]
+    pub fn choose(&self, state: &Answers, options: &[Sendable]) -> Option<usize> {
+        let later = self.later.of(state);
+        let worths = options.iter().map(|one| one.priority + later[self.families.action(one)]).enumerate();
+        let (place, worth) = worths.rev().max_by(|a, b| a.1.total_cmp(&b.1))?;
+        (worth >= later[SILENCE]).then_some(place)
+    }
+
+    /// Whether what came from a store can be used.
+    #[must_use]
+    pub fn is_sound(&self) -> bool {
+        self.traits.len() <= 2 * TRAITS_MAX && self.later.is_sound(self.traits.len(), self.families.actions())
+    }
+
+    fn judge(self, trials: &[PolicyTrial<'_>]) -> CentralPolicy {
+        let ours: Vec<f64> =
+            trials.iter().map(|one| one.credit(self.choose(&one.state, &one.occasion.options))).collect();
+        // Against always sending a family's offer where there is one, else the best.
+        let gain_over = |family: Option<&Name>| {
+            let gains = trials.iter().zip(&ours).map(|(one, ours)| {
+                let place = one.occasion.options.iter().position(|it| Some(&it.family) == family);
+                ours - one.credit(place.or(Some(0)))
+            });
+            Amounts {
+                customers: self.judged,
+                sum: gains.clone().sum(),
+                squares: gains.map(|it| it * it).sum(),
+            }
+        };
+        let below = gain_over(None);
+        let mut constants = self.families.0.iter().map(Some).map(gain_over);
+        let is_beaten = constants.any(|gain| gain.mean() < -ERRORS_MIN * gain.error());
+        CentralPolicy {
+            gain: below.mean(),
+            leads: below.mean() > ERRORS_MIN * below.error() && !is_beaten,
+            ..self
+        }
+    }
+}
+
+/// A step that the policy was not learned from.
+struct PolicyTrial<'a> {
+    occasion: &'a Occasion,
+    state: Answers,
+    /// What it brought and led to, beyond what its state promised.
+    surprise: f64,
+}
+
+impl PolicyTrial<'_> {
+    /// What it says of a policy that would have sent the option at this place: nothing, unless that is what was done.
+    fn credit(&self, place: Option<usize>) -> f64 {
+        let Occasion { options, sent, probability, .. } = self.occasion;
+        let chosen = place.and_then(|place| options.get(place));
+        match chosen.map(|one| &one.offer) == sent.as_ref().map(|one| &one.offer) {
+            true => self.surprise * probability.recip().min(WEIGHT_MAX),
+            false => 0.0,
+        }
+    }
+}
+
+impl ActionFamilies {
+    /// Those that were sent most often.
+    fn of(pairs: &[OccasionPair<'_>]) -> ActionFamilies {
+        let mut counts: BTreeMap<&Name, usize> = BTreeMap::new();
+        pairs
+            .iter()
+            .flat_map(|(one, _)| &one.sent)
+            .for_each(|sent| *counts.entry(&sent.family).or_default() += 1);
+        let mut most: Vec<&Name> = counts.keys().copied().collect();
+        most.sort_by_key(|family| std::cmp::Reverse(counts[family]));
+        ActionFamilies(most.into_iter().take(FAMILIES_MAX).cloned().collect())
+    }
+
+    fn actions(&self) -> usize {
+        self.0.len() + 2
+    }
+
+    fn action(&self, one: &Sendable) -> usize {
+        1 + self.0.iter().position(|family| *family == one.family).unwrap_or(self.0.len())
+    }
+
+    fn open(&self, occasion: &Occasion) -> u64 {
+        occasion.options.iter().fold(1 << SILENCE, |open, one| open | 1 << self.action(one))
+    }
+}
+
+/// Those about channel and contacts have places of their own: hundreds of tags would crowd them out.
+fn questions(pairs: &[OccasionPair<'_>]) -> Vec<Trait> {
+    let parts = pairs.iter().map(|(one, _)| {
+        let (tags, beside) = one.known.split_at(one.known.partition_point(|(tag, _)| tag.0 < BESIDE_TAGS));
+        ((None, tags), (Some(&one.channel), beside))
+    });
+    let (tags, beside): (Vec<_>, Vec<_>) = parts.unzip();
+    [traits_of(&beside, TRAITS_MAX), traits_of(&tags, TRAITS_MAX)].concat()
+}

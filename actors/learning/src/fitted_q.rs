@@ -1,0 +1,170 @@
+//! What each action is worth in the long run, from steps that were taken: fitted-Q iteration (Ernst, Geurts and Wehenkel 2005).
+//!
+//! Each round fits boosted trees to "the reward, and the best that the round before promises for the next state". Some trees tell what a
+//! state is worth whatever is done, so an action that was rarely taken has to explain only its difference. Leaves out what states and
+//! actions are.
+
+use crate::boosting::{Answers, Growth, Rest, Tree};
+use serde::{Deserialize, Serialize};
+use std::collections::HashMap;
+
+/// Actions that can be told apart.
+pub const ACTIONS_MAX: usize = u64::BITS as usize;
+/// Trees for all actions together, and for each: the more often states repeat, the finer they can be told apart.
+const TREES_MIN: usize = 10;
+const TREES_MAX: usize = 50;
+const GROWTH: Growth = Growth { depth: 4, rate: 0.6, ridge: 10.0, side_min: 20.0 };
+/// Rounds go on until what lies further ahead weighs less than this.
+const BEYOND: f64 = 0.02;
+const ROUNDS_MAX: usize = 400;
+
+/// One step.
+#[derive(Clone, Copy, Debug)]
+pub struct Transition {
+    /// Where it began.
+    pub state: Answers,
+    /// What was done.
+    pub action: usize,
+    /// What that brought at once.
+    pub reward: f64,
+    /// Where it led, and a bit for each action that is possible there; `None`: to the end.
+    pub next: Option<(Answers, u64)>,
+}
+
+/// A number for each state and action.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ActionValues {
+    mean: f64,
+    shared: Vec<Tree>,
+    own: Vec<Vec<Tree>>,
+}
+
+/// Steps, with each of their states once.
+pub struct Experience<'a> {
+    steps: &'a [Transition],
+    states: Vec<Answers>,
+    /// By step: the number of its state, and of the next.
+    numbers: Vec<(usize, Option<usize>)>,
+    questions: usize,
+    actions: usize,
+}
+
+impl<'a> Experience<'a> {
+    /// Steps whose states answer so many questions. Actions are numbered from 0, up to [`ACTIONS_MAX`].
+    #[must_use]
+    pub fn of(steps: &'a [Transition], questions: usize, actions: usize) -> Self {
+        let (mut states, mut known) = (Vec::new(), HashMap::new());
+        let mut number = |state: Answers| {
+            *known.entry(state).or_insert_with(|| {
+                states.push(state);
+                states.len() - 1
+            })
+        };
+        let numbers =
+            steps.iter().map(|step| (number(step.state), step.next.map(|next| number(next.0)))).collect();
+        Experience { steps, states, numbers, questions, actions }
+    }
+
+    /// What actions are worth when the best are taken after them. Each step ahead counts `discount` times the one before.
+    #[must_use]
+    pub fn iterate(&self, discount: f64) -> ActionValues {
+        let rewards = || self.steps.iter().map(|step| step.reward);
+        // Trees may promise anything where nobody has been.
+        let [least, most] = [f64::min, f64::max].map(|end| rewards().fold(0.0, end) / (1.0 - discount));
+        let mut values = self.fit(rewards());
+        for _ in 0..(BEYOND.log(discount) as usize).min(ROUNDS_MAX) {
+            let worths: Vec<Vec<f64>> = self.states.iter().map(|state| values.of(state)).collect();
+            values = self.fit(self.steps.iter().zip(&self.numbers).map(|(step, (_, next))| {
+                let ahead = next.zip(step.next).map_or(0.0, |(next, (_, open))| best(&worths[next], open).1);
+                step.reward + discount * ahead.clamp(least, most)
+            }));
+        }
+        values
+    }
+
+    /// Trees that tell these numbers, one for each step.
+    pub fn fit(&self, targets: impl Iterator<Item = f64>) -> ActionValues {
+        let mut all = vec![Rest::default(); self.states.len()];
+        let mut by_action = vec![all.clone(); self.actions];
+        for ((step, (state, _)), target) in self.steps.iter().zip(&self.numbers).zip(targets) {
+            for sum in [&mut all[*state], &mut by_action[step.action][*state]] {
+                (sum.slope, sum.curvature) = (sum.slope + target, sum.curvature + 1.0);
+            }
+        }
+        let mean = all.iter().map(|sum| sum.slope).sum::<f64>() / self.steps.len().max(1) as f64;
+        let shared = self.boost(&all, |_| mean);
+        let own =
+            by_action.iter().map(|sums| self.boost(sums, |state| mean + sum_of(&shared, state))).collect();
+        ActionValues { mean, shared, own }
+    }
+
+    /// Trees for what `told` leaves unexplained of the sums of each state.
+    fn boost(&self, sums: &[Rest], told: impl Fn(&Answers) -> f64) -> Vec<Tree> {
+        let seen = self.states.iter().zip(sums).filter(|(_, sum)| sum.curvature > 0.0);
+        let rest = seen
+            .map(|(state, sum)| (*state, Rest { slope: sum.slope - sum.curvature * told(state), ..*sum }));
+        let (rows, mut rest): (Vec<Answers>, Vec<Rest>) = rest.unzip();
+        let grow = |_| {
+            let tree = Tree::grow(&rows, &rest, self.questions, GROWTH);
+            rows.iter().zip(&mut rest).for_each(|(row, rest)| rest.slope -= rest.curvature * tree.value(row));
+            tree
+        };
+        (0..(self.steps.len() / self.states.len().max(1) / TREES_MIN).clamp(TREES_MIN, TREES_MAX))
+            .map(grow)
+            .collect()
+    }
+}
+
+impl ActionValues {
+    /// The number of each action in a state.
+    #[must_use]
+    pub fn of(&self, state: &Answers) -> Vec<f64> {
+        let shared = self.mean + sum_of(&self.shared, state);
+        self.own.iter().map(|trees| shared + sum_of(trees, state)).collect()
+    }
+
+    /// Whether what came from a store is for so many questions and actions.
+    #[must_use]
+    pub fn is_sound(&self, questions: usize, actions: usize) -> bool {
+        let mut trees = self.own.iter().flatten().chain(&self.shared);
+        self.own.len() == actions && trees.all(|tree| tree.is_sound(questions))
+    }
+}
+
+/// The best of the actions that have a bit in `open`, and its worth.
+#[must_use]
+pub fn best(worths: &[f64], open: u64) -> (usize, f64) {
+    let possible = worths.iter().copied().enumerate().filter(|(action, _)| open >> action & 1 == 1);
+    possible.max_by(|a, b| a.1.total_cmp(&b.1)).unwrap_or_default()
+}
+
+fn sum_of(trees: &[Tree], state: &Answers) -> f64 {
+    trees.iter().map(|tree| tree.value(state)).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// To pick brings 1 while the fruit is green and 5 when it is ripe; to wait lets it ripen.
+    #[test]
+    fn values_are_those_of_bellmans_equation() {
+        let (green, ripe) = (Answers::default(), Answers::from_iter([0]));
+        let steps =
+            [(green, 0, 0.0, ripe), (green, 1, 1.0, green), (ripe, 0, 0.0, ripe), (ripe, 1, 5.0, green)];
+        let steps = steps
+            .map(|(state, action, reward, next)| Transition {
+                state,
+                action,
+                reward,
+                next: Some((next, 0b11)),
+            })
+            .repeat(200);
+        let check = |discount: f64, expected: [f64; 2]| {
+            let found = Experience::of(&steps, 1, 2).iterate(discount).of(&green);
+            assert!(found.iter().zip(expected).all(|(a, b)| (a - b).abs() < 0.01 + 0.03 * b), "{found:?}");
+        };
+        check(0.0, [0.0, 1.0]);
+        check(0.9, [4.5 / 0.19, 1.0 + 0.9 * 4.5 / 0.19]);
+    }
+}

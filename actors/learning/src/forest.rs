@@ -1,0 +1,174 @@
+//! The backup of the second rung: boosted trees that tell which customers like which offers.
+//!
+//! They begin from what the playbook foretells and ask about customers and about the offer: which it is, of which family and
+//! group. So an offer that nobody has seen is told by its relatives, and what only two answers together tell is found as well. They share no
+//! weight with the second rung: what spoils that one leaves them well.
+
+use crate::Lesson;
+use crate::boosting::{Answers, Growth, QUESTIONS_MAX, Rest, Tree};
+use crate::traits::{TRAITS_MAX, Trait, held_of, traits_of};
+use playbook::base::value::Name;
+use playbook::offer::Offer;
+use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
+use std::collections::BTreeMap;
+
+const TREES: usize = 50;
+const GROWTH: Growth = Growth { depth: 4, rate: 0.25, ridge: 2.0, side_min: 2.0 };
+
+/// A question about an offer.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum OfferQuestion {
+    /// Whether it is of this group.
+    Group(Name),
+    /// Whether it is of this family.
+    Family(Name),
+    /// Whether it is this one.
+    Offer(Name),
+}
+
+/// Boosted trees for log-odds.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Forest {
+    /// What it asks of customers.
+    pub traits: Vec<Trait>,
+    /// What it asks of offers; numbered behind the others.
+    offers: Vec<OfferQuestion>,
+    trees: Vec<Tree>,
+    /// Outcomes that it was learned from.
+    pub learned_from: u64,
+}
+
+/// Numbers of the questions that an offer answers with yes.
+pub type OfferAnswers = SmallVec<[u16; 3]>;
+
+impl Forest {
+    /// Learns from outcomes.
+    #[must_use]
+    pub fn learn(lessons: &[&Lesson]) -> Forest {
+        let known: Vec<_> = lessons.iter().map(|lesson| (Some(&lesson.channel), &lesson.tags[..])).collect();
+        let traits = traits_of(&known, TRAITS_MAX);
+        let mut counts: BTreeMap<OfferQuestion, usize> = BTreeMap::new();
+        for lesson in lessons {
+            for question in questions_of(&lesson.offer, &lesson.family, &lesson.group) {
+                *counts.entry(question).or_default() += 1;
+            }
+        }
+        let mut most: Vec<(OfferQuestion, usize)> = counts.into_iter().collect();
+        most.sort_by(|a, b| b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
+        most.truncate(QUESTIONS_MAX - traits.len());
+        let offers: Vec<OfferQuestion> = most.into_iter().map(|(question, _)| question).collect();
+        let mut forest = Forest { traits, offers, trees: Vec::new(), learned_from: lessons.len() as u64 };
+        let mut of_offer: BTreeMap<Name, OfferAnswers> = BTreeMap::new();
+        let row = |lesson: &&Lesson| {
+            let held = held_of(&forest.traits, &lesson.channel, &lesson.tags).into_iter();
+            let of_offer = of_offer.entry(Name::clone(&lesson.offer));
+            let of_offer =
+                of_offer.or_insert_with(|| forest.ask(&lesson.offer, &lesson.family, &lesson.group));
+            held.chain(of_offer.iter().copied()).collect()
+        };
+        let rows: Vec<Answers> = lessons.iter().map(row).collect();
+        let mut logits: Vec<f64> = lessons.iter().map(|lesson| lesson.foretold).collect();
+        for _ in 0..TREES {
+            let rest = |(lesson, logit): (&&Lesson, &f64)| {
+                let told = 1.0 / (1.0 + (-logit).exp());
+                Rest { slope: f64::from(u8::from(lesson.accepted)) - told, curvature: told * (1.0 - told) }
+            };
+            let rest: Vec<Rest> = lessons.iter().zip(&logits).map(rest).collect();
+            let tree = Tree::grow(&rows, &rest, forest.questions(), GROWTH);
+            rows.iter().zip(&mut logits).for_each(|(row, logit)| *logit += tree.value(row));
+            forest.trees.push(tree);
+        }
+        forest
+    }
+
+    fn questions(&self) -> usize {
+        self.traits.len() + self.offers.len()
+    }
+
+    fn ask(&self, offer: &Name, family: &Name, group: &Name) -> OfferAnswers {
+        let number = |question| self.offers.iter().position(|one| *one == question);
+        let asked = questions_of(offer, family, group).into_iter().filter_map(number);
+        asked.map(|place| (self.traits.len() + place) as u16).collect()
+    }
+
+    /// What an offer answers with yes.
+    #[must_use]
+    pub fn ask_offer(&self, offer: &Offer) -> OfferAnswers {
+        self.ask(&offer.id, &offer.family, &offer.group)
+    }
+
+    /// What is added to the log-odds for a customer and an offer.
+    #[must_use]
+    pub fn value(&self, answers: &Answers) -> f64 {
+        self.trees.iter().map(|tree| tree.value(answers)).sum()
+    }
+
+    /// The same in parts: calls `each` with every question about the customer and what
+    /// its answer changed. Gives what is owed to the offer and to all.
+    pub fn parts(&self, answers: &Answers, mut each: impl FnMut(&Trait, f64)) -> f64 {
+        let mut start = 0.0;
+        for tree in &self.trees {
+            let mut of_offer = 0.0;
+            let all = tree.parts(answers, |question, part| match self.traits.get(usize::from(question)) {
+                Some(one) => each(one, part),
+                None => of_offer += part,
+            });
+            start += all + of_offer;
+        }
+        start
+    }
+
+    /// Whether a table that came from a store can be used.
+    #[must_use]
+    pub fn is_sound(&self) -> bool {
+        let questions = self.questions();
+        questions <= QUESTIONS_MAX && self.trees.iter().all(|tree| tree.is_sound(questions))
+    }
+}
+
+fn questions_of(offer: &Name, family: &Name, group: &Name) -> [OfferQuestion; 3] {
+    [
+        OfferQuestion::Group(Name::clone(group)),
+        OfferQuestion::Family(Name::clone(family)),
+        OfferQuestion::Offer(Name::clone(offer)),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::traits::held;
+    use playbook::{TagNumber, TagValue};
+
+    /// Who is young and pays before takes offer `a`, the others `b`: neither tag alone tells.
+    #[test]
+    fn trees_tell_who_likes_what_where_two_tags_tell_only_together() {
+        let lesson = |n: usize| {
+            let (young, prepaid, offer) = (n & 1 == 1, n & 2 == 2, ["a", "b"][n >> 2 & 1]);
+            let likes = if young && prepaid { "a" } else { "b" };
+            Lesson {
+                offer: offer.into(),
+                channel: "app".into(),
+                foretold: -1.0,
+                tags: vec![(TagNumber(1), TagValue::Bool(young)), (TagNumber(2), TagValue::Bool(prepaid))],
+                accepted: (offer == likes) != (n / 8).is_multiple_of(10),
+                ..Lesson::default()
+            }
+        };
+        let lessons: Vec<Lesson> = (0..1_600).map(lesson).collect();
+        let forest = Forest::learn(&lessons.iter().collect::<Vec<_>>());
+        assert!(forest.is_sound());
+        for one in &lessons[..8] {
+            let tag = |tag: TagNumber| one.tags.get(tag.0 as usize - 1).map(|one| &one.1);
+            let held = held(&forest.traits, "app", tag).into_iter();
+            let of_offer = forest.ask(&one.offer, &one.family, &one.group);
+            let answers: Answers = held.chain(of_offer).collect();
+            let mut of_customer = 0.0;
+            let logit = one.foretold + forest.parts(&answers, |_, part| of_customer += part) + of_customer;
+            let (told, expected) = (1.0 / (1.0 + (-logit).exp()), if one.accepted { 0.1 } else { 0.9 });
+            // The first eight are the odd ones out of ten.
+            assert!((told - expected).abs() < 0.04, "{told} for {expected}");
+        }
+    }
+}

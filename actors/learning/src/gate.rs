@@ -1,0 +1,206 @@
+//! Whether the second rung may lead: held against the first one and against always showing one offer, on outcomes that came after it
+//! had been learned.
+//!
+//! It begins as the first rung's equal, since it is that without any weight, and leads until outcomes speak against it. Then the first
+//! rung decides, until the second tells outcomes as well again. Old outcomes fade, so that a model that was good and drifts is
+//! noticed.
+
+use crate::Lesson;
+use playbook::base::value::Name;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// An outcome's weight fades to a third after so many others.
+const REMEMBERED: f64 = 2_000.0;
+/// Fewer outcomes judge nothing.
+const JUDGED_MIN: f64 = 1_500.0;
+/// Standard errors that are no chance: a look after every outcome would take two for one all the time.
+const ERRORS_MIN: f64 = 3.0;
+/// Offers that are held against the model at most.
+const OFFERS_MAX: usize = 1_024;
+/// No showing stands for more others than this.
+const WEIGHT_MAX: f64 = 1_000.0;
+/// A constant offer is judged by at least so many showings, as even ones would be.
+const CONSTANT_MIN: f64 = 50.0;
+/// Sums are brought back to their size when the unit of the latest outcome has grown to this.
+const UNIT_MAX: f64 = 1e12;
+
+/// How the second rung stands.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Standing {
+    /// Whether it leads.
+    pub leads: bool,
+    /// Outcomes that it was judged on, as far as they are remembered.
+    pub judged: f64,
+    /// By how much better it tells them than the first rung: log-likelihood an outcome.
+    pub gain: f64,
+    /// What an offer that was shown first brought, on average.
+    pub reward: f64,
+    /// The best offer to show always, and what that would have brought; `None`: too few were shown to tell.
+    pub constant: Option<(Name, f64)>,
+}
+
+impl Default for Standing {
+    fn default() -> Self {
+        Standing { leads: true, judged: 0.0, gain: 0.0, reward: 0.0, constant: None }
+    }
+}
+
+/// Sums of something over outcomes, of which late ones weigh more.
+#[derive(Clone, Copy, Debug, Default)]
+struct Sums {
+    weights: f64,
+    squared_weights: f64,
+    values: f64,
+    /// Of squared weight times value, and times its square.
+    spread: [f64; 2],
+}
+
+impl Sums {
+    fn add(&mut self, unit: f64, weight: f64, value: f64) {
+        self.weights += unit * weight;
+        self.squared_weights += unit * weight * weight;
+        self.values += unit * weight * value;
+        self.spread[0] += unit * weight * weight * value;
+        self.spread[1] += unit * weight * weight * value * value;
+    }
+
+    fn mean(&self) -> f64 {
+        if self.weights > 0.0 { self.values / self.weights } else { 0.0 }
+    }
+
+    /// Standard error of the mean, squared.
+    fn variance(&self, unit: f64) -> f64 {
+        let mean = self.mean();
+        let spread = self.spread[1] - 2.0 * mean * self.spread[0] + mean * mean * self.squared_weights;
+        spread.max(0.0) * unit / (self.weights * self.weights).max(f64::MIN_POSITIVE)
+    }
+
+    /// As many even ones would tell as much.
+    fn count(&self, unit: f64) -> f64 {
+        self.weights * self.weights / (self.squared_weights * unit).max(f64::MIN_POSITIVE)
+    }
+
+    fn shrink(&mut self, unit: f64) {
+        let Sums { weights, squared_weights, values, spread: [first, second] } = self;
+        [weights, squared_weights, values, first, second].into_iter().for_each(|sum| *sum /= unit);
+    }
+}
+
+/// Judges the second rung by outcomes, each told before it was learned from.
+#[derive(Clone, Debug)]
+pub struct Gate {
+    /// What the latest outcome weighs beside those in the sums.
+    unit: f64,
+    gains: Sums,
+    rewards: Sums,
+    constants: BTreeMap<Name, Sums>,
+    leads: bool,
+}
+
+impl Gate {
+    /// Goes on from how it stood.
+    #[must_use]
+    pub fn new(leads: bool) -> Gate {
+        let (gains, rewards) = (Sums::default(), Sums::default());
+        Gate { unit: 1.0, gains, rewards, constants: BTreeMap::new(), leads }
+    }
+
+    /// Hears an outcome, and with which probability of a yes the two rungs had told it.
+    pub fn judge(&mut self, lesson: &Lesson, first: f64, second: f64) {
+        self.unit *= 1.0 + 1.0 / REMEMBERED;
+        if self.unit > UNIT_MAX {
+            let unit = std::mem::replace(&mut self.unit, 1.0);
+            let all = [&mut self.gains, &mut self.rewards].into_iter().chain(self.constants.values_mut());
+            all.for_each(|sums| sums.shrink(unit));
+        }
+        let likelihood = |p: f64| if lesson.accepted { p } else { 1.0 - p };
+        let gain = (likelihood(second) / likelihood(first)).ln();
+        if !gain.is_finite() {
+            return;
+        }
+        let reward = if lesson.accepted { lesson.value } else { 0.0 };
+        self.gains.add(self.unit, 1.0, gain);
+        self.rewards.add(self.unit, 1.0, reward);
+        if self.constants.len() < OFFERS_MAX || self.constants.contains_key(&lesson.offer) {
+            let weight = (1.0 / lesson.shown_probability).min(WEIGHT_MAX);
+            self.constants.entry(Name::clone(&lesson.offer)).or_default().add(self.unit, weight, reward);
+        }
+        self.decide();
+    }
+
+    fn decide(&mut self) {
+        if self.gains.count(self.unit) < JUDGED_MIN {
+            return;
+        }
+        let error = self.gains.variance(self.unit).sqrt();
+        let is_worse = self.gains.mean() < -ERRORS_MIN * error;
+        let is_well = self.gains.mean() >= 0.0;
+        let is_beaten = self.best_constant().is_some_and(|(_, constant)| {
+            let error = (constant.variance(self.unit) + self.rewards.variance(self.unit)).sqrt();
+            constant.mean() - self.rewards.mean() > ERRORS_MIN * error
+        });
+        // While the first rung decides, rewards are not the model's: how well it tells outcomes alone brings it back.
+        self.leads = if self.leads { !is_worse && !is_beaten } else { is_well && !is_beaten };
+    }
+
+    fn best_constant(&self) -> Option<(&Name, &Sums)> {
+        let judged = self.constants.iter().filter(|(_, sums)| sums.count(self.unit) >= CONSTANT_MIN);
+        judged.max_by(|a, b| a.1.mean().total_cmp(&b.1.mean()))
+    }
+
+    /// How the second rung stands now.
+    #[must_use]
+    pub fn standing(&self) -> Standing {
+        Standing {
+            leads: self.leads,
+            judged: self.gains.count(self.unit).min(REMEMBERED * 2.0),
+            gain: self.gains.mean(),
+            reward: self.rewards.mean(),
+            constant: self.best_constant().map(|(offer, sums)| (Name::clone(offer), sums.mean())),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn lesson(explores: bool, offer: &str, accepted: bool) -> Lesson {
+        let shown_probability = if explores { 0.1 } else { 0.9 };
+        Lesson { offer: offer.into(), shown_probability, value: 1.0, accepted, ..Lesson::default() }
+    }
+
+    fn after(gate: &mut Gate, outcomes: u32, second: impl Fn(bool) -> f64) -> bool {
+        for n in 0..outcomes {
+            let accepted = n.is_multiple_of(4);
+            gate.judge(&lesson(n.is_multiple_of(9), "a", accepted), 0.25, second(accepted));
+        }
+        gate.standing().leads
+    }
+
+    #[test]
+    fn a_model_that_tells_outcomes_worse_leaves_and_comes_back_when_it_is_well() {
+        let mut gate = Gate::new(true);
+        let drifting = |accepted| if accepted { 0.05 } else { 0.5 };
+        assert!(after(&mut gate, 500, drifting), "too few to judge");
+        assert!(!after(&mut gate, 3_000, drifting), "it was judged");
+        assert!(after(&mut gate, 12_000, |accepted| if accepted { 0.6 } else { 0.2 }), "it is well again");
+        assert!(gate.standing().gain > 0.0);
+    }
+
+    #[test]
+    fn a_model_that_one_offer_beats_does_not_lead() {
+        let mut gate = Gate::new(true);
+        for n in 0..6_000u32 {
+            // The model shows `a`, of which one in ten is taken, and now and then `b`, of which half are.
+            let explores = n.is_multiple_of(10);
+            let accepted = if explores { n.is_multiple_of(20) } else { n % 10 == 1 };
+            let offer = if explores { "b" } else { "a" };
+            gate.judge(&lesson(explores, offer, accepted), 0.2, 0.2);
+        }
+        let standing = gate.standing();
+        assert!(!standing.leads, "{standing:?}");
+        assert_eq!(standing.constant.map(|(offer, _)| offer).as_deref(), Some("b"));
+    }
+}

@@ -1,0 +1,31 @@
+//! One outcome to learn from: an offer that a customer was shown, the tags as they were then, and whether the customer took it.
+//!
+//! Leaves out when an outcome is ripe and where it is read.
+
+use playbook::base::value::Name;
+use playbook::{TagNumber, TagValue};
+
+/// One ripe outcome.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Lesson {
+    /// What was shown first.
+    pub offer: Name,
+    /// Of which family.
+    pub family: Name,
+    /// Of which group.
+    pub group: Name,
+    /// Where.
+    pub channel: Name,
+    /// The log-odds that the playbook foretells: the written prior and the affinities.
+    pub foretold: f64,
+    /// What may be learned from, sorted by number.
+    pub tags: Vec<(TagNumber, TagValue)>,
+    /// The probability of a yes that the decision told.
+    pub told: f64,
+    /// With which probability it was shown first.
+    pub shown_probability: f64,
+    /// What a yes was worth.
+    pub value: f64,
+    /// Whether the customer took it.
+    pub accepted: bool,
+}

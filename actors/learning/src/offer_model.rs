@@ -1,0 +1,247 @@
+//! A learned rung, ready to score the offers of one playbook.
+//!
+//! Weights stand in rows by the offer's place in the playbook, so that a decision adds up a few dozen numbers an offer. An offer without
+//! outcomes starts from its family, else its group: it gets the mean of their weights.
+
+use crate::boosting::Answers;
+use crate::forest::{Forest, OfferAnswers};
+use crate::interactions::{InteractionBody, InteractionTable, log_odds};
+use crate::rungs::Scorer;
+use crate::traits::{HeldTraits, Trait, held};
+use crate::upper::Touchpoint;
+use playbook::affinity::logit;
+use playbook::base::value::Name;
+use playbook::offer::Offer;
+use playbook::{Playbook, TagNumber, TagValue};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Weights by question, and one for every customer.
+#[derive(Clone, Debug, Default, PartialEq)]
+struct WeightRow {
+    start: f64,
+    weights: Box<[f32]>,
+}
+
+/// A learned rung for one playbook.
+#[derive(Clone, Debug, PartialEq)]
+pub struct OfferModel {
+    table: Arc<InteractionTable>,
+    scorer: Scorer,
+    /// What offers add of their own and share; the first is that of offers nobody knows.
+    rows: Vec<WeightRow>,
+    /// By place in the playbook: which row.
+    row_of: Box<[u32]>,
+    /// By channel: what it adds for every offer.
+    touchpoints: Vec<(Name, WeightRow)>,
+    /// By place in the playbook: what the offer answers the trees.
+    of_offers: Box<[OfferAnswers]>,
+    /// By place in the playbook: outcomes of the offer. Empty where the table does not say.
+    outcomes_of: Box<[u32]>,
+}
+
+/// What a customer answers a model.
+#[derive(Clone, Debug, Default)]
+pub struct HeldAnswers {
+    held: HeldTraits,
+    /// The same for trees.
+    answers: Answers,
+    /// The place of what the channel adds.
+    touchpoint: Option<usize>,
+}
+
+impl OfferModel {
+    /// Lays out what a scorer needs of a table for a playbook.
+    #[must_use]
+    pub fn new(playbook: &Playbook, table: Arc<InteractionTable>, scorer: Scorer) -> OfferModel {
+        let (rows, row_of) = weight_rows(playbook, &table.body);
+        let added = |touchpoint: &Touchpoint| WeightRow {
+            start: log_odds(touchpoint.start),
+            weights: touchpoint.weights.iter().map(|weight| log_odds(*weight) as f32).collect(),
+        };
+        let touchpoints = table.upper.touchpoints.iter().filter(|_| scorer == Scorer::Touchpoint);
+        let touchpoints = touchpoints.map(|(channel, one)| (Name::clone(channel), added(one))).collect();
+        let forest = table.upper.forest.as_ref().filter(|_| scorer == Scorer::Trees);
+        let of_offers = forest.map_or_else(Box::default, |forest| {
+            playbook.offers.iter().map(|offer| forest.ask_offer(offer)).collect()
+        });
+        let outcomes_of = outcomes_by_place(playbook, &table);
+        OfferModel { scorer, rows, row_of, touchpoints, of_offers, outcomes_of, table }
+    }
+
+    /// The table that it was made of.
+    #[must_use]
+    pub fn table(&self) -> &Arc<InteractionTable> {
+        &self.table
+    }
+
+    /// Which rung it is.
+    #[must_use]
+    pub fn scorer(&self) -> Scorer {
+        self.scorer
+    }
+
+    /// Outcomes that it knows of a channel.
+    #[must_use]
+    #[inline]
+    pub fn outcomes(&self, channel: &str) -> u64 {
+        let touchpoint = || self.table.upper.touchpoints.get(channel).map_or(0, |one| one.outcomes);
+        if self.scorer == Scorer::Touchpoint { touchpoint() } else { self.table.body.outcomes }
+    }
+
+    /// Outcomes that it knows of an offer, if its table says so.
+    #[must_use]
+    #[inline]
+    pub fn outcomes_of(&self, offer_ix: usize) -> Option<u32> {
+        self.outcomes_of.get(offer_ix).copied()
+    }
+
+    /// What a customer answers.
+    #[must_use]
+    pub fn held<'a>(&self, channel: &str, tag: impl FnMut(TagNumber) -> Option<&'a TagValue>) -> HeldAnswers {
+        match self.forest() {
+            Some(forest) => {
+                let answers = held(&forest.traits, channel, tag).into_iter().collect();
+                HeldAnswers { answers, ..HeldAnswers::default() }
+            }
+            None => HeldAnswers {
+                held: held(&self.table.body.traits, channel, tag),
+                touchpoint: self.touchpoints.iter().position(|(name, _)| **name == *channel),
+                answers: Answers::default(),
+            },
+        }
+    }
+
+    /// The answers of somebody who says yes to everything.
+    pub(super) fn all_held(&self) -> HeldAnswers {
+        let all = |traits: &[Trait]| 0..traits.len() as u16;
+        HeldAnswers {
+            held: all(&self.table.body.traits).collect(),
+            answers: self.forest().map_or_else(Answers::default, |forest| all(&forest.traits).collect()),
+            touchpoint: self.touchpoints.first().map(|_| 0),
+        }
+    }
+
+    /// The log-odds of a yes, when the affinities add these terms.
+    pub fn logit(
+        &self,
+        (offer, offer_ix, channel): (&Offer, usize, &str),
+        held: &HeldAnswers,
+        terms: impl Iterator<Item = f64>,
+    ) -> f64 {
+        if let Some(forest) = self.forest() {
+            let start = terms.fold(logit(offer.prior_in(channel)), |sum, term| sum + term);
+            return start + forest.value(&self.answers(offer_ix, held));
+        }
+        let start = self.start(offer, offer_ix, channel, held);
+        let mut logit = terms.fold(start, |sum, term| sum + term);
+        self.weights(offer_ix, held, |_, weight| logit += weight);
+        logit
+    }
+
+    /// The log-odds that an offer starts from in a channel: what the playbook says, and what was learned whoever the customer is.
+    #[must_use]
+    pub fn start(&self, offer: &Offer, offer_ix: usize, channel: &str, held: &HeldAnswers) -> f64 {
+        let written = logit(offer.prior_in(channel));
+        if let Some(forest) = self.forest() {
+            let mut of_channel = 0.0;
+            let start = forest.parts(&self.answers(offer_ix, held), |one, part| {
+                of_channel += if matches!(one, Trait::Channel(_)) { part } else { 0.0 };
+            });
+            return written + start + of_channel;
+        }
+        let is_channel = |one: &&u16| matches!(self.table.body.traits[usize::from(**one)], Trait::Channel(_));
+        // Channels stand before all tags.
+        let of_channel = |row: &WeightRow| {
+            let weights = held.held.iter().take_while(is_channel);
+            weights.map(|one| f64::from(row.weights[usize::from(*one)])).sum::<f64>()
+        };
+        let row = &self.rows[self.row_of[offer_ix] as usize];
+        let start = written + row.start + of_channel(row);
+        match held.touchpoint.map(|place| &self.touchpoints[place].1) {
+            Some(touchpoint) => start + touchpoint.start + of_channel(touchpoint),
+            None => start,
+        }
+    }
+
+    /// Calls `each` with what every tag adds to the log-odds of an offer.
+    pub fn contributions(&self, offer_ix: usize, held: &HeldAnswers, mut each: impl FnMut(TagNumber, f64)) {
+        let Some(forest) = self.forest() else { return self.weights(offer_ix, held, each) };
+        let mut by_tag: BTreeMap<u32, f64> = BTreeMap::new();
+        forest.parts(&self.answers(offer_ix, held), |one, part| {
+            if let Trait::Tag(tag, _) = one {
+                *by_tag.entry(tag.0).or_default() += part;
+            }
+        });
+        by_tag.into_iter().for_each(|(tag, part)| each(TagNumber(tag), part));
+    }
+
+    fn weights(&self, offer_ix: usize, held: &HeldAnswers, mut each: impl FnMut(TagNumber, f64)) {
+        let row = &self.rows[self.row_of[offer_ix] as usize];
+        let touchpoint = held.touchpoint.map(|place| &self.touchpoints[place].1.weights);
+        for one in &held.held {
+            if let Trait::Tag(tag, _) = &self.table.body.traits[usize::from(*one)] {
+                let added = touchpoint.map_or(0.0, |weights| weights[usize::from(*one)]);
+                each(*tag, f64::from(row.weights[usize::from(*one)] + added));
+            }
+        }
+    }
+
+    #[inline]
+    fn forest(&self) -> Option<&Forest> {
+        self.table.upper.forest.as_ref().filter(|_| self.scorer == Scorer::Trees)
+    }
+
+    fn answers(&self, offer_ix: usize, held: &HeldAnswers) -> Answers {
+        let mut answers = held.answers;
+        self.of_offers[offer_ix].iter().for_each(|one| answers.insert(*one));
+        answers
+    }
+}
+
+fn outcomes_by_place(playbook: &Playbook, table: &InteractionTable) -> Box<[u32]> {
+    let known: BTreeMap<&Name, &u32> = table.body.offers.keys().zip(&table.upper.outcomes_of).collect();
+    let offers = playbook.offers.iter().filter(|_| !known.is_empty());
+    offers.map(|offer| known.get(&offer.id).map_or(0, |count| **count)).collect()
+}
+
+/// Rows of weights, and which row each offer of the playbook has.
+fn weight_rows(playbook: &Playbook, body: &InteractionBody) -> (Vec<WeightRow>, Box<[u32]>) {
+    let mut rows = vec![row(body, &[])];
+    let (mut known, mut families, mut groups) =
+        (BTreeMap::new(), BTreeMap::<&Name, Vec<&Name>>::new(), BTreeMap::<&Name, Vec<&Name>>::new());
+    for offer in playbook.offers.iter().filter(|offer| body.offers.contains_key(&offer.id)) {
+        known.insert(&offer.id, rows.len() as u32);
+        rows.push(row(body, &[&offer.id]));
+        families.entry(&offer.family).or_default().push(&offer.id);
+        groups.entry(&offer.group).or_default().push(&offer.id);
+    }
+    let mut mean = |relatives: &BTreeMap<&Name, Vec<&Name>>| -> BTreeMap<Name, u32> {
+        let mut add = |(name, offers): (&&Name, &Vec<&Name>)| {
+            rows.push(row(body, offers));
+            (Name::clone(name), rows.len() as u32 - 1)
+        };
+        relatives.iter().map(&mut add).collect()
+    };
+    let (families, groups) = (mean(&families), mean(&groups));
+    let row_of = |offer: &Offer| {
+        let related = || families.get(&offer.family).or_else(|| groups.get(&offer.group));
+        known.get(&offer.id).or_else(related).copied().unwrap_or(0)
+    };
+    let row_of = playbook.offers.iter().map(row_of).collect();
+    (rows, row_of)
+}
+
+/// What all offers share, and the mean of what these have of their own.
+fn row(body: &InteractionBody, offers: &[&Name]) -> WeightRow {
+    let own: Vec<&(i32, Vec<i16>)> = offers.iter().filter_map(|offer| body.offers.get(*offer)).collect();
+    let part = 1.0 / own.len().max(1) as f64;
+    let start = own.iter().map(|(start, _)| log_odds(*start)).sum::<f64>() * part;
+    let weight = |(ix, shared): (usize, &i16)| {
+        (log_odds(*shared) + own.iter().map(|(_, weights)| log_odds(weights[ix])).sum::<f64>() * part) as f32
+    };
+    WeightRow {
+        start: log_odds(body.start) + start,
+        weights: body.shared.iter().enumerate().map(weight).collect(),
+    }
+}

@@ -1,0 +1,161 @@
+//! Every offer's prior in every channel, as log-odds, ready to be looked up by place, and the learned rungs that go beyond them.
+//!
+//! Made once for a playbook and a table of evidence, shared by all decisions taken with the two. A column holds one
+//! channel, by the offer's place in the playbook, so that a decision picks its column once.
+
+use crate::central::CentralPolicy;
+use crate::rungs::{Fallback, Scorer};
+use crate::smoothing::learned_logit;
+use crate::{EvidenceTable, InteractionTable, OfferModel};
+use playbook::affinity::logit;
+use playbook::base::value::Name;
+use playbook::{ModelChoice, Playbook};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// Priors as log-odds (natural logarithm).
+#[derive(Clone, Debug, PartialEq)]
+pub struct PriorTable {
+    evidence: Option<Name>,
+    columns: BTreeMap<Name, Box<[f64]>>,
+    /// For channels that no prior and no evidence names.
+    other: Box<[f64]>,
+    learned: LearnedRungs,
+}
+
+/// The learned rungs that decide.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct LearnedRungs {
+    /// Scores the best again; `None`: the first rung decides.
+    model: Option<Arc<OfferModel>>,
+    /// The table whose central policy has a say.
+    central: Option<Arc<InteractionTable>>,
+    /// How decisions name them.
+    name: Option<Name>,
+    /// The first rung that would decide, were it well.
+    fallback: Option<Fallback>,
+}
+
+impl LearnedRungs {
+    /// Lays out what a table holds for a playbook.
+    #[must_use]
+    pub fn new(playbook: &Playbook, table: &Arc<InteractionTable>, scorer: Scorer) -> LearnedRungs {
+        let is_learned = scorer != Scorer::Bayes;
+        let steers = playbook.learning.model() == ModelChoice::Central
+            && table.upper.central.as_ref().is_some_and(|policy| policy.leads);
+        LearnedRungs {
+            model: is_learned.then(|| Arc::new(OfferModel::new(playbook, Arc::clone(table), scorer))),
+            central: steers.then(|| Arc::clone(table)),
+            name: (is_learned || steers).then(|| scorer.name(table.id())),
+            fallback: None,
+        }
+    }
+
+    /// The same, in place of a rung that is not well.
+    #[must_use]
+    pub fn instead_of(self, fallback: Option<Fallback>) -> LearnedRungs {
+        LearnedRungs { fallback, ..self }
+    }
+}
+
+impl PriorTable {
+    /// The playbook's priors as they are written.
+    #[must_use]
+    pub fn written(playbook: &Playbook) -> PriorTable {
+        let offers = &playbook.offers;
+        let channels: BTreeSet<&Name> =
+            offers.iter().flat_map(|offer| &offer.prior).map(|(channel, _)| channel).collect();
+        let column = |channel: &Name| offers.iter().map(|offer| logit(offer.prior_in(channel))).collect();
+        PriorTable {
+            evidence: None,
+            columns: channels.into_iter().map(|channel| (Name::clone(channel), column(channel))).collect(),
+            other: offers.iter().map(|offer| logit(offer.prior_default)).collect(),
+            learned: LearnedRungs::default(),
+        }
+    }
+
+    /// The playbook's priors, moved by evidence if the playbook learns. Evidence of offers it does not have is left out.
+    #[must_use]
+    pub fn learned(playbook: &Playbook, table: &EvidenceTable) -> PriorTable {
+        let mut priors = PriorTable::written(playbook);
+        let Some(strength) = playbook.learning.strength().filter(|_| !table.counts().is_empty()) else {
+            return priors;
+        };
+        for (offer, channel, seen) in table.counts().pairs() {
+            let Some(ix) = playbook.offer_ix(offer) else { continue };
+            let column = priors.columns.entry(Name::clone(channel)).or_insert_with(|| priors.other.clone());
+            column[ix] = learned_logit(playbook.offers[ix].prior_in(channel), strength, seen);
+        }
+        priors.evidence = Some(Name::clone(table.id()));
+        priors
+    }
+
+    /// The same with learned rungs.
+    #[must_use]
+    pub fn with_learned(self, learned: LearnedRungs) -> PriorTable {
+        PriorTable { learned, ..self }
+    }
+
+    /// The learned rungs.
+    #[must_use]
+    pub fn learned_rungs(&self) -> &LearnedRungs {
+        &self.learned
+    }
+
+    /// The model that scores the best again; `None`: the first rung decides.
+    #[must_use]
+    #[inline]
+    pub fn model(&self) -> Option<&Arc<OfferModel>> {
+        self.learned.model.as_ref()
+    }
+
+    /// Whether a rung decides: one of them scores, and the central policy may stand above it.
+    #[must_use]
+    pub fn decides_by(&self, rung: ModelChoice) -> bool {
+        match rung {
+            ModelChoice::Central => self.central().is_some(),
+            _ => rung == self.model().map_or(ModelChoice::Bayes, |model| model.scorer().rung()),
+        }
+    }
+
+    /// The central policy, if it has a say.
+    #[must_use]
+    #[inline]
+    pub fn central(&self) -> Option<&CentralPolicy> {
+        self.learned.central.as_ref()?.upper.central.as_ref()
+    }
+
+    /// How decisions name the learned rungs; `None`: the first rung alone decides.
+    #[must_use]
+    #[inline]
+    pub fn learned_name(&self) -> Option<&Name> {
+        self.learned.name.as_ref()
+    }
+
+    /// The first rung that would decide, were it well.
+    #[must_use]
+    pub fn fallback(&self) -> Option<Fallback> {
+        self.learned.fallback
+    }
+
+    /// The evidence that moved them; `None`: they are as written.
+    #[must_use]
+    #[inline]
+    pub fn evidence(&self) -> Option<&Name> {
+        self.evidence.as_ref()
+    }
+
+    /// One channel's priors, by the offer's place in the playbook.
+    #[must_use]
+    #[inline]
+    pub fn column(&self, channel: &str) -> &[f64] {
+        self.columns.get(channel).unwrap_or(&self.other)
+    }
+
+    /// The prior's log-odds of the offer at `offer_ix` of the playbook.
+    #[must_use]
+    #[inline]
+    pub fn prior_logit(&self, offer_ix: usize, channel: &str) -> f64 {
+        self.column(channel)[offer_ix]
+    }
+}

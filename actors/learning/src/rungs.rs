@@ -1,0 +1,159 @@
+//! Which rung of learning decides, and why not a higher one.
+//!
+//! `bayes` is always there. Above it stand `interactions` and `touchpoint`, and `trees` beside them for the day on which they fail. Decisions
+//! name what they were taken by, so that they replay.
+
+use crate::InteractionTable;
+use playbook::ModelChoice;
+use playbook::base::value::Name;
+
+/// What gives the probabilities that are told.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Scorer {
+    /// Priors and affinities.
+    #[default]
+    Bayes,
+    /// Which customers like which offers.
+    Interactions,
+    /// The same, with weights and draws of each channel's own.
+    Touchpoint,
+    /// Boosted trees.
+    Trees,
+}
+
+/// What is wrong with a rung.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RungFault {
+    /// There is no such model.
+    Missing,
+    /// It can't be read.
+    Broken,
+    /// It takes too long.
+    Slow,
+    /// It foretells later outcomes worse than the rung below, or one offer for everybody would bring more.
+    Drifting,
+}
+
+impl RungFault {
+    /// All of them.
+    pub const ALL: [RungFault; 4] =
+        [RungFault::Missing, RungFault::Broken, RungFault::Slow, RungFault::Drifting];
+
+    /// The word used in answers and metrics.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            RungFault::Missing => "missing",
+            RungFault::Broken => "broken",
+            RungFault::Slow => "slow",
+            RungFault::Drifting => "drifting",
+        }
+    }
+}
+
+/// A rung that would decide, were it well.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Fallback {
+    /// Which.
+    pub rung: ModelChoice,
+    /// What is wrong with it.
+    pub fault: RungFault,
+}
+
+impl Fallback {
+    /// As decisions remember it.
+    #[must_use]
+    pub fn text(self) -> Name {
+        format!("{} is {}", self.rung.word(), self.fault.word()).into()
+    }
+}
+
+impl Scorer {
+    const ALL: [Scorer; 4] = [Scorer::Bayes, Scorer::Interactions, Scorer::Touchpoint, Scorer::Trees];
+
+    /// The rung that it is.
+    #[must_use]
+    pub fn rung(self) -> ModelChoice {
+        match self {
+            Scorer::Bayes => ModelChoice::Bayes,
+            Scorer::Interactions => ModelChoice::Interactions,
+            Scorer::Touchpoint => ModelChoice::Touchpoint,
+            Scorer::Trees => ModelChoice::Trees,
+        }
+    }
+
+    /// What decides by a choice and a table: the highest rung that is well; and the first that is not. `fault` is that of the table as a
+    /// whole.
+    #[must_use]
+    pub fn choose(
+        choice: ModelChoice,
+        table: Option<&InteractionTable>,
+        fault: Option<RungFault>,
+    ) -> (Scorer, Option<Fallback>) {
+        let wanted = if choice == ModelChoice::Auto { ModelChoice::Interactions } else { choice };
+        let first = |fault| (Scorer::Bayes, Some(Fallback { rung: wanted, fault }));
+        let table = match (choice, table, fault) {
+            (ModelChoice::Bayes, ..) => return (Scorer::Bayes, None),
+            (.., Some(fault)) => return first(fault),
+            // Nothing is learned yet: that is how it begins.
+            (ModelChoice::Auto, None, None) => return (Scorer::Bayes, None),
+            (.., None, None) => return first(RungFault::Missing),
+            (_, Some(table), None) => table,
+        };
+        let upper = &table.upper;
+        let (has_trees, has_touchpoints) = (upper.forest.is_some(), !upper.touchpoints.is_empty());
+        let or_below = |is_there: bool, scorer: Scorer| match is_there {
+            true => (scorer, None),
+            false => (Scorer::Interactions, Some(Fallback { rung: choice, fault: RungFault::Missing })),
+        };
+        match choice {
+            ModelChoice::Central => {
+                let (scorer, below) = Scorer::choose(ModelChoice::Auto, Some(table), None);
+                let fault = upper.central.as_ref().map_or(Some(RungFault::Missing), |policy| {
+                    (!policy.leads).then_some(RungFault::Drifting)
+                });
+                (scorer, below.or(fault.map(|fault| Fallback { rung: choice, fault })))
+            }
+            ModelChoice::Touchpoint => or_below(has_touchpoints, Scorer::Touchpoint),
+            ModelChoice::Trees => or_below(has_trees, Scorer::Trees),
+            ModelChoice::Interactions | ModelChoice::Bayes => (Scorer::Interactions, None),
+            ModelChoice::Auto if !table.body.standing.leads => {
+                let scorer = if upper.standings.trees && has_trees { Scorer::Trees } else { Scorer::Bayes };
+                (scorer, Some(Fallback { rung: ModelChoice::Interactions, fault: RungFault::Drifting }))
+            }
+            ModelChoice::Auto if upper.standings.touchpoint && has_touchpoints => (Scorer::Touchpoint, None),
+            ModelChoice::Auto => (Scorer::Interactions, None),
+        }
+    }
+
+    /// How decisions name a table and the rung of it that they were scored by. The table's id alone stands for `interactions`.
+    #[must_use]
+    pub fn name(self, table: &str) -> Name {
+        match self {
+            Scorer::Interactions => table.into(),
+            _ => format!("{table}/{}", self.rung().word()).into(),
+        }
+    }
+
+    /// Reads such a name: the table's id, and which rung of it.
+    #[must_use]
+    #[inline]
+    pub fn read(name: &str) -> (&str, Scorer) {
+        let (id, word) = name.split_once('/').unwrap_or((name, ""));
+        let scorer = Scorer::ALL.into_iter().find(|one| one.rung().word() == word);
+        (id, scorer.unwrap_or(Scorer::Interactions))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_decides_is_read_from_its_name() {
+        for scorer in Scorer::ALL {
+            assert_eq!(Scorer::read(&scorer.name("ab")), ("ab", scorer));
+        }
+        assert_eq!(&*Scorer::Interactions.name("ab"), "ab");
+    }
+}

@@ -1,0 +1,208 @@
+//! What a model looks at in a customer: yes-or-no questions, made from the tags as they are declared and as customers have them.
+//!
+//! A choice gives a question for each common value, a number one for each step of its spread. Nothing is made by hand, and the
+//! same customers give the same questions.
+
+use playbook::affinity::number;
+use playbook::base::value::Name;
+use playbook::{TagNumber, TagValue};
+use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
+use std::collections::BTreeMap;
+
+/// Questions that a model of offers asks at most.
+pub const TRAITS_MAX: usize = 256;
+/// Customers looked at for questions.
+const LOOKED_AT: usize = 4_096;
+/// Fewer customers on one side of a question teach nothing.
+const SIDE_MIN: usize = 3;
+/// Or than this part of all.
+const SIDE_PART: usize = 500;
+/// Steps in the spread of a number.
+const STEPS: usize = 8;
+
+/// A question about a customer.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Trait {
+    /// Whether the question came from this channel.
+    Channel(Name),
+    /// Whether a tag passes a test.
+    Tag(TagNumber, TagTest),
+}
+
+/// What a tag's value is tested for.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum TagTest {
+    /// It has one.
+    Known,
+    /// It is this.
+    Is(TagValue),
+    /// It is at least this.
+    AtLeast(f64),
+}
+
+/// Numbers of the questions that a customer answers with yes.
+pub type HeldTraits = SmallVec<[u16; 64]>;
+
+impl TagTest {
+    fn holds(&self, value: &TagValue) -> bool {
+        match self {
+            TagTest::Known => true,
+            TagTest::Is(wanted) => value == wanted,
+            TagTest::AtLeast(least) => number(value).is_some_and(|number| number >= *least),
+        }
+    }
+}
+
+/// Which of these a customer answers with yes. Tags that follow each other are looked up once.
+pub fn held<'a>(
+    traits: &[Trait],
+    channel: &str,
+    mut tag: impl FnMut(TagNumber) -> Option<&'a TagValue>,
+) -> HeldTraits {
+    let mut held = HeldTraits::new();
+    let mut last: Option<(TagNumber, Option<&TagValue>)> = None;
+    for (ix, one) in traits.iter().enumerate() {
+        let holds = match one {
+            Trait::Channel(name) => **name == *channel,
+            Trait::Tag(asked, test) => {
+                let value = match last {
+                    Some((known, value)) if known == *asked => value,
+                    _ => tag(*asked),
+                };
+                last = Some((*asked, value));
+                value.is_some_and(|value| test.holds(value))
+            }
+        };
+        if holds {
+            held.push(ix as u16);
+        }
+    }
+    held
+}
+
+/// The same of tags that are sorted by number.
+#[must_use]
+pub fn held_of(traits: &[Trait], channel: &str, tags: &[(TagNumber, TagValue)]) -> HeldTraits {
+    held(traits, channel, |tag| Some(&tags[tags.binary_search_by_key(&tag, |one| one.0).ok()?].1))
+}
+
+/// What was known of a customer: the channel, where it matters, and tags.
+pub type Known<'a> = (Option<&'a Name>, &'a [(TagNumber, TagValue)]);
+
+/// The questions that part these customers: at most so many, those that part them most evenly.
+#[must_use]
+pub fn traits_of(customers: &[Known<'_>], traits_max: usize) -> Vec<Trait> {
+    let every = customers.len().div_ceil(LOOKED_AT).max(1);
+    let mut channels: BTreeMap<&Name, usize> = BTreeMap::new();
+    let mut values: BTreeMap<u32, Vec<&TagValue>> = BTreeMap::new();
+    let mut all = 0;
+    for (channel, tags) in customers.iter().step_by(every) {
+        all += 1;
+        channel.iter().for_each(|channel| *channels.entry(channel).or_default() += 1);
+        for (tag, value) in *tags {
+            values.entry(tag.0).or_default().push(value);
+        }
+    }
+    let channels = channels.into_iter().map(|(name, count)| (count, Trait::Channel(Name::clone(name))));
+    let mut found: Vec<(usize, Trait)> = channels.collect();
+    for (tag, values) in values {
+        let mut add = |count, test| found.push((count, Trait::Tag(TagNumber(tag), test)));
+        add(values.len(), TagTest::Known);
+        let numbers: Vec<f64> = values.iter().filter_map(|value| number(value)).collect();
+        if numbers.is_empty() {
+            common_values(&values).into_iter().for_each(|(count, value)| add(count, TagTest::Is(value)));
+        } else {
+            steps(numbers).into_iter().for_each(|(count, step)| add(count, TagTest::AtLeast(step)));
+        }
+    }
+    let side = |count: usize| count.min(all - count);
+    found.retain(|(count, _)| side(*count) >= SIDE_MIN.max(all / SIDE_PART));
+    let mut kept: Vec<usize> = (0..found.len()).collect();
+    kept.sort_by_key(|ix| std::cmp::Reverse(side(found[*ix].0)));
+    kept.truncate(traits_max);
+    kept.sort_unstable();
+    kept.into_iter().map(|ix| found[ix].1.clone()).collect()
+}
+
+/// Values that are no numbers, and how many customers have each.
+fn common_values(values: &[&TagValue]) -> Vec<(usize, TagValue)> {
+    let mut counts: BTreeMap<(u64, &str), (usize, &TagValue)> = BTreeMap::new();
+    for value in values {
+        let key = match value {
+            TagValue::Bool(yes) => (u64::from(*yes), ""),
+            TagValue::Enum(number) => (u64::from(*number), ""),
+            TagValue::Text(text) => (0, &**text),
+            TagValue::Int(_) | TagValue::Number(_) | TagValue::Time(_) => continue,
+        };
+        counts.entry(key).or_insert((0, *value)).0 += 1;
+    }
+    counts.into_values().map(|(count, value)| (count, value.clone())).collect()
+}
+
+/// Steps between numbers, and how many customers have reached each: between all of a few, else so that about as many
+/// customers lie between any two.
+fn steps(mut numbers: Vec<f64>) -> Vec<(usize, f64)> {
+    numbers.sort_unstable_by(f64::total_cmp);
+    let mut distinct = numbers.clone();
+    distinct.dedup();
+    let mut steps = distinct;
+    if steps.len() > STEPS {
+        steps = (0..STEPS).map(|step| numbers[numbers.len() * step / STEPS]).collect();
+        steps.dedup();
+    }
+    let reached = |step: f64| numbers.len() - numbers.partition_point(|number| *number < step);
+    steps.into_iter().skip(1).map(|step| (reached(step), step)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn tags(tags: &[(u32, TagValue)]) -> Vec<(TagNumber, TagValue)> {
+        tags.iter().map(|(tag, value)| (TagNumber(*tag), value.clone())).collect()
+    }
+
+    #[test]
+    fn questions_are_made_of_what_customers_have() {
+        let of = |n: u32| {
+            let mut known = vec![
+                (1, TagValue::Enum((n % 2) as u16)),
+                (2, TagValue::Number(f64::from(n))),
+                (3, TagValue::Int(i64::from(n % 3))),
+                (4, TagValue::Bool(true)),
+            ];
+            if n < 20 {
+                known.push((5, TagValue::Text("red".into())));
+            }
+            tags(&known)
+        };
+        let (app, customers) = (Name::from("app"), (0..80).map(of).collect::<Vec<_>>());
+        let known: Vec<Known<'_>> = customers.iter().map(|tags| (Some(&app), &tags[..])).collect();
+        let traits = traits_of(&known, TRAITS_MAX);
+        let of_tag = |tag: u32| -> Vec<&TagTest> {
+            let test = |one| match one {
+                &Trait::Tag(TagNumber(number), ref test) if number == tag => Some(test),
+                _ => None,
+            };
+            traits.iter().filter_map(test).collect()
+        };
+        assert_eq!(of_tag(1), [&TagTest::Is(TagValue::Enum(0)), &TagTest::Is(TagValue::Enum(1))]);
+        let steps = [10.0, 20.0, 30.0, 40.0, 50.0, 60.0, 70.0].map(TagTest::AtLeast);
+        assert_eq!(of_tag(2), steps.iter().collect::<Vec<_>>());
+        assert_eq!(of_tag(3), [&TagTest::AtLeast(1.0), &TagTest::AtLeast(2.0)]);
+        assert!(of_tag(4).is_empty(), "everybody has it");
+        assert_eq!(of_tag(5), [&TagTest::Known, &TagTest::Is(TagValue::Text("red".into()))]);
+        let value = TagValue::Number(35.0);
+        let held = held(&traits, "app", |tag| (tag == TagNumber(2)).then_some(&value));
+        assert_eq!(held.len(), 3, "10, 20 and 30 are reached");
+    }
+
+    #[test]
+    fn of_too_many_equally_good_questions_the_first_are_asked() {
+        let tags = |n: i64| (0..5).map(|tag| (TagNumber(tag), TagValue::Int(n % 2))).collect::<Vec<_>>();
+        let customers: Vec<_> = (0..10).map(tags).collect();
+        let known: Vec<Known<'_>> = customers.iter().map(|tags| (None, &tags[..])).collect();
+        assert_eq!(traits_of(&known, 2), [0, 1].map(|tag| Trait::Tag(TagNumber(tag), TagTest::AtLeast(1.0))));
+    }
+}

@@ -1,0 +1,62 @@
+//! The rungs above the table of interactions, as they are stored with it.
+
+use crate::calibration::Calibration;
+use crate::central::CentralPolicy;
+use crate::forest::Forest;
+use playbook::base::value::Name;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// What stands above the weights that all channels share.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct UpperRungs {
+    /// By channel: what it adds.
+    pub touchpoints: BTreeMap<Name, Touchpoint>,
+    /// Trees that stand in for the weights.
+    pub forest: Option<Forest>,
+    /// Which of them are well.
+    pub standings: UpperStandings,
+    /// What messages lead to later.
+    pub central: Option<CentralPolicy>,
+    /// Whether what decisions told came true.
+    pub calibration: Calibration,
+    /// The same for each offer that has an imported model.
+    pub calibration_of: BTreeMap<Name, Calibration>,
+    /// Outcomes that each offer of the table was learned from, in their order. Earlier tables have none.
+    #[serde(default)]
+    pub outcomes_of: Vec<u32>,
+}
+
+/// What a channel adds to log-odds, in thousandths.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Touchpoint {
+    /// For every customer.
+    pub start: i32,
+    /// By question.
+    pub weights: Vec<i16>,
+    /// Outcomes there.
+    pub outcomes: u64,
+}
+
+/// Which rungs foretell outcomes no worse than the one below.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct UpperStandings {
+    /// Touchpoints, beside the weights that all share.
+    pub touchpoint: bool,
+    /// Trees, beside priors and affinities.
+    pub trees: bool,
+    /// Later outcomes that touchpoints were judged on, and by how much better they foretold each.
+    pub touchpoint_gain: (f64, f64),
+    /// The same of trees.
+    pub trees_gain: (f64, f64),
+}
+
+impl UpperRungs {
+    /// Whether what came from a store can be used with so many questions.
+    #[must_use]
+    pub fn is_sound(&self, questions: usize) -> bool {
+        self.touchpoints.values().all(|touchpoint| touchpoint.weights.len() == questions)
+            && self.forest.as_ref().is_none_or(Forest::is_sound)
+            && self.central.as_ref().is_none_or(CentralPolicy::is_sound)
+    }
+}

@@ -1,0 +1,79 @@
+//! Who a customer is: an id that the outside gives, and what may be said of it in logs.
+
+use std::borrow::Borrow;
+use std::fmt;
+use std::sync::Arc;
+
+/// A customer's id as the outside names it: 1 to 128 bytes without control characters.
+#[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct CustomerId(Arc<str>);
+
+impl CustomerId {
+    /// `None` when the text is empty, longer than 128 bytes or holds control characters.
+    #[must_use]
+    pub fn new(text: &str) -> Option<Self> {
+        let fits = (1..=128).contains(&text.len()) && !text.chars().any(char::is_control);
+        fits.then(|| CustomerId(text.into()))
+    }
+
+    /// The id as given.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
+    /// The id, shared.
+    #[must_use]
+    #[inline]
+    pub fn to_arc(&self) -> Arc<str> {
+        Arc::clone(&self.0)
+    }
+
+    /// A stable 64-bit hash: places the customer in a shard and in the store.
+    #[must_use]
+    #[inline]
+    pub fn hash64(&self) -> u64 {
+        CustomerId::hash_of(&self.0)
+    }
+
+    /// The hash of an id that is at hand as text.
+    #[must_use]
+    pub fn hash_of(id: &str) -> u64 {
+        xxhash_rust::xxh3::xxh3_64(id.as_bytes())
+    }
+
+    /// What logs may say of a customer: eight hexadecimal digits that tell customers apart without naming them.
+    #[must_use]
+    pub fn pseudonym(&self) -> String {
+        format!("{:08x}", self.hash64() >> 32)
+    }
+}
+
+/// So that tables of customers can be asked with text.
+impl Borrow<str> for CustomerId {
+    fn borrow(&self) -> &str {
+        &self.0
+    }
+}
+
+/// The id as text.
+impl serde::Serialize for CustomerId {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&self.0)
+    }
+}
+
+/// Refuses what [`CustomerId::new`] refuses.
+impl<'de> serde::Deserialize<'de> for CustomerId {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let text = String::deserialize(deserializer)?;
+        CustomerId::new(&text).ok_or_else(|| serde::de::Error::custom("not an id of a customer"))
+    }
+}
+
+/// Never the id itself: it may be a telephone number.
+impl fmt::Debug for CustomerId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "customer {}", self.pseudonym())
+    }
+}

@@ -1,0 +1,75 @@
+//! Days of a calendar: what reports count by. Written as `2026-01-31`, so that their order is that of their texts.
+
+use crate::base::timestamp::Timestamp;
+use jiff::ToSpan;
+use jiff::civil::Date;
+pub use jiff::tz::TimeZone;
+use std::fmt;
+
+/// A day.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Day(Date);
+
+impl Day {
+    /// The day of a moment, on clocks of this zone.
+    #[must_use]
+    #[inline]
+    pub fn of(at: Timestamp, zone: &TimeZone) -> Self {
+        Day(at.to_jiff().to_zoned(zone.clone()).date())
+    }
+
+    /// Reads `2026-01-31`, or the date of a time: `2026-01-31T09:00:00Z`.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        let date = text.get(..10).filter(|_| text.len() == 10 || text.as_bytes()[10] == b'T')?;
+        date.parse().ok().map(Day)
+    }
+
+    /// So many days later, or earlier.
+    #[must_use]
+    #[inline]
+    pub fn plus(self, days: i32) -> Self {
+        Day(self.0.saturating_add(days.days()))
+    }
+
+    /// How many days later than another this is.
+    #[must_use]
+    #[inline]
+    pub fn since(self, earlier: Day) -> i32 {
+        (self.0 - earlier.0).get_days()
+    }
+
+    /// As a number: 20260131.
+    #[must_use]
+    #[inline]
+    pub fn number(self) -> i32 {
+        i32::from(self.0.year()) * 10_000 + i32::from(self.0.month()) * 100 + i32::from(self.0.day())
+    }
+}
+
+impl fmt::Display for Day {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(&self.0, f)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_day_is_read_strictly_and_counts_by_the_calendar() {
+        let day = |text: &str| Day::parse(text).map(|day| day.to_string());
+        assert_eq!(day("2026-01-31").as_deref(), Some("2026-01-31"));
+        assert_eq!(day("2026-01-31T10:00:00Z").as_deref(), Some("2026-01-31"));
+        for wrong in ["", "2026-02-30", "31.01.2026", "2026-1-31", "2026-01-31x", "2026-01-3é"] {
+            assert_eq!(day(wrong), None, "{wrong}");
+        }
+        let last = Day::parse("2024-02-28").expect("a day");
+        assert_eq!((last.plus(2).to_string(), last.plus(2).since(last)), ("2024-03-01".into(), 2));
+        assert_eq!(last.number(), 20_240_228);
+        let late = Timestamp::parse("2026-01-31T23:30:00Z").expect("a time");
+        let berlin = TimeZone::get("Europe/Berlin").expect("a zone");
+        assert_eq!(Day::of(late, &berlin).to_string(), "2026-02-01");
+    }
+}

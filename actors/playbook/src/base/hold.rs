@@ -1,0 +1,376 @@
+//! Sending that somebody has stopped: everything, a channel, a campaign, an offer or a journey, until it is released. An experiment is
+//! stopped in the same way: from then on everybody is decided for as without it.
+//!
+//! A hold concerns what we begin, never the answer to a customer who came to us, and no instruction for billing. Leaves out who
+//! agrees on holds (the node) and what becomes of a message that meets one (`engine::command::send_and_retry`).
+
+use crate::base::held_customers::HeldCustomers;
+use crate::base::timestamp::{MINUTE_MS, Timestamp};
+use crate::base::unreadable::Unreadable;
+use crate::base::value::Name;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Holds at once at most: whoever needs more has to stop everything.
+pub const HOLDS_MAX: usize = 256;
+/// A message that is held looks this long later at most whether it is released, but for a quarter more that spreads them.
+const LOOKS_AFTER_MS_MAX: i64 = 5 * MINUTE_MS;
+/// And not sooner than this.
+const LOOKS_AFTER_MS_MIN: i64 = 1_000;
+
+/// What a hold stops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum HoldScope {
+    /// Every message.
+    All,
+    /// What goes by a channel.
+    Channel,
+    /// Offers of a campaign.
+    Campaign,
+    /// An offer.
+    Offer,
+    /// Messages and offers of a journey.
+    Journey,
+}
+
+impl HoldScope {
+    /// The word of the API.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            HoldScope::All => "all",
+            HoldScope::Channel => "channel",
+            HoldScope::Campaign => "campaign",
+            HoldScope::Offer => "offer",
+            HoldScope::Journey => "journey",
+        }
+    }
+}
+
+/// One word that stops sending.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Hold {
+    /// What kind of thing is stopped.
+    pub scope: HoldScope,
+    /// Which one; empty for [`HoldScope::All`], unless it is `of_marketing`.
+    pub subject: Name,
+    /// Why.
+    pub reason: Name,
+    /// Who says so.
+    pub by: Name,
+    /// Since when.
+    pub at: Timestamp,
+    /// Of everything, only what needs a consent is stopped; the subject says for which import. Nodes of older versions don't
+    /// know this field, and stop all of it.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub of_marketing: bool,
+    /// No sending is stopped, but the experiment that the subject names. Nodes of older versions take it for a journey of this name.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub of_experiment: bool,
+}
+
+fn is_false(flag: &bool) -> bool {
+    !flag
+}
+
+impl Hold {
+    /// Its name: the same thing is held once.
+    #[must_use]
+    pub fn id(&self) -> String {
+        match self.scope {
+            HoldScope::All if !self.of_marketing => self.word().to_owned(),
+            _ => format!("{}:{}", self.word(), self.subject),
+        }
+    }
+
+    /// The word of the API for what it stops.
+    #[must_use]
+    #[inline]
+    pub fn word(&self) -> &'static str {
+        match (self.of_marketing, self.of_experiment) {
+            (true, _) => "marketing",
+            (_, true) => "experiment",
+            _ => self.scope.word(),
+        }
+    }
+
+    /// For people: what was stopped, by whom and why.
+    #[must_use]
+    pub fn told(&self) -> String {
+        format!("{} is held by {}: {}", self.id(), self.by, self.reason)
+    }
+
+    /// When a message that it stops looks again: after a quarter of the time that the hold has lasted. So what is released goes on
+    /// soon, and a long hold costs little. `key` spreads them.
+    #[must_use]
+    pub fn looks_again_at(&self, key: &str, now: Timestamp) -> Timestamp {
+        let after_ms = (now.since_ms(self.at) / 4).clamp(LOOKS_AFTER_MS_MIN, LOOKS_AFTER_MS_MAX);
+        let draw = xxhash_rust::xxh3::xxh3_64_with_seed(key.as_bytes(), now.ms() as u64);
+        now.plus_ms(after_ms + (draw % (after_ms as u64 / 4 + 1)) as i64)
+    }
+
+    #[inline]
+    fn stops(&self, message: &HoldMarks) -> bool {
+        match self.scope {
+            _ if self.of_experiment => false,
+            HoldScope::All => !self.of_marketing || message.needs_consent,
+            HoldScope::Channel => message.channel == self.subject,
+            HoldScope::Campaign => message.campaign.as_ref() == Some(&self.subject),
+            HoldScope::Offer => message.offer.as_ref() == Some(&self.subject),
+            HoldScope::Journey => message.journeys.contains(&self.subject),
+        }
+    }
+}
+
+/// What holds ask of a message.
+#[derive(Clone, Debug, PartialEq)]
+pub struct HoldMarks {
+    /// By which channel it goes.
+    pub channel: Name,
+    /// About which offer; `None`: about none.
+    pub offer: Option<Name>,
+    /// The offer's campaign.
+    pub campaign: Option<Name>,
+    /// Which journeys send it.
+    pub journeys: Vec<Name>,
+    /// Its purpose needs a consent.
+    pub needs_consent: bool,
+    /// By which an import of consents knows its customer ([`HeldCustomers`]); none: it may be anybody.
+    pub customer: Vec<u64>,
+}
+
+impl HoldMarks {
+    /// Of everything that goes by a channel.
+    #[must_use]
+    pub fn of_channel(channel: &Name) -> Self {
+        HoldMarks {
+            channel: Name::clone(channel),
+            offer: None,
+            campaign: None,
+            journeys: Vec::new(),
+            needs_consent: false,
+            customer: Vec::new(),
+        }
+    }
+}
+
+/// All holds in force.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Holds {
+    all: Vec<Hold>,
+    /// Whom alone a hold concerns, by its name, as far as this node was told. Never kept: without it a hold concerns everybody.
+    #[serde(skip)]
+    only: BTreeMap<String, Arc<HeldCustomers>>,
+}
+
+impl Holds {
+    /// These holds.
+    #[must_use]
+    #[inline]
+    pub fn of(holds: Vec<Hold>) -> Self {
+        Holds { all: holds, only: BTreeMap::new() }
+    }
+
+    /// The same, each concerning these customers alone.
+    #[must_use]
+    pub fn only_for(self, only: BTreeMap<String, Arc<HeldCustomers>>) -> Self {
+        Holds { only, ..self }
+    }
+
+    /// Those that concern a customer.
+    #[must_use]
+    pub fn of_customer(&self, keys: &[u64]) -> Holds {
+        Holds::of(self.all.iter().filter(|hold| self.concerns(hold, keys)).cloned().collect())
+    }
+
+    /// Whether some concern only some customers.
+    #[must_use]
+    #[inline]
+    pub fn tell_customers_apart(&self) -> bool {
+        !self.only.is_empty()
+    }
+
+    #[inline]
+    fn concerns(&self, hold: &Hold, keys: &[u64]) -> bool {
+        self.only.is_empty()
+            || keys.is_empty()
+            || self.only.get(&hold.id()).is_none_or(|customers| customers.has_any(keys))
+    }
+
+    /// The holds, oldest first.
+    pub fn iter(&self) -> impl Iterator<Item = &Hold> {
+        self.all.iter()
+    }
+
+    /// Whether nothing is held.
+    #[must_use]
+    #[inline]
+    pub fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    /// Whether no other fits in.
+    #[must_use]
+    pub fn is_full(&self) -> bool {
+        self.all.len() >= HOLDS_MAX
+    }
+
+    /// A hold by its name.
+    #[must_use]
+    #[inline]
+    pub fn get(&self, id: &str) -> Option<&Hold> {
+        self.all.iter().find(|hold| hold.id() == id)
+    }
+
+    /// Adds a hold on something that is not held.
+    pub fn add(&mut self, hold: Hold) {
+        debug_assert!(self.get(&hold.id()).is_none(), "the same thing is held once");
+        self.all.push(hold);
+    }
+
+    /// Ends a hold.
+    pub fn release(&mut self, id: &str) -> Option<Hold> {
+        let place = self.all.iter().position(|hold| hold.id() == id)?;
+        Some(self.all.remove(place))
+    }
+
+    /// Those that keep an offer from being chosen although the customer's outbox would send it: while consents are imported, it is
+    /// chosen and waits there.
+    #[must_use]
+    pub fn against_choosing(&self) -> Holds {
+        Holds::of(self.all.iter().filter(|hold| !hold.of_marketing).cloned().collect())
+    }
+
+    /// The experiments that are stopped.
+    pub fn experiments(&self) -> impl Iterator<Item = &Name> {
+        self.all.iter().filter(|hold| hold.of_experiment).map(|hold| &hold.subject)
+    }
+
+    /// The first hold that stops a message.
+    #[must_use]
+    #[inline]
+    pub fn against(&self, message: &HoldMarks) -> Option<&Hold> {
+        self.all.iter().find(|hold| hold.stops(message) && self.concerns(hold, &message.customer))
+    }
+
+    /// As they are stored: with names, so that fields can be added.
+    #[must_use]
+    pub fn encode(&self) -> Vec<u8> {
+        rmp_serde::to_vec_named(self).expect("holds are plain data")
+    }
+
+    /// Reads what [`Holds::encode`] made.
+    ///
+    /// # Errors
+    /// [`Unreadable`] when it is damaged or of a newer version.
+    pub fn decode(bytes: &[u8]) -> Result<Self, Unreadable> {
+        rmp_serde::from_slice(bytes).map_err(|error| Unreadable::new("holds", error))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::timestamp::{DAY_MS, HOUR_MS};
+
+    fn hold(scope: HoldScope, subject: &str) -> Hold {
+        let at = Timestamp::from_ms(0);
+        let (reason, by) = ("wrong price".into(), "ops".into());
+        Hold { scope, subject: subject.into(), reason, by, at, of_marketing: false, of_experiment: false }
+    }
+
+    #[test]
+    fn a_hold_stops_what_it_names_and_nothing_else() {
+        let message = HoldMarks {
+            channel: "sms".into(),
+            offer: Some("data-xl".into()),
+            campaign: Some("xmas".into()),
+            journeys: vec!["welcome".into()],
+            needs_consent: true,
+            customer: Vec::new(),
+        };
+        let check = |scope, subject: &str, expected: bool| {
+            let holds = Holds::of(vec![hold(scope, subject)]);
+            assert_eq!(holds.against(&message).is_some(), expected, "{scope:?} {subject}");
+        };
+        check(HoldScope::All, "", true);
+        for (scope, subject) in [
+            (HoldScope::Channel, "sms"),
+            (HoldScope::Offer, "data-xl"),
+            (HoldScope::Campaign, "xmas"),
+            (HoldScope::Journey, "welcome"),
+        ] {
+            check(scope, subject, true);
+            check(scope, "other", false);
+        }
+        check(HoldScope::Journey, "xmas", false);
+    }
+
+    #[test]
+    fn an_import_of_consents_stops_what_needs_one() {
+        let import = Hold { of_marketing: true, ..hold(HoldScope::All, "import-1") };
+        assert_eq!(import.id(), "marketing:import-1");
+        let holds = Holds::decode(&Holds::of(vec![import]).encode()).expect("whole");
+        let marks = |needs_consent| HoldMarks { needs_consent, ..HoldMarks::of_channel(&"sms".into()) };
+        assert!(holds.against(&marks(true)).is_some() && holds.against(&marks(false)).is_none());
+        assert!(holds.against_choosing().is_empty());
+    }
+
+    #[test]
+    fn a_stopped_experiment_holds_no_message() {
+        let stopped = Hold { of_experiment: true, ..hold(HoldScope::Journey, "welcome") };
+        let holds = Holds::decode(&Holds::of(vec![stopped]).encode()).expect("whole");
+        let message = HoldMarks { journeys: vec!["welcome".into()], ..HoldMarks::of_channel(&"sms".into()) };
+        assert!(holds.against(&message).is_none() && holds.get("experiment:welcome").is_some());
+        assert_eq!(holds.experiments().map(|id| &**id).collect::<Vec<_>>(), ["welcome"]);
+    }
+
+    #[test]
+    fn a_hold_of_some_customers_stops_nothing_for_others() {
+        let import = Hold { of_marketing: true, ..hold(HoldScope::All, "import-1") };
+        let customers = Arc::new([7, 3, 5].into_iter().collect::<HeldCustomers>());
+        let holds = Holds::of(vec![import, hold(HoldScope::Channel, "sms")]);
+        let holds = holds.only_for([("marketing:import-1".to_owned(), customers)].into());
+        let check = |customer: &[u64], channel: &str, expected: bool| {
+            let marks = HoldMarks {
+                needs_consent: true,
+                customer: customer.to_vec(),
+                ..HoldMarks::of_channel(&channel.into())
+            };
+            assert_eq!(holds.against(&marks).is_some(), expected, "{customer:?} by {channel}");
+            assert_eq!(holds.of_customer(customer).against(&marks).is_some(), expected, "{customer:?}");
+        };
+        check(&[1, 5], "push", true);
+        check(&[1, 2], "push", false);
+        check(&[1, 2], "sms", true);
+        check(&[], "push", true);
+        let stored = Holds::decode(&holds.encode()).expect("whole");
+        assert!(!stored.tell_customers_apart(), "after a restart it concerns everybody");
+    }
+
+    #[test]
+    fn what_is_held_looks_again_soon_after_a_short_hold_and_seldom_in_a_long_one() {
+        let check = |held_ms: i64, least_ms: i64| {
+            let now = Timestamp::from_ms(held_ms);
+            let after_ms = hold(HoldScope::All, "").looks_again_at("m-1", now).since_ms(now);
+            assert!((least_ms..=least_ms * 5 / 4).contains(&after_ms), "{held_ms}: {after_ms}");
+        };
+        check(-HOUR_MS, 1_000);
+        check(0, 1_000);
+        check(60_000, 15_000);
+        check(30 * DAY_MS, 300_000);
+    }
+
+    #[test]
+    fn holds_are_read_back_as_they_were_stored() {
+        let mut holds = Holds::of(vec![hold(HoldScope::Channel, "sms")]);
+        holds.add(hold(HoldScope::All, ""));
+        assert_eq!(Holds::decode(&holds.encode()).expect("whole"), holds);
+        assert!(Holds::decode(b"rubbish").is_err());
+        let released = holds.release("channel:sms").expect("it was held");
+        assert_eq!((&*released.subject, holds.iter().count()), ("sms", 1));
+        assert!(holds.release("channel:sms").is_none() && holds.get("all").is_some());
+    }
+}

@@ -1,0 +1,144 @@
+//! A question for the next best action.
+
+use crate::base::limits::{ANSWERED_AFTER_SHOWING_MS, ANSWERED_AFTER_TELLING_MS, ITEMS_MAX};
+use crate::base::value::{Name, Value};
+use crate::base::value_map::ValueMap;
+
+/// A question for the next best action.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct DecisionRequest {
+    /// Where the answer will be shown or sent.
+    pub channel: Name,
+    /// The place within the channel.
+    pub placement: Option<Name>,
+    /// Who began.
+    pub direction: Direction,
+    /// Only offers of this purpose; `None`: any.
+    pub purpose: Option<Name>,
+    /// What is known of the moment: place, session.
+    pub context: Value,
+    /// How many items at most, 1 to 13.
+    pub limit: usize,
+    /// The same id gets the same answer.
+    pub request_id: Option<String>,
+    /// The customer's line or device that the answer is for; `None`: whichever.
+    #[serde(default)]
+    pub line: Option<Name>,
+    /// Who sends what is decided.
+    #[serde(default)]
+    pub delivery: Delivery,
+    /// Only these offers; `None`: all. Always the last field: rows are lists, and without a choice this one is left out, so that
+    /// older programs read them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub about: Option<OfferChoice>,
+}
+
+/// The offers that a question is about, where it is not about all.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub enum OfferChoice {
+    /// These, by their ids.
+    Offers(Vec<Name>),
+    /// Those of a use case.
+    UseCase(Name),
+}
+
+impl DecisionRequest {
+    /// A question that says nothing but where and who began: offers of any purpose, the longest list there is.
+    #[must_use]
+    pub fn plain(channel: impl Into<Name>, direction: Direction) -> Self {
+        DecisionRequest {
+            channel: channel.into(),
+            placement: None,
+            direction,
+            purpose: None,
+            context: Value::Map(ValueMap::default()),
+            limit: ITEMS_MAX,
+            request_id: None,
+            line: None,
+            delivery: Delivery::Caller,
+            about: None,
+        }
+    }
+}
+
+impl OfferChoice {
+    /// Whether an offer of this id, rolled out with this use case, is meant.
+    #[must_use]
+    #[inline]
+    pub fn includes(&self, offer: &Name, use_case: Option<&Name>) -> bool {
+        match self {
+            OfferChoice::Offers(ids) => ids.contains(offer),
+            OfferChoice::UseCase(id) => use_case == Some(id),
+        }
+    }
+}
+
+/// Who sends the top recommendation of an outbound decision.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub enum Delivery {
+    /// Whoever asked.
+    #[default]
+    Caller,
+    /// The customer's outbox, by the channel's adapter; where the playbook says so, at the customer's best hour.
+    Outbox,
+    /// A system that can't ask when it shows: it is asked for ahead, and may be shown or not until the decision expires.
+    Later,
+    /// As the outbox, as soon as it may: it has waited, or its moment does not come again.
+    OutboxNow,
+}
+
+impl Delivery {
+    /// Whether the customer's outbox sends it.
+    #[must_use]
+    pub fn leaves(self) -> bool {
+        matches!(self, Delivery::Outbox | Delivery::OutboxNow)
+    }
+}
+
+/// Who began a conversation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub enum Direction {
+    /// The customer came to us.
+    Inbound,
+    /// We go to the customer: a contact is reserved.
+    Outbound,
+}
+
+impl Direction {
+    /// The word used in requests, rules and answers.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            Direction::Inbound => "inbound",
+            Direction::Outbound => "outbound",
+        }
+    }
+
+    /// How long an offer can be answered when the playbook does not say.
+    #[must_use]
+    pub fn answer_within_ms(self) -> i64 {
+        match self {
+            Direction::Inbound => ANSWERED_AFTER_SHOWING_MS,
+            Direction::Outbound => ANSWERED_AFTER_TELLING_MS,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_question_about_all_offers_is_written_as_before_there_was_a_choice() {
+        let plain = DecisionRequest::plain("sms", Direction::Outbound);
+        let about = Some(OfferChoice::Offers(vec!["a".into()]));
+        let chosen = DecisionRequest { about, ..plain.clone() };
+        let written = |question: &DecisionRequest| rmp_serde::to_vec(question).expect("plain data");
+        // A list's first byte says how long it is.
+        assert_eq!((written(&plain)[0], written(&chosen)[0]), (0x99, 0x9a));
+        for question in [plain, chosen] {
+            let read: DecisionRequest = rmp_serde::from_slice(&written(&question)).expect("readable");
+            assert_eq!(read, question);
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! The values of a map, by name.
+//!
+//! Every event brings a map of a few short names. Such a map is one small piece of memory here, where a tree would be a large one and
+//! one more for each name.
+
+use crate::base::value::Value;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// Text that needs no memory of its own up to 24 bytes: most ids and names.
+pub type ShortText = compact_str::CompactString;
+
+/// Up to so many names are compared one by one: most differ in their length already.
+const SCANNED_MAX: usize = 8;
+
+/// Values in the order of their names, each name once.
+#[derive(Clone, Default, PartialEq)]
+pub struct ValueMap(Vec<(ShortText, Value)>);
+
+impl ValueMap {
+    /// The value of this name.
+    #[must_use]
+    #[inline]
+    pub fn get(&self, name: &str) -> Option<&Value> {
+        let place = match self.0.len() <= SCANNED_MAX {
+            true => self.0.iter().position(|(known, _)| known == name),
+            false => self.0.binary_search_by(|(known, _)| known.as_str().cmp(name)).ok(),
+        };
+        place.map(|ix| &self.0[ix].1)
+    }
+
+    /// Names and values.
+    pub fn iter(&self) -> impl ExactSizeIterator<Item = (&str, &Value)> {
+        self.0.iter().map(|(name, value)| (name.as_str(), value))
+    }
+
+    /// The same, to change values.
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = (&str, &mut Value)> {
+        self.0.iter_mut().map(|(name, value)| (name.as_str(), value))
+    }
+
+    /// The same, to keep them.
+    pub fn into_entries(self) -> impl Iterator<Item = (ShortText, Value)> {
+        self.0.into_iter()
+    }
+
+    /// The values alone.
+    pub fn values(&self) -> impl Iterator<Item = &Value> {
+        self.0.iter().map(|(_, value)| value)
+    }
+
+    /// How many there are.
+    #[must_use]
+    #[inline]
+    pub fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Whether there are none.
+    #[must_use]
+    #[inline]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The same as a tree, for who adds and removes names.
+    #[must_use]
+    pub fn into_map(self) -> BTreeMap<String, Value> {
+        self.0.into_iter().map(|(name, value)| (name.into(), value)).collect()
+    }
+}
+
+/// Of a name that comes twice the later value counts.
+impl From<Vec<(ShortText, Value)>> for ValueMap {
+    fn from(mut entries: Vec<(ShortText, Value)>) -> Self {
+        entries.reverse();
+        entries.sort_by(|(one, _), (other, _)| one.cmp(other));
+        entries.dedup_by(|(earlier, _), (later, _)| earlier == later);
+        ValueMap(entries)
+    }
+}
+
+impl<N: Into<ShortText>> FromIterator<(N, Value)> for ValueMap {
+    fn from_iter<I: IntoIterator<Item = (N, Value)>>(entries: I) -> Self {
+        entries.into_iter().map(|(name, value)| (name.into(), value)).collect::<Vec<_>>().into()
+    }
+}
+
+impl<N: Into<ShortText>, const COUNT: usize> From<[(N, Value); COUNT]> for ValueMap {
+    fn from(entries: [(N, Value); COUNT]) -> Self {
+        entries.into_iter().collect()
+    }
+}
+
+impl From<BTreeMap<String, Value>> for ValueMap {
+    fn from(map: BTreeMap<String, Value>) -> Self {
+        map.into_iter().collect()
+    }
+}
+
+impl Serialize for ValueMap {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.iter())
+    }
+}
+
+impl<'de> Deserialize<'de> for ValueMap {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Ok(BTreeMap::<ShortText, Value>::deserialize(deserializer)?.into_iter().collect())
+    }
+}
+
+impl fmt::Debug for ValueMap {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map().entries(self.iter()).finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    proptest! {
+        /// Trees are what earlier releases stored and sent.
+        #[test]
+        fn fields_are_found_ordered_and_written_as_in_a_tree(
+            entries in prop::collection::vec(("[abé]{0,3}|x{30}", any::<i64>().prop_map(Value::Int)), 0..40),
+            asked in "[abé]{0,3}",
+        ) {
+            let mut tree = BTreeMap::new();
+            tree.extend(entries.clone());
+            let fields: ValueMap = entries.into_iter().collect();
+            prop_assert_eq!(fields.get(&asked), tree.get(&asked));
+            let bytes = rmp_serde::to_vec(&tree).expect("plain data");
+            prop_assert_eq!(&rmp_serde::to_vec(&fields).expect("plain data"), &bytes);
+            prop_assert_eq!(rmp_serde::from_slice::<ValueMap>(&bytes).expect("a map"), fields);
+        }
+    }
+}

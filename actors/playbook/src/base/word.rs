@@ -1,0 +1,56 @@
+//! Codes and states of closed lists, read from another node's answer.
+//!
+//! In the program they are literals. A node of a newer version may say one that this program does not have: it is kept for
+//! as long as the process runs, and there are only so many, so that nobody can fill the memory with them.
+
+use serde::{Deserialize, Deserializer};
+use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
+
+/// A word of a closed list: a code, a state.
+pub type Word = &'static str;
+
+/// Different words kept at most: ten times as many as all lists together hold.
+const WORDS_MAX: usize = 2_048;
+/// The longest word, in bytes: they are codes and names of queues.
+const WORD_BYTES_MAX: usize = 128;
+
+static WORDS: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
+
+/// The same word for as long as the process runs. For `deserialize_with`.
+pub fn known<'de, D: Deserializer<'de>>(deserializer: D) -> Result<&'static str, D::Error> {
+    kept(&String::deserialize(deserializer)?)
+        .ok_or_else(|| serde::de::Error::custom("not a word of a closed list"))
+}
+
+/// The same, where there may be none.
+pub fn known_if_any<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<&'static str>, D::Error> {
+    let word = Option::<String>::deserialize(deserializer)?;
+    word.map(|word| kept(&word).ok_or_else(|| serde::de::Error::custom("not a word of a closed list")))
+        .transpose()
+}
+
+fn kept(word: &str) -> Option<&'static str> {
+    let mut words = WORDS.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(known) = words.get(word) {
+        return Some(known);
+    }
+    if words.len() >= WORDS_MAX || word.len() > WORD_BYTES_MAX {
+        return None;
+    }
+    let fresh: &'static str = Box::leak(word.into());
+    words.insert(fresh);
+    Some(fresh)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_word_is_kept_once_and_a_text_is_no_word() {
+        let first = kept("a_code").expect("kept");
+        assert!(std::ptr::eq(first, kept("a_code").expect("known")));
+        assert!(kept(&"x".repeat(WORD_BYTES_MAX + 1)).is_none());
+    }
+}

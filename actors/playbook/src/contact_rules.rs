@@ -1,0 +1,186 @@
+//! Rules that protect customers from too many contacts: caps, suppression, quiet hours, the calendar.
+
+use crate::TagNumber;
+use crate::base::timestamp::Timestamp;
+use crate::base::value::Name;
+use crate::rules::Rule;
+
+/// A frequency cap.
+#[derive(Debug)]
+pub struct Cap {
+    /// Its id.
+    pub id: Name,
+    /// Which contacts count.
+    pub matches: Rule,
+    /// Over what they are counted together.
+    pub subject: CapSubject,
+    /// How many at most.
+    pub limit: u32,
+    /// In which time.
+    pub window: CapWindow,
+    /// What counts.
+    pub counts: CountedContacts,
+    /// Its last place is kept for an offer of at least this priority.
+    pub reserve: Option<f64>,
+}
+
+/// Over what a cap counts contacts together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CapSubject {
+    /// All contacts of a customer, over all lines.
+    Customer,
+    /// The contacts of each line apart. A contact that names no line may have gone to any, and counts for each.
+    Line,
+    /// All contacts of all customers: a total, granted to shards in slices.
+    OfferTotal,
+    /// The contacts of all customers with the same value of a tag: an address, an account, a household. A total for each value.
+    Shared(TagNumber),
+}
+
+/// The time over which a cap counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CapWindow {
+    /// A calendar unit in the customer's zone.
+    Calendar(CalendarUnit),
+    /// Every stretch of this length.
+    Rolling {
+        /// Its length.
+        length_ms: i64,
+    },
+    /// From the first contact on, for ever. Only for totals.
+    Life,
+}
+
+/// A unit of the calendar.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CalendarUnit {
+    /// Midnight to midnight.
+    Day,
+    /// Monday to Monday.
+    Week,
+    /// First to first.
+    Month,
+    /// January, April, July, October.
+    Quarter,
+}
+
+/// Which contacts a cap counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CountedContacts {
+    /// Contacts we began (outbound), from their reservation on.
+    Reserved,
+    /// Those and offers shown when the customer came to us.
+    Shown,
+}
+
+/// What a response suppresses.
+#[derive(Debug)]
+pub struct Suppress {
+    /// Which response: rejected, ignored, clicked or accepted.
+    pub on: crate::base::response::ResponseKind,
+    /// Only when it is this one's word; `None`: anybody's.
+    pub by: Option<crate::base::response::ResponseBy>,
+    /// After how many of them.
+    pub count: u32,
+    /// Within this time; `None`: ever.
+    pub within_ms: Option<i64>,
+    /// What is suppressed.
+    pub scope: SuppressScope,
+    /// In which channels; empty: all.
+    pub channels: Vec<Name>,
+    /// For how long; `None`: for ever.
+    pub for_ms: Option<i64>,
+}
+
+impl Suppress {
+    /// Whether the rule counts a word of this one.
+    #[must_use]
+    #[inline]
+    pub fn hears(&self, by: crate::base::response::ResponseBy) -> bool {
+        self.by.is_none_or(|one| one == by)
+    }
+}
+
+/// How far a suppression reaches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+pub enum SuppressScope {
+    /// The offer.
+    Offer,
+    /// Its family.
+    Family,
+    /// Its group.
+    Group,
+    /// All offers of its owner.
+    Partner,
+    /// Every offer.
+    All,
+}
+
+impl SuppressScope {
+    /// The word used in playbooks and answers.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            SuppressScope::Offer => "offer",
+            SuppressScope::Family => "family",
+            SuppressScope::Group => "group",
+            SuppressScope::Partner => "partner",
+            SuppressScope::All => "all",
+        }
+    }
+}
+
+/// When contacts of a kind wait.
+#[derive(Debug)]
+pub struct QuietHours {
+    /// Which contacts.
+    pub matches: Rule,
+    /// Local times of day, minutes after midnight, start included, end excluded; an end before its start reaches
+    /// into the next day.
+    pub local: Vec<(u16, u16)>,
+    /// On which weekdays they begin, Monday = 0; empty: every day.
+    pub days: Vec<u8>,
+    /// Local dates that are quiet all day.
+    pub holidays: Vec<jiff::civil::Date>,
+    /// What becomes of a contact.
+    pub on_hit: OnQuiet,
+    /// How long a deferred contact may wait altogether.
+    pub expire_ms: i64,
+}
+
+/// What becomes of a contact in quiet hours.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub enum OnQuiet {
+    /// It is decided again later.
+    Defer,
+    /// It is dropped.
+    Drop,
+    /// It goes by another channel.
+    SwitchChannel,
+}
+
+/// How contacts of other campaigns and ours keep out of each other's way.
+#[derive(Debug)]
+pub struct OffLimits {
+    /// Contacts that open an off-limits window; asked of each contact alone.
+    pub matches: Rule,
+    /// How long our own marketing leaves the customer alone after one.
+    pub for_ms: i64,
+    /// How long a contact of ours keeps the customer engaged.
+    pub engaged_for_ms: i64,
+}
+
+/// A campaign's time.
+#[derive(Debug)]
+pub struct CalendarEntry {
+    /// The campaign's id; offers name it in `campaign`.
+    pub id: Name,
+    /// Whom it is for; `None`: everybody.
+    pub segment: Option<Rule>,
+    /// First moment.
+    pub from: Timestamp,
+    /// First moment after.
+    pub to: Timestamp,
+    /// Marketing offers of no or another campaign wait meanwhile.
+    pub exclusive: bool,
+}

@@ -1,0 +1,317 @@
+//! What is shown of an offer, by channel, in as few bytes as it takes: most of it is never shown.
+//!
+//! Channels follow each other: the length of a name, the name, the length of its content, the content. A content is a code for
+//! its kind, then the value; lengths and counts take seven bits a byte. It is read when it is shown, and only as far as it is
+//! shown: nothing is built that is not.
+
+use crate::base::value::Value;
+use crate::placeholder::placeholders;
+use std::fmt;
+
+/// Where a content stands that is for all channels without one of their own.
+pub const ANY_CHANNEL: &str = "default";
+
+/// Contents by channel, or by placement in one: `web:home_banner`.
+#[derive(Clone, Default, PartialEq)]
+pub struct Contents(Box<[u8]>);
+
+/// Codes of the kinds of values. They live as long as the program runs and may change with it.
+mod kind {
+    pub const NULL: u8 = 0;
+    pub const FALSE: u8 = 1;
+    pub const TRUE: u8 = 2;
+    pub const INT: u8 = 3;
+    pub const NUMBER: u8 = 4;
+    pub const TEXT: u8 = 5;
+    pub const LIST: u8 = 6;
+    pub const MAP: u8 = 7;
+}
+
+impl Contents {
+    /// Packs contents.
+    #[must_use]
+    pub fn of<'a>(contents: impl IntoIterator<Item = (&'a str, &'a Value)>) -> Self {
+        let mut bytes = Vec::new();
+        for (channel, content) in contents {
+            let mut packed = Vec::new();
+            put_value(&mut packed, content);
+            for part in [channel.as_bytes(), &packed] {
+                put_bytes(&mut bytes, part);
+            }
+        }
+        Contents(bytes.into())
+    }
+
+    /// The content of a channel.
+    #[must_use]
+    #[inline]
+    pub fn get(&self, channel: &str) -> Option<Content<'_>> {
+        self.parts().find(|(name, _)| *name == channel).map(|(_, content)| content)
+    }
+
+    /// The channels and placements there is a content for.
+    pub fn keys(&self) -> impl Iterator<Item = &str> {
+        self.parts().map(|(key, _)| key)
+    }
+
+    /// Whether some text may have a placeholder; `false` is certain.
+    #[must_use]
+    #[inline]
+    pub fn may_have_placeholders(&self) -> bool {
+        has_braces(&self.0)
+    }
+
+    /// Goes through the names of all placeholders.
+    pub fn each_placeholder(&self, mut each: impl FnMut(&str)) {
+        for (_, content) in self.parts().filter(|(_, content)| content.may_have_placeholders()) {
+            let _ = content.filled(&mut |text| {
+                placeholders(text).for_each(|placeholder| each(placeholder.name));
+                String::new()
+            });
+        }
+    }
+
+    fn parts(&self) -> impl Iterator<Item = (&str, Content<'_>)> {
+        let mut rest = Packed(&self.0);
+        std::iter::from_fn(move || (!rest.0.is_empty()).then(|| (rest.text(), Content(Packed(rest.bytes())))))
+    }
+}
+
+impl fmt::Debug for Contents {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map().entries(self.parts().map(|(channel, content)| (channel, content.value()))).finish()
+    }
+}
+
+/// What is shown in one channel, still packed.
+#[derive(Clone, Copy, Debug)]
+pub struct Content<'a>(Packed<'a>);
+
+impl<'a> Content<'a> {
+    /// The content as it was written.
+    #[must_use]
+    pub fn value(self) -> Value {
+        self.filled(&mut str::to_owned)
+    }
+
+    /// The content with every text replaced by what is made of it; names of fields stay.
+    #[must_use]
+    pub fn filled(self, made_of: &mut impl FnMut(&str) -> String) -> Value {
+        let Content(mut packed) = self;
+        packed.value(made_of)
+    }
+
+    /// Whether some text may have a placeholder; `false` is certain.
+    #[must_use]
+    #[inline]
+    pub fn may_have_placeholders(self) -> bool {
+        has_braces(self.0.0)
+    }
+
+    /// The text of a field, where the content has fields.
+    #[must_use]
+    pub fn text_at(self, field: &str) -> Option<&'a str> {
+        let Content(mut packed) = self;
+        if packed.byte() != kind::MAP {
+            return None;
+        }
+        for _ in 0..packed.length() {
+            let found = packed.text() == field;
+            let mut value = packed;
+            if found {
+                return (value.byte() == kind::TEXT).then(|| value.text());
+            }
+            packed.skip();
+        }
+        None
+    }
+}
+
+/// Bytes that were packed here, read from the front.
+#[derive(Clone, Copy, Debug)]
+struct Packed<'a>(&'a [u8]);
+
+impl<'a> Packed<'a> {
+    #[inline]
+    fn byte(&mut self) -> u8 {
+        let (byte, rest) = self.0.split_first().expect("it was packed here");
+        self.0 = rest;
+        *byte
+    }
+
+    #[inline]
+    fn length(&mut self) -> usize {
+        let mut length = 0;
+        for shift in (0..).step_by(7) {
+            let byte = self.byte();
+            length |= usize::from(byte & 0x7f) << shift;
+            if byte < 0x80 {
+                break;
+            }
+        }
+        length
+    }
+
+    fn bytes(&mut self) -> &'a [u8] {
+        let length = self.length();
+        let (taken, rest) = self.0.split_at(length);
+        self.0 = rest;
+        taken
+    }
+
+    #[inline]
+    fn text(&mut self) -> &'a str {
+        std::str::from_utf8(self.bytes()).expect("it was text")
+    }
+
+    fn word(&mut self) -> [u8; 8] {
+        let (word, rest) = self.0.split_first_chunk().expect("it was packed here");
+        self.0 = rest;
+        *word
+    }
+
+    fn value(&mut self, made_of: &mut impl FnMut(&str) -> String) -> Value {
+        match self.byte() {
+            kind::FALSE => Value::Bool(false),
+            kind::TRUE => Value::Bool(true),
+            kind::INT => Value::Int(i64::from_le_bytes(self.word())),
+            kind::NUMBER => Value::Number(f64::from_le_bytes(self.word())),
+            kind::TEXT => Value::Text(made_of(self.text())),
+            kind::LIST => Value::List((0..self.length()).map(|_| self.value(made_of)).collect()),
+            kind::MAP => Value::Map(
+                (0..self.length()).map(|_| (self.text().to_owned(), self.value(made_of))).collect(),
+            ),
+            _ => Value::Null,
+        }
+    }
+
+    fn skip(&mut self) {
+        match self.byte() {
+            kind::INT | kind::NUMBER => {
+                self.word();
+            }
+            kind::TEXT => {
+                self.bytes();
+            }
+            kind::LIST => (0..self.length()).for_each(|_| self.skip()),
+            kind::MAP => {
+                for _ in 0..self.length() {
+                    self.bytes();
+                    self.skip();
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+#[inline]
+fn has_braces(packed: &[u8]) -> bool {
+    packed.windows(2).any(|pair| pair == b"{{")
+}
+
+fn put_length(out: &mut Vec<u8>, mut length: usize) {
+    while length >= 0x80 {
+        out.push(length as u8 | 0x80);
+        length >>= 7;
+    }
+    out.push(length as u8);
+}
+
+fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
+    put_length(out, bytes.len());
+    out.extend_from_slice(bytes);
+}
+
+fn put_value(out: &mut Vec<u8>, value: &Value) {
+    match value {
+        Value::Null => out.push(kind::NULL),
+        Value::Bool(false) => out.push(kind::FALSE),
+        Value::Bool(true) => out.push(kind::TRUE),
+        Value::Int(int) => {
+            out.push(kind::INT);
+            out.extend(int.to_le_bytes());
+        }
+        Value::Number(number) => {
+            out.push(kind::NUMBER);
+            out.extend(number.to_le_bytes());
+        }
+        Value::Text(text) => {
+            out.push(kind::TEXT);
+            put_bytes(out, text.as_bytes());
+        }
+        Value::List(values) => {
+            out.push(kind::LIST);
+            put_length(out, values.len());
+            values.iter().for_each(|value| put_value(out, value));
+        }
+        Value::Map(map) => {
+            out.push(kind::MAP);
+            put_length(out, map.len());
+            for (name, value) in map.iter() {
+                put_bytes(out, name.as_bytes());
+                put_value(out, value);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    fn map(name: &str, text: &str) -> Value {
+        Value::Map([(name.to_owned(), Value::Text(text.to_owned()))].into())
+    }
+
+    #[test]
+    fn a_content_is_what_was_packed_for_its_channel() {
+        let (app, desk) = (map("title", "App"), map("title", ""));
+        let contents = Contents::of([("app", &app), ("desk", &desk), ("", &Value::Null)]);
+        let found = |channel| contents.get(channel).map(Content::value);
+        assert_eq!(found("app"), Some(app));
+        assert_eq!(found("desk"), Some(desk));
+        assert_eq!((found(""), found("ap"), found("sms")), (Some(Value::Null), None, None));
+        assert_eq!(contents.keys().collect::<Vec<_>>(), ["app", "desk", ""]);
+        assert!(Contents::default().get("app").is_none());
+        let (plain, filled) = (map("title", "App"), map("title", "{{ t.a }}"));
+        let contents = Contents::of([("app", &plain), ("desk", &filled)]);
+        let seen = ["app", "desk"].map(|channel| contents.get(channel).map(Content::may_have_placeholders));
+        assert_eq!((seen, contents.may_have_placeholders()), ([Some(false), Some(true)], true));
+    }
+
+    fn value() -> impl Strategy<Value = Value> {
+        let leaf = prop_oneof![
+            Just(Value::Null),
+            any::<bool>().prop_map(Value::Bool),
+            any::<i64>().prop_map(Value::Int),
+            (-1e9..1e9f64).prop_map(Value::Number),
+            // Long ones too: their length takes two bytes.
+            "[a-cä]{0,3}|x{127,130}".prop_map(Value::Text),
+        ];
+        leaf.prop_recursive(3, 24, 4, |inner| {
+            prop_oneof![
+                prop::collection::vec(inner.clone(), 0..4).prop_map(Value::List),
+                prop::collection::btree_map("[ab]{0,2}", inner, 0..4).prop_map(|map| Value::Map(map.into())),
+            ]
+        })
+    }
+
+    proptest! {
+        #[test]
+        fn every_value_reads_back_and_each_of_its_texts_is_found(value in value()) {
+            let contents = Contents::of([("app", &value), ("desk", &Value::Int(7))]);
+            let content = contents.get("app").expect("packed");
+            prop_assert_eq!(&content.value(), &value);
+            prop_assert_eq!(contents.get("desk").map(Content::value), Some(Value::Int(7)));
+            for field in ["", "a", "b", "ab"] {
+                let expected = match &value {
+                    Value::Map(map) => map.get(field).and_then(Value::as_text),
+                    _ => None,
+                };
+                prop_assert_eq!(content.text_at(field), expected);
+            }
+        }
+    }
+}

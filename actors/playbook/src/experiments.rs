@@ -1,0 +1,119 @@
+//! Control groups, experiments and exploration, as declared.
+
+use crate::arms::BUCKETS;
+use crate::base::timestamp::Timestamp;
+use crate::base::value::Name;
+use crate::offer::OfferScope;
+use crate::rules::Rule;
+
+/// A control group.
+#[derive(Debug)]
+pub struct Holdout {
+    /// Its id.
+    pub id: Name,
+    /// Its size in buckets of 10,000.
+    pub buckets: u32,
+    /// Draws the group.
+    pub salt: Name,
+    /// The offers it is held out of, by what they are; `None`: of everything but service.
+    pub matches: Option<Rule>,
+}
+
+/// A comparison of ways to decide, by customers dealt into arms.
+#[derive(Debug, Default)]
+pub struct Experiment {
+    /// Its id.
+    pub id: Name,
+    /// Deals the customers.
+    pub salt: Name,
+    /// How many of 10,000 buckets take part. Growing, it only lets more in.
+    pub ramp_buckets: u64,
+    /// Off: nobody takes part, from the next turn on.
+    pub enabled: bool,
+    /// Its arms; their shares make a whole.
+    pub arms: Vec<ExperimentArm>,
+    /// Only customers for whom this holds take part.
+    pub segment: Option<Rule>,
+    /// From then on nobody takes part.
+    pub until: Option<Timestamp>,
+    /// After so many contacts nobody takes part any more.
+    pub contacts_max: Option<u32>,
+    /// After contacts of so much money nobody takes part any more.
+    pub budget: Option<ContactBudget>,
+    /// What it is to show, in its author's words.
+    pub hypothesis: Option<Name>,
+    /// What decides it: an outcome, or `accepted` or `clicked`.
+    pub kpi: Option<Name>,
+    /// When it stops by itself.
+    pub stop: StopRule,
+}
+
+/// When an experiment stops by itself, by what decides it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum StopRule {
+    /// Only when somebody stops it, or at its end.
+    #[default]
+    Never,
+    /// When an arm does worse than the first one.
+    Harmful,
+    /// Then, and as soon as all differences are clear, or too small to matter.
+    Decided,
+}
+
+impl Experiment {
+    /// The share of those who take part that is dealt to an arm.
+    #[must_use]
+    #[inline]
+    pub fn share_of(&self, arm: &str) -> Option<f64> {
+        let place = self.arms.iter().position(|one| *one.id == *arm)?;
+        let from = if place == 0 { 0 } else { self.arms[place - 1].upto_bucket };
+        Some((self.arms[place].upto_bucket - from) as f64 / BUCKETS as f64)
+    }
+}
+
+/// Money for contacts, in parts so small that the dearest contact takes [`BUDGET_PARTS`] of them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ContactBudget {
+    /// How many parts there are.
+    pub parts: u32,
+    /// How many a contact takes, by channel.
+    pub of_contact: Vec<(Name, u32)>,
+}
+
+/// Parts of a budget that the dearest contact takes: others are rounded up to a twentieth of it.
+pub const BUDGET_PARTS: f64 = 20.0;
+
+/// One way to decide.
+#[derive(Debug)]
+pub struct ExperimentArm {
+    /// Its id.
+    pub id: Name,
+    /// Buckets below this one, and not below that of the arm before, are dealt to it.
+    pub upto_bucket: u64,
+    /// The share of exploring decisions here; `None`: the playbook's.
+    pub explore: Option<f64>,
+    /// A marketer's own list: the first of these that may be shown is the top recommendation. Empty: the best is.
+    pub list: Vec<Name>,
+    /// Added to the levers of some offers here, in percent.
+    pub levers: Vec<ArmLever>,
+}
+
+/// A lever that an arm adds to some offers.
+#[derive(Debug)]
+pub struct ArmLever {
+    /// Which offers.
+    pub scope: OfferScope,
+    /// Percent.
+    pub percent: f64,
+}
+
+/// How large the share of exploring decisions is.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Explore {
+    /// Share on the first day.
+    pub start: f64,
+    /// Share after the ramp.
+    pub steady: f64,
+    /// Length of the way from `start` to `steady`, a straight line.
+    pub ramp_ms: i64,
+}

@@ -1,0 +1,44 @@
+//! What rules and templates may name of an offer, a contact and a plan.
+
+use crate::Formula;
+use crate::offer::Offer;
+
+/// Fields of `c.*` that the question, the contact or its offer has, always text. All others are of the question's own context.
+pub const TEXT_FIELDS: [&str; 11] = [
+    "purpose",
+    "channel",
+    "placement",
+    "direction",
+    "line",
+    "provider",
+    "owner",
+    "offer",
+    "family",
+    "group",
+    "kind",
+];
+
+/// The kind of contacts that no decision chose: messages of journeys.
+pub const MESSAGE: &str = "message";
+/// The kind of contacts that another tool made and reported.
+pub const EXTERNAL: &str = "external";
+
+/// Fields of `c.*` that say something of the offer at hand. All others are the same for every offer of a decision.
+pub const OF_THE_OFFER: [&str; 6] = ["purpose", "owner", "offer", "family", "group", "kind"];
+
+/// What a contact remembers of itself; a rule that reads more has to be asked when the contact is reserved.
+pub const REMEMBERED: [&str; 10] =
+    ["channel", "direction", "purpose", "line", "provider", "owner", "offer", "family", "group", "kind"];
+
+/// Fields of a plan that a template may name.
+pub const PLAN_WORDS: [&str; 5] = ["volume", "unit", "price", "currency", "valid_to"];
+
+/// What a formula may read of its offer's plan: fields of `c.*`.
+pub const OF_THE_PLAN: [&str; 2] = ["volume", "price"];
+
+/// Whether a formula of the offer reads the offer's plan, so that it differs from the same formula elsewhere.
+#[must_use]
+pub fn reads_the_plan(formula: &Formula, offer: &Offer) -> bool {
+    let has_plan = offer.extras.as_ref().is_some_and(|extras| extras.price_plan.is_some());
+    has_plan && formula.reads_context().iter().any(|path| OF_THE_PLAN.contains(&&**path))
+}

@@ -1,0 +1,406 @@
+//! The affinities of all offers in two forms: what each offer looks at, and who looks at each thing.
+//!
+//! Offers share what they look at: a curve over a tag, or one value of a tag, is a *feature*. For one customer a feature has one
+//! number, its strength, and an offer's term is weight times strength. Rows (offer to features) and postings (feature to
+//! offers) keep the weights short, and whoever adds them up allows for that; beside the rows are the exact ones.
+
+use super::short::{Cut, Weighed};
+use super::slots::TagSlots;
+use crate::affinity::{PROBABILITY_MIN, logit, number, strength};
+use crate::{Affinity, TagNumber, TagValue};
+use std::collections::HashMap;
+use std::ops::Range;
+
+/// Rounding to 24 bits loses at most half of this part of a number; twice that covers the rounding of every step.
+const SHORT_STEP: f64 = 1.2e-7;
+/// Beside the short sums: logarithms of factors are short as well, and are at most this far off.
+const SLACK_MIN: f64 = 3e-4;
+
+/// All affinities of a playbook.
+#[derive(Debug, Default)]
+pub struct AffinityIndex {
+    /// By number.
+    pub features: Box<[Feature]>,
+    /// By offer: the features it looks at.
+    pub rows: PostingLists,
+    /// Beside each word of the rows: its weight, exact.
+    row_weights: Box<[f64]>,
+    /// By feature: the offers that look at it, in the order of the playbook.
+    pub postings: PostingLists,
+    /// By offer: how far a sum of short terms may be from the exact log-odds, and short logarithms from exact ones.
+    pub slack: Box<[f32]>,
+}
+
+/// Many lists of numbers with short weights, one after the other.
+#[derive(Debug, Default)]
+pub struct PostingLists {
+    /// How their words are cut.
+    pub cut: Cut,
+    starts: Box<[u32]>,
+    steps: Box<[f32]>,
+    words: Box<[u32]>,
+}
+
+impl PostingLists {
+    /// Shortens lists of numbers below a count, given as one list and where each begins.
+    fn of(count: usize, starts: Vec<u32>, terms: &[(u32, f64)]) -> PostingLists {
+        let cut = Cut::below(count);
+        let mut words = Vec::with_capacity(terms.len());
+        let steps = starts.windows(2).map(|range| {
+            let list = &terms[range[0] as usize..range[1] as usize];
+            let step = cut.step(list.iter().fold(0.0, |largest, (_, weight)| weight.abs().max(largest)));
+            words.extend(list.iter().map(|(number, weight)| cut.pack(*number, *weight, step)));
+            step
+        });
+        let steps = steps.collect();
+        PostingLists { cut, starts: starts.into(), steps, words: words.into() }
+    }
+
+    /// One of them.
+    #[inline]
+    #[must_use]
+    pub fn list(&self, ix: u32) -> Weighed<'_> {
+        Weighed { words: &self.words[self.range(ix)], step: self.steps[ix as usize] }
+    }
+
+    /// How many terms all of them have together.
+    #[must_use]
+    #[inline]
+    pub fn term_count(&self) -> usize {
+        self.words.len()
+    }
+
+    #[inline]
+    fn range(&self, ix: u32) -> Range<usize> {
+        self.starts[ix as usize] as usize..self.starts[ix as usize + 1] as usize
+    }
+
+    /// What is left of a weight once it is short.
+    fn short(&self, ix: u32, place: usize) -> f64 {
+        f64::from(self.cut.steps(self.words[place])) * f64::from(self.steps[ix as usize])
+    }
+
+    fn bytes(&self) -> usize {
+        (self.starts.len() + self.steps.len() + self.words.len()) * 4
+    }
+}
+
+/// Something about a customer that offers give a weight to.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Feature {
+    /// The tag it is about.
+    pub tag: TagNumber,
+    look: FeatureLookup,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum FeatureLookup {
+    Curve { center: f64, scale: f64, mean_logit: f64 },
+    Odds { mean_logit: f64 },
+    Equals(TagValue),
+}
+
+/// Tells features apart: bits of numbers, so that it can be hashed.
+#[derive(PartialEq, Eq, Hash)]
+enum FeatureKey<'a> {
+    Curve(TagNumber, [u64; 3]),
+    Odds(TagNumber, u64),
+    Number(TagNumber, u8, u64),
+    Text(TagNumber, &'a str),
+}
+
+impl Feature {
+    fn of(affinity: &Affinity) -> (Feature, f64) {
+        match affinity {
+            Affinity::Number { tag, weight, center, scale, mean_logit } => {
+                let look = FeatureLookup::Curve { center: *center, scale: *scale, mean_logit: *mean_logit };
+                (Feature { tag: *tag, look }, *weight)
+            }
+            Affinity::Odds { tag, weight, mean_logit } => {
+                (Feature { tag: *tag, look: FeatureLookup::Odds { mean_logit: *mean_logit } }, *weight)
+            }
+            Affinity::Equals { tag, weight, value } => {
+                (Feature { tag: *tag, look: FeatureLookup::Equals(value.clone()) }, *weight)
+            }
+        }
+    }
+
+    /// The feature's strength for a value of its tag; `None`: it adds nothing.
+    #[must_use]
+    #[inline]
+    pub fn strength(&self, value: &TagValue) -> Option<f64> {
+        // The value is at hand and the feature seldom is. What a value is tells what features of its tag look at, so whoever asks
+        // the value first need not wait for one feature before reading the next.
+        match (number(value), &self.look) {
+            (Some(_), FeatureLookup::Curve { center, scale, mean_logit }) => {
+                strength(value, *center, *scale, *mean_logit)
+            }
+            (Some(chance), FeatureLookup::Odds { mean_logit }) => Some(logit(chance) - mean_logit),
+            (None, FeatureLookup::Curve { .. } | FeatureLookup::Odds { .. }) => None,
+            (_, FeatureLookup::Equals(wanted)) => (value == wanted).then_some(1.0),
+        }
+    }
+
+    fn strength_max(&self) -> f64 {
+        match &self.look {
+            FeatureLookup::Curve { mean_logit, .. } => 4.0 + mean_logit.abs(),
+            FeatureLookup::Odds { mean_logit } => logit(1.0) + mean_logit.abs(),
+            FeatureLookup::Equals(_) => 1.0,
+        }
+    }
+}
+
+impl<'a> FeatureKey<'a> {
+    fn of(affinity: &'a Affinity) -> FeatureKey<'a> {
+        match affinity {
+            Affinity::Number { tag, center, scale, mean_logit, .. } => {
+                FeatureKey::Curve(*tag, [center, scale, mean_logit].map(|number| number.to_bits()))
+            }
+            Affinity::Odds { tag, mean_logit, .. } => FeatureKey::Odds(*tag, mean_logit.to_bits()),
+            Affinity::Equals { tag, value, .. } => match value {
+                TagValue::Int(int) => FeatureKey::Number(*tag, 0, *int as u64),
+                TagValue::Number(number) => FeatureKey::Number(*tag, 1, number.to_bits()),
+                TagValue::Bool(bool) => FeatureKey::Number(*tag, 2, u64::from(*bool)),
+                TagValue::Enum(value) => FeatureKey::Number(*tag, 3, u64::from(*value)),
+                TagValue::Time(at) => FeatureKey::Number(*tag, 4, at.ms() as u64),
+                TagValue::Text(text) => FeatureKey::Text(*tag, text),
+            },
+        }
+    }
+}
+
+impl AffinityIndex {
+    /// Indexes the affinities of each offer; tells `slots` which features each tag has.
+    #[must_use]
+    pub fn of(offers: &[Vec<Affinity>], slots: &mut TagSlots) -> AffinityIndex {
+        let mut numbers: HashMap<FeatureKey<'_>, u32> = HashMap::new();
+        let mut features: Vec<Feature> = Vec::new();
+        let mut starts = Vec::with_capacity(offers.len() + 1);
+        let mut terms = Vec::with_capacity(offers.iter().map(Vec::len).sum());
+        starts.push(0);
+        for affinities in offers {
+            for affinity in affinities {
+                let number = *numbers.entry(FeatureKey::of(affinity)).or_insert_with(|| {
+                    features.push(Feature::of(affinity).0);
+                    features.len() as u32 - 1
+                });
+                let weight = match affinity {
+                    Affinity::Number { weight, .. }
+                    | Affinity::Odds { weight, .. }
+                    | Affinity::Equals { weight, .. } => *weight,
+                };
+                terms.push((number, weight));
+            }
+            starts.push(terms.len() as u32);
+        }
+        drop(numbers);
+        let features = by_tag(&features, &mut terms);
+        for (number, feature) in features.iter().enumerate() {
+            slots.add_feature(feature.tag, number as u32);
+        }
+        let (posting_starts, turned) = turned(&starts, &terms, features.len());
+        let postings = PostingLists::of(offers.len(), posting_starts, &turned);
+        let row_weights = terms.iter().map(|(_, weight)| *weight).collect();
+        let rows = PostingLists::of(features.len(), starts, &terms);
+        let slack = slack(&features, &rows, &postings, &terms);
+        AffinityIndex { features: features.into(), rows, row_weights, postings, slack }
+    }
+
+    /// What an offer looks at: features and exact weights, in the order of its author.
+    pub fn exact_row(&self, offer: u32) -> impl Iterator<Item = (u32, f64)> {
+        let range = self.rows.range(offer);
+        let terms = self.rows.words[range.clone()].iter().zip(&self.row_weights[range]);
+        terms.map(|(word, weight)| (self.rows.cut.number(*word), *weight))
+    }
+
+    /// An offer's affinities as its author wrote them.
+    pub fn of_offer(&self, offer: u32) -> impl Iterator<Item = Affinity> {
+        self.exact_row(offer).map(|(feature, weight)| {
+            let Feature { tag, look } = self.features[feature as usize].clone();
+            match look {
+                FeatureLookup::Curve { center, scale, mean_logit } => {
+                    Affinity::Number { tag, weight, center, scale, mean_logit }
+                }
+                FeatureLookup::Odds { mean_logit } => Affinity::Odds { tag, weight, mean_logit },
+                FeatureLookup::Equals(value) => Affinity::Equals { tag, weight, value },
+            }
+        })
+    }
+
+    /// Bytes on the heap.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.features.len() * size_of::<Feature>()
+            + self.rows.bytes()
+            + self.row_weights.len() * size_of::<f64>()
+            + self.postings.bytes()
+            + self.slack.len() * 4
+    }
+}
+
+/// Numbers features anew, so that those of one tag lie beside each other; terms learn their new numbers.
+fn by_tag(features: &[Feature], terms: &mut [(u32, f64)]) -> Vec<Feature> {
+    let mut order: Vec<u32> = (0..features.len() as u32).collect();
+    order.sort_by_key(|number| features[*number as usize].tag);
+    let mut renamed = vec![0; features.len()];
+    for (new, old) in order.iter().enumerate() {
+        renamed[*old as usize] = new as u32;
+    }
+    terms.iter_mut().for_each(|(feature, _)| *feature = renamed[*feature as usize]);
+    order.iter().map(|old| features[*old as usize].clone()).collect()
+}
+
+/// Rows turned into postings: where each feature's begin, and all of them.
+fn turned(row_starts: &[u32], terms: &[(u32, f64)], features: usize) -> (Vec<u32>, Vec<(u32, f64)>) {
+    let mut starts = vec![0u32; features + 1];
+    for (feature, _) in terms {
+        starts[*feature as usize + 1] += 1;
+    }
+    for feature in 0..features {
+        starts[feature + 1] += starts[feature];
+    }
+    let mut next = starts.clone();
+    let mut postings = vec![(0, 0.0); terms.len()];
+    for (offer, range) in row_starts.windows(2).enumerate() {
+        for (feature, weight) in &terms[range[0] as usize..range[1] as usize] {
+            let to = &mut next[*feature as usize];
+            postings[*to as usize] = (offer as u32, *weight);
+            *to += 1;
+        }
+    }
+    (starts, postings)
+}
+
+/// By offer: what rounding can make of its sum at most, whichever lists are added up and whatever the customer has.
+fn slack(
+    features: &[Feature],
+    rows: &PostingLists,
+    postings: &PostingLists,
+    terms: &[(u32, f64)],
+) -> Box<[f32]> {
+    // Postings of a feature come in the order of the offers, so each offer finds its own where the one before left off.
+    let mut next = postings.starts.to_vec();
+    let of_offer = |offer: u32| {
+        // No prior's log-odds are larger, whatever it learns.
+        let mut size = logit(PROBABILITY_MIN).abs();
+        let (mut by_rows, mut by_postings) = (0.0, 0.0);
+        let range = rows.range(offer);
+        for (place, (feature, weight)) in range.clone().zip(&terms[range.clone()]) {
+            let strength = features[*feature as usize].strength_max();
+            size += weight.abs() * strength;
+            by_rows += (weight - rows.short(offer, place)).abs() * strength;
+            let posting = &mut next[*feature as usize];
+            by_postings += (weight - postings.short(*feature, *posting as usize)).abs() * strength;
+            *posting += 1;
+        }
+        let steps = (range.len() + 4) as f64 * SHORT_STEP * size;
+        (SLACK_MIN + steps + f64::max(by_rows, by_postings)) as f32
+    };
+    (0..rows.steps.len() as u32).map(of_offer).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    /// Few tags and few numbers, so that offers share features and differ in little.
+    fn affinity() -> impl Strategy<Value = Affinity> {
+        let (tag, weight) = (0..4u32, prop_oneof![Just(0.25), Just(-1.5), -3.0..3.0f64]);
+        let number = prop_oneof![Just(0.5), Just(2.0), Just(-0.0), Just(0.0)];
+        let value = prop_oneof![
+            (0..2i64).prop_map(TagValue::Int),
+            (0..2u8).prop_map(|n| TagValue::Number(f64::from(n))),
+            any::<bool>().prop_map(TagValue::Bool),
+            (0..2u16).prop_map(TagValue::Enum),
+            Just(TagValue::Text("red".into())),
+            Just(TagValue::Text("blue".into())),
+        ];
+        (tag, weight, number, prop::option::of(value)).prop_map(|(tag, weight, center, value)| {
+            let tag = TagNumber(tag);
+            match value {
+                Some(value) => Affinity::Equals { tag, weight, value },
+                None => Affinity::Number { tag, weight, center, scale: 3.0, mean_logit: 0.5 },
+            }
+        })
+    }
+
+    fn written(affinities: &[Affinity]) -> String {
+        format!("{affinities:?}")
+    }
+
+    /// An offer's sum by rows and by postings, as the kernel adds it up, and exactly.
+    fn sums(
+        offer: u32,
+        rows: &PostingLists,
+        postings: &PostingLists,
+        terms: &[(u32, f64)],
+        strengths: &[f64],
+    ) -> [f64; 3] {
+        let added = |lists: &PostingLists, ix: u32, number: u32| {
+            let Weighed { words, step } = lists.list(ix);
+            let found = words.iter().filter(|word| lists.cut.number(**word) == number);
+            found.map(|word| f64::from(lists.cut.steps(*word)) * f64::from(step)).sum::<f64>()
+        };
+        let features = (0..).zip(strengths);
+        let by_rows = features.clone().map(|(feature, strength)| added(rows, offer, feature) * strength);
+        let by_postings = features.map(|(feature, strength)| added(postings, feature, offer) * strength);
+        let exact =
+            terms[rows.range(offer)].iter().map(|(feature, weight)| weight * strengths[*feature as usize]);
+        [by_rows.sum(), by_postings.sum(), exact.sum()]
+    }
+
+    proptest! {
+        /// With words so narrow that weights keep eight bits: whoever is among the best must not be lost to rounding.
+        #[test]
+        fn no_short_sum_is_further_off_than_its_slack(
+            offers in prop::collection::vec(prop::collection::vec((0..3u32, -1000.0..1000.0f64), 0..6), 1..20),
+            shares in prop::collection::vec(-1.0..1.0f64, 3),
+        ) {
+            let look = FeatureLookup::Curve { center: 0.0, scale: 1.0, mean_logit: 0.5 };
+            let features = [0, 1, 2].map(|tag| Feature { tag: TagNumber(tag), look: look.clone() });
+            let strengths: Vec<f64> = shares.iter().map(|share| share * features[0].strength_max()).collect();
+            let terms = offers.concat();
+            let starts = offers.iter().scan(0, |end, terms| { *end += terms.len() as u32; Some(*end) });
+            let starts: Vec<u32> = std::iter::once(0).chain(starts).collect();
+            let (posting_starts, postings) = turned(&starts, &terms, features.len());
+            let (rows, postings) = (PostingLists::of(1 << 24, starts, &terms), PostingLists::of(1 << 24, posting_starts, &postings));
+            let slack = slack(&features, &rows, &postings, &terms);
+            for (offer, slack) in (0..).zip(&slack) {
+                let [by_rows, by_postings, exact] = sums(offer, &rows, &postings, &terms, &strengths);
+                prop_assert!((by_rows - exact).abs() <= f64::from(*slack), "{by_rows} for {exact}, slack {slack}");
+                prop_assert!((by_postings - exact).abs() <= f64::from(*slack), "{by_postings} for {exact}, slack {slack}");
+            }
+        }
+
+        /// Nothing but the index holds the affinities: each offer's are those that were written, bit for bit and in order.
+        #[test]
+        fn the_affinities_of_an_offer_are_those_that_were_written(
+            offers in prop::collection::vec(prop::collection::vec(affinity(), 0..6), 0..20)
+        ) {
+            let mut slots = TagSlots::default();
+            let index = AffinityIndex::of(&offers, &mut slots);
+            let mut postings = vec![Vec::new(); index.features.len()];
+            for (offer, affinities) in offers.iter().enumerate() {
+                let offer = offer as u32;
+                let found: Vec<Affinity> = index.of_offer(offer).collect();
+                prop_assert_eq!(written(&found), written(affinities));
+                for (feature, weight) in index.exact_row(offer) {
+                    postings[feature as usize].push((offer, weight));
+                }
+            }
+            for (feature, expected) in postings.iter().enumerate() {
+                let Weighed { words, step } = index.postings.list(feature as u32);
+                prop_assert_eq!(words.len(), expected.len());
+                for (word, (offer, weight)) in words.iter().zip(expected) {
+                    prop_assert_eq!(index.postings.cut.number(*word), *offer);
+                    prop_assert!((index.postings.cut.steps(*word) * step - *weight as f32).abs() <= step);
+                }
+            }
+            let mut told: Vec<String> = index.features.iter().map(|feature| format!("{feature:?}")).collect();
+            told.sort();
+            told.dedup();
+            prop_assert_eq!(told.len(), index.features.len(), "each feature once");
+        }
+    }
+}

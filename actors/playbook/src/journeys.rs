@@ -1,0 +1,326 @@
+//! Journeys: conversations that go on over days, step by step, as they are declared.
+//!
+//! What a step means for a customer is in `engine::customer::journey`.
+
+use super::{Formula, Rule, TagNumber, TagValue, UseCase};
+use crate::base::timestamp::Timestamp;
+use crate::base::value::{Name, Value};
+use crate::contact_rules::CalendarUnit;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+/// Under this name texts say what the last order of the journey gave: a voucher's code, an activation key.
+pub const ORDER_CODE: &str = "order.code";
+
+/// The journeys of a playbook, and who listens to what, so that an event that no journey listens to costs one look-up.
+#[derive(Debug, Default)]
+pub struct JourneyCatalogue {
+    /// Sorted by id.
+    list: Vec<Arc<Journey>>,
+    by_event: HashMap<Name, Vec<usize>>,
+    by_tag: HashMap<TagNumber, Vec<usize>>,
+    by_products: Vec<usize>,
+}
+
+impl JourneyCatalogue {
+    /// Takes journeys in, by whatever they are entered.
+    #[must_use]
+    pub fn of(list: Vec<Journey>) -> Self {
+        let mut journeys = JourneyCatalogue {
+            list: list.into_iter().map(Arc::new).collect(),
+            ..JourneyCatalogue::default()
+        };
+        for (ix, journey) in journeys.list.iter().enumerate() {
+            let entry = &journey.entry;
+            if let Some(event) = &entry.on {
+                journeys.by_event.entry(Name::clone(event)).or_default().push(ix);
+                continue;
+            }
+            let Some(when) = &entry.when else { continue };
+            for tag in when.reads_tags() {
+                let listeners = journeys.by_tag.entry(tag).or_default();
+                if listeners.last() != Some(&ix) {
+                    listeners.push(ix);
+                }
+            }
+            if when.reads_products() {
+                journeys.by_products.push(ix);
+            }
+        }
+        journeys
+    }
+
+    /// All of them, sorted by id.
+    pub fn iter(&self) -> impl Iterator<Item = &Arc<Journey>> {
+        self.list.iter()
+    }
+
+    /// One of them by its id.
+    #[must_use]
+    pub fn get(&self, id: &str) -> Option<&Arc<Journey>> {
+        let ix = self.list.binary_search_by(|journey| (*journey.id).cmp(id)).ok()?;
+        self.list.get(ix)
+    }
+
+    /// Whether a change of this tag may let somebody in.
+    #[must_use]
+    pub fn listens_to(&self, tag: TagNumber) -> bool {
+        self.by_tag.contains_key(&tag)
+    }
+
+    /// Those that an event of this type may let somebody into.
+    pub fn on_event(&self, kind: &str) -> impl Iterator<Item = &Arc<Journey>> {
+        self.by_event.get(kind).into_iter().flatten().map(|ix| &self.list[*ix])
+    }
+
+    /// Those that a change of one of these tags, or of what is owned, may let somebody into; each once, sorted by id.
+    #[must_use]
+    pub fn on_change(&self, tags: &[TagNumber], products: bool) -> Vec<&Arc<Journey>> {
+        let mut found: Vec<usize> =
+            tags.iter().filter_map(|tag| self.by_tag.get(tag)).flatten().copied().collect();
+        if products {
+            found.extend(&self.by_products);
+        }
+        found.sort_unstable();
+        found.dedup();
+        found.into_iter().map(|ix| &self.list[ix]).collect()
+    }
+
+    /// Whether there are none.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.list.is_empty()
+    }
+}
+
+/// A journey.
+#[derive(Debug)]
+pub struct Journey {
+    /// Its id.
+    pub id: Name,
+    /// Names what is written: 16 hexadecimal digits of a hash. Another playbook with the same text has the same version.
+    pub version: Name,
+    /// Who enters.
+    pub entry: JourneyEntry,
+    /// The first is the start.
+    pub steps: Vec<JourneyStep>,
+    /// Fields of events that its messages name: they are remembered of each event that leads on.
+    pub told_fields: Vec<Name>,
+    /// Of journeys of one group a customer is in one at a time.
+    pub group: Option<Name>,
+    /// What it is expected to be worth for a customer, in units of the active KPI; 0 when it does not say.
+    pub worth: Option<Formula>,
+    /// What it is for. Without consent to profiling only service and regulatory journeys read tags.
+    pub purpose: Name,
+    /// Where those go on who are in another version: from step to step of this one; `None`: at the end.
+    pub migrate: BTreeMap<Name, StepTarget>,
+    /// The use case that it is rolled out with; `None`: it is in none, or everybody may enter.
+    pub use_case: Option<UseCase>,
+}
+
+impl Journey {
+    /// A step by its id.
+    #[must_use]
+    pub fn step(&self, id: &str) -> Option<&JourneyStep> {
+        self.steps.iter().find(|step| *step.id == *id)
+    }
+
+    /// Whether its use case reaches the customer.
+    #[must_use]
+    pub fn lets_in(&self, customer: &str) -> bool {
+        self.use_case.as_ref().is_none_or(|use_case| use_case.lets_in(customer))
+    }
+
+    /// Whether it reads tags whatever was consented to.
+    #[must_use]
+    pub fn is_service(&self) -> bool {
+        matches!(&*self.purpose, "service" | "regulatory")
+    }
+}
+
+/// Who enters a journey.
+#[derive(Debug)]
+pub struct JourneyEntry {
+    /// With an event of this type; `None`: when a tag changes that `when` reads.
+    pub on: Option<Name>,
+    /// Only while this holds.
+    pub when: Option<Rule>,
+    /// Whether again.
+    pub reentry: Reentry,
+    /// An event that happened longer ago than this is history: it lets nobody in, and ends no wait that began after it.
+    pub within_ms: i64,
+}
+
+impl JourneyEntry {
+    /// Whether what happened then is history now.
+    #[must_use]
+    pub fn is_history(&self, happened_at: Timestamp, now: Timestamp) -> bool {
+        now.since_ms(happened_at) > self.within_ms
+    }
+}
+
+/// Whether a customer enters a journey again.
+#[derive(Debug)]
+pub enum Reentry {
+    /// Once in a life.
+    Never,
+    /// This long after the last entry.
+    After {
+        /// How long.
+        ms: i64,
+    },
+    /// Once for each value of this, such as a trip's number.
+    PerKey(Formula),
+    /// Once in each of these of the customer's calendar; months are billing months.
+    Per(CalendarUnit),
+}
+
+/// A step by its place; `None`: the end.
+pub type StepTarget = Option<usize>;
+
+/// A step.
+#[derive(Debug)]
+pub struct JourneyStep {
+    /// Its id.
+    pub id: Name,
+    /// What it does.
+    pub action: Action,
+}
+
+/// What a step does.
+#[derive(Debug)]
+pub enum Action {
+    /// Waits.
+    Wait(Wait),
+    /// Takes the first way whose rule holds; the last has none.
+    Branch(Vec<(Option<Rule>, StepTarget)>),
+    /// Offers: its offer is a candidate until something is said of it.
+    Offer(OfferStep),
+    /// Sends a message.
+    Message(MessageStep),
+    /// Has another system do something, and waits for what became of it.
+    Order(OrderStep),
+    /// Sets tags, and removes them.
+    SetTag {
+        /// Which, to what; `None`: it is removed.
+        tags: Vec<(TagNumber, Option<TagValue>)>,
+        /// Where it goes on.
+        then: StepTarget,
+    },
+    /// Notes that a goal is reached.
+    Goal {
+        /// Its name.
+        name: Name,
+        /// Where it goes on.
+        then: StepTarget,
+    },
+    /// Ends for a reason.
+    Exit {
+        /// The reason.
+        reason: Name,
+    },
+}
+
+/// Something to wait for.
+#[derive(Debug)]
+pub struct Wait {
+    /// What.
+    pub awaits: Awaits,
+    /// Where it goes on when it comes.
+    pub then: StepTarget,
+    /// After how long it goes on without; `None`: it waits for ever.
+    pub timeout_ms: Option<i64>,
+    /// Where it goes on then.
+    pub otherwise: StepTarget,
+}
+
+/// What is waited for.
+#[derive(Debug)]
+pub enum Awaits {
+    /// A length of time.
+    Length {
+        /// How long.
+        ms: i64,
+    },
+    /// A moment.
+    Moment(Timestamp),
+    /// The moment in a tag, wherever that moves to; without one it goes on otherwise at once.
+    MomentIn(TagNumber),
+    /// That this holds.
+    Condition(Rule),
+    /// An event of this type.
+    Event {
+        /// Its type.
+        kind: Name,
+        /// Only one of which this holds.
+        when: Option<Rule>,
+    },
+}
+
+/// A step that offers.
+#[derive(Debug)]
+pub struct OfferStep {
+    /// What.
+    pub offer: Name,
+    /// By which channel (or `preferred`) we go to the customer with it, once arbitration puts it first there; `None`: it waits
+    /// until somebody asks.
+    pub send: Option<Name>,
+    /// Accepted: where it goes on.
+    pub accept: StepTarget,
+    /// Refused: where it goes on.
+    pub reject: StepTarget,
+    /// When nothing is said of it for this long.
+    pub ignore: Ignored,
+    /// When caps leave no room for it in any channel.
+    pub capped: Option<LaterStep>,
+}
+
+/// What follows silence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Ignored {
+    /// How long.
+    pub after_ms: i64,
+    /// Where it goes on.
+    pub then: StepTarget,
+    /// So many times; after that the journey ends. `None`: each time.
+    pub times_max: Option<u32>,
+}
+
+/// Somewhere else, after a time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LaterStep {
+    /// How long.
+    pub after_ms: i64,
+    /// Where it goes on.
+    pub then: StepTarget,
+}
+
+/// A step that orders.
+#[derive(Debug)]
+pub struct OrderStep {
+    /// What, as the playbook's `orders` name it.
+    pub order: Name,
+    /// Where it goes on when it is done.
+    pub then: StepTarget,
+    /// Where it goes on when it failed; `None`: the journey ends there.
+    pub otherwise: Option<StepTarget>,
+}
+
+/// A step that sends.
+#[derive(Debug)]
+pub struct MessageStep {
+    /// By which channel; `None`: the one the customer prefers.
+    pub channel: Option<Name>,
+    /// For what purpose.
+    pub purpose: Name,
+    /// What the channel says.
+    pub content: Value,
+    /// It is pointless when this does not hold, and not sent.
+    pub only_while: Option<Rule>,
+    /// Where it goes on.
+    pub then: StepTarget,
+    /// Where it goes on when it may not be sent.
+    pub otherwise: StepTarget,
+    /// When a cap leaves no room.
+    pub capped: Option<LaterStep>,
+}

@@ -1,0 +1,74 @@
+//! On what lawful ground a tag may be kept and used, and for which purposes.
+//!
+//! The grounds are those of article 6(1) of the GDPR. A tag that names none is covered by consent to profiling, like
+//! everything else that is known of a customer. Leaves out what a customer consented to
+//! (`engine::customer::consent`) and what is forgotten when it ends (`engine::customer::lawful`).
+
+use crate::base::value::Name;
+use std::fmt;
+
+/// Why a tag may be kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ground {
+    /// The customer agreed, and may stop to.
+    Consent,
+    /// The contract with the customer needs it.
+    Contract,
+    /// A law demands it.
+    LegalObligation,
+    /// Somebody's life is at stake.
+    VitalInterests,
+    /// It serves the public.
+    PublicTask,
+    /// Our interest outweighs the customer's.
+    LegitimateInterest,
+}
+
+impl Ground {
+    /// All grounds, as playbooks name them.
+    pub const WORDS: [(&str, Ground); 6] = [
+        ("consent", Ground::Consent),
+        ("contract", Ground::Contract),
+        ("legal_obligation", Ground::LegalObligation),
+        ("vital_interests", Ground::VitalInterests),
+        ("public_task", Ground::PublicTask),
+        ("legitimate_interest", Ground::LegitimateInterest),
+    ];
+
+    fn word(self) -> &'static str {
+        Ground::WORDS.iter().find(|(_, ground)| *ground == self).map_or("", |(word, _)| word)
+    }
+}
+
+/// The lawful basis of a tag.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LawfulBasis {
+    /// Why it may be kept.
+    pub ground: Ground,
+    /// What the customer has to have consented to; with [`Ground::Consent`] alone.
+    pub consent: Option<Name>,
+    /// The purposes of the offers that may read it; empty: all.
+    pub purposes: Vec<Name>,
+}
+
+impl LawfulBasis {
+    /// Whether an offer of this purpose may read the tag.
+    #[must_use]
+    pub fn serves(&self, purpose: &str) -> bool {
+        self.purposes.is_empty() || self.purposes.iter().any(|one| **one == *purpose)
+    }
+}
+
+/// `contract`, or `consent to enrichment`.
+impl fmt::Display for LawfulBasis {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.ground.word())?;
+        self.consent.iter().try_for_each(|purpose| write!(f, " to {purpose}"))
+    }
+}
+
+/// Service and regulatory messages need no consent; every other purpose does.
+#[must_use]
+pub fn needs_consent(purpose: &str) -> bool {
+    !matches!(purpose, "service" | "regulatory")
+}

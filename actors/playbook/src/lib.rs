@@ -1,0 +1,402 @@
+//! The compiled playbook: the tags, events, offers and rules of one version of the configuration.
+//!
+//! The `compiler` crate builds a [`Playbook`] from files. It is immutable and shared by all shards of a node. This crate also
+//! holds what all other crates under `actors/` build on: [`base`] types and [`statistics`].
+//!
+//! Release builds have no link-time optimisation, so small functions that a turn calls from another crate are `#[inline]`.
+
+pub mod base;
+pub mod statistics;
+pub mod diagnostic;
+pub mod dictionary;
+pub mod fields;
+pub mod rules;
+pub mod updates;
+pub mod fences;
+pub mod life_cycle;
+pub mod offer;
+pub mod layers;
+pub mod contact_rules;
+pub mod experiments;
+pub mod arms;
+pub mod journeys;
+pub mod extras;
+pub mod price_plans;
+pub mod orders;
+pub mod vouchers;
+pub mod use_cases;
+pub mod outcomes;
+pub mod alias_kinds;
+pub mod affinity;
+pub mod models;
+pub mod governance;
+pub mod lawful;
+pub mod contents;
+pub mod placeholder;
+pub mod text_message;
+pub mod channels;
+pub mod sources;
+pub mod feeds;
+pub mod replies;
+pub mod vocabulary;
+pub mod index;
+
+pub use crate::diagnostic::{Diagnostic, Severity};
+pub use crate::life_cycle::{LifeCycle, LifeStage, Move, Pause};
+pub use affinity::Affinity;
+pub use alias_kinds::AliasKind;
+pub use channels::{Adapter, Channel, Destination, PreferredChannel};
+pub use contents::Contents;
+pub use dictionary::{Dictionary, TagKind, TagNumber, TagValue};
+pub use extras::{Extras, Languages, Partner};
+pub use feeds::Feed;
+pub use fences::{Fence, Fences};
+pub use governance::{TagGovernance, ValueRange};
+pub use journeys::{Journey, JourneyCatalogue};
+pub use lawful::{Ground, LawfulBasis};
+pub use orders::OrderTemplate;
+pub use replies::Replies;
+pub use rules::{Facts, Formula, Rule, Scalar, Verdict};
+pub use sources::EventSource;
+pub use updates::{DataField, Derived, EventChange, EventType, Folding, MonthPick, Update, WindowFold};
+pub use use_cases::UseCase;
+pub use vocabulary::Vocabulary;
+pub use vouchers::VoucherPool;
+
+use crate::base::value::Name;
+use crate::contact_rules::{CalendarEntry, Cap, OffLimits, QuietHours, Suppress};
+use crate::experiments::{Experiment, Explore, Holdout};
+use crate::index::OfferIndex;
+use crate::offer::{BestHour, ContextWeight, Offer};
+use crate::outcomes::ResultRules;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+
+/// One version of all configuration, compiled.
+#[derive(Debug)]
+pub struct Playbook {
+    /// SHA-256 of the canonical form, hexadecimal. With added offers, a point and the number of their edition follow.
+    pub id: Name,
+    /// Whose customers, in which zone and money.
+    pub tenant: Tenant,
+    /// The KPI in whose units values are given.
+    pub kpi: Name,
+    /// Numbers of tags and of enum values, also those of earlier playbooks.
+    pub dictionary: Arc<Dictionary>,
+    /// The declared tags.
+    pub tags: HashMap<TagNumber, Tag>,
+    /// Numbers of the declared tags by id.
+    pub tag_numbers: HashMap<Name, TagNumber>,
+    /// Declared events by type.
+    pub events: HashMap<Name, EventType>,
+    /// All offers, sorted by id.
+    pub offers: Vec<Offer>,
+    /// Which of them another system has added.
+    pub added: AddedOffers,
+    /// Context weights (C), in the order of the files.
+    pub context_weights: Vec<ContextWeight>,
+    /// Frequency caps.
+    pub caps: Vec<Cap>,
+    /// What a response suppresses.
+    pub suppress: Vec<Suppress>,
+    /// When not to contact.
+    pub quiet_hours: Vec<QuietHours>,
+    /// Campaign calendar.
+    pub calendar: Vec<CalendarEntry>,
+    /// Control groups.
+    pub holdouts: Vec<Holdout>,
+    /// Experiments, in the order of the files: a customer takes part in the first that has a place for them.
+    pub experiments: Vec<Experiment>,
+    /// What counts as a result.
+    pub results: ResultRules,
+    /// Offers that are rolled out together, sorted by id.
+    pub use_cases: Vec<UseCase>,
+    /// Kinds of ids that have several spellings, each once.
+    pub aliases: Vec<AliasKind>,
+    /// Exploration schedule.
+    pub explore: Explore,
+    /// Whether evidence from responses moves the priors.
+    pub learning: Learning,
+    /// Models that were trained elsewhere, sorted by the id of their tag.
+    pub models: Vec<models::ImportedModel>,
+    /// At most this many offers of one family in a decision.
+    pub family_max: usize,
+    /// How many people besides its author have to approve the playbook that follows this one.
+    pub approvals: usize,
+    /// Channels by name. Empty: any channel named by an offer is taken as inbound and outbound.
+    pub channels: BTreeMap<Name, Channel>,
+    /// How billing is told of plans that are issued or cancelled; `None`: it asks.
+    pub billing: Option<Adapter>,
+    /// What other systems are told to do, by id.
+    pub orders: BTreeMap<Name, OrderTemplate>,
+    /// Pools of codes, by id.
+    pub vouchers: BTreeMap<Name, VoucherPool>,
+    /// Where events are read from, sorted by id.
+    pub sources: Vec<EventSource>,
+    /// Who is told what happened, sorted by id.
+    pub feeds: Vec<Feed>,
+    /// Whom contacts of other campaigns keep from ours, and the other way round.
+    pub off_limits: Option<OffLimits>,
+    /// Which channel is tried first for a customer, and which next.
+    pub preferred_channel: PreferredChannel,
+    /// The stages of a customer's life.
+    pub life_cycle: Option<LifeCycle>,
+    /// What makes offers rest.
+    pub pauses: Vec<Pause>,
+    /// Conversations that go on over days.
+    pub journeys: JourneyCatalogue,
+    /// Places that customers come to.
+    pub fences: Fences,
+    /// Some tag is derived by months or other periods of the customer's calendar.
+    pub goes_by_calendar: bool,
+    /// Tags that rest on a consent of their own, by number.
+    pub consent_tags: Vec<TagNumber>,
+    /// Tags that some rule, value, weight or affinity reads: a change of one of them is a change that matters.
+    pub read_tags: HashSet<TagNumber>,
+    /// Places of the offers that have a place or opening hours.
+    pub placed: Vec<usize>,
+    /// Placements for which some offer has a content of its own: `web:home_banner`.
+    pub content_places: BTreeSet<Name>,
+    /// Partners whose offers may read some tags only, sorted by id.
+    pub partners: Vec<Partner>,
+    /// How words are chosen and written.
+    pub languages: Languages,
+    /// Which messages wait for a customer's best hour.
+    pub best_hour: Option<BestHour>,
+    /// What customers write back.
+    pub replies: Replies,
+    /// Its channels, purposes and owners, for what comes from outside.
+    pub vocabulary: Vocabulary,
+    /// Rules that name what there is not, so that they may protect nobody. Only a playbook that was stored before such words were
+    /// refused has any.
+    pub misspelt: Vec<Diagnostic>,
+    /// The offers turned around, for deciding fast.
+    pub index: OfferIndex,
+}
+
+/// What became of the offers that another system wants added (`compiler::compile::added_offers`).
+#[derive(Debug, Default)]
+pub struct AddedOffers {
+    /// These are among the offers.
+    pub taken: HashSet<Name>,
+    /// These are not, and why.
+    pub left_out: BTreeMap<Name, String>,
+}
+
+/// Whose playbook it is.
+#[derive(Debug)]
+pub struct Tenant {
+    /// The zone of calendars and quiet hours for customers without one of their own.
+    pub zone: jiff::tz::TimeZone,
+    /// ISO 4217 code.
+    pub currency: Name,
+    /// The tag that holds a customer's own zone (an IANA name).
+    pub zone_tag: Option<TagNumber>,
+    /// The tag that holds the day of the month on which a customer's billing month begins.
+    pub bill_day_tag: Option<TagNumber>,
+}
+
+/// A declared tag.
+#[derive(Debug)]
+pub struct Tag {
+    /// Its id in the playbook.
+    pub id: Name,
+    /// Its number in the dictionary.
+    pub number: TagNumber,
+    /// Its type.
+    pub kind: TagKind,
+    /// Never named in a reason or a script.
+    pub private: bool,
+    /// False: no model reads it.
+    pub learn: bool,
+    /// An amount in the tenant's currency: told with all decimals of that.
+    pub money: bool,
+    /// Older values count as missing.
+    pub age_max_ms: Option<i64>,
+    /// On what ground it is kept and used; `None`: consent to profiling covers it.
+    pub basis: Option<Box<LawfulBasis>>,
+    /// Its range, group and owner; `None`: the playbook names none of them.
+    pub governance: Option<Box<TagGovernance>>,
+    /// What it is, in plain words.
+    pub text: Name,
+    /// How it is told as a reason, with `{{ value }}` for its value; `None`: its text and its value.
+    pub reason: Option<Name>,
+    /// Text and reason in other languages.
+    pub translations: BTreeMap<Name, TagWords>,
+    /// How events derive it, if its value is made of more than its last change.
+    pub derived: Option<Derived>,
+    /// Events count on to it (`add`, `max`, `min`), and nothing in the playbook sets it.
+    pub counted_on: bool,
+}
+
+impl Tag {
+    /// Whether learning may read it. What is learned serves offers of every purpose, and moments in time repeat for nobody.
+    #[must_use]
+    pub fn teaches(&self) -> bool {
+        self.learn && !self.private && self.kind != TagKind::Time && self.purposes().is_empty()
+    }
+
+    /// The purposes that alone may read it; empty: all may.
+    #[must_use]
+    pub fn purposes(&self) -> &[Name] {
+        self.basis.as_ref().map_or(&[], |basis| &basis.purposes)
+    }
+
+    /// Which values it may have; `None`: all of its type.
+    #[must_use]
+    #[inline]
+    pub fn range(&self) -> Option<ValueRange> {
+        self.governance.as_ref()?.range
+    }
+}
+
+/// A tag's words in one language.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TagWords {
+    /// What it is, in plain words.
+    pub text: Option<Name>,
+    /// How it is told as a reason, with `{{ value }}` for its value.
+    pub reason: Option<Name>,
+}
+
+/// Whether and how evidence from responses moves the priors.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Learning {
+    /// Priors stay as they are written.
+    Frozen,
+    /// Priors move.
+    Smoothed {
+        /// Earlier showings that a prior stands for: the larger, the slower it moves. At least 1.
+        strength: f64,
+        /// What decides beyond them.
+        model: ModelChoice,
+    },
+}
+
+/// Which rung of learning decides.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ModelChoice {
+    /// The highest that is well.
+    #[default]
+    Auto,
+    /// Priors and affinities alone.
+    Bayes,
+    /// The model of customers and offers, however it stands.
+    Interactions,
+    /// The same with weights and draws of each channel's own.
+    Touchpoint,
+    /// The highest that is well, and above it one policy that weighs what a message leads to later.
+    Central,
+    /// Boosted trees.
+    Trees,
+}
+
+impl ModelChoice {
+    /// All of them, in the order they are listed to authors.
+    pub const ALL: [ModelChoice; 6] = [
+        ModelChoice::Auto,
+        ModelChoice::Bayes,
+        ModelChoice::Interactions,
+        ModelChoice::Touchpoint,
+        ModelChoice::Central,
+        ModelChoice::Trees,
+    ];
+
+    /// The word used in playbooks.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            ModelChoice::Auto => "auto",
+            ModelChoice::Bayes => "bayes",
+            ModelChoice::Interactions => "interactions",
+            ModelChoice::Touchpoint => "touchpoint",
+            ModelChoice::Central => "central",
+            ModelChoice::Trees => "trees",
+        }
+    }
+}
+
+impl Learning {
+    /// The strength of a prior; `None` when priors stay.
+    #[must_use]
+    pub fn strength(self) -> Option<f64> {
+        match self {
+            Learning::Frozen => None,
+            Learning::Smoothed { strength, .. } => Some(strength),
+        }
+    }
+
+    /// Which rung decides.
+    #[must_use]
+    pub fn model(self) -> ModelChoice {
+        match self {
+            Learning::Frozen => ModelChoice::Bayes,
+            Learning::Smoothed { model, .. } => model,
+        }
+    }
+}
+
+impl Playbook {
+    /// The offer with this id.
+    #[must_use]
+    #[inline]
+    pub fn offer(&self, id: &str) -> Option<&Offer> {
+        self.offer_ix(id).map(|ix| &self.offers[ix])
+    }
+
+    /// Whether its author wrote an offer with this id.
+    #[must_use]
+    pub fn writes_offer(&self, id: &str) -> bool {
+        self.offer(id).is_some() && !self.added.taken.contains(id)
+    }
+
+    /// The place of the offer with this id among all offers.
+    #[must_use]
+    #[inline]
+    pub fn offer_ix(&self, id: &str) -> Option<usize> {
+        self.index.ids.find(&self.offers, id)
+    }
+
+    /// Who carries the messages of a channel, where the playbook says so.
+    #[must_use]
+    #[inline]
+    pub fn provider(&self, channel: &str) -> Option<&Name> {
+        self.channels.get(channel)?.provider.as_ref()
+    }
+
+    /// How a channel's messages leave, or instructions to billing, or orders for a code; `None`: they don't.
+    #[must_use]
+    #[inline]
+    pub fn adapter(&self, channel: &str) -> Option<&Adapter> {
+        match channel {
+            channels::BILLING if self.billing.is_some() => self.billing.as_ref(),
+            _ => match vouchers::pool_of(channel) {
+                Some(pool) => self.vouchers.get(pool).map(|pool| &pool.adapter),
+                None => self.channels.get(channel)?.adapter.as_ref(),
+            },
+        }
+    }
+
+    /// The channels that send, and billing, each with how it does.
+    pub fn adapters(&self) -> impl Iterator<Item = (&str, &Adapter)> {
+        let names = self.channels.keys().map(|name| &**name).filter(|name| *name != channels::BILLING);
+        names.chain([channels::BILLING]).filter_map(|name| Some((name, self.adapter(name)?)))
+    }
+
+    /// Whether learning may read a tag.
+    #[must_use]
+    pub fn teaches(&self, tag: TagNumber) -> bool {
+        self.tags.get(&tag).is_some_and(Tag::teaches)
+    }
+
+    /// A declared tag by its id.
+    #[must_use]
+    #[inline]
+    pub fn tag(&self, id: &str) -> Option<&Tag> {
+        self.tags.get(self.tag_numbers.get(id)?)
+    }
+}
+
+/// Earlier showings that a prior stands for when the playbook does not say: 200, so that a prior of 3 % has moved half
+/// way to what is seen after 200 showings.
+pub const STRENGTH_DEFAULT: f64 = 200.0;

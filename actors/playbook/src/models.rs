@@ -1,0 +1,193 @@
+//! Boosted trees that were trained elsewhere: each model answers with one number, which customers have as a tag.
+//!
+//! They are part of the playbook, so they are approved, put in force, rolled back and replayed with it. They add up in as many bits as
+//! the program that trained them, and answer as it does. Leaves out that program's files: the node turns them into this form.
+
+use crate::affinity::number;
+use crate::base::timestamp::Timestamp;
+use crate::base::value::Name;
+use crate::{TagNumber, TagValue};
+use smallvec::SmallVec;
+use std::fmt;
+
+/// Numbers nearer to zero are zero, where that counts as missing.
+const ZERO_MAX: f64 = 1e-35_f32 as f64;
+
+/// One model.
+#[derive(Debug)]
+pub struct ImportedModel {
+    /// The tag that has its answer.
+    pub tag: TagNumber,
+    /// The offer whose propensity that is.
+    pub offer: Option<Name>,
+    /// When it was imported.
+    pub since: Option<Timestamp>,
+    /// What its trees ask about, by number.
+    pub inputs: Vec<ModelInput>,
+    /// What the sum of its trees begins with.
+    pub base: f64,
+    /// The sum times this are the log-odds of the answer; `None`: the sum is the answer.
+    pub sigmoid: Option<f64>,
+    /// Whether it counts in 32 bits.
+    pub is_short: bool,
+    /// Its trees.
+    pub trees: Vec<ModelTree>,
+}
+
+/// A number that is made of a tag.
+#[derive(Debug)]
+pub struct ModelInput {
+    /// Which.
+    pub tag: TagNumber,
+    /// 1 where the tag has this value, else 0; `None`: the tag's own number.
+    pub equals: Option<TagValue>,
+}
+
+/// The points of a tree, each followed by those on its left and then those on its right; with each, where the latter begin.
+#[derive(Debug)]
+pub struct ModelTree(Vec<(TreePoint, usize)>);
+
+/// A point of a tree. Written `0.25` or `3<=78.5:l`.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum TreePoint {
+    /// This is added.
+    Leaf(f64),
+    /// Leads left or right.
+    Split {
+        /// By which input.
+        input: usize,
+        /// Left up to this.
+        most: f64,
+        /// Where a missing input leads: `l` or `r`.
+        missing_left: bool,
+        /// Whether zero counts as missing: `z`.
+        zero_missing: bool,
+    },
+}
+
+impl ImportedModel {
+    /// Its answer; `None`: none of its inputs is known.
+    pub fn answer<'a>(&self, tag: impl Fn(TagNumber) -> Option<&'a TagValue>) -> Option<f64> {
+        let cut = |number: f64| if self.is_short { f64::from(number as f32) } else { number };
+        let read = |input: &ModelInput| match (tag(input.tag)?, &input.equals) {
+            (value, Some(wanted)) => Some(f64::from(value == wanted)),
+            (value, None) => number(value).map(cut),
+        };
+        let inputs: SmallVec<[Option<f64>; 32]> = self.inputs.iter().map(read).collect();
+        inputs.iter().flatten().next()?;
+        let sum = self.trees.iter().fold(self.base, |sum, tree| cut(sum + tree.value(&inputs)));
+        let answer = match self.sigmoid {
+            None => sum,
+            Some(slope) if self.is_short => f64::from(1.0 / (1.0 + (-(slope * sum) as f32).exp())),
+            Some(slope) => 1.0 / (1.0 + (-slope * sum).exp()),
+        };
+        answer.is_finite().then_some(answer)
+    }
+}
+
+impl ModelTree {
+    /// Reads points that blanks set apart, of a model with so many inputs.
+    ///
+    /// # Errors
+    /// What is wrong with them.
+    pub fn read(text: &str, inputs: usize) -> Result<ModelTree, String> {
+        let mut points: Vec<(TreePoint, usize)> = Vec::new();
+        let mut without_right: Vec<usize> = Vec::new();
+        for word in text.split_whitespace() {
+            if let Some((TreePoint::Leaf(_), _)) = points.last() {
+                let split = without_right.pop().ok_or("it goes on behind its last leaf")?;
+                points[split].1 = points.len();
+            }
+            let point = TreePoint::read(word).ok_or_else(|| format!("{word:.40} is no leaf and no split"))?;
+            match point {
+                TreePoint::Split { input, .. } if input >= inputs => {
+                    return Err(format!("there is no input {input}"));
+                }
+                TreePoint::Split { .. } => without_right.push(points.len()),
+                TreePoint::Leaf(_) => {}
+            }
+            points.push((point, 0));
+        }
+        match without_right.is_empty() && !points.is_empty() {
+            true => Ok(ModelTree(points)),
+            false => Err("it lacks a leaf".to_owned()),
+        }
+    }
+
+    /// Splits on the longest way to a leaf.
+    #[must_use]
+    pub fn depth(&self) -> usize {
+        let mut depths = vec![0; self.0.len()];
+        for (at, (_, right)) in self.0.iter().enumerate().filter(|(_, (_, right))| *right > 0) {
+            (depths[at + 1], depths[*right]) = (depths[at] + 1, depths[at] + 1);
+        }
+        depths.into_iter().max().unwrap_or_default()
+    }
+
+    fn value(&self, inputs: &[Option<f64>]) -> f64 {
+        let mut at = 0;
+        loop {
+            match self.0[at] {
+                (TreePoint::Leaf(value), _) => return value,
+                (TreePoint::Split { input, most, missing_left, zero_missing }, right) => {
+                    let known = inputs[input].filter(|number| !zero_missing || number.abs() > ZERO_MAX);
+                    at = if known.map_or(missing_left, |number| number <= most) { at + 1 } else { right };
+                }
+            }
+        }
+    }
+}
+
+impl TreePoint {
+    fn read(word: &str) -> Option<TreePoint> {
+        let Some((input, rest)) = word.split_once("<=") else {
+            return word.parse().ok().filter(|value: &f64| value.is_finite()).map(TreePoint::Leaf);
+        };
+        let (most, missing) = rest.split_once(':').filter(|(_, way)| ["l", "r", "lz", "rz"].contains(way))?;
+        Some(TreePoint::Split {
+            input: input.parse().ok()?,
+            most: most.parse().ok().filter(|most: &f64| !most.is_nan())?,
+            missing_left: missing.starts_with('l'),
+            zero_missing: missing.ends_with('z'),
+        })
+    }
+}
+
+impl fmt::Display for TreePoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            TreePoint::Leaf(value) => write!(f, "{value:?}"),
+            TreePoint::Split { input, most, missing_left, zero_missing } => {
+                let (side, zero) =
+                    (if missing_left { "l" } else { "r" }, if zero_missing { "z" } else { "" });
+                write!(f, "{input}<={most:?}:{side}{zero}")
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_tree_leads_known_missing_and_zero_inputs_their_ways() {
+        let tree = ModelTree::read("0<=5:l 1<=2:rz 10 20 30", 2).unwrap();
+        let check = |inputs: [Option<f64>; 2], expected: f64| assert_eq!(tree.value(&inputs), expected);
+        check([Some(5.0), Some(2.0)], 10.0);
+        check([None, Some(0.0)], 20.0);
+        check([Some(0.0), None], 20.0);
+        check([Some(5.1), None], 30.0);
+        assert_eq!(tree.depth(), 2);
+    }
+
+    #[test]
+    fn what_is_no_tree_is_refused() {
+        let check = |text: &str, expected: &str| assert_eq!(ModelTree::read(text, 1).unwrap_err(), expected);
+        check("", "it lacks a leaf");
+        check("0<=1:l 1", "it lacks a leaf");
+        check("1 2", "it goes on behind its last leaf");
+        check("1<=1:l 1 2", "there is no input 1");
+        check("NaN", "NaN is no leaf and no split");
+    }
+}

@@ -1,0 +1,233 @@
+//! An offer, and what weighs it in a moment.
+
+use crate::base::timestamp::Timestamp;
+use crate::base::value::Name;
+use crate::contents::Contents;
+use crate::extras::Extras;
+use crate::price_plans::PricePlan;
+use crate::rules::{Formula, Rule};
+use crate::use_cases::UseCase;
+use std::sync::{Arc, LazyLock};
+
+/// Which messages wait for a customer's best hour.
+#[derive(Debug)]
+pub struct BestHour {
+    /// Which.
+    pub matches: Rule,
+    /// Looks that have to be known of a customer.
+    pub looks_min: u32,
+    /// A message does not wait longer than this.
+    pub within_ms: i64,
+    /// The hour for those of whom less is known; `None`: they don't wait.
+    pub otherwise: Option<u8>,
+}
+
+/// What kind of action an offer is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OfferKind {
+    /// Something to buy.
+    Offer,
+    /// A service action.
+    Service,
+    /// Keeping a customer.
+    Retention,
+    /// Information.
+    Info,
+    /// A question to the customer.
+    Survey,
+    /// To say nothing: what is worth less is not shown.
+    Nothing,
+}
+
+impl OfferKind {
+    /// All kinds, in the order in which they are declared.
+    pub const ALL: [OfferKind; 6] = [
+        OfferKind::Offer,
+        OfferKind::Service,
+        OfferKind::Retention,
+        OfferKind::Info,
+        OfferKind::Survey,
+        OfferKind::Nothing,
+    ];
+
+    /// The word used in playbooks and answers.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            OfferKind::Offer => "offer",
+            OfferKind::Service => "service",
+            OfferKind::Retention => "retention",
+            OfferKind::Info => "info",
+            OfferKind::Survey => "survey",
+            OfferKind::Nothing => "nothing",
+        }
+    }
+
+    /// The same word as a name that is made once.
+    #[must_use]
+    #[inline]
+    pub fn name(self) -> Name {
+        static NAMES: LazyLock<[Name; 6]> = LazyLock::new(|| OfferKind::ALL.map(|kind| kind.word().into()));
+        Name::clone(&NAMES[self as usize])
+    }
+}
+
+/// An offer or action that can be chosen. Its affinities stand in the index of all offers
+/// ([`AffinityIndex`](crate::index::affinity::AffinityIndex)).
+#[derive(Debug)]
+pub struct Offer {
+    /// Unique in the playbook.
+    pub id: Name,
+    /// Short plain name.
+    pub title: Name,
+    /// `own` or `partner:NAME`.
+    pub owner: Name,
+    /// Offers of one family replace each other.
+    pub family: Name,
+    /// Group for context weights.
+    pub group: Name,
+    /// What kind of action.
+    pub kind: OfferKind,
+    /// Purpose of a contact with it: marketing, service, regulatory, telesales...
+    pub purpose: Name,
+    /// When it can be had.
+    pub valid: Validity,
+    /// Price in the tenant's currency.
+    pub price: Option<f64>,
+    /// Value formula for the ACTIVE KPI; `None`: the offer gives none and counts as worth 0.
+    pub value: Option<Formula>,
+    /// Prior probability where a channel has none of its own, within [1e-6, 1 - 1e-6].
+    pub prior_default: f64,
+    /// Prior probability by channel, within [1e-6, 1 - 1e-6]; few have any.
+    pub prior: Box<[(Name, f64)]>,
+    /// Lever in percent: L = 1 + lever / 100.
+    pub lever: f64,
+    /// May have it.
+    pub eligible: Option<Rule>,
+    /// Makes sense now.
+    pub applicable: Option<Rule>,
+    /// Right for them.
+    pub suitable: Option<Rule>,
+    /// Channels it may be shown in; empty: all. Offers with the same ones share them.
+    pub channels: Arc<[Name]>,
+    /// Content by channel.
+    pub content: Contents,
+    /// What few offers declare.
+    pub extras: Option<Box<Extras>>,
+}
+
+/// A stretch of time that may be open at either end. Catalogues hold tens of thousands: it takes no more than its two moments.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Validity {
+    from: Timestamp,
+    to: Timestamp,
+}
+
+impl Validity {
+    /// From the first moment until the first one after it; `None`: open.
+    #[must_use]
+    pub fn new(from: Option<Timestamp>, to: Option<Timestamp>) -> Self {
+        Validity { from: from.unwrap_or(Timestamp::MIN), to: to.unwrap_or(Timestamp::MAX) }
+    }
+
+    /// Its first moment, if it has one.
+    #[must_use]
+    #[inline]
+    pub fn from(self) -> Option<Timestamp> {
+        Some(self.from).filter(|from| *from != Timestamp::MIN)
+    }
+
+    /// The first moment after it, if it ends.
+    #[must_use]
+    #[inline]
+    pub fn to(self) -> Option<Timestamp> {
+        Some(self.to).filter(|to| *to != Timestamp::MAX)
+    }
+}
+
+impl Offer {
+    /// The exclusive calendar entry it belongs to.
+    #[must_use]
+    #[inline]
+    pub fn campaign(&self) -> Option<&Name> {
+        self.extras.as_ref()?.campaign.as_ref()
+    }
+
+    /// The partner that it is of; `None`: it is our own.
+    #[must_use]
+    #[inline]
+    pub fn partner(&self) -> Option<&str> {
+        self.owner.strip_prefix("partner:")
+    }
+
+    /// The plan that it makes for each customer.
+    #[must_use]
+    #[inline]
+    pub fn price_plan(&self) -> Option<&Arc<PricePlan>> {
+        self.extras.as_ref()?.price_plan.as_ref()
+    }
+
+    /// The use case it is rolled out with.
+    #[must_use]
+    #[inline]
+    pub fn use_case(&self) -> Option<&UseCase> {
+        self.extras.as_ref()?.use_case.as_ref()
+    }
+
+    /// The order that leaves when it is accepted.
+    #[must_use]
+    #[inline]
+    pub fn order(&self) -> Option<&Name> {
+        self.extras.as_ref()?.order.as_ref()
+    }
+
+    /// Whether both make a customer the same plan.
+    #[must_use]
+    pub fn makes_same_plan(&self, other: &Offer) -> bool {
+        let plans = self.price_plan().zip(other.price_plan());
+        plans.is_some_and(|(one, other)| one.id == other.id)
+    }
+
+    /// How long it can be answered in a channel; `None`: the playbook does not say.
+    #[must_use]
+    #[inline]
+    pub fn answer_within_ms(&self, channel: &str) -> Option<i64> {
+        self.extras.as_ref()?.answer_within.in_channel(channel)
+    }
+
+    /// The prior as written for a channel, else for any.
+    #[must_use]
+    #[inline]
+    pub fn prior_in(&self, channel: &str) -> f64 {
+        let own = self.prior.iter().find(|(name, _)| **name == *channel);
+        own.map_or(self.prior_default, |(_, prior)| *prior)
+    }
+
+    /// L = 1 + lever / 100.
+    #[must_use]
+    pub fn lever_factor(&self) -> f64 {
+        1.0 + self.lever / 100.0
+    }
+}
+
+/// A weight that a context gives to some offers: C = 1 + sum / 100.
+#[derive(Debug)]
+pub struct ContextWeight {
+    /// When it counts. May read `c.*` and `t.*`.
+    pub when: Rule,
+    /// Which offers: all that match every given part.
+    pub scope: OfferScope,
+    /// Percent.
+    pub weight: f64,
+}
+
+/// Which offers are meant; a part left out means any.
+#[derive(Debug, Default)]
+pub struct OfferScope {
+    /// Only this group.
+    pub group: Option<Name>,
+    /// Only this family.
+    pub family: Option<Name>,
+    /// Only this offer.
+    pub offer: Option<Name>,
+}

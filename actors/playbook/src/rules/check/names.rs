@@ -1,0 +1,91 @@
+//! Names in rules: `t.*`, `c.*`, `data.*` and `event.time`, looked up and typed.
+
+use super::{Checker, ExprType};
+use crate::base::nearest::nearest;
+use crate::base::spelling::is_same_word;
+use crate::dictionary::{TagKind, TagNumber};
+use crate::fields::TEXT_FIELDS;
+use crate::rules::expr::Expr;
+
+impl Checker<'_> {
+    pub(super) fn operand(&mut self, path: &[String]) -> Option<(Expr, ExprType)> {
+        match path {
+            [root, id] if root == "t" => {
+                let (tag, kind) = self.tag(id)?;
+                let found = match kind {
+                    TagKind::Int | TagKind::Number => ExprType::Number,
+                    TagKind::Bool => ExprType::Bool,
+                    TagKind::Text => ExprType::Text,
+                    TagKind::Time => ExprType::Time,
+                    TagKind::Enum => ExprType::Enum(tag),
+                };
+                Some((Expr::Tag(tag, kind), found))
+            }
+            [root, rest @ ..] if root == "c" && !rest.is_empty() => {
+                let known = match rest {
+                    [field] => TEXT_FIELDS.iter().find(|known| is_same_word(known, field)),
+                    _ => None,
+                };
+                Some(match known {
+                    Some(known) => (Expr::Context((*known).into()), ExprType::Text),
+                    None => (Expr::Context(rest.join(".").into()), ExprType::Any),
+                })
+            }
+            [root, field] if root == "event" && field == "time" && self.scope.data.is_some() => {
+                Some((Expr::EventTime, ExprType::Time))
+            }
+            [root, field] if root == "data" => {
+                let found = self.field(field)?;
+                Some((Expr::Data(field.as_str().into()), found))
+            }
+            _ => {
+                let what = format!("{} is not known", path.join("."));
+                let fix = match self.scope.data {
+                    Some(_) => "write t.<tag>, c.<path>, data.<field> or event.time, and text in quotes",
+                    None => "write t.<tag> or c.<path>, and text in quotes",
+                };
+                self.fault(what, fix)
+            }
+        }
+    }
+
+    pub(super) fn presence(&mut self, path: &[String]) -> Option<(Expr, ExprType)> {
+        let asked = match self.operand(path)?.0 {
+            Expr::Tag(tag, _) => Expr::HasTag(tag),
+            Expr::Context(path) => Expr::HasContext(path),
+            Expr::Data(field) => Expr::HasData(field),
+            _ => return self.fault(format!("has({}) is always true", path.join(".")), "leave it out"),
+        };
+        Some((asked, ExprType::Bool))
+    }
+
+    fn tag(&mut self, id: &str) -> Option<(TagNumber, TagKind)> {
+        if let Some(found) = self.scope.tags.get(id) {
+            return Some(*found);
+        }
+        let fix = match nearest(id, self.scope.tags.keys().copied()) {
+            Some(near) => format!("did you mean t.{near}?"),
+            None => "declare it under tags".into(),
+        };
+        self.fault(format!("unknown tag t.{id}"), fix)
+    }
+
+    fn field(&mut self, name: &str) -> Option<ExprType> {
+        let Some(fields) = self.scope.data else {
+            return self.fault(format!("data.{name} is read outside an event"), "use a tag");
+        };
+        match fields.get(name).map(|field| field.kind) {
+            Some(TagKind::Int | TagKind::Number) => Some(ExprType::Number),
+            Some(TagKind::Bool) => Some(ExprType::Bool),
+            Some(TagKind::Text | TagKind::Enum) => Some(ExprType::Text),
+            Some(TagKind::Time) => Some(ExprType::Time),
+            None => {
+                let fix = match nearest(name, fields.keys().map(|key| &**key)) {
+                    Some(near) => format!("did you mean data.{near}?"),
+                    None => "declare it under the event's data".into(),
+                };
+                self.fault(format!("the event has no field data.{name}"), fix)
+            }
+        }
+    }
+}
