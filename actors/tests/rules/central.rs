@@ -1,5 +1,6 @@
 //! The central policy over customers who are asked every four days.
 
+use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of};
 use crate::rungs::draw;
 use actors::Timestamp;
@@ -84,8 +85,9 @@ fn who_tires_is_left_in_peace_and_buys_more() {
     subject.wait(4 * DAY_MS);
     subject.active = central.clone();
     subject.decide("sms", Direction::Outbound);
-    let explained =
-        subject.logged[20].explain(&subject.id, &central.playbook, &central.priors).expect("readable");
+    let explained = subject.logged[20]
+        .explain_exactly(&subject.id, &central.playbook, &central.priors)
+        .expect("readable");
     assert_eq!((explained.replay_matches, explained.fates[0].code), (true, "better_later"));
 }
 

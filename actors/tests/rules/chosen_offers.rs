@@ -1,6 +1,7 @@
 //! A question about some offers: others are as if they were not there, also when the answer has to wait.
 
 use crate::delivery::to_deliver;
+use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of, request};
 use actors::base::consent::ConsentState;
 use actors::base::question::{DecisionRequest, Direction, OfferChoice};
@@ -46,7 +47,7 @@ fn only_the_offers_that_are_asked_for_are_sent_and_no_slot_is_taken_for_another(
     assert!(decision.items.is_empty() && old.customer().contacts.is_empty(), "{decision:?}");
     assert_eq!(main_reason(&decision.withheld, decision.basis), "not_eligible");
     let told = old.logged.last().expect("logged");
-    let told = told.explain(&old.id, &old.active.playbook, &old.active.priors).expect("explained");
+    let told = told.explain_exactly(&old.id, &old.active.playbook, &old.active.priors).expect("explained");
     let best = told.fates.iter().find(|fate| &*fate.offer == "best").expect("told of");
     assert_eq!((best.code, best.needed.as_deref()), ("not_asked_for", Some("one of small")));
     assert!(told.replay_matches);

@@ -1,5 +1,6 @@
 //! Decisions: exact by hand, the same in every channel, replayed to the byte, and explained.
 
+use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, map, playbook, playbook_with, request};
 use actors::base::question::{DecisionRequest, Direction};
 use actors::base::timestamp::{DAY_MS, HOUR_MS};
@@ -69,7 +70,7 @@ fn every_drop_has_its_code_and_words() {
     ann.event("purchase", &[("offer", Value::Text("unlimited".into()))]);
     let decision = ann.decide("sms", Direction::Inbound);
     let explanation =
-        ann.logged[0].explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
+        ann.logged[0].explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
     let fate = |offer: &str| {
         explanation.fates.iter().find(|fate| &*fate.offer == offer).expect("every offer has one")
     };
@@ -85,8 +86,9 @@ fn every_drop_has_its_code_and_words() {
     let check = |subject: &mut Subject, code: &str| {
         let decision = subject.decide("app", Direction::Inbound);
         let logged = subject.logged.last().expect("logged");
-        let explanation =
-            logged.explain(&subject.id, &subject.active.playbook, &subject.active.priors).expect("readable");
+        let explanation = logged
+            .explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors)
+            .expect("readable");
         let fate = explanation.fates.iter().find(|fate| &*fate.offer == "data-xl").expect("there");
         assert_eq!(fate.code, code);
         assert!(decision.withheld.iter().any(|withheld| &*withheld.code == code), "{code}");
@@ -110,7 +112,7 @@ fn contributions_add_up_to_the_log_odds() {
     ann.tag("contract", Value::Text("prepaid".into()));
     ann.decide("app", Direction::Inbound);
     let explanation =
-        ann.logged[0].explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
+        ann.logged[0].explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
     let mut scored = 0;
     for score in explanation.fates.iter().filter_map(|fate| fate.score.as_ref()) {
         let sum = score.prior_logit + score.contributions.iter().map(|(_, part)| part).sum::<f64>();
@@ -270,7 +272,7 @@ proptest! {
         }
         for logged in &ann.logged {
             let logged = LoggedDecision::decode(&logged.encode()).expect("readable");
-            let explanation = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
+            let explanation = logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
             prop_assert!(explanation.replay_matches);
             let decision = &logged.decision;
             prop_assert!(decision.items.len() <= 13);
@@ -286,7 +288,7 @@ proptest! {
         let mut ann = adult();
         ann.decide("app", Direction::Inbound);
         let mut logged = ann.logged[0].clone();
-        std::sync::Arc::make_mut(&mut logged.decision).items[0].value += tamper as f64;
+        std::sync::Arc::make_mut(&mut logged.decision).items[0].priority += tamper as f64;
         let explanation = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
         prop_assert!(!explanation.replay_matches);
     }

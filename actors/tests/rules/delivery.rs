@@ -1,5 +1,6 @@
 //! From a decision into the outbox, past the clearance, out, and back: what is sent, what is not, and what counts.
 
+use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, map, playbook_with, request, response};
 use actors::base::consent::ConsentState;
 use actors::base::question::{DecisionRequest, Delivery, Direction};
@@ -233,7 +234,8 @@ fn a_deferred_contact_is_decided_again_on_waking() {
     assert_eq!(&*decision.items[0].offer, "coupon");
     assert_eq!(sent_out(&woken).contact_id, decision.items[0].contact_id.clone().unwrap());
     let logged = woken.decisions[0].clone();
-    let explained = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
+    let explained =
+        logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
     assert!(explained.replay_matches, "a decision taken on waking replays");
 }
 

@@ -1,5 +1,6 @@
 //! Experiments: who takes part, what an arm changes, and that every decision says so.
 
+use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of, playbook_with};
 use actors::base::question::{DecisionRequest, Direction};
 use actors::base::response::ResponseKind;
@@ -50,7 +51,7 @@ fn one_of_each(playbook: &Arc<Playbook>) -> BTreeMap<String, Subject> {
 
 fn replays(subject: &Subject) {
     for logged in &subject.logged {
-        let explained = logged.explain(&subject.id, &subject.active.playbook, &subject.active.priors);
+        let explained = logged.explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors);
         assert!(explained.expect("readable").replay_matches);
     }
 }

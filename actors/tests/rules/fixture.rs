@@ -6,6 +6,7 @@ use actors::base::customer_id::CustomerId;
 use actors::base::identity::{IdentityReply, IdentityStep};
 use actors::base::question::{DecisionRequest, Direction};
 use actors::base::response::{ResponseBy, ResponseKind};
+use actors::base::unreadable::Unreadable;
 use actors::base::value::Value;
 use actors::command::answer_time::Presentation;
 use actors::command::event::{Event, EventOutcome};
@@ -17,8 +18,10 @@ use actors::command::{Command, Reply};
 use actors::customer::Customer;
 use actors::decision::Decision;
 use actors::decision::clearance::Objection;
+use actors::decision::explanation::Explanation;
 use actors::decision::log::LoggedDecision;
 use actors::decision::totals::UnitsLeft;
+use actors::learning::PriorTable;
 use actors::learning::active::Active;
 use actors::playbook::compile::compile;
 use actors::playbook::{Dictionary, Playbook};
@@ -270,5 +273,35 @@ pub fn response(kind: ResponseKind) -> Response {
         by: ResponseBy::Customer,
         shown: None,
         presentation: None,
+    }
+}
+
+/// Within one release a replay gives the same bytes (I11), which is more than `replay_matches` says.
+pub trait ExplainExactly {
+    /// [`LoggedDecision::explain`], asserting that the replay has the bytes of the logged decision.
+    fn explain_exactly(
+        &self,
+        id: &CustomerId,
+        playbook: &Playbook,
+        priors: &Arc<PriorTable>,
+    ) -> Result<Explanation, Unreadable>;
+}
+
+impl ExplainExactly for LoggedDecision {
+    fn explain_exactly(
+        &self,
+        id: &CustomerId,
+        playbook: &Playbook,
+        priors: &Arc<PriorTable>,
+    ) -> Result<Explanation, Unreadable> {
+        let explanation = self.explain(id, playbook, priors)?;
+        let replayed = self.replay(id, playbook, priors)?;
+        let bytes = |decision: &Decision| rmp_serde::to_vec(decision).expect("plain data");
+        assert!(
+            bytes(&replayed) == bytes(&self.decision),
+            "{replayed:?}\nwas logged as\n{:?}",
+            self.decision
+        );
+        Ok(explanation)
     }
 }

@@ -1,6 +1,7 @@
 //! Sending that is stopped by hand: nothing leaves, everything waits in its slot, and what is released is cleared anew and sent once.
 
 use crate::delivery::{to_deliver, with_channels};
+use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, request};
 use actors::base::consent::ConsentState;
 use actors::base::hold::{Hold, HoldScope, Holds};
@@ -133,7 +134,7 @@ fn outbound_questions_are_told_what_is_held_and_why_and_inbound_ones_go_on() {
         assert_eq!(codes(&decision).contains(&"held"), held, "{holds:?} {channel}: {:?}", codes(&decision));
         assert_eq!(decision.held.iter().any(|hold| &*hold.reason == "wrong price"), held);
         let explained =
-            ann.logged[0].explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("read");
+            ann.logged[0].explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("read");
         assert!(explained.replay_matches, "replayed when it is released long since");
         let told = explained.fates.iter().filter(|fate| fate.code == "held");
         assert!(

@@ -1,5 +1,6 @@
 //! Tags on a lawful basis of their own: without it they are refused, not noted, not used and forgotten.
 
+use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_with, request};
 use actors::base::consent::{ConsentRecord, ConsentState};
 use actors::base::question::Direction;
@@ -169,7 +170,7 @@ fn the_explanation_names_the_basis_and_what_is_missing_without_it() {
     let explained = |ann: &Subject| {
         let logged = ann.logged.last().expect("logged");
         let playbook = &ann.active.playbook;
-        logged.explain(&ann.id, playbook, &ann.active.priors).expect("explained")
+        logged.explain_exactly(&ann.id, playbook, &ann.active.priors).expect("explained")
     };
     offers(&mut ann);
     let explanation = explained(&ann);

@@ -1,5 +1,6 @@
 //! Responses as evidence: what counts, that nothing counts twice, and that decisions taken with it replay.
 
+use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, id, map, playbook, playbook_with, request, response};
 use actors::Timestamp;
 use actors::base::question::{DecisionRequest, Direction};
@@ -217,7 +218,7 @@ proptest! {
         for logged in &ann.subject.logged {
             let logged = LoggedDecision::decode(&logged.encode()).expect("readable");
             prop_assert_eq!(logged.evidence.as_ref(), Some(evidence.id()));
-            let explained = logged.explain(&ann.subject.id, &active.playbook, &active.priors).expect("readable");
+            let explained = logged.explain_exactly(&ann.subject.id, &active.playbook, &active.priors).expect("readable");
             prop_assert!(explained.replay_matches);
             prop_assert_eq!(&explained.models, &["affinity-1".to_owned(), format!("evidence:{}", evidence.id())]);
             prop_assert!(logged.explain(&ann.subject.id, &active.playbook, &other).is_err());
@@ -408,7 +409,8 @@ fn who_likes_what_decides_replays_and_adds_up() {
         let logged = LoggedDecision::decode(&ann.subject.logged[0].encode()).expect("readable");
         assert_eq!(logged.interactions.as_ref(), Some(taught().id()));
         let active = &ann.subject.active;
-        let explained = logged.explain(&ann.subject.id, &active.playbook, &active.priors).expect("readable");
+        let explained =
+            logged.explain_exactly(&ann.subject.id, &active.playbook, &active.priors).expect("readable");
         assert!(explained.replay_matches);
         assert_eq!(
             explained.models,

@@ -1,5 +1,6 @@
 //! A look shows what the next decision will be, and nothing of it remains.
 
+use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_with, request, response};
 use actors::base::question::{DecisionRequest, Direction};
 use actors::base::response::ResponseKind;
@@ -91,7 +92,7 @@ proptest! {
         prop_assert_eq!(&ann.snapshot, &before);
         let decided = ann.ask(question);
         prop_assert_eq!(&*looked.decision, &decided, "the request's id was not kept, and nothing was taken");
-        let replayed = looked.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
+        let replayed = looked.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
         prop_assert!(replayed.replay_matches);
     }
 }

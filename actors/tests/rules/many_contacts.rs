@@ -1,6 +1,7 @@
 //! Customers with many contacts: their decisions take no more of the disk than others', none that is needed is forgotten, and there
 //! is an end to them.
 
+use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, playbook_of};
 use actors::base::question::Direction;
 use actors::base::response::ResponseKind;
@@ -83,7 +84,8 @@ fn the_row_of_a_decision_is_as_large_with_thousands_of_contacts_as_with_few() {
         assert_eq!(&*decision.items[0].offer, "more", "a plan was accepted");
         assert_eq!(view(&mut ann).caps[0].used, contacts as u32 + 1);
         let logged = ann.logged.last().expect("a decision");
-        let told = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
+        let told =
+            logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
         assert!(told.replay_matches);
         let caps = &told.fates.iter().find(|fate| &*fate.offer == "plan").expect("its fate").caps;
         assert_eq!(caps[0].used, contacts as u32);
@@ -129,7 +131,7 @@ fn a_contact_too_many_is_refused_by_name_until_an_older_one_is_needed_no_more() 
     let withheld = refused.withheld.iter().find(|withheld| &*withheld.code == "contacts_full");
     assert_eq!(withheld.map(|withheld| withheld.offers), Some(3), "{refused:?}");
     let logged = ann.logged.last().expect("a decision").clone();
-    let told = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
+    let told = logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
     assert!(told.replay_matches);
     assert!(told.fates.iter().any(|fate| fate.code == "contacts_full"), "{:?}", told.fates);
 

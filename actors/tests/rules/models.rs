@@ -1,5 +1,6 @@
 //! Models that were trained elsewhere: their tag follows what they read, and tells nothing that it may not.
 
+use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of};
 use actors::base::question::Direction;
 use actors::base::timestamp::DAY_MS;
@@ -27,7 +28,10 @@ fn a_propensity_follows_events_and_time_and_replays() {
         assert!(*item.offer == *"stay" && (item.propensity - expected).abs() < 1e-12, "{item:?}");
         let (logged, active) = (subject.logged.last().expect("logged"), &subject.active);
         assert!(
-            logged.explain(&subject.id, &active.playbook, &active.priors).expect("readable").replay_matches
+            logged
+                .explain_exactly(&subject.id, &active.playbook, &active.priors)
+                .expect("readable")
+                .replay_matches
         );
     };
     check(&mut subject, 1, 0.1);

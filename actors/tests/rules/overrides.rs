@@ -1,5 +1,6 @@
 //! What people decide by hand for a customer: it leads or keeps away, skips nothing that protects, and ends by itself.
 
+use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_with, response};
 use actors::base::consent::ConsentState;
 use actors::base::question::Direction;
@@ -42,7 +43,7 @@ fn first(decision: &Decision) -> &str {
 
 fn replays(subject: &Subject) {
     for logged in &subject.logged {
-        let told = logged.explain(&subject.id, &subject.active.playbook, &subject.active.priors);
+        let told = logged.explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors);
         assert!(told.expect("explained").replay_matches);
     }
 }
@@ -137,7 +138,8 @@ fn a_blocked_offer_is_shown_nowhere_and_the_explanation_says_who_and_why() {
         assert_eq!((told.offers, told.next_free_at), (1, Some(until)));
     }
     let logged = subject.logged.last().expect("logged");
-    let told = logged.explain(&subject.id, &subject.active.playbook, &subject.active.priors).expect("told");
+    let told =
+        logged.explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors).expect("told");
     let fate = told.fates.iter().find(|fate| &*fate.offer == "data-xl").expect("its fate");
     assert_eq!((fate.code, fate.next_free_at), ("blocked", Some(until)));
     let actual = fate.actual.as_deref().unwrap_or_default();

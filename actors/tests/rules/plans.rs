@@ -1,5 +1,6 @@
 //! Price plans made for one customer: from usage to terms, from terms to the ledger, and how to rate at any moment.
 
+use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, playbook_of, request, response};
 use actors::Timestamp;
 use actors::base::question::Direction;
@@ -162,7 +163,7 @@ fn without_the_usage_of_one_month_there_is_no_plan() {
     let mut gap = heard(&[(3, 2.4), (1, 2.4)]);
     assert!(why_not(&mut gap).contains(&"missing_tag".to_owned()));
     let logged = gap.logged.last().expect("logged").clone();
-    let told = logged.explain(&gap.id, &gap.active.playbook, &gap.active.priors).expect("explained");
+    let told = logged.explain_exactly(&gap.id, &gap.active.playbook, &gap.active.priors).expect("explained");
     let fate = told.fates.iter().find(|fate| &*fate.offer == "own-size").expect("an offer");
     assert!(fate.actual.as_ref().is_some_and(|text| text.contains("a month of it")), "{fate:?}");
     assert!(told.replay_matches);
@@ -230,8 +231,9 @@ fn no_plan_is_made_of_what_is_not_known_or_out_of_bounds() {
         assert!(codes.contains(&code.to_owned()), "{months:?}: {codes:?}, not {code}");
         // And the explanation says so.
         let logged = subject.logged.last().expect("logged");
-        let told =
-            logged.explain(&subject.id, &subject.active.playbook, &subject.active.priors).expect("explained");
+        let told = logged
+            .explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors)
+            .expect("explained");
         assert!(told.replay_matches);
         let fate = told.fates.iter().find(|fate| &*fate.offer == "own-size").expect("its fate");
         assert_eq!(fate.code, code);
@@ -272,7 +274,7 @@ fn every_channel_tells_the_same_terms_while_the_decision_stands() {
     let outbound = subject.decide("sms", Direction::Outbound);
     assert_eq!(plan_item(&outbound).and_then(|item| item.plan.clone()), Some(terms.clone()));
     for logged in &subject.logged {
-        let told = logged.explain(&subject.id, &subject.active.playbook, &subject.active.priors);
+        let told = logged.explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors);
         assert!(told.expect("explained").replay_matches);
     }
     // Something that matters changed: what stood stands no longer, and the terms are new ones.

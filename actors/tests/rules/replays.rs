@@ -1,6 +1,7 @@
 //! Ten thousand decisions of random playbooks and customers: each is taken again from its log row, to the byte, and tells
 //! the fate of every offer.
 
+use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of, request};
 use crate::many_contacts::contacted;
 use actors::base::question::{DecisionRequest, Direction};
@@ -12,6 +13,7 @@ use actors::command::Command;
 use actors::customer::overrides::{Override, OverrideAction};
 use actors::decision::log::LoggedDecision;
 use actors::decision::totals::UnitsLeft;
+use actors::decision::{Arm, Decision, Treatment, Withheld};
 use actors::playbook::Playbook;
 use std::fmt::Write;
 use std::sync::Arc;
@@ -130,7 +132,8 @@ fn ask(dice: &mut Dice) -> DecisionRequest {
 fn check(logged: &LoggedDecision, subject: &Subject) -> usize {
     let logged = LoggedDecision::decode(&logged.encode()).expect("readable");
     let active = &subject.active;
-    let explanation = logged.explain(&subject.id, &active.playbook, &active.priors).expect("readable");
+    let explanation =
+        logged.explain_exactly(&subject.id, &active.playbook, &active.priors).expect("readable");
     assert!(explanation.replay_matches, "{:?}", logged.decision);
     assert_eq!(explanation.fates.len(), active.playbook.offers.len(), "every offer has one fate");
     for score in explanation.fates.iter().filter_map(|fate| fate.score.as_ref()) {
@@ -207,4 +210,44 @@ fn a_row_names_its_time_zones_where_programs_that_do_not_know_of_them_never_look
     let without = LoggedDecision { time_zones: None, ..logged.clone() };
     assert_eq!(rmp_serde::from_slice::<LoggedDecision>(&row).expect("readable"), without, "before them");
     assert_eq!(LoggedDecision::decode(&without.encode()).expect("readable"), without, "a row of before");
+}
+
+/// `replay_matches` of a decision whose log row was changed so.
+fn matches_after(change: fn(&mut Decision)) -> bool {
+    let mut ann = Subject::consenting(crate::fixture::playbook());
+    ann.tag("age", Value::Int(40));
+    ann.tag("open_complaints", Value::Int(0));
+    ann.decide("app", Direction::Inbound);
+    let mut logged = ann.logged[0].clone();
+    assert!(logged.decision.items.len() > 1, "{:?}", logged.decision);
+    change(Arc::make_mut(&mut logged.decision));
+    assert_ne!(logged.decision, ann.logged[0].decision, "the change changes something");
+    logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable").replay_matches
+}
+
+#[test]
+fn a_replay_matches_when_only_texts_expiry_or_withheld_offers_differ() {
+    assert!(matches_after(|logged| logged.items[0].script.push('!')));
+    assert!(matches_after(|logged| logged.items[0].content = Value::Text("other".into())));
+    assert!(matches_after(|logged| logged.expires_at = logged.expires_at.plus_ms(1)));
+    assert!(matches_after(|logged| {
+        logged.withheld.push(Withheld { code: "cap".into(), offers: 1, cap: None, next_free_at: None });
+    }));
+}
+
+#[test]
+fn a_replay_differs_by_arm_offer_rank_priority_probability_or_price() {
+    assert!(!matches_after(
+        |logged| logged.arm = if logged.arm == Arm::Test { Arm::Optimised } else { Arm::Test }
+    ));
+    assert!(!matches_after(
+        |logged| logged.experiment = Some(Treatment { experiment: "e".into(), arm: "b".into() })
+    ));
+    assert!(!matches_after(|logged| logged.items[1].offer = "other".into()));
+    assert!(!matches_after(|logged| drop(logged.items.pop())));
+    assert!(!matches_after(|logged| logged.items[1].rank += 1));
+    assert!(!matches_after(|logged| logged.items[1].priority += 0.001));
+    assert!(!matches_after(|logged| logged.items[1].propensity += 0.001));
+    assert!(!matches_after(|logged| logged.items[1].shown_probability += 0.001));
+    assert!(!matches_after(|logged| logged.items[1].price = Some(123.45)));
 }

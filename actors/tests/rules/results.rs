@@ -1,5 +1,6 @@
 //! Results: a customer counts once, in the group of its first decision, and what comes of it is credited there.
 
+use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_with, response};
 use actors::base::hold::{Hold, HoldScope, Holds};
 use actors::base::question::{DecisionRequest, Direction};
@@ -226,7 +227,7 @@ fn an_experiment_takes_its_segment_until_its_end_and_its_contacts_are_made() {
     ann.wait(11 * DAY_MS);
     assert_eq!(arm(&mut ann), None, "it is over");
     for logged in &ann.logged {
-        let explained = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors);
+        let explained = logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors);
         assert!(explained.expect("readable").replay_matches);
     }
 }
@@ -243,7 +244,7 @@ fn a_stopped_experiment_takes_nobody_and_its_decisions_replay() {
     let after = ann.decide("sms", Direction::Outbound);
     assert!(after.experiment.is_none() && !after.items.is_empty(), "everybody is decided for as without it");
     for logged in &ann.logged {
-        let explained = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors);
+        let explained = logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors);
         assert!(explained.expect("readable").replay_matches);
     }
 }

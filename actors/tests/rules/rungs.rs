@@ -1,5 +1,6 @@
 //! The rungs of learning: what they tell is true, every offer has its chance, and whoever fails is replaced.
 
+use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, request};
 use actors::Timestamp;
 use actors::base::question::Direction;
@@ -218,7 +219,8 @@ fn whoever_fails_is_replaced_and_comes_back() {
         subject.decide("app", Direction::Inbound);
         let logged = LoggedDecision::decode(&subject.logged[0].encode()).expect("readable");
         let active = &subject.active;
-        let explained = logged.explain(&subject.id, &active.playbook, &active.priors).expect("readable");
+        let explained =
+            logged.explain_exactly(&subject.id, &active.playbook, &active.priors).expect("readable");
         assert!(explained.replay_matches);
         let expected = fault.map(|fault| format!("interactions is {}", fault.word()));
         assert_eq!(explained.fallback.as_deref(), expected.as_deref());

@@ -1,5 +1,6 @@
 //! The same offer everywhere: what was told until it ends, what was only shown until something that matters changes.
 
+use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook, playbook_with, request, response};
 use actors::base::consent::ConsentState;
 use actors::base::question::{DecisionRequest, Direction};
@@ -241,7 +242,7 @@ proptest! {
                     prop_assert!(decision.lineage.is_some_and(|lineage| lineage.told.is_some()));
                     prop_assert!(decision.expires_at > ann.now && decision.expires_at <= over_at);
                     let logged = ann.logged.last().expect("logged");
-                    let explained = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors);
+                    let explained = logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors);
                     let explained = explained.expect("readable");
                     prop_assert!(explained.replay_matches);
                     let fates = explained.fates.iter().filter(|fate| *fate.offer == *"data-xl");

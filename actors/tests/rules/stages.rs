@@ -1,5 +1,6 @@
 //! What few offers declare: each by a table of customer, moment and what becomes of the offer.
 
+use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, map, playbook_of, request};
 use actors::Timestamp;
 use actors::base::consent::ConsentState;
@@ -42,8 +43,9 @@ fn owner_of(playbook: &Arc<Playbook>, products: &[&str]) -> Subject {
 fn fate(subject: &mut Subject, ask: DecisionRequest, offer: &str) -> Fate {
     subject.ask(ask);
     let logged = subject.logged.last().expect("logged");
-    let explanation =
-        logged.explain(&subject.id, &subject.active.playbook, &subject.active.priors).expect("readable");
+    let explanation = logged
+        .explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors)
+        .expect("readable");
     assert!(explanation.replay_matches);
     explanation.fates.into_iter().find(|fate| &*fate.offer == offer).expect("every offer has one")
 }

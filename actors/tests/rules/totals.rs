@@ -1,5 +1,6 @@
 //! Totals as one customer sees them: a contact takes a unit, and gives it back when it is not sent.
 
+use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, playbook_with, request, response};
 use actors::base::question::Direction;
 use actors::base::response::ResponseKind;
@@ -89,7 +90,8 @@ fn a_decision_replays_with_what_it_was_told_of_totals() {
     ann.left.clear();
     for logged in &ann.logged {
         let playbook = &ann.active.playbook;
-        let explained = logged.explain(&ann.id, playbook, &ann.active.priors).expect("a readable log");
+        let explained =
+            logged.explain_exactly(&ann.id, playbook, &ann.active.priors).expect("a readable log");
         assert!(explained.replay_matches, "{:?}", logged.left);
         let mut forgetful = logged.clone();
         forgetful.left.clear();

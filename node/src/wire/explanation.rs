@@ -29,7 +29,7 @@ pub struct ExplanationAnswer {
     /// The rung of learning that would have decided, and what was wrong with it: `missing`, `broken`, `slow` or `drifting`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fallback: Option<Name>,
-    /// Whether the replay gave the same bytes as the log. False is an alarm.
+    /// Whether the replay agrees with the log in arm, offers, ranks, priorities, probabilities and prices. False is an alarm.
     pub replay_matches: bool,
     /// The version of the time zones that it was taken by; null where its row does not tell. By others a replay may differ.
     pub time_zones: Option<Name>,

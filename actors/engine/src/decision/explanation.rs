@@ -29,7 +29,7 @@ pub struct Explanation {
     /// The models that gave probabilities, and the evidence their priors were moved by: `affinity-1`,
     /// `evidence:<id>`.
     pub models: Vec<String>,
-    /// Whether the replay gave the same bytes as the log. False is an alarm.
+    /// Whether the replay agrees with the log in arm, offers, ranks, priorities, probabilities and prices. False is an alarm.
     pub replay_matches: bool,
     /// Tags that offers read and that name a lawful basis, by id: which, and whether they could be used.
     pub grounds: Vec<TagGround>,

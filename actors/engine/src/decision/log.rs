@@ -6,7 +6,7 @@ use crate::decision::answer::Lineage;
 use crate::decision::explanation::{Explanation, explain};
 use crate::decision::offer_checks::Case;
 use crate::decision::totals::{UnitsLeft, is_total};
-use crate::decision::{CapUse, Decision, Moment, central, decide};
+use crate::decision::{CapUse, Decision, Item, Moment, central, decide};
 use learning::PriorTable;
 use learning::active::Active;
 use playbook::Playbook;
@@ -103,10 +103,24 @@ impl LoggedDecision {
         }
         let (customer, moment) = self.before(customer, playbook, priors)?;
         let replayed = decide(&customer, playbook, &self.request, &moment).decision;
-        let replay_matches = rmp_serde::to_vec(&replayed).ok() == rmp_serde::to_vec(&*self.decision).ok();
+        let replay_matches = is_same_choice(&replayed, &self.decision);
         let explained =
             explain(&customer, playbook, &self.request, &moment, (*self.decision).clone(), replay_matches);
         Ok(Explanation { fallback: self.fallback.clone(), ..explained })
+    }
+
+    /// Takes the decision again. The release that logged it gives the same bytes (I11).
+    ///
+    /// # Errors
+    /// [`Unreadable`] when the logged customer can't be read.
+    pub fn replay(
+        &self,
+        customer: &CustomerId,
+        playbook: &Playbook,
+        priors: &Arc<PriorTable>,
+    ) -> Result<Decision, Unreadable> {
+        let (customer, moment) = self.before(customer, playbook, priors)?;
+        Ok(decide(&customer, playbook, &self.request, &moment).decision)
     }
 
     /// Takes the decision under another playbook, with everything else as it was then. Tells all items, however few were asked for.
@@ -144,6 +158,20 @@ impl LoggedDecision {
         customer.refresh(playbook, self.decision.at);
         Ok(customer)
     }
+}
+
+/// Whether two decisions agree in arm, offers, ranks, priorities, probabilities and prices.
+///
+/// Texts, expiry and the list of withheld offers are left out: they may change between releases without changing the choice.
+fn is_same_choice(one: &Decision, other: &Decision) -> bool {
+    let figures = |item: &Item| {
+        let scores = [item.priority, item.propensity, item.shown_probability].map(f64::to_bits);
+        (item.rank, scores, item.price.map(f64::to_bits))
+    };
+    one.arm == other.arm
+        && one.experiment == other.experiment
+        && one.items.len() == other.items.len()
+        && one.items.iter().zip(&other.items).all(|(a, b)| a.offer == b.offer && figures(a) == figures(b))
 }
 
 /// What a decision found in the customer's contacts, where they are too many for the log.
