@@ -40,6 +40,8 @@ pub use times::{DAYS, duration_ms, span_minutes};
 use crate::source::{self, Source};
 use crate::text::{self, FilePosition, Findings};
 use look_up::LookUp;
+use playbook::base::msgpack;
+use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;
 use playbook::index::OfferIndex;
 use playbook::offer::Offer;
@@ -108,8 +110,8 @@ fn compile_with(
     let mut mistakes = findings.mistakes;
     mistakes.extend(advice);
     let place = |file: &str| files.iter().position(|(name, _)| name == file);
-    mistakes[..unread].sort_by_key(|mistake| (place(&mistake.file), mistake.line));
-    mistakes[unread..].sort_by_key(|mistake| (place(&mistake.file), mistake.line));
+    mistakes[..unread].shared_sort_by_key(|mistake| (place(&mistake.file), mistake.line));
+    mistakes[unread..].shared_sort_by_key(|mistake| (place(&mistake.file), mistake.line));
     match lowered {
         Some((playbook, canonical))
             if mistakes.iter().all(|mistake| mistake.severity == Severity::Warning) =>
@@ -385,7 +387,7 @@ fn approvals(source: &Source, look_up: &mut LookUp<'_>) -> usize {
 }
 
 fn canonical(source: &Source) -> Vec<u8> {
-    rmp_serde::to_vec_named(source).expect("text, numbers and lists are always written")
+    msgpack::to_vec_named(source)
 }
 
 fn id(canonical: &[u8]) -> Name {

@@ -17,6 +17,7 @@ pub use read::{CHANGES, read};
 pub(crate) use read_policy::SHARED;
 
 use crate::text::FilePosition;
+use playbook::base::sort::SharedSort;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Value;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -130,26 +131,26 @@ impl Source {
     /// Sorts what has no order. Updates, weights, suppressions, quiet hours, fit rules,
     /// holdouts and experiments keep theirs.
     pub fn sort(&mut self) {
-        self.tags.sort_by(|a, b| a.id.value.cmp(&b.id.value));
-        self.events.sort_by(|a, b| a.id.value.cmp(&b.id.value));
-        self.offers.sort_by(|a, b| a.id.value.cmp(&b.id.value));
-        self.caps.sort_by(|a, b| a.id.value.cmp(&b.id.value));
-        self.calendar.sort_by(|a, b| a.id.value.cmp(&b.id.value));
-        self.pauses.sort_by(|a, b| a.id.value.cmp(&b.id.value));
-        self.fences.sort_by(|a, b| a.id.value.cmp(&b.id.value));
-        self.journeys.sort_by(|a, b| a.id.value.cmp(&b.id.value));
-        self.price_plans.sort_by(|a, b| a.id.value.cmp(&b.id.value));
-        self.use_cases.sort_by(|a, b| a.id.value.cmp(&b.id.value));
-        self.feeds.sort_by(|a, b| a.id.value.cmp(&b.id.value));
-        self.partners.sort_by(|a, b| a.id.value.cmp(&b.id.value));
-        self.texts.sort_by(|a, b| a.id.value.cmp(&b.id.value));
-        self.aliases.sort_by(|a, b| a.kind.value.cmp(&b.kind.value));
-        self.orders.sort_by(|a, b| a.id.value.cmp(&b.id.value));
-        self.vouchers.sort_by(|a, b| a.id.value.cmp(&b.id.value));
-        self.sources.sort_by(|a, b| a.id.value.cmp(&b.id.value));
-        self.outcomes.sort_by(|a, b| a.id.value.cmp(&b.id.value));
-        self.segments.sort_by(|a, b| a.id.value.cmp(&b.id.value));
-        self.models.sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.tags.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.events.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.offers.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.caps.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.calendar.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.pauses.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.fences.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.journeys.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.price_plans.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.use_cases.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.feeds.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.partners.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.texts.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.aliases.shared_sort_by(|a, b| a.kind.value.cmp(&b.kind.value));
+        self.orders.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.vouchers.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.sources.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.outcomes.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.segments.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.models.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
     }
 }
 

@@ -59,6 +59,7 @@ pub use playbook::arms::Arm;
 use playbook::base::hold::Holds;
 use playbook::base::limits::{CONTACT_LIVES_MS, DECISION_STANDS_MS};
 use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::contact_rules::OnQuiet;
@@ -340,7 +341,7 @@ fn try_any(
     }
     let mut again = way.select(case, Some(Lead::Chosen(&case.facts.playbook.offers[any].id)));
     if central::is_asked(case) {
-        again.list.sort_by_key(|one| best.first().is_none_or(|first| first.ix != one.ix));
+        again.list.shared_sort_by_key(|one| best.first().is_none_or(|first| first.ix != one.ix));
     }
     let first = ListedOffer { scored: again.lead?, shown_probability: draw.beyond() };
     let others = again.list.iter().zip(1..).map(|(scored, shown)| {

@@ -7,6 +7,7 @@
 use crate::boosting::Answers;
 use crate::fitted_q::{ActionValues, Experience, Transition, best};
 use crate::traits::{Trait, held_of, traits_of};
+use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::statistics::means::Amounts;
@@ -99,7 +100,7 @@ impl CentralPolicy {
         if pairs.len() < STEPS_MIN {
             return None;
         }
-        pairs.sort_by_key(|(occasion, _)| occasion.at);
+        pairs.shared_sort_by_key(|(occasion, _)| occasion.at);
         let teaching = pairs.len() - pairs.len() / JUDGING_PART;
         let (traits, families) = (questions(&pairs[..teaching]), ActionFamilies::of(&pairs[..teaching]));
         let state = |one: &Occasion| held_of(&traits, &one.channel, &one.known).into_iter().collect();
@@ -207,7 +208,7 @@ impl ActionFamilies {
             .flat_map(|(one, _)| &one.sent)
             .for_each(|sent| *counts.entry(&sent.family).or_default() += 1);
         let mut most: Vec<&Name> = counts.keys().copied().collect();
-        most.sort_by_key(|family| std::cmp::Reverse(counts[family]));
+        most.shared_sort_by_key(|family| std::cmp::Reverse(counts[family]));
         ActionFamilies(most.into_iter().take(FAMILIES_MAX).cloned().collect())
     }
 

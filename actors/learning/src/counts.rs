@@ -4,6 +4,7 @@
 //! of a shard heard twice counts once. Leaves out which response counts as what (the customer).
 
 use crate::audience::{Audience, Showing};
+use playbook::base::msgpack;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
@@ -196,11 +197,11 @@ impl OutcomeCounts {
     pub fn encode(&self) -> Vec<u8> {
         let rows: Vec<(&Name, &Name, &Outcomes)> =
             self.pairs.iter().map(|((offer, channel), outcomes)| (offer, channel, outcomes)).collect();
-        let mut bytes = rmp_serde::to_vec(&(self.changes, rows)).expect("counts are plain data");
+        let mut bytes = msgpack::to_vec(&(self.changes, rows));
         if !self.audiences.is_empty() {
             // Behind the rest, where programs that don't know of it never look.
             let rows: Vec<_> = self.audiences.iter().collect();
-            rmp_serde::encode::write(&mut bytes, &rows).expect("counts are plain data");
+            msgpack::write(&mut bytes, &rows);
         }
         bytes
     }

@@ -7,6 +7,7 @@
 use crate::Lesson;
 use crate::boosting::{Answers, Growth, QUESTIONS_MAX, Rest, Tree};
 use crate::traits::{TRAITS_MAX, Trait, held_of, traits_of};
+use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;
 use playbook::offer::Offer;
 use serde::{Deserialize, Serialize};
@@ -55,7 +56,7 @@ impl Forest {
             }
         }
         let mut most: Vec<(OfferQuestion, usize)> = counts.into_iter().collect();
-        most.sort_by(|a, b| b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
+        most.shared_sort_by(|a, b| b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
         most.truncate(QUESTIONS_MAX - traits.len());
         let offers: Vec<OfferQuestion> = most.into_iter().map(|(question, _)| question).collect();
         let mut forest = Forest { traits, offers, trees: Vec::new(), learned_from: lessons.len() as u64 };

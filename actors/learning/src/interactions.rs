@@ -9,6 +9,8 @@ use crate::gate::Standing;
 use crate::table::content_id;
 use crate::traits::{TRAITS_MAX, Trait, held_of, traits_of};
 use crate::upper::{Touchpoint, UpperRungs};
+use playbook::base::msgpack;
+use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
@@ -69,7 +71,7 @@ impl InteractionTable {
         let mut counts: BTreeMap<&Name, u32> = BTreeMap::new();
         lessons.iter().for_each(|lesson| *counts.entry(&lesson.offer).or_default() += 1);
         let mut most: Vec<(&Name, u32)> = counts.into_iter().collect();
-        most.sort_by(|a, b| b.1.cmp(&a.1).then(a.0.cmp(b.0)));
+        most.shared_sort_by(|a, b| b.1.cmp(&a.1).then(a.0.cmp(b.0)));
         most.truncate(OFFERS_MAX);
         let numbers: BTreeMap<&Name, u32> = most.iter().map(|(offer, _)| *offer).zip(0..).collect();
         let row = |lesson: &&Lesson| {
@@ -104,9 +106,9 @@ impl InteractionTable {
     /// Freezes weights, and the rungs above.
     #[must_use]
     pub fn freeze(body: InteractionBody, upper: UpperRungs) -> InteractionTable {
-        let mut bytes = rmp_serde::to_vec(&body).expect("weights are plain data");
+        let mut bytes = msgpack::to_vec(&body);
         if upper != UpperRungs::default() {
-            rmp_serde::encode::write(&mut bytes, &upper).expect("trees are plain data");
+            msgpack::write(&mut bytes, &upper);
         }
         InteractionTable { id: content_id(&bytes), body, upper, bytes }
     }
@@ -121,15 +123,15 @@ impl InteractionTable {
             let detail = format!("{wanted} was asked for, this is {id}");
             return Err(Unreadable::new("table of interactions", detail));
         }
-        let mut rest = bytes;
-        let body: InteractionBody = rmp_serde::from_read(&mut rest)
+        let mut input = rmp_serde::Deserializer::from_read_ref(bytes);
+        let body = InteractionBody::deserialize(&mut input)
             .map_err(|error| Unreadable::new("table of interactions", error))?;
         let of_all = |weights: &Vec<i16>| weights.len() == body.traits.len();
         if !of_all(&body.shared) || !body.offers.values().all(|(_, own)| of_all(own)) {
             return Err(Unreadable::new("table of interactions", "it lacks weights"));
         }
         // Upper rungs of a newer release are none: the weights below them are enough to decide.
-        let upper: UpperRungs = rmp_serde::from_slice(rest).unwrap_or_default();
+        let upper = UpperRungs::deserialize(&mut input).unwrap_or_default();
         if !upper.is_sound(body.traits.len()) {
             return Err(Unreadable::new("table of interactions", "its upper rungs are damaged"));
         }

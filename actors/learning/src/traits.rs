@@ -4,6 +4,7 @@
 //! same customers give the same questions.
 
 use playbook::affinity::number;
+use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;
 use playbook::{TagNumber, TagValue};
 use serde::{Deserialize, Serialize};
@@ -119,7 +120,7 @@ pub fn traits_of(customers: &[Known<'_>], traits_max: usize) -> Vec<Trait> {
     let side = |count: usize| count.min(all - count);
     found.retain(|(count, _)| side(*count) >= SIDE_MIN.max(all / SIDE_PART));
     let mut kept: Vec<usize> = (0..found.len()).collect();
-    kept.sort_by_key(|ix| std::cmp::Reverse(side(found[*ix].0)));
+    kept.shared_sort_by_key(|ix| std::cmp::Reverse(side(found[*ix].0)));
     kept.truncate(traits_max);
     kept.sort_unstable();
     kept.into_iter().map(|ix| found[ix].1.clone()).collect()

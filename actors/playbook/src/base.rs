@@ -9,6 +9,8 @@ pub mod value;
 pub mod value_map;
 pub mod spelling;
 pub mod nearest;
+pub mod sort;
+pub mod msgpack;
 pub mod customer_id;
 pub mod day;
 pub mod word;

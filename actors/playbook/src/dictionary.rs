@@ -4,6 +4,7 @@
 //! type gets a new number, and its old values are no longer seen.
 
 use crate::Tag;
+use crate::base::msgpack;
 use crate::base::spelling::word_key;
 use crate::base::timestamp::Timestamp;
 use crate::base::value::Name;
@@ -202,7 +203,7 @@ impl Dictionary {
     /// MessagePack of the entries in the order of their numbers.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        rmp_serde::to_vec(&self.entries).expect("names and lists of names are always written")
+        msgpack::to_vec(&self.entries)
     }
 
     /// Reads what [`Dictionary::encode`] wrote.

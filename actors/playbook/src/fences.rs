@@ -2,6 +2,7 @@
 //! grid, at a cost that does not grow with their number.
 
 use super::extras::OfferPlace;
+use crate::base::sort::SharedSort;
 use crate::base::value::Name;
 use std::collections::HashMap;
 
@@ -99,7 +100,7 @@ impl Fences {
                 .then_some((far_m, NearbyFence { fence, inside: far_m <= fence.place.within_m }))
         };
         let mut found: Vec<(f64, NearbyFence<'_>)> = self.candidates(lat, lon).filter_map(near).collect();
-        found.sort_by(|(one_m, one), (other_m, other)| {
+        found.shared_sort_by(|(one_m, one), (other_m, other)| {
             one_m.total_cmp(other_m).then_with(|| one.fence.id.cmp(&other.fence.id))
         });
         found.into_iter().map(|(_, around)| around).collect()

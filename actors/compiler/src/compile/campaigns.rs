@@ -2,6 +2,7 @@
 
 use super::look_up::LookUp;
 use crate::text::FilePosition;
+use playbook::base::sort::SharedSort;
 use playbook::contact_rules::CalendarEntry;
 use playbook::rules::{Comparison, Literal, Predicate, Test};
 use playbook::{Rule, TagValue};
@@ -15,7 +16,7 @@ const PARTS_MAX: usize = 16;
 pub fn check_exclusive(entries: &[CalendarEntry], places: &[FilePosition], look_up: &mut LookUp<'_>) {
     let mut exclusive: Vec<(&CalendarEntry, FilePosition)> =
         entries.iter().zip(places.iter().copied()).filter(|(entry, _)| entry.exclusive).collect();
-    exclusive.sort_by_key(|(entry, _)| entry.from);
+    exclusive.shared_sort_by_key(|(entry, _)| entry.from);
     for (place, (one, _)) in exclusive.iter().enumerate() {
         if look_up.has_advised_enough() {
             return;

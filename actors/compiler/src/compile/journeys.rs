@@ -13,6 +13,7 @@ use crate::source::journeys::After;
 use crate::source::{Located, Source, Text, journeys as written};
 use crate::text::{FilePosition, nearest};
 use jiff::tz::TimeZone;
+use playbook::base::msgpack;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::{Name, Value};
 use playbook::channels::PREFERRED;
@@ -203,7 +204,7 @@ fn told_fields(steps: &[JourneyStep], orders: &OrderCatalogue) -> Vec<Name> {
 
 /// Names what is written of a journey.
 pub(super) fn version(journey: &written::Journey) -> Name {
-    let canonical = rmp_serde::to_vec_named(journey).expect("text, numbers and lists are always written");
+    let canonical = msgpack::to_vec_named(journey);
     format!("{:016x}", xxhash_rust::xxh3::xxh3_64(&canonical)).into()
 }
 

@@ -5,6 +5,7 @@
 use super::{compiled, tags};
 use crate::source::{self, Offer, Source};
 use crate::text::{self, FilePosition, Findings, NodeKind};
+use playbook::base::msgpack;
 use playbook::base::value::Name;
 use playbook::diagnostic::{Diagnostic, Severity};
 use playbook::dictionary::Dictionary;
@@ -77,7 +78,7 @@ pub fn is_in_force(partner: &str, in_force: &Source, files: &[(String, String)])
     proposed.sort();
     let owner = format!("partner:{partner}");
     let own: Vec<&Offer> = in_force.offers.iter().filter(|offer| is_of(offer, &owner)).collect();
-    let bytes = |offers: &[&Offer]| rmp_serde::to_vec_named(offers).ok();
+    let bytes = |offers: &[&Offer]| msgpack::to_vec_named(offers);
     bytes(&own) == bytes(&proposed.offers.iter().collect::<Vec<_>>())
 }
 

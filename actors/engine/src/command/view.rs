@@ -23,6 +23,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::Link;
 use playbook::base::limits::CONTACT_LIVES_MS;
 use playbook::base::response::ResponseKind;
+use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
 use playbook::base::word::Word;
@@ -192,9 +193,9 @@ impl Customer {
         let slot = AskedSlot { sending, line: None, zone: &zone, words: &playbook.vocabulary };
         let mut tags: Vec<TagView> =
             self.tags.iter().filter_map(|entry| self.tag_view(entry, playbook, now)).collect();
-        tags.sort_by(|a, b| a.id.cmp(&b.id));
+        tags.shared_sort_by(|a, b| a.id.cmp(&b.id));
         let mut links: Vec<Link> = self.identity.links(&self.id).collect();
-        links.sort_by(|a, b| a.alias.cmp(&b.alias));
+        links.shared_sort_by(|a, b| a.alias.cmp(&b.alias));
         let title = |offer: &str| playbook.offer(offer).map(|offer| Name::clone(&offer.title));
         let contact = |contact: &Contact| ContactView {
             // A journey or another tool's campaign may be called like an offer.
@@ -203,7 +204,7 @@ impl Customer {
             ..contact.view(now)
         };
         let mut contacts: Vec<ContactView> = self.contacts.iter().map(contact).collect();
-        contacts.sort_by_key(|contact| contact.at);
+        contacts.shared_sort_by_key(|contact| contact.at);
         let refusal = |one: &Suppressed| RefusalView {
             title: title(&one.id).filter(|_| one.scope == SuppressScope::Offer),
             after: self.refusals.cause(one),
@@ -284,7 +285,7 @@ impl Customer {
         };
         let mut answers: Vec<AnswerView> = of_contacts.collect();
         answers.extend(trace.steps().iter().filter_map(to_decision));
-        answers.sort_by_key(|answer| answer.at);
+        answers.shared_sort_by_key(|answer| answer.at);
         answers
     }
 

@@ -14,6 +14,7 @@ use crate::decision::holds::CODE;
 use crate::decision::windows::quiet_until;
 use playbook::Playbook;
 use playbook::base::hold::{HoldMarks, Holds};
+use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::channels::BILLING;
@@ -150,7 +151,7 @@ impl Customer {
         let orders = orders.map(PendingDispatch::of_order);
         let mut pending: Vec<PendingDispatch> =
             messages.chain(questions).chain(instructions).chain(orders).collect();
-        pending.sort_by_key(|one| one.since);
+        pending.shared_sort_by_key(|one| one.since);
         pending
     }
 

@@ -6,6 +6,7 @@ use crate::customer::Customer;
 use crate::customer::snapshot::Snapshot;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::Pointer;
+use playbook::base::msgpack;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
@@ -54,7 +55,7 @@ impl Alias {
 
     pub(crate) fn encode(&self) -> Snapshot {
         let mut bytes = vec![ALIAS_VERSION];
-        rmp_serde::encode::write(&mut bytes, self).expect("an alias is plain data");
+        msgpack::write(&mut bytes, self);
         Snapshot::of_alias(bytes)
     }
 

@@ -4,6 +4,7 @@
 
 use playbook::Vocabulary;
 use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState};
+use playbook::base::sort::SharedSort;
 use playbook::base::spelling::is_same_word;
 use playbook::base::timestamp::Timestamp;
 use playbook::lawful::needs_consent;
@@ -71,7 +72,7 @@ impl Consents {
             });
             current.push(record.clone());
         }
-        current.sort_by(|a, b| (&a.purpose, &a.channel).cmp(&(&b.purpose, &b.channel)));
+        current.shared_sort_by(|a, b| (&a.purpose, &a.channel).cmp(&(&b.purpose, &b.channel)));
         current
     }
 

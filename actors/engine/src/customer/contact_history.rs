@@ -13,6 +13,7 @@ pub use history::ContactHistory;
 pub(in crate::customer) use history::PlainContacts;
 use learning::Outcomes;
 pub use older::ContactEntry;
+use playbook::base::msgpack;
 use playbook::base::question::Direction;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
@@ -363,7 +364,7 @@ impl Contact {
     /// The contact as a row beside its customer.
     #[must_use]
     pub fn to_row(&self) -> Vec<u8> {
-        rmp_serde::to_vec(self).expect("a contact is plain data")
+        msgpack::to_vec(self)
     }
 
     /// Whether something shows that it reached the customer.

@@ -5,6 +5,7 @@
 use crate::customer::packed::{SectionReader, put_unsigned};
 use crate::customer::section::{Section, SectionBytes, SectionFormat};
 use playbook::base::limits::{CALL_IDS_MAX, EVENT_ID_KEPT_MS, EVENT_IDS_MAX};
+use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{HOUR_MS, Timestamp};
 use playbook::base::unreadable::Unreadable;
 use serde::{Deserialize, Serialize, Serializer};
@@ -100,7 +101,7 @@ impl RecentHashes {
         let known: BTreeSet<HashBytes> = self.hashes().collect();
         let mut all: Vec<_> =
             self.by_hour().chain(other.by_hour().filter(|(_, hash)| !known.contains(hash))).collect();
-        all.sort_by_key(|(hour, _)| *hour);
+        all.shared_sort_by_key(|(hour, _)| *hour);
         *self = all.into_iter().collect();
     }
 
@@ -343,7 +344,7 @@ impl RecentIds {
                 self.answered.push(answered.clone());
             }
         }
-        self.answered.sort_by_key(|(_, _, at)| *at);
+        self.answered.shared_sort_by_key(|(_, _, at)| *at);
     }
 
     /// Drops ids that were heard long ago.

@@ -8,6 +8,7 @@
 use learning::Outcomes;
 use playbook::base::limits::{DECISION_STANDS_MS, EXPOSURE_KEPT_MS, EXPOSURES_MAX};
 use playbook::base::response::ResponseKind;
+use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
@@ -112,7 +113,7 @@ impl Exposures {
             }
             (known.clicked, known.accepted) = (clicked, accepted);
         }
-        self.0.sort_by_key(|one| one.since);
+        self.0.shared_sort_by_key(|one| one.since);
         self.0.drain(..self.0.len().saturating_sub(EXPOSURES_MAX));
     }
 

@@ -4,6 +4,7 @@
 //! customer is erased. Both are maps of names and plain values, so that a reader passes over what it does not know. Leaves out when a fact
 //! is one (`command::facts`) and where it is kept ([`storage::FactLog`]).
 
+use playbook::base::msgpack;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
@@ -220,8 +221,7 @@ impl From<Vec<FactFields>> for FactValue {
 pub fn encode(facts: &[Fact]) -> (Vec<u8>, Vec<u8>) {
     let bodies: Vec<_> = facts.iter().map(|fact| (fact.kind.word(), fact.at, &fact.body)).collect();
     let personal: Vec<_> = facts.iter().map(|fact| &fact.personal).collect();
-    let write = |written: Result<Vec<u8>, rmp_serde::encode::Error>| written.expect("facts are plain data");
-    (write(rmp_serde::to_vec(&bodies)), write(rmp_serde::to_vec(&personal)))
+    (msgpack::to_vec(&bodies), msgpack::to_vec(&personal))
 }
 
 /// A fact as read: `Fields` is whatever the reader takes maps for.

@@ -4,6 +4,7 @@
 
 use crate::customer::section::{SectionBytes, SectionFormat};
 use crate::customer::trace::Trace;
+use playbook::base::msgpack;
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
@@ -64,9 +65,9 @@ impl Feedback {
 /// Two values one after the other. A node of an earlier release reads the first alone, and drops the second when it next writes.
 impl SectionFormat for Feedback {
     fn write_form(&self, out: &mut Vec<u8>) {
-        rmp_serde::encode::write(out, &self.words).expect("words are plain data");
+        msgpack::write(out, &self.words);
         if !self.trace.is_empty() {
-            rmp_serde::encode::write(out, &self.trace).expect("steps are plain data");
+            msgpack::write(out, &self.trace);
         }
     }
 

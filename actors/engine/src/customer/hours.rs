@@ -3,6 +3,7 @@
 //! Bounded: 24 counts, halved together before they grow large, so that what was long ago fades. Leaves out what follows from it
 //! ([`crate::decision::best_hour`]).
 
+use playbook::base::sort::SharedSort;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 
@@ -45,7 +46,7 @@ impl Hours {
             }
         }
         let mut hours: Vec<(u8, u32)> = (0..).zip(around).filter(|(_, looks)| *looks > 0).collect();
-        hours.sort_by_key(|(_, looks)| Reverse(*looks));
+        hours.shared_sort_by_key(|(_, looks)| Reverse(*looks));
         hours.into_iter().map(|(hour, _)| hour).collect()
     }
 

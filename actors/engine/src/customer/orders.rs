@@ -8,6 +8,8 @@
 use crate::customer::billing::Billing;
 use crate::customer::journey::JourneyInstance;
 use crate::customer::section::{SectionBytes, SectionFormat, read_with_addition};
+use playbook::base::msgpack;
+use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::{Name, Value};
@@ -227,7 +229,7 @@ impl Orders {
                 self.0.push(order.clone());
             }
         }
-        self.0.sort_by_key(|order| order.made_at);
+        self.0.shared_sort_by_key(|order| order.made_at);
     }
 
     /// Leaves those without a result to somebody else.
@@ -263,7 +265,7 @@ impl SectionFormat for BillingWithOrders {
         self.billing.write_form(out);
         if !self.orders.0.is_empty() {
             // By name, so that nodes of the next release may add to an order.
-            rmp_serde::encode::write_named(out, &self.orders).expect("orders are plain data");
+            msgpack::write_named(out, &self.orders);
         }
     }
 

@@ -12,6 +12,7 @@ use drafts::OutboxWithDrafts;
 use playbook::Adapter;
 use playbook::base::limits::{AWAITED_ANSWERS_MAX, OUTBOX_MAX, UNSENT_KEPT_MS, UNSENT_MAX};
 use playbook::base::question::DecisionRequest;
+use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
 use serde::{Deserialize, Serialize};
@@ -216,7 +217,7 @@ impl Outbox {
         let (mut due, rest): (Vec<Deferred>, Vec<Deferred>) =
             std::mem::take(&mut self.deferred).into_iter().partition(|one| one.next_at <= now);
         self.deferred = rest;
-        due.sort_by_key(|one| one.since);
+        due.shared_sort_by_key(|one| one.since);
         due
     }
 
@@ -289,7 +290,7 @@ impl Outbox {
                 self.awaited.push(awaited.clone());
             }
         }
-        self.awaited.sort_by_key(|one| one.until);
+        self.awaited.shared_sort_by_key(|one| one.until);
         self.awaited.drain(..self.awaited.len().saturating_sub(AWAITED_ANSWERS_MAX));
     }
 

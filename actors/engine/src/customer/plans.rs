@@ -10,7 +10,9 @@ use crate::customer::Customer;
 use crate::customer::billing::BillingState;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{Link, LinkState};
+use playbook::base::msgpack;
 use playbook::base::response::ResponseBy;
+use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
@@ -159,7 +161,7 @@ impl LedgerEntry {
     /// The entry as a row beside its customer. Named fields: it is read for longer than most programs live.
     #[must_use]
     pub fn to_row(&self) -> Vec<u8> {
-        rmp_serde::to_vec_named(self).expect("an entry is plain data")
+        msgpack::to_vec_named(self)
     }
 
     /// Reads a row.
@@ -366,7 +368,7 @@ impl Plans {
                 self.told.push(told.clone());
             }
         }
-        self.told.sort_by(|a, b| {
+        self.told.shared_sort_by(|a, b| {
             (a.terms.valid_from, &a.terms.instance).cmp(&(b.terms.valid_from, &b.terms.instance))
         });
         let surplus = self.told.len().saturating_sub(TOLD_MAX);

@@ -9,6 +9,8 @@ use crate::customer::fact::FactFields;
 use crate::customer::section::{SectionBytes, SectionFormat, read_with_addition};
 use crate::customer::trials::Trials;
 use playbook::base::day::{Day, TimeZone};
+use playbook::base::msgpack;
+use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
@@ -266,7 +268,7 @@ impl Results {
                 None => self.places.push(place.clone()),
             }
         }
-        self.places.sort_by_key(|place| place.since.plus_ms(place.last_ms));
+        self.places.shared_sort_by_key(|place| place.since.plus_ms(place.last_ms));
         let surplus = self.places.len().saturating_sub(PLACES_MAX);
         self.places.drain(..surplus);
         for event in &other.events {
@@ -356,7 +358,7 @@ impl SectionFormat for TrialsWithResults {
         self.trials.write_form(out);
         if !self.results.is_empty() {
             // By name, so that nodes of the next release may add to it.
-            rmp_serde::encode::write_named(out, &self.results).expect("results are plain data");
+            msgpack::write_named(out, &self.results);
         }
     }
 

@@ -4,6 +4,7 @@
 //! A turn so costs what it reads and changes, not what the customer is. Leaves out where sections lie in a snapshot
 //! ([`super::snapshot`]).
 
+use playbook::base::msgpack;
 use playbook::base::unreadable::Unreadable;
 use serde::de::DeserializeOwned;
 use serde::{Serialize, Serializer};
@@ -52,7 +53,7 @@ pub fn read_with_addition<T: DeserializeOwned, A: DeserializeOwned + Default>(
 
 impl<T: Serialize + DeserializeOwned + Default + PartialEq> SectionFormat for T {
     fn write_form(&self, out: &mut Vec<u8>) {
-        rmp_serde::encode::write(out, self).expect("a part of a customer is plain data");
+        msgpack::write(out, self);
     }
 
     fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {

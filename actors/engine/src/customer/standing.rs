@@ -10,6 +10,8 @@
 use crate::customer::plans::PlanTerms;
 use crate::customer::section::{SectionBytes, SectionFormat, read_with_addition};
 use playbook::arms::Arm;
+use playbook::base::msgpack;
+use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
@@ -168,7 +170,7 @@ impl StandingOffers {
         for one in other.told(now) {
             self.tell(one.clone(), false, now);
         }
-        self.told.sort_by_key(|one| std::cmp::Reverse(one.last().map(|telling| telling.at)));
+        self.told.shared_sort_by_key(|one| std::cmp::Reverse(one.last().map(|telling| telling.at)));
     }
 
     /// Drops what can't be answered any more.
@@ -201,9 +203,9 @@ impl DerefMut for StandingOffers {
 /// What was told stands behind the list that nodes of earlier releases read, which pass it over.
 impl SectionFormat for StandingOffers {
     fn write_form(&self, out: &mut Vec<u8>) {
-        rmp_serde::encode::write(out, &self.shown).expect("offers are plain data");
+        msgpack::write(out, &self.shown);
         if !self.told.is_empty() {
-            rmp_serde::encode::write(out, &self.told).expect("offers are plain data");
+            msgpack::write(out, &self.told);
         }
     }
 

@@ -7,6 +7,7 @@ use crate::customer::contact_history::Contact;
 use playbook::Playbook;
 use playbook::base::limits::{RESPONSE_KEPT_MS, RESPONSES_MAX};
 use playbook::base::response::{ResponseBy, ResponseKind};
+use playbook::base::sort::SharedSort;
 use playbook::base::spelling::is_same_word;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -282,7 +283,7 @@ impl Refusals {
     /// Earlier builds kept receipts as well, and all as they came.
     fn put_in_order(&mut self) {
         self.responses.retain(|heard| heard.kind.may_suppress());
-        self.responses.sort_by_key(|heard| heard.at);
+        self.responses.shared_sort_by_key(|heard| heard.at);
     }
 
     /// Of each kind the newest stay, so that many clicks push out no rejection.

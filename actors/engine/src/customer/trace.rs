@@ -5,7 +5,9 @@
 
 use crate::customer::contact_history::{Contact, ContactView};
 use playbook::base::limits::{SEND_ERROR_BYTES_MAX, TOLD_BYTES_MAX, TRACE_KEPT_MS, TRACE_STEPS_MAX};
+use playbook::base::msgpack;
 use playbook::base::response::ResponseKind;
+use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::{Name, Value};
@@ -166,7 +168,7 @@ impl Trace {
                 self.0.push(step.clone());
             }
         }
-        self.0.sort_by_key(|step| step.at);
+        self.0.shared_sort_by_key(|step| step.at);
         self.0.drain(..self.0.len().saturating_sub(TRACE_STEPS_MAX));
     }
 
@@ -188,7 +190,7 @@ impl Trace {
 pub fn row_with_steps(contact: &Contact, steps: &[TraceStep]) -> Vec<u8> {
     let mut row = contact.to_row();
     if !steps.is_empty() {
-        rmp_serde::encode::write(&mut row, steps).expect("steps are plain data");
+        msgpack::write(&mut row, steps);
     }
     row
 }

@@ -6,6 +6,7 @@
 
 use learning::Outcomes;
 use learning::lift::TrialReach;
+use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
@@ -79,7 +80,7 @@ impl Trials {
                 None => self.0.push(trial.clone()),
             }
         }
-        self.0.sort_by(|a, b| (a.since, &a.experiment, &a.arm).cmp(&(b.since, &b.experiment, &b.arm)));
+        self.0.shared_sort_by(|a, b| (a.since, &a.experiment, &a.arm).cmp(&(b.since, &b.experiment, &b.arm)));
         let surplus = self.0.len().saturating_sub(TRIALS_MAX);
         self.0.drain(..surplus);
     }

@@ -15,6 +15,7 @@ use crate::decision::{
 };
 use playbook::base::limits::ITEMS_MAX;
 use playbook::base::question::{DecisionRequest, OfferChoice};
+use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::offer::Offer;
@@ -186,7 +187,7 @@ pub(crate) fn explain(
             None => Fate { score, ..fate },
         });
     }
-    fates.sort_by(|a, b| {
+    fates.shared_sort_by(|a, b| {
         let key = |fate: &Fate| (fate.rank.unwrap_or(usize::MAX), std::cmp::Reverse(fate.stage));
         key(a).cmp(&key(b)).then_with(|| a.offer.cmp(&b.offer))
     });
@@ -210,7 +211,7 @@ fn grounds(case: &Case<'_>) -> Vec<TagGround> {
         Some(TagGround { tag: tag_id, basis, in_force: !case.is_barred(tag.number) })
     };
     let mut grounds: Vec<TagGround> = read.filter_map(ground).collect();
-    grounds.sort_by(|a, b| (&a.tag, &a.basis).cmp(&(&b.tag, &b.basis)));
+    grounds.shared_sort_by(|a, b| (&a.tag, &a.basis).cmp(&(&b.tag, &b.basis)));
     grounds
 }
 

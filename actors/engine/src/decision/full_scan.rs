@@ -13,6 +13,7 @@ use crate::decision::withheld::Withholding;
 use crate::decision::{Ranker, Selection};
 use playbook::TagNumber;
 use playbook::base::limits::ITEMS_MAX;
+use playbook::base::sort::SharedSort;
 
 /// Chooses by walking all offers.
 #[derive(Clone, Copy, Debug, Default)]
@@ -83,7 +84,7 @@ pub(crate) fn rank(case: &Case<'_>, survivors: &[usize], limit: usize, lead: Opt
     }
     let may_be_shown = scored.len();
     let any = any_of(case, may_be_shown).map(|place| scored[place].ix);
-    scored.sort_unstable_by(|a, b| by_priority(case, a, b));
+    scored.shared_sort_by(|a, b| by_priority(case, a, b));
     let again = |one: &ScoredOffer| match case.learned() {
         Some(model) => {
             let facts = case.facts.with(&case.facts.playbook.offers[one.ix]);

@@ -13,6 +13,7 @@ use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::hold::Holds;
 use playbook::base::limits::ITEMS_MAX;
+use playbook::base::msgpack;
 use playbook::base::question::DecisionRequest;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
@@ -60,11 +61,11 @@ impl LoggedDecision {
     /// The row's bytes.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        let mut row = rmp_serde::to_vec(self).expect("a decision is plain data");
+        let mut row = msgpack::to_vec(self);
         let behind = [&self.time_zones, &self.interactions, &self.fallback];
         let told = behind.iter().rposition(|one| one.is_some()).map_or(0, |last| last + 1);
         for one in &behind[..told] {
-            rmp_serde::encode::write(&mut row, one).expect("a name is text");
+            msgpack::write(&mut row, one);
         }
         row
     }
@@ -74,10 +75,10 @@ impl LoggedDecision {
     /// # Errors
     /// [`Unreadable`] when it is damaged or of a newer version.
     pub fn decode(row: &[u8]) -> Result<Self, Unreadable> {
-        let mut rest = row;
-        let logged: LoggedDecision =
-            rmp_serde::from_read(&mut rest).map_err(|error| Unreadable::new("logged decision", error))?;
-        let mut next = || rmp_serde::from_read::<_, Option<Name>>(&mut rest).ok().flatten();
+        let mut input = rmp_serde::Deserializer::from_read_ref(row);
+        let logged =
+            Self::deserialize(&mut input).map_err(|error| Unreadable::new("logged decision", error))?;
+        let mut next = || Option::<Name>::deserialize(&mut input).ok().flatten();
         let (time_zones, interactions, fallback) = (next(), next(), next());
         Ok(LoggedDecision { time_zones, interactions, fallback, ..logged })
     }

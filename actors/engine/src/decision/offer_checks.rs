@@ -26,6 +26,7 @@ use playbook::arms::{AssignedArm, held_out, held_out_of, takes_part};
 use playbook::base::hold::{Hold, HoldMarks, HoldScope, Holds};
 use playbook::base::limits::CONTACT_LIVES_MS;
 use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::contact_rules::{CalendarEntry, Cap, CountedContacts, QuietHours};
@@ -125,7 +126,7 @@ impl<'a> Case<'a> {
         };
         let by_hand = |action| customer.overrides.in_force(now).filter(move |one| one.action == action);
         let mut pins: Vec<&Override> = by_hand(OverrideAction::Pin).collect();
-        pins.sort_by_key(|pin| std::cmp::Reverse(pin.at));
+        pins.shared_sort_by_key(|pin| std::cmp::Reverse(pin.at));
         let blocks = by_hand(OverrideAction::Block).collect();
         let holds = Some(&moment.holds).filter(|holds| outbound && !holds.is_empty());
         let holds = holds.map(|holds| match request.delivery.leaves() {

@@ -13,6 +13,7 @@ use crate::decision::reason::ExclusionReason;
 use crate::decision::{Basis, Moment, decide, extras, relations};
 use learning::active::Active;
 use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::layers::Layer;
@@ -296,7 +297,7 @@ impl Preflight {
             let text = format!("{starved} offers are never shown though they fit, more than {most}");
             findings.push(Finding { severity: Gravity::Fail, code: "too_many_starved", offer: None, text });
         }
-        findings.sort_by(|a, b| {
+        findings.shared_sort_by(|a, b| {
             let key = |finding: &Finding| (finding.severity, finding.code);
             key(a).cmp(&key(b)).then_with(|| a.offer.cmp(&b.offer))
         });

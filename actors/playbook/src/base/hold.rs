@@ -5,6 +5,7 @@
 //! agrees on holds (the node) and what becomes of a message that meets one (`engine::command::send_and_retry`).
 
 use crate::base::held_customers::HeldCustomers;
+use crate::base::msgpack;
 use crate::base::timestamp::{MINUTE_MS, Timestamp};
 use crate::base::unreadable::Unreadable;
 use crate::base::value::Name;
@@ -258,7 +259,7 @@ impl Holds {
     /// As they are stored: with names, so that fields can be added.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        rmp_serde::to_vec_named(self).expect("holds are plain data")
+        msgpack::to_vec_named(self)
     }
 
     /// Reads what [`Holds::encode`] made.

@@ -7,6 +7,7 @@
 use super::short::{Cut, Weighed};
 use super::slots::TagSlots;
 use crate::affinity::{PROBABILITY_MIN, logit, number, strength};
+use crate::base::sort::SharedSort;
 use crate::{Affinity, TagNumber, TagValue};
 use std::collections::HashMap;
 use std::ops::Range;
@@ -241,7 +242,7 @@ impl AffinityIndex {
 /// Numbers features anew, so that those of one tag lie beside each other; terms learn their new numbers.
 fn by_tag(features: &[Feature], terms: &mut [(u32, f64)]) -> Vec<Feature> {
     let mut order: Vec<u32> = (0..features.len() as u32).collect();
-    order.sort_by_key(|number| features[*number as usize].tag);
+    order.shared_sort_by_key(|number| features[*number as usize].tag);
     let mut renamed = vec![0; features.len()];
     for (new, old) in order.iter().enumerate() {
         renamed[*old as usize] = new as u32;

@@ -2,6 +2,7 @@
 
 use super::bits::{Bits, Members};
 use crate::Rule;
+use crate::base::sort::SharedSort;
 use crate::base::spelling::word_key;
 use crate::base::value::Name;
 use crate::offer::{ContextWeight, Offer, OfferScope};
@@ -252,7 +253,7 @@ impl ByName {
     /// Sorts offers by a name.
     pub fn of(offers: &[Offer], name: impl Fn(&Offer) -> &Name) -> ByName {
         let mut order: Vec<u32> = (0..offers.len() as u32).collect();
-        order.sort_by(|a, b| name(&offers[*a as usize]).cmp(name(&offers[*b as usize])));
+        order.shared_sort_by(|a, b| name(&offers[*a as usize]).cmp(name(&offers[*b as usize])));
         ByName(order.into())
     }
 

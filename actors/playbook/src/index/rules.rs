@@ -8,6 +8,7 @@ use super::bits::{Bits, Members};
 use super::limits::Limits;
 use super::slots::TagSlots;
 use crate::affinity::number;
+use crate::base::sort::SharedSort;
 use crate::base::value::Name;
 use crate::fields::OF_THE_OFFER;
 use crate::layers::Layer;
@@ -197,12 +198,12 @@ impl Draft {
             Members::of(list, offers)
         };
         let mut drafts: Vec<_> = self.groups.into_iter().collect();
-        drafts.sort_unstable_by_key(|(key, _)| *key);
+        drafts.shared_sort_by_key(|(key, _)| *key);
         let mut groups = Vec::with_capacity(drafts.len());
         for ((tag, layer), draft) in drafts {
             slots.add_group(tag, groups.len() as u32);
             let mut others: Vec<_> = draft.others.into_iter().collect();
-            others.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
+            others.shared_sort_by(|(a, _), (b, _)| a.cmp(b));
             groups.push(Group {
                 layer,
                 need: members(draft.need),
@@ -219,7 +220,7 @@ impl Draft {
                 || self.shared.keys().any(|(other, _)| is_here(*other))
         });
         let mut shared: Vec<_> = self.shared.into_iter().collect();
-        shared.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
+        shared.shared_sort_by(|(a, _), (b, _)| a.cmp(b));
         let shared = shared.into_iter().map(|((layer, _), (expr, list))| SharedExpr {
             layer,
             expr,

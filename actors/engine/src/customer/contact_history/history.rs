@@ -8,7 +8,9 @@ use super::Contact;
 use super::findings::ContactFindings;
 use super::older::{ContactEntry, OlderContacts};
 use crate::customer::section::{SectionBytes, SectionFormat};
+use playbook::base::msgpack;
 use playbook::base::question::Direction;
+use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
@@ -164,7 +166,7 @@ impl ContactHistory {
                 None => all.push(Contact { units: Vec::new(), ..contact.clone() }),
             }
         }
-        all.sort_by(|a, b| (a.reserved_at, &a.id).cmp(&(b.reserved_at, &b.id)));
+        all.shared_sort_by(|a, b| (a.reserved_at, &a.id).cmp(&(b.reserved_at, &b.id)));
         *self = ContactHistory { newer: all, ..ContactHistory::default() };
     }
 
@@ -283,7 +285,7 @@ impl SectionFormat for ContactHistory {
 }
 
 fn write_plain(out: &mut Vec<u8>, contacts: &impl Serialize) {
-    rmp_serde::encode::write(out, contacts).expect("contacts are plain data");
+    msgpack::write(out, contacts);
 }
 
 #[cfg(test)]

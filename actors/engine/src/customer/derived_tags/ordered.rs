@@ -3,6 +3,7 @@
 //! Keeps the newest steps, and of all before them only what they came to. Costs no more than that many steps an event.
 
 use playbook::base::limits::LATE_MAX_MS;
+use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -55,7 +56,7 @@ impl<S: Clone, T: OrderedStep<S>> Ordered<S, T> {
             (Some(_), Some(_)) => return None,
         };
         let mut steps: Vec<&(Timestamp, T)> = base.recent.iter().chain(&rest.recent).collect();
-        steps.sort_by_key(|(at, _)| *at);
+        steps.shared_sort_by_key(|(at, _)| *at);
         let mut united = Ordered::new(base.settled.clone(), base.settled_at);
         for (at, step) in steps {
             united.record(*at, step.clone(), recent_max);

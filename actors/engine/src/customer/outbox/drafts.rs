@@ -5,6 +5,7 @@
 
 use super::Outbox;
 use crate::customer::section::{SectionBytes, SectionFormat};
+use playbook::base::msgpack;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::{Name, Value};
 use serde::{Deserialize, Serialize};
@@ -92,7 +93,7 @@ impl SectionFormat for OutboxWithDrafts {
         let drafts: Vec<&MessageDraft> =
             self.drafts.iter().filter(|draft| self.outbox.knows(&draft.contact_id)).collect();
         if !drafts.is_empty() {
-            rmp_serde::encode::write(out, &drafts).expect("drafts are plain data");
+            msgpack::write(out, &drafts);
         }
     }
 

@@ -1,0 +1,30 @@
+//! Writes MessagePack through one writer type.
+//!
+//! serde generates the code of a type once per writer type, and `rmp_serde::to_vec` has a writer of its own. Writing to a
+//! vector fails only for types that MessagePack can't express, and we store none of those.
+
+use serde::Serialize;
+
+/// Appends `value`, with structs as lists.
+pub fn write<T: Serialize + ?Sized>(out: &mut Vec<u8>, value: &T) {
+    rmp_serde::encode::write(out, value).expect("plain data");
+}
+
+/// Appends `value`, with structs as maps by field name.
+pub fn write_named<T: Serialize + ?Sized>(out: &mut Vec<u8>, value: &T) {
+    rmp_serde::encode::write_named(out, value).expect("plain data");
+}
+
+/// The bytes of [`write()`].
+pub fn to_vec<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
+    let mut out = Vec::with_capacity(128);
+    write(&mut out, value);
+    out
+}
+
+/// The bytes of [`write_named`].
+pub fn to_vec_named<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
+    let mut out = Vec::with_capacity(128);
+    write_named(&mut out, value);
+    out
+}
