@@ -1,7 +1,7 @@
 //! Serves customers: finds the shard of a call, gives each customer one turn at a time, and saves what it did.
 //!
 //! The only layer that knows actix, tokio, the cluster and the store. Reading order of one call: [`identity`] finds the
-//! customer that an id stands for, [`region`] the shard, [`shard`] its place in the queue, and [`shard::turn`] takes the turn.
+//! customer that an id stands for, [`region`] the shard, [`shard`] its place in the queue, and `shard::turn` takes the turn.
 //! Leaves out what a turn does ([`crate::command`]).
 
 pub mod call;
@@ -12,7 +12,7 @@ pub mod identity;
 pub mod region;
 pub mod shard;
 pub(crate) mod shared;
-pub mod refused_values;
+mod refused_values;
 pub(crate) mod calls_in_hand;
 pub(crate) mod bulk_turns;
 pub mod timers;

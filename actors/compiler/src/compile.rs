@@ -100,14 +100,14 @@ fn compile_with(
 ) -> Result<CompiledPlaybook, Vec<Diagnostic>> {
     let nodes = text::read_all(files, &mut findings);
     // Of what a file says that can't be read, others may seem to lack something.
-    let unread = findings.mistakes.len();
+    let unread = findings.diagnostics.len();
     let findings = RefCell::new(findings);
     let source = source::read(&nodes, &findings);
     drop(nodes);
     let mut findings = findings.into_inner();
     let lowered = lower(source, dictionary, &mut findings);
     let advice = if findings.has_errors() { Vec::new() } else { findings.advice };
-    let mut mistakes = findings.mistakes;
+    let mut mistakes = findings.diagnostics;
     mistakes.extend(advice);
     let place = |file: &str| files.iter().position(|(name, _)| name == file);
     mistakes[..unread].shared_sort_by_key(|mistake| (place(&mistake.file), mistake.line));
@@ -161,7 +161,7 @@ pub fn from_canonical(bytes: &[u8], dictionary: &Dictionary) -> Result<Playbook,
     let lowered = source.and_then(|source| lower(source, dictionary, &mut findings));
     match lowered {
         Some((playbook, _)) if !findings.has_errors() => Ok(playbook),
-        _ => Err(findings.mistakes),
+        _ => Err(findings.diagnostics),
     }
 }
 

@@ -4,7 +4,7 @@
 //! no part in it, and neither do places in files, which every value carries beside itself. What is given as text
 //! (durations, rules, dates) stays text here; the compiler reads it.
 
-pub mod fields;
+mod fields;
 pub mod extras;
 mod channels;
 pub mod journeys;

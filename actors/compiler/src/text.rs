@@ -81,7 +81,7 @@ impl Node {
 pub struct Findings {
     files: Vec<String>,
     /// Errors and warnings in the order they were found.
-    pub mistakes: Vec<Diagnostic>,
+    pub diagnostics: Vec<Diagnostic>,
     /// How grave a word is that names nothing.
     unknown_words: Severity,
     /// What was said of such words where they are no error.
@@ -94,7 +94,7 @@ pub struct Findings {
 }
 
 /// Errors beyond this number are not listed, nor are warnings: they rarely are independent.
-const MISTAKES_MAX: usize = 1000;
+const DIAGNOSTICS_MAX: usize = 1000;
 
 impl Findings {
     /// For a playbook that is stored already and has to open: a word that names nothing is a mistake in what is written now.
@@ -151,7 +151,7 @@ impl Findings {
     /// Adds a word that names nothing, so that its rule or offer does not do what it says.
     pub fn unknown_word(&mut self, at: FilePosition, what: impl Into<String>, fix: impl Into<String>) {
         let found = self.diagnostic(self.unknown_words, at, what.into(), fix.into());
-        if found.severity == Severity::Warning && self.tolerated.len() < MISTAKES_MAX {
+        if found.severity == Severity::Warning && self.tolerated.len() < DIAGNOSTICS_MAX {
             self.tolerated.push(found.clone());
         }
         self.keep(found);
@@ -177,13 +177,13 @@ impl Findings {
     /// Whether no more errors are listed: the playbook is refused, and what costs time to find can be left.
     #[must_use]
     pub fn is_full(&self) -> bool {
-        self.error_count >= MISTAKES_MAX && !self.is_sifting
+        self.error_count >= DIAGNOSTICS_MAX && !self.is_sifting
     }
 
     /// Whether no more advice is listed, or none is told.
     #[must_use]
     pub fn has_advised_enough(&self) -> bool {
-        self.is_sifting || self.has_errors() || self.advice.len() >= MISTAKES_MAX
+        self.is_sifting || self.has_errors() || self.advice.len() >= DIAGNOSTICS_MAX
     }
 
     fn push(&mut self, severity: Severity, at: FilePosition, what: String, fix: String) {
@@ -199,11 +199,11 @@ impl Findings {
     /// However much is warned of, no error is lost.
     fn keep(&mut self, mistake: Diagnostic) {
         let is_error = mistake.severity == Severity::Error;
-        let count = if is_error { self.error_count } else { self.mistakes.len() - self.error_count };
-        let has_room = count < MISTAKES_MAX || is_error && self.is_sifting;
+        let count = if is_error { self.error_count } else { self.diagnostics.len() - self.error_count };
+        let has_room = count < DIAGNOSTICS_MAX || is_error && self.is_sifting;
         if has_room {
             self.error_count += usize::from(is_error);
-            self.mistakes.push(mistake);
+            self.diagnostics.push(mistake);
         }
     }
 }
@@ -218,7 +218,7 @@ pub fn read_all(files: &[(String, String)], findings: &mut Findings) -> Vec<Node
         let mut found = apart.clone();
         let nodes: Vec<Node> =
             files.iter().filter_map(|(number, text)| read(*number, text, &mut found)).collect();
-        (nodes, found.mistakes)
+        (nodes, found.diagnostics)
     });
     let mut all = Vec::new();
     for (nodes, found) in read {
@@ -302,7 +302,7 @@ mod tests {
     fn found(text: &str) -> Vec<String> {
         let mut findings = Findings::default();
         read_all(&[("f".into(), text.to_owned())], &mut findings);
-        findings.mistakes.iter().map(|mistake| format!("{}: {}", mistake.line, mistake.what)).collect()
+        findings.diagnostics.iter().map(|mistake| format!("{}: {}", mistake.line, mistake.what)).collect()
     }
 
     #[test]
@@ -367,7 +367,7 @@ mod tests {
             .collect();
         assert_eq!(last, (0..7).map(|n| format!("{n} Int({n})")).collect::<Vec<_>>());
         let found: Vec<String> =
-            findings.mistakes.iter().map(|mistake| format!("{} {}", mistake.file, mistake.line)).collect();
+            findings.diagnostics.iter().map(|mistake| format!("{} {}", mistake.file, mistake.line)).collect();
         assert_eq!(found, (0..7).map(|n| format!("f{n} 8003")).collect::<Vec<_>>());
     }
 }

@@ -6,35 +6,35 @@
 pub mod outcome;
 pub mod event;
 pub mod tags;
-pub mod consents;
-pub mod decide;
+mod consents;
+pub(crate) mod decide;
 pub mod look;
-pub mod channels;
+mod channels;
 pub mod respond;
 mod repeats;
 pub mod answer_time;
 mod telling;
 pub mod text_reply;
-pub mod overrides;
+mod overrides;
 pub mod plans;
-pub mod billing;
+mod billing;
 pub mod orders;
 pub mod external_contact;
-pub(crate) mod contact_room;
-pub mod clearance;
+pub(crate) mod contact_capacity;
+mod clearance;
 pub mod send_and_retry;
-pub mod sending_order;
-pub mod words_in_force;
+mod sending_order;
+mod active_wording;
 pub mod dispatch_report;
-pub mod resend_by_hand;
+mod manual_resend;
 pub mod waiting;
 pub mod journey;
-pub mod wake;
+mod wake;
 pub mod view;
 pub mod export;
-pub mod identity;
+mod identity;
 pub mod entry;
-pub mod life;
+mod life;
 pub(crate) mod evidence;
 pub(crate) mod facts;
 pub mod results;
@@ -290,7 +290,7 @@ impl Customer {
         outcome.facts.extend(outcome.plans.iter().map(facts::of_plan));
         outcome.facts.extend(outcome.orders.iter().map(facts::of_order));
         self.mark_facts(turn, &mut outcome);
-        self.note_trial(turn, &outcome);
+        self.record_trial(turn, &outcome);
         self.trace_messages(command, turn, &mut outcome);
         outcome
     }
@@ -305,7 +305,7 @@ impl Customer {
                 Outcome { reply: Reply::Events(outcomes), ..outcome }
             }
             Command::Decide(request) => self.on_decide(request, turn),
-            Command::Look(question) => self.on_look(question, turn),
+            Command::Look(question) => self.on_preview(question, turn),
             Command::Respond(response) => self.on_response(response, turn),
             Command::HearText(text) => self.on_text(text, turn),
             Command::PutConsents(records) => self.on_consents(records, turn),

@@ -4,17 +4,17 @@
 //! ([`crate::command`]) and when a turn happens (`actors::serving`).
 
 pub mod tags;
-pub mod derived_tags;
+pub(crate) mod derived_tags;
 mod scores;
 pub mod tag_quality;
-pub mod life;
+pub(crate) mod life;
 pub mod consent;
 pub mod lawful;
 pub mod contact_history;
 pub mod suppression;
 pub mod standing;
-pub mod exposure;
-pub mod hours;
+pub(crate) mod exposure;
+pub(crate) mod hours;
 pub mod feedback;
 pub mod trace;
 pub mod trials;
@@ -26,9 +26,9 @@ pub mod orders;
 pub mod outbox;
 pub mod journey;
 pub mod fact;
-pub mod agenda;
+mod agenda;
 pub mod dedupe;
-pub mod identity;
+pub(crate) mod identity;
 pub mod alias;
 pub(crate) mod merges;
 pub(crate) mod union;

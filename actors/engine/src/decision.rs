@@ -1,39 +1,39 @@
 //! The next best action: of all offers the best and 12 more, for this customer, now, in this channel, explained.
 //!
 //! A pure function of customer, playbook, request and moment. Leaves out who notes it in the customer
-//! ([`crate::command::decide`]) and who logs it (the store).
+//! (`crate::command::decide`) and who logs it (the store).
 
-pub mod answer;
-pub mod context;
+mod answer;
+pub(crate) mod context;
 pub mod offer_checks;
 pub mod reason;
-pub mod extras;
-pub mod relations;
+mod extras;
+mod relations;
 pub mod place;
-pub mod trigger;
-pub mod fit;
+mod trigger;
+mod fit;
 pub mod price_plan;
-pub mod contact_policy;
+pub(crate) mod contact_policy;
 pub mod totals;
-pub mod open_experiment;
+pub(crate) mod open_experiment;
 pub mod protection;
 pub mod clearance;
 pub mod holds;
-pub mod off_limits;
-pub mod told;
+mod off_limits;
+pub(crate) mod told;
 pub mod segment;
 pub mod windows;
 pub mod propensity;
-pub mod arbitration;
+pub(crate) mod arbitration;
 mod exploration;
 pub mod central;
 pub mod best_hour;
-pub mod withheld;
+mod withheld;
 pub mod full_scan;
 pub mod kernel;
-pub mod reserve;
-pub mod item;
-pub mod voice;
+mod reserve;
+mod item;
+pub(crate) mod voice;
 pub mod wording;
 pub mod script;
 pub mod sample;
@@ -66,7 +66,7 @@ use playbook::contact_rules::OnQuiet;
 use playbook::offer::Offer;
 use playbook::{Playbook, TagNumber};
 
-use crate::customer::standing::{Question, StandingOffer, ToldOffer};
+use crate::customer::standing::{PresentedOffer, Question, StandingOffer};
 use crate::decision::item::ItemWriter;
 use crate::decision::offer_checks::Case;
 use crate::decision::reserve::reserve;
@@ -195,7 +195,7 @@ pub fn decide_by(
     let teller = ItemWriter { case: &case, way, voice: Voice::of(&case.facts) };
     let item_at = |(place, listed)| {
         let mut item = teller.item(listed, place, told.filter(|_| place == 0));
-        told::tell_again(leading.told.filter(|_| place == 0), &teller.voice, &case.facts, &mut item);
+        told::present_again(leading.told.filter(|_| place == 0), &teller.voice, &case.facts, &mut item);
         item
     };
     let first = choice.list.first().map(|one| &playbook.offers[one.scored.ix]);
@@ -206,7 +206,7 @@ pub fn decide_by(
     };
     let mut withheld = selection.withheld;
     if let Some(Lead::Told(one)) = leading.lead.filter(|_| selection.lead.is_some()) {
-        LeadingOffer::note_lead(&case, one, &mut withheld);
+        LeadingOffer::record_lead(&case, one, &mut withheld);
     }
     let (mut withheld, mut next_free_at) = withheld.told(&case);
     if let Some(until) = waits_until {
@@ -249,7 +249,7 @@ pub fn decide_by(
     };
     let (contacts, taken) = reserve(&case, &choice.list, &mut decision);
     let stands_until =
-        first.and_then(|first| told_until(&case, first, &decision)).unwrap_or(decision.expires_at);
+        first.and_then(|first| presented_until(&case, first, &decision)).unwrap_or(decision.expires_at);
     let standing = choice.new_standing.then(|| stand(&question, &decision, stands_until)).flatten();
     let is_silent = matches!(steering, Steering::Silent(_));
     let waits = decision.items.is_empty() && request.delivery.leaves() && !is_silent;
@@ -278,7 +278,7 @@ fn holds_until(case: &Case<'_>, choice: &Choice, items: &[Item]) -> Timestamp {
 }
 
 /// Until when the offer that we go to the customer with stands, where the playbook gives it a time to be answered.
-fn told_until(case: &Case<'_>, offer: &Offer, decision: &Decision) -> Option<Timestamp> {
+fn presented_until(case: &Case<'_>, offer: &Offer, decision: &Decision) -> Option<Timestamp> {
     let told = decision.items.first().filter(|_| decision.direction == Direction::Outbound)?;
     let answered = decision.at.plus_ms(offer.answer_within_ms(&decision.channel)?);
     let plan_ends = told.plan.as_ref().map(|plan| plan.accept_until);
@@ -291,7 +291,7 @@ fn told_until(case: &Case<'_>, offer: &Offer, decision: &Decision) -> Option<Tim
 /// latter does not end what was told.
 pub(crate) fn ends_at(case: &Case<'_>, offer: &Offer) -> Option<Timestamp> {
     let of_trigger = trigger::ends_at(offer, &case.facts);
-    let of_trigger = of_trigger.filter(|_| !case.facts.customer.standing.has_told(&offer.id));
+    let of_trigger = of_trigger.filter(|_| !case.facts.customer.standing.has_presented(&offer.id));
     offer.valid.to().into_iter().chain(of_trigger).min()
 }
 
@@ -312,7 +312,7 @@ impl Choice {
         match steering {
             Steering::Speaks(chance) => self.list.iter_mut().for_each(|one| one.shown_probability *= chance),
             Steering::Silent(reason) => {
-                withheld.note_lasting(reason, self.list.len());
+                withheld.record_lasting(reason, self.list.len());
                 self.list.clear();
                 self.lineage = None;
             }
@@ -438,7 +438,7 @@ pub(crate) struct LeadingOffer<'a> {
     /// The override that puts an offer first, if it may be shown.
     pub pinned: Option<&'a Override>,
     /// What was told, if that is what is repeated.
-    pub told: Option<&'a ToldOffer>,
+    pub told: Option<&'a PresentedOffer>,
     /// The offer that is to lead.
     pub lead: Option<Lead<'a>>,
 }
@@ -470,7 +470,7 @@ impl<'a> LeadingOffer<'a> {
     }
 
     /// What leads is not held back, whatever the stages said of it.
-    fn note_lead(case: &Case<'a>, one: ScoredOffer, withheld: &mut Withholding) {
+    fn record_lead(case: &Case<'a>, one: ScoredOffer, withheld: &mut Withholding) {
         let offer = &case.facts.playbook.offers[one.ix];
         let worth = |()| match arbitration::value(case, offer)? {
             value if value > 0.0 => Ok(()),
@@ -498,8 +498,8 @@ pub(crate) fn standing_for<'a>(case: &Case<'a>, question: &Question<'_>) -> Opti
     case.facts.customer.standing.iter().find(|standing| standing.answers(question))
 }
 
-fn lineage(case: &Case<'_>, standing: &StandingOffer, told: Option<&ToldOffer>) -> Lineage {
-    let last = told.and_then(ToldOffer::last).map(|last| (Name::clone(&last.channel), last.at));
+fn lineage(case: &Case<'_>, standing: &StandingOffer, told: Option<&PresentedOffer>) -> Lineage {
+    let last = told.and_then(PresentedOffer::last).map(|last| (Name::clone(&last.channel), last.at));
     Lineage {
         decision_id: standing.decision_id.clone(),
         at: standing.at,

@@ -83,7 +83,7 @@ impl Active {
     /// The same playbook with its priors as this evidence moves them.
     #[must_use]
     pub fn learned(self, evidence: Arc<EvidenceTable>) -> Self {
-        let learned = self.priors.learned_rungs().clone();
+        let learned = self.priors.learned_tiers().clone();
         let priors = Arc::new(PriorTable::learned(&self.playbook, &evidence).with_learned(learned));
         Active { priors, evidence: Some(evidence), ..self }
     }

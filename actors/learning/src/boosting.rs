@@ -109,7 +109,7 @@ impl Tree {
             let yes = sums_of_yes(rows, rest, &place, lowest[0].0, lowest.len() * questions, questions);
             let mut below = Vec::new();
             for ((node, all), yes) in lowest.iter().zip(yes.chunks(questions.max(1))) {
-                let Some((question, yes)) = best_question(*all, yes, growth) else { continue };
+                let Some((question, yes)) = best_split(*all, yes, growth) else { continue };
                 (nodes[*node].question, nodes[*node].no) = (question as u16, nodes.len() as u16);
                 for side in [all.minus(yes), yes] {
                     below.push((nodes.len(), side));
@@ -181,7 +181,7 @@ fn sums_of_yes(
 }
 
 /// The question that explains most, and the sum of the rows that answer yes.
-fn best_question(all: Rest, yes: &[Rest], growth: Growth) -> Option<(usize, Rest)> {
+fn best_split(all: Rest, yes: &[Rest], growth: Growth) -> Option<(usize, Rest)> {
     let explained = |sum: Rest| sum.slope * sum.slope / (sum.curvature + growth.ridge);
     let mut best = (explained(all) * (1.0 + 1e-9), None);
     for (question, yes) in yes.iter().enumerate() {

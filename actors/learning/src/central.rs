@@ -22,7 +22,7 @@ pub const BESIDE_TAGS: u32 = u32::MAX - 16;
 /// The next occasion counts this much: the policy looks about ten ahead.
 const DISCOUNT: f64 = 0.9;
 /// Questions about tags, and as many about the rest.
-const TRAITS_MAX: usize = 48;
+const FEATURES_MAX: usize = 48;
 /// Families that are an action of their own; all others are one together.
 const FAMILIES_MAX: usize = 12;
 /// The action of saying nothing.
@@ -150,7 +150,8 @@ impl CentralPolicy {
     /// Whether what came from a store can be used.
     #[must_use]
     pub fn is_sound(&self) -> bool {
-        self.traits.len() <= 2 * TRAITS_MAX && self.later.is_sound(self.traits.len(), self.families.actions())
+        self.traits.len() <= 2 * FEATURES_MAX
+            && self.later.is_sound(self.traits.len(), self.families.actions())
     }
 
     fn judge(self, trials: &[PolicyTrial<'_>]) -> CentralPolicy {
@@ -232,5 +233,5 @@ fn questions(pairs: &[OccasionPair<'_>]) -> Vec<Trait> {
         ((None, tags), (Some(&one.channel), beside))
     });
     let (tags, beside): (Vec<_>, Vec<_>) = parts.unzip();
-    [traits_of(&beside, TRAITS_MAX), traits_of(&tags, TRAITS_MAX)].concat()
+    [traits_of(&beside, FEATURES_MAX), traits_of(&tags, FEATURES_MAX)].concat()
 }

@@ -263,7 +263,7 @@ impl ShardCounts {
     }
 
     /// Hears all of these.
-    pub fn hear_all(&mut self, others: ShardCounts) {
+    pub fn record_all(&mut self, others: ShardCounts) {
         for (shard, (epoch, counts)) in others.0 {
             self.record(shard, epoch, counts);
         }

@@ -6,7 +6,7 @@
 
 use crate::Lesson;
 use crate::boosting::{Answers, Growth, QUESTIONS_MAX, Rest, Tree};
-use crate::traits::{TRAITS_MAX, Trait, held_of, traits_of};
+use crate::traits::{FEATURES_MAX, Trait, held_of, traits_of};
 use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;
 use playbook::offer::Offer;
@@ -19,7 +19,7 @@ const GROWTH: Growth = Growth { depth: 4, rate: 0.25, ridge: 2.0, side_min: 2.0 
 
 /// A question about an offer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum OfferQuestion {
+pub enum OfferFeature {
     /// Whether it is of this group.
     Group(Name),
     /// Whether it is of this family.
@@ -34,7 +34,7 @@ pub struct Forest {
     /// What it asks of customers.
     pub traits: Vec<Trait>,
     /// What it asks of offers; numbered behind the others.
-    offers: Vec<OfferQuestion>,
+    offers: Vec<OfferFeature>,
     trees: Vec<Tree>,
     /// Outcomes that it was learned from.
     pub learned_from: u64,
@@ -48,17 +48,17 @@ impl Forest {
     #[must_use]
     pub fn learn(lessons: &[&Lesson]) -> Forest {
         let known: Vec<_> = lessons.iter().map(|lesson| (Some(&lesson.channel), &lesson.tags[..])).collect();
-        let traits = traits_of(&known, TRAITS_MAX);
-        let mut counts: BTreeMap<OfferQuestion, usize> = BTreeMap::new();
+        let traits = traits_of(&known, FEATURES_MAX);
+        let mut counts: BTreeMap<OfferFeature, usize> = BTreeMap::new();
         for lesson in lessons {
-            for question in questions_of(&lesson.offer, &lesson.family, &lesson.group) {
+            for question in features_of(&lesson.offer, &lesson.family, &lesson.group) {
                 *counts.entry(question).or_default() += 1;
             }
         }
-        let mut most: Vec<(OfferQuestion, usize)> = counts.into_iter().collect();
+        let mut most: Vec<(OfferFeature, usize)> = counts.into_iter().collect();
         most.shared_sort_by(|a, b| b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
         most.truncate(QUESTIONS_MAX - traits.len());
-        let offers: Vec<OfferQuestion> = most.into_iter().map(|(question, _)| question).collect();
+        let offers: Vec<OfferFeature> = most.into_iter().map(|(question, _)| question).collect();
         let mut forest = Forest { traits, offers, trees: Vec::new(), learned_from: lessons.len() as u64 };
         let mut of_offer: BTreeMap<Name, OfferAnswers> = BTreeMap::new();
         let row = |lesson: &&Lesson| {
@@ -89,13 +89,13 @@ impl Forest {
 
     fn ask(&self, offer: &Name, family: &Name, group: &Name) -> OfferAnswers {
         let number = |question| self.offers.iter().position(|one| *one == question);
-        let asked = questions_of(offer, family, group).into_iter().filter_map(number);
+        let asked = features_of(offer, family, group).into_iter().filter_map(number);
         asked.map(|place| (self.traits.len() + place) as u16).collect()
     }
 
     /// What an offer answers with yes.
     #[must_use]
-    pub fn ask_offer(&self, offer: &Offer) -> OfferAnswers {
+    pub fn offer_features(&self, offer: &Offer) -> OfferAnswers {
         self.ask(&offer.id, &offer.family, &offer.group)
     }
 
@@ -128,11 +128,11 @@ impl Forest {
     }
 }
 
-fn questions_of(offer: &Name, family: &Name, group: &Name) -> [OfferQuestion; 3] {
+fn features_of(offer: &Name, family: &Name, group: &Name) -> [OfferFeature; 3] {
     [
-        OfferQuestion::Group(Name::clone(group)),
-        OfferQuestion::Family(Name::clone(family)),
-        OfferQuestion::Offer(Name::clone(offer)),
+        OfferFeature::Group(Name::clone(group)),
+        OfferFeature::Family(Name::clone(family)),
+        OfferFeature::Offer(Name::clone(offer)),
     ]
 }
 

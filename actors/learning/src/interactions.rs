@@ -7,7 +7,7 @@ use crate::Lesson;
 use crate::fit::{FitRow, Weights, fit};
 use crate::gate::Standing;
 use crate::table::content_id;
-use crate::traits::{TRAITS_MAX, Trait, held_of, traits_of};
+use crate::traits::{FEATURES_MAX, Trait, held_of, traits_of};
 use crate::upper::{Touchpoint, UpperRungs};
 use playbook::base::msgpack;
 use playbook::base::sort::SharedSort;
@@ -67,7 +67,7 @@ impl InteractionTable {
         upper: UpperRungs,
     ) -> InteractionTable {
         let known: Vec<_> = lessons.iter().map(|lesson| (Some(&lesson.channel), &lesson.tags[..])).collect();
-        let traits = traits_of(&known, TRAITS_MAX);
+        let traits = traits_of(&known, FEATURES_MAX);
         let mut counts: BTreeMap<&Name, u32> = BTreeMap::new();
         lessons.iter().for_each(|lesson| *counts.entry(&lesson.offer).or_default() += 1);
         let mut most: Vec<(&Name, u32)> = counts.into_iter().collect();

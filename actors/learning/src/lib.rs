@@ -1,23 +1,23 @@
 //! Learning, in rungs: outcomes of offers move their priors, and teach models who likes what.
 //!
-//! Outcomes are counted by offer and channel ([`counts`]), with what is known of those who were asked ([`audience`]), frozen into tables that
-//! decisions name ([`table`]), and a table moves the playbook's priors ([`smoothing`], [`priors`]). [`active`] is a playbook in force with
+//! Outcomes are counted by offer and channel (`counts`), with what is known of those who were asked ([`audience`]), frozen into tables that
+//! decisions name (`table`), and a table moves the playbook's priors (`smoothing`, [`priors`]). [`active`] is a playbook in force with
 //! its priors; [`lift`] tells what an arm of an experiment gained.
 //!
-//! The rungs above learn from single outcomes ([`lesson`]). Which customers ([`traits`]) like which offers is told by weights ([`fit`],
+//! The rungs above learn from single outcomes (`lesson`). Which customers ([`traits`]) like which offers is told by weights (`fit`,
 //! [`interactions`]) and by boosted trees ([`boosting`], [`forest`]), and scores the best of the first rung ([`offer_model`]). [`rungs`]
 //! says which of them decides, as long as it is no worse ([`gate`]) and quick enough ([`pace`]). What a message leads to later is weighed
 //! by one policy ([`fitted_q`], [`central`]). For people: whether what is told comes true ([`calibration`]), and who is like whom
 //! ([`alike`]). Leaves out where counts are kept and when a table is published (`actors::serving::evidence`).
 
 pub mod audience;
-pub mod counts;
-pub mod table;
+mod counts;
+mod table;
 pub mod difference;
 pub mod schedule;
-pub mod lesson;
+mod lesson;
 pub mod traits;
-pub mod fit;
+mod fit;
 pub mod gate;
 pub mod interactions;
 pub mod offer_model;
@@ -30,7 +30,7 @@ pub mod alike;
 pub mod upper;
 pub mod rungs;
 pub mod pace;
-pub mod smoothing;
+mod smoothing;
 pub mod priors;
 pub mod active;
 pub mod lift;

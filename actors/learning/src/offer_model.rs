@@ -7,7 +7,7 @@ use crate::boosting::Answers;
 use crate::forest::{Forest, OfferAnswers};
 use crate::interactions::{InteractionBody, InteractionTable, log_odds};
 use crate::rungs::Scorer;
-use crate::traits::{HeldTraits, Trait, held};
+use crate::traits::{ActiveFeatures, Trait, held};
 use crate::upper::Touchpoint;
 use playbook::affinity::logit;
 use playbook::base::value::Name;
@@ -43,7 +43,7 @@ pub struct OfferModel {
 /// What a customer answers a model.
 #[derive(Clone, Debug, Default)]
 pub struct HeldAnswers {
-    held: HeldTraits,
+    held: ActiveFeatures,
     /// The same for trees.
     answers: Answers,
     /// The place of what the channel adds.
@@ -63,7 +63,7 @@ impl OfferModel {
         let touchpoints = touchpoints.map(|(channel, one)| (Name::clone(channel), added(one))).collect();
         let forest = table.upper.forest.as_ref().filter(|_| scorer == Scorer::Trees);
         let of_offers = forest.map_or_else(Box::default, |forest| {
-            playbook.offers.iter().map(|offer| forest.ask_offer(offer)).collect()
+            playbook.offers.iter().map(|offer| forest.offer_features(offer)).collect()
         });
         let outcomes_of = outcomes_by_place(playbook, &table);
         OfferModel { scorer, rows, row_of, touchpoints, of_offers, outcomes_of, table }

@@ -98,7 +98,7 @@ impl PriorTable {
 
     /// The learned rungs.
     #[must_use]
-    pub fn learned_rungs(&self) -> &LearnedRungs {
+    pub fn learned_tiers(&self) -> &LearnedRungs {
         &self.learned
     }
 

@@ -12,7 +12,7 @@ use smallvec::SmallVec;
 use std::collections::BTreeMap;
 
 /// Questions that a model of offers asks at most.
-pub const TRAITS_MAX: usize = 256;
+pub const FEATURES_MAX: usize = 256;
 /// Customers looked at for questions.
 const LOOKED_AT: usize = 4_096;
 /// Fewer customers on one side of a question teach nothing.
@@ -43,7 +43,7 @@ pub enum TagTest {
 }
 
 /// Numbers of the questions that a customer answers with yes.
-pub type HeldTraits = SmallVec<[u16; 64]>;
+pub type ActiveFeatures = SmallVec<[u16; 64]>;
 
 impl TagTest {
     fn holds(&self, value: &TagValue) -> bool {
@@ -60,8 +60,8 @@ pub fn held<'a>(
     traits: &[Trait],
     channel: &str,
     mut tag: impl FnMut(TagNumber) -> Option<&'a TagValue>,
-) -> HeldTraits {
-    let mut held = HeldTraits::new();
+) -> ActiveFeatures {
+    let mut held = ActiveFeatures::new();
     let mut last: Option<(TagNumber, Option<&TagValue>)> = None;
     for (ix, one) in traits.iter().enumerate() {
         let holds = match one {
@@ -84,7 +84,7 @@ pub fn held<'a>(
 
 /// The same of tags that are sorted by number.
 #[must_use]
-pub fn held_of(traits: &[Trait], channel: &str, tags: &[(TagNumber, TagValue)]) -> HeldTraits {
+pub fn held_of(traits: &[Trait], channel: &str, tags: &[(TagNumber, TagValue)]) -> ActiveFeatures {
     held(traits, channel, |tag| Some(&tags[tags.binary_search_by_key(&tag, |one| one.0).ok()?].1))
 }
 
@@ -180,7 +180,7 @@ mod tests {
         };
         let (app, customers) = (Name::from("app"), (0..80).map(of).collect::<Vec<_>>());
         let known: Vec<Known<'_>> = customers.iter().map(|tags| (Some(&app), &tags[..])).collect();
-        let traits = traits_of(&known, TRAITS_MAX);
+        let traits = traits_of(&known, FEATURES_MAX);
         let of_tag = |tag: u32| -> Vec<&TagTest> {
             let test = |one| match one {
                 &Trait::Tag(TagNumber(number), ref test) if number == tag => Some(test),

@@ -23,4 +23,4 @@ pub mod consent;
 pub mod held_customers;
 pub mod hold;
 pub mod identity;
-pub mod shared_bytes;
+mod shared_bytes;

@@ -4,9 +4,9 @@
 //! not answered by counting here is put to the same functions that the plain walk uses.
 
 pub mod bits;
-pub mod classes;
-pub mod slots;
-pub mod limits;
+mod classes;
+mod slots;
+mod limits;
 pub mod rules;
 pub mod short;
 pub mod affinity;

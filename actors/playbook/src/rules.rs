@@ -4,14 +4,14 @@
 //! `true || unknown` is yes, everything else it touches stays unknown. `has(t.x)` asks.
 
 //!
-//! Reading order: text to tree ([`parse`]), tree to typed expression ([`check`], [`expr`]), expression to the form
-//! that is evaluated ([`lower`]), the answer ([`eval`]) and its explanation ([`explain`]).
+//! Reading order: text to tree ([`parse`]), tree to typed expression (`check`, [`expr`]), expression to the form
+//! that is evaluated (`lower`), the answer (`eval`) and its explanation ([`explain`]).
 
 pub mod parse;
 pub mod expr;
-pub mod check;
-pub mod lower;
-pub mod eval;
+mod check;
+mod lower;
+mod eval;
 pub mod explain;
 pub mod facts_map;
 
@@ -165,12 +165,12 @@ pub struct Formula(Arc<CompiledExpr<expr::Expr>>);
 #[derive(Debug)]
 struct CompiledExpr<C> {
     code: C,
-    about: RuleTraits,
+    about: RuleProperties,
 }
 
 /// What is known of a rule or formula without evaluating it. Catalogues hold a hundred thousand of them.
 #[derive(Debug)]
-struct RuleTraits {
+struct RuleProperties {
     text: Box<str>,
     /// `None`: it reads the tags of its predicates alone, and none of them is private.
     reads: Option<Box<Reads>>,
@@ -196,7 +196,7 @@ impl Rule {
         let reads = Reads::of(&expr, scope);
         let code = lower::lower(expr);
         let is_told_by_predicates = reads.private.is_empty() && code.rest.is_none();
-        let about = RuleTraits::new(text, (!is_told_by_predicates).then_some(reads));
+        let about = RuleProperties::new(text, (!is_told_by_predicates).then_some(reads));
         Ok(Rule(Arc::new(CompiledExpr { code, about })))
     }
 
@@ -345,7 +345,7 @@ impl Formula {
         let tree = parse::parse(text).map_err(|fault| vec![fault])?;
         let expr = check::formula(&tree, scope, wanted)?;
         let reads = Reads::of(&expr, scope);
-        let about = RuleTraits::new(text, Some(reads).filter(|reads| *reads != Reads::default()));
+        let about = RuleProperties::new(text, Some(reads).filter(|reads| *reads != Reads::default()));
         Ok(Formula(Arc::new(CompiledExpr { code: expr, about })))
     }
 
@@ -457,9 +457,9 @@ pub enum ExpectedType {
     Tag(TagNumber),
 }
 
-impl RuleTraits {
-    fn new(text: &str, reads: Option<Reads>) -> RuleTraits {
-        RuleTraits { text: text.into(), reads: reads.map(Box::new) }
+impl RuleProperties {
+    fn new(text: &str, reads: Option<Reads>) -> RuleProperties {
+        RuleProperties { text: text.into(), reads: reads.map(Box::new) }
     }
 
     #[inline]

@@ -27,7 +27,7 @@ pub(crate) struct BulkTurn(Arc<BulkTurns>);
 
 impl BulkTurns {
     /// Somebody waits for an answer.
-    pub fn note_awaited(&self, now_ms: u64) {
+    pub fn record_awaited(&self, now_ms: u64) {
         self.awaited_until_ms.store(now_ms + ALONE_AFTER_MS, Ordering::Relaxed);
     }
 
@@ -64,7 +64,7 @@ mod tests {
         let enter = |now_ms: u64| turns.enter(move || now_ms).now_or_never();
         let alone: Vec<_> = (0..2 * TURNS_MAX).map_while(|_| enter(0)).collect();
         assert_eq!(alone.len() as u64, 2 * TURNS_MAX);
-        turns.note_awaited(5);
+        turns.record_awaited(5);
         assert!(enter(6).is_none());
         drop(alone);
         let beside: Vec<_> = std::iter::from_fn(|| enter(6)).collect();

@@ -236,7 +236,7 @@ impl Evidence {
     async fn read_others(&self, store: &dyn Store) -> Result<(), StoreError> {
         let read = read_all(store).await?;
         let mut state = self.state();
-        state.stored.hear_all(read);
+        state.stored.record_all(read);
         state.changes = state.changes_now();
         Ok(())
     }

@@ -146,11 +146,11 @@ impl Region {
     /// As [`Region::call`].
     pub async fn call_with_epoch(&self, call: CustomerCall, routed: Epoch) -> Result<Answer, TurnError> {
         let options = &self.shared.options;
-        let _in_node = InHand::within(&self.shared.in_hand, options.in_hand_max, "the node")?;
+        let _in_node = InFlight::within(&self.shared.in_hand, options.in_hand_max, "the node")?;
         let shard = self.shared.ownership.shard_count().shard_of(call.customer.hash64());
         let patience = call.deadline + Duration::from_millis(LAST_WORD_MS);
         if call.urgency == Urgency::Awaited {
-            self.shared.bulk_turns.note_awaited(self.shared.uptime_ms());
+            self.shared.bulk_turns.record_awaited(self.shared.uptime_ms());
         }
         let answered = self.send_to_shard(shard, call, routed).await?;
         match tokio::time::timeout_at(patience, answered).await {
@@ -294,17 +294,17 @@ impl Region {
 }
 
 /// Counts a call while it is in hand, however it ends.
-struct InHand<'a>(&'a AtomicU64);
+struct InFlight<'a>(&'a AtomicU64);
 
-impl<'a> InHand<'a> {
+impl<'a> InFlight<'a> {
     fn within(count: &'a AtomicU64, max: usize, what: &'static str) -> Result<Self, TurnError> {
         let before = count.fetch_add(1, Ordering::AcqRel);
-        let in_hand = InHand(count);
+        let in_hand = InFlight(count);
         if before >= max as u64 { Err(overloaded(what)) } else { Ok(in_hand) }
     }
 }
 
-impl Drop for InHand<'_> {
+impl Drop for InFlight<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::AcqRel);
     }

@@ -1,13 +1,13 @@
 //! A shard: a fixed slice of the customers, and the actor that takes calls for them from other threads.
 //!
 //! A turn is taken on the thread whose call finds its customer idle: nobody has to be woken for it. What comes meanwhile waits in the
-//! activation table, for that thread to go on with. Leaves out the turn itself ([`turn`]).
+//! activation table, for that thread to go on with. Leaves out the turn itself (`turn`).
 
-pub mod activation;
+mod activation;
 mod due;
 pub(crate) mod totals;
 pub mod passivation;
-pub mod turn;
+pub(crate) mod turn;
 mod shared_turn;
 
 pub use due::due_row;
@@ -44,11 +44,11 @@ pub(crate) struct ReplyTo(ReplyChannel);
 enum ReplyChannel {
     One(oneshot::Sender<Result<Answer, TurnError>>),
     /// To one of many who wait together, at its place among them.
-    InLot(usize, Arc<LotReplies>),
+    InLot(usize, Arc<BatchReplies>),
 }
 
 /// Where the answers to the calls of a lot go. Who waits for them is woken once, when the last call has let go of this.
-pub(crate) struct LotReplies {
+pub(crate) struct BatchReplies {
     /// Holds as many as there are calls.
     pub answers: mpsc::SyncSender<(usize, Result<Answer, TurnError>)>,
     pub _open: oneshot::Sender<()>,
@@ -62,7 +62,7 @@ impl ReplyTo {
     }
 
     /// The reply of a lot's call.
-    pub fn in_batch(ix: usize, replies: Arc<LotReplies>) -> ReplyTo {
+    pub fn in_batch(ix: usize, replies: Arc<BatchReplies>) -> ReplyTo {
         ReplyTo(ReplyChannel::InLot(ix, replies))
     }
 

@@ -54,11 +54,11 @@ impl Chain {
             let shorter = shorter.filter(|(_, shorter)| shorter.len() < bytes.len() / 2);
             names.push(Name::clone(id));
             names.extend(shorter.iter().flat_map(|(latest, _)| latest.names.iter().cloned()));
-            note_used(store, &names, now).await?;
+            record_used(store, &names, now).await?;
             let stored = shorter.map_or_else(|| bytes.to_vec(), |(_, shorter)| shorter);
             store.put_evidence_table(id, stored.into()).await?;
         } else {
-            note_used(store, &names, now).await?;
+            record_used(store, &names, now).await?;
         }
         self.latest = Some(Latest { names, bytes: bytes.to_vec(), at: now });
         Ok(())
@@ -70,7 +70,7 @@ impl Chain {
 /// # Errors
 /// Those of the store.
 pub async fn keep(store: &dyn Store, id: &Name, now: Timestamp) -> Result<(), StoreError> {
-    note_used(store, &with_bases(store, id).await?, now).await
+    record_used(store, &with_bases(store, id).await?, now).await
 }
 
 /// A stored table and those that it differs from, one after the other; none: it is not there.
@@ -108,7 +108,7 @@ pub async fn read(store: &dyn Store, id: &str) -> Result<Option<Vec<u8>>, StoreE
 }
 
 /// Notes that decisions of today may name these tables.
-async fn note_used(store: &dyn Store, tables: &[Name], now: Timestamp) -> Result<(), StoreError> {
+async fn record_used(store: &dyn Store, tables: &[Name], now: Timestamp) -> Result<(), StoreError> {
     let mut add = |noted: Option<&str>| {
         let mut all = named(noted);
         all.extend(tables.iter().map(|table| &**table));

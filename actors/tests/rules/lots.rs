@@ -16,7 +16,7 @@ use storage::faulty::{Fault, Operation};
 use tokio::time::Instant;
 
 /// Has one event heard by each of these customers, together.
-async fn hear_all(
+async fn record_all(
     bench: &Bench,
     events: &[(String, String)],
     within_ms: u64,
@@ -54,7 +54,7 @@ async fn compare(lots: Vec<Vec<(u8, u8)>>) {
                 events.push((customer, format!("e{event}")));
             }
         }
-        let answers = hear_all(&together, &events, 10_000).await;
+        let answers = record_all(&together, &events, 10_000).await;
         assert_eq!(answers.len(), events.len());
         for (answer, (customer, event)) in answers.into_iter().zip(&events) {
             let answer = answer.expect("served");
@@ -90,7 +90,7 @@ async fn a_turn_that_fails_fails_alone() {
         (Operation::Save, Some(key)) if &*key.id == "c5" => Fault::ApplyThenUnknown,
         _ => Fault::Pass,
     });
-    let answers = hear_all(&bench, &everyone(30, "e1"), 10_000).await;
+    let answers = record_all(&bench, &everyone(30, "e1"), 10_000).await;
     for (n, answer) in answers.into_iter().enumerate() {
         match (n, outcome(answer)) {
             (3, Err(TurnError::Unavailable(_))) | (5, Err(TurnError::MaybeApplied(_))) => {}
@@ -99,7 +99,7 @@ async fn a_turn_that_fails_fails_alone() {
         }
     }
     bench.store.heal();
-    for (n, answer) in hear_all(&bench, &everyone(30, "e1"), 10_000).await.into_iter().enumerate() {
+    for (n, answer) in record_all(&bench, &everyone(30, "e1"), 10_000).await.into_iter().enumerate() {
         let expected = if n == 3 { EventOutcome::Accepted } else { EventOutcome::Duplicate };
         assert_eq!(outcome(answer), Ok(expected), "{n}: said again, one effect");
     }
@@ -112,7 +112,7 @@ async fn a_turn_that_fails_fails_alone() {
 async fn of_a_lot_that_is_too_large_what_fits_is_served_and_the_rest_refused() {
     let bench = bench_with(RegionOptions { in_hand_max: 4, ..RegionOptions::default() });
     for round in 0..3 {
-        let answers = hear_all(&bench, &everyone(10, &format!("e{round}")), 10_000).await;
+        let answers = record_all(&bench, &everyone(10, &format!("e{round}")), 10_000).await;
         let refused =
             |answer: &Result<Answer, TurnError>| matches!(answer, Err(TurnError::Overloaded { .. }));
         assert_eq!(
@@ -126,11 +126,11 @@ async fn of_a_lot_that_is_too_large_what_fits_is_served_and_the_rest_refused() {
 #[actix::test]
 async fn a_lot_that_comes_too_late_or_to_a_stopping_node_has_no_effect() {
     let bench = bench();
-    let answers = hear_all(&bench, &everyone(5, "e1"), 0).await;
+    let answers = record_all(&bench, &everyone(5, "e1"), 0).await;
     assert!(answers.iter().all(|answer| matches!(answer, Err(TurnError::DeadlinePassed))), "{answers:?}");
-    assert!(hear_all(&bench, &[], 10_000).await.is_empty());
+    assert!(record_all(&bench, &[], 10_000).await.is_empty());
     assert_eq!(bench.count("c1").await, Value::Null);
     bench.region.drain(1_000).await;
-    let answers = hear_all(&bench, &everyone(5, "e1"), 1_000).await;
+    let answers = record_all(&bench, &everyone(5, "e1"), 1_000).await;
     assert!(answers.iter().all(|answer| matches!(answer, Err(TurnError::Overloaded { .. }))), "{answers:?}");
 }

@@ -102,7 +102,7 @@ fn what_a_customer_heard_and_has_waiting_is_no_part_of_a_decision() {
         let mut customer = ann.customer();
         for event in 0..events {
             let heard = IdHash::event("crm", &event.to_string());
-            customer.recent.hear_event(heard, ann.now);
+            customer.recent.record_event(heard, ann.now);
         }
         ann.snapshot = customer.encode();
         ann.decide("app", Direction::Inbound);

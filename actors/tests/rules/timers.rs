@@ -10,7 +10,7 @@ use actors::serving::error::TurnError;
 use actors::serving::identity::{Ask, Entries};
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
-use actors::serving::region::wakes::WakeRound;
+use actors::serving::region::wakes::TimerRound;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -128,7 +128,7 @@ async fn a_row_wakes_its_customer_when_it_is_due_and_goes() {
     assert_eq!(bench.region.wake_due().await.woken, 1, "what was missed is woken");
     bench.leaves(&[bench.row("bob", noon().plus_ms(60_000))]).await;
     bench.wait(59_999);
-    assert_eq!(bench.region.wake_due().await, WakeRound::default());
+    assert_eq!(bench.region.wake_due().await, TimerRound::default());
     bench.wait(1);
     assert_eq!(bench.region.wake_due().await.woken, 1);
     bench.leaves(&[]).await;
@@ -222,7 +222,7 @@ async fn without_a_lease_nobody_is_woken_and_the_next_owner_wakes() {
     let former = Bench::over(Arc::clone(&stored), playbook(), noon(), Epoch(1));
     former.put("ann", noon()).await;
     former.ownership.lease().give_up();
-    assert_eq!(former.region.wake_due().await, WakeRound::default());
+    assert_eq!(former.region.wake_due().await, TimerRound::default());
     let next = Bench::over(stored, playbook(), noon(), Epoch(2));
     assert_eq!(next.region.wake_due().await.woken, 1);
     next.leaves(&[]).await;

@@ -251,7 +251,7 @@ async fn passivated_customers_come_back_as_they_were() {
 #[actix::test]
 async fn a_mass_import_does_not_push_out_those_in_use() {
     let bench = bench_with(RegionOptions { resident_bytes_max: 60_000, ..RegionOptions::default() });
-    let hear_all = async |kind: &str, count: usize, event: &str| -> u64 {
+    let record_all = async |kind: &str, count: usize, event: &str| -> u64 {
         let loads = bench.store.calls(Operation::Load);
         for n in 0..count {
             bench.record(&format!("{kind} {n}"), event).await.expect("heard");
@@ -259,12 +259,12 @@ async fn a_mass_import_does_not_push_out_those_in_use() {
         bench.store.calls(Operation::Load) - loads
     };
     for event in ["e1", "e2", "e3"] {
-        hear_all("hot", 40, event).await;
+        record_all("hot", 40, event).await;
     }
-    hear_all("imported", 600, "e1").await;
-    let missed = hear_all("hot", 40, "e4").await;
+    record_all("imported", 600, "e1").await;
+    let missed = record_all("hot", 40, "e4").await;
     assert!(missed <= 2, "{missed} of 40 had to be read again");
-    let imported = hear_all("imported", 400, "e2").await;
+    let imported = record_all("imported", 400, "e2").await;
     assert!(imported >= 300, "the check sees who was pushed out: {imported} of 400");
 }
 

@@ -37,14 +37,14 @@ pub fn compile_with_added(
     sieve.add(nodes, &mut source);
     // By the playbook's own words: the store's dictionary grows, and a replay has to leave out the same offers.
     let (_, strictly) = sieve.compile(&mut source, &Dictionary::default(), Findings::default());
-    sieve.note(&strictly.mistakes);
+    sieve.note(&strictly.diagnostics);
     let mut mistakes = Vec::new();
     for round in 1..=ROUNDS_MAX {
         let (playbook, findings) = sieve.compile(&mut source, dictionary, Findings::of_stored());
         if let Some(playbook) = playbook.filter(|_| !findings.has_errors()) {
             return Ok(Playbook { added: sieve.finish(), ..playbook });
         }
-        mistakes = findings.mistakes;
+        mistakes = findings.diagnostics;
         sieve.note(&mistakes);
         // Such as a circle of relations, which may be found at an offer of the playbook.
         for mistake in errors(&mistakes) {
@@ -69,7 +69,7 @@ impl OfferSieve {
         let findings = RefCell::new(Findings::default().sifting(&FILES));
         source.offers.extend(source::read(&[file], &findings).offers);
         source.sort();
-        self.note(&findings.into_inner().mistakes);
+        self.note(&findings.into_inner().diagnostics);
     }
 
     fn compile(

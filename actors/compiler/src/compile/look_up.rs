@@ -168,11 +168,11 @@ impl<'a> LookUp<'a> {
             let what = format!("{about}: {} is no known purpose", text.value);
             self.unknown_word(text.at, what, format!("did you mean {near}?"));
         }
-        self.spelt_purpose(text)
+        self.canonical_purpose(text)
     }
 
     /// A purpose in the first spelling that the playbook has.
-    pub fn spelt_purpose(&mut self, text: &Text) -> Name {
+    pub fn canonical_purpose(&mut self, text: &Text) -> Name {
         let vocabulary = self.vocabulary;
         self.name(vocabulary.purposes.find(&text.value).map_or(text.value.as_str(), |known| &**known))
     }
@@ -314,7 +314,7 @@ impl<'a> LookUp<'a> {
     }
 
     /// A channel as the playbook writes it; `None`: others are declared.
-    pub fn spelt_channel(&mut self, name: &str) -> Option<Name> {
+    pub fn canonical_channel(&mut self, name: &str) -> Option<Name> {
         let vocabulary = self.vocabulary;
         match vocabulary.channels.find(name) {
             Some(known) => Some(self.name(known)),
@@ -324,7 +324,7 @@ impl<'a> LookUp<'a> {
 
     /// A declared channel.
     pub fn channel(&mut self, name: &str, at: FilePosition, about: impl Display) -> Option<Name> {
-        if let Some(known) = self.spelt_channel(name) {
+        if let Some(known) = self.canonical_channel(name) {
             return Some(known);
         }
         let fix = match nearest(name, self.vocabulary.channels.iter()) {

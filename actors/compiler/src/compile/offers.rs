@@ -204,7 +204,7 @@ fn purpose(text: Option<&Text>, about: &str, look_up: &mut LookUp<'_>) -> Name {
             None => look_up.warning(text.at, what, format!("known are {}", PURPOSES.join(", "))),
         }
     }
-    look_up.spelt_purpose(text)
+    look_up.canonical_purpose(text)
 }
 
 /// Every formula is checked, the one of the active KPI is kept.

@@ -12,7 +12,7 @@ use playbook::dictionary::Dictionary;
 use std::cell::RefCell;
 
 /// Stands for the files of the playbook in force in what is told of a proposal.
-const IN_FORCE: &str = "the playbook in force";
+const ACTIVE_PLAYBOOK: &str = "the playbook in force";
 
 /// A proposal that could be put in force.
 #[derive(Debug)]
@@ -34,7 +34,7 @@ pub fn propose(
     dictionary: &Dictionary,
 ) -> Result<SoundProposal, Vec<Diagnostic>> {
     let mut findings = Findings::of_stored();
-    findings.file(IN_FORCE);
+    findings.file(ACTIVE_PLAYBOOK);
     let nodes = text::read_all(files, &mut findings);
     for (name, node) in nodes.iter().filter_map(|file| sections(&file.kind)).flatten() {
         if name != "offers" {
@@ -64,8 +64,8 @@ pub fn propose(
     }
     // What the rest of the playbook could do better is not the partner's business.
     let has_errors = findings.has_errors();
-    let is_own = |found: &Diagnostic| found.file != IN_FORCE || found.severity == Severity::Error;
-    let told: Vec<Diagnostic> = findings.mistakes.into_iter().filter(is_own).collect();
+    let is_own = |found: &Diagnostic| found.file != ACTIVE_PLAYBOOK || found.severity == Severity::Error;
+    let told: Vec<Diagnostic> = findings.diagnostics.into_iter().filter(is_own).collect();
     if has_errors { Err(told) } else { Ok(SoundProposal { offers, warnings: told }) }
 }
 

@@ -162,5 +162,5 @@ fn rested(text: &Text, pause: &str, look_up: &mut LookUp<'_>) -> Name {
         let what = format!("pause {pause}: nothing has the purpose {}", text.value);
         look_up.unknown_word(text.at, what, vocabulary.purposes.suggestion(&text.value));
     }
-    look_up.spelt_purpose(text)
+    look_up.canonical_purpose(text)
 }

@@ -39,10 +39,10 @@ pub fn content_key(written: &str, look_up: &mut LookUp<'_>) -> Option<Name> {
     match written.split_once(':') {
         _ if written == ANY_CHANNEL => Some(look_up.name(written)),
         Some((channel, placement)) if look_up.vocabulary.channels.find(written).is_none() => {
-            let channel = look_up.spelt_channel(channel)?;
+            let channel = look_up.canonical_channel(channel)?;
             Some(look_up.name(&format!("{channel}:{}", placement.trim())))
         }
-        _ => look_up.spelt_channel(written),
+        _ => look_up.canonical_channel(written),
     }
 }
 

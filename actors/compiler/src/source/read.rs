@@ -105,7 +105,7 @@ pub fn read(files: &[Node], findings: &RefCell<Findings>) -> Source {
     for (read, found) in in_halves(&offers, |offers| {
         let found = RefCell::new(apart.clone());
         let read: Vec<Offer> = offers.iter().filter_map(|node| item(node, "offer", &found, offer)).collect();
-        (read, found.into_inner().mistakes)
+        (read, found.into_inner().diagnostics)
     }) {
         source.offers.extend(read);
         findings.borrow_mut().join(found);

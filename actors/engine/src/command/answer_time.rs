@@ -34,7 +34,7 @@ impl Customer {
         let time = self.time_to_answer(response, target, playbook)?;
         let said = (response.kind, response.by);
         // Who was asked twice and said yes once has said yes to both.
-        let is_taken = || self.refusals.heard_after(time.from, said, &target.subject.offer);
+        let is_taken = || self.refusals.received_after(time.from, said, &target.subject.offer);
         if response.kind == ResponseKind::Accepted && is_taken() {
             return Some(REPEATED);
         }

@@ -5,7 +5,7 @@ use crate::command::dispatch_report::{DispatchReport, DispatchResult, shortened}
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::send_and_retry::OutboundMessage;
 use crate::customer::Customer;
-use crate::customer::billing::{Instruction, NOBODY_TO_TELL_MS, PendingInstruction};
+use crate::customer::billing::{Instruction, NO_BILLING_RETRY_MS, PendingInstruction};
 use crate::customer::outbox::patience_ms;
 use crate::customer::plans::LedgerEntry;
 use playbook::Adapter;
@@ -37,7 +37,7 @@ impl Customer {
         let Some(first) = self.billing.waiting.first_mut() else { return };
         match &turn.active.playbook.billing {
             Some(adapter) => outcome.dispatches.push(first.hand_out(customer, adapter, turn.now)),
-            None => first.next_at = turn.now.plus_ms(NOBODY_TO_TELL_MS),
+            None => first.next_at = turn.now.plus_ms(NO_BILLING_RETRY_MS),
         }
     }
 
@@ -56,7 +56,7 @@ impl Customer {
             self.billing_due(turn, &mut outcome);
         } else if self.billing.waiting[place].attempts == report.attempt {
             let retry_most_ms = turn.active.playbook.billing.as_ref().map_or(0, |it| it.retry_most_ms);
-            self.billing.waiting[place].note_failure(&report.result, turn.now.plus_ms(retry_most_ms));
+            self.billing.waiting[place].record_failure(&report.result, turn.now.plus_ms(retry_most_ms));
         } else {
             return Some(outcome);
         }
@@ -95,7 +95,7 @@ impl PendingInstruction {
         }
     }
 
-    fn note_failure(&mut self, result: &DispatchResult, latest: Timestamp) {
+    fn record_failure(&mut self, result: &DispatchResult, latest: Timestamp) {
         let why = match result {
             DispatchResult::Sent => return,
             DispatchResult::NotSent { why, not_before } => {

@@ -47,7 +47,7 @@ impl Customer {
     ///
     /// # Errors
     /// What a turn would refuse as well.
-    pub fn first_question(
+    pub fn first_request(
         &self,
         asked: &DecisionRequest,
         playbook: &Playbook,

@@ -26,12 +26,12 @@ impl Customer {
             records.iter().partition(|record| record.state == ConsentState::Granted);
         let (mut noted, mut told) = (0, Vec::new());
         for record in others {
-            noted += usize::from(self.note_consent(words.consent(record), &mut told));
+            noted += usize::from(self.record_consent(words.consent(record), &mut told));
             for meant in words.meanings(record, records) {
-                self.note_consent(meant, &mut told);
+                self.record_consent(meant, &mut told);
             }
         }
-        let reply = match self.note_grants(&grants, records, turn, &mut told) {
+        let reply = match self.record_grants(&grants, records, turn, &mut told) {
             Ok((granted, outweighed)) => {
                 noted += granted;
                 Reply::Consents { noted, outweighed }
@@ -48,7 +48,7 @@ impl Customer {
     }
 
     /// Notes each yes, or none of them. Returns how many were news, and each no that stays in force beside one without a time.
-    fn note_grants(
+    fn record_grants(
         &mut self,
         grants: &[&ConsentRecord],
         records: &[ConsentRecord],
@@ -84,7 +84,7 @@ impl Customer {
     }
 
     /// Whether the record was news.
-    fn note_consent(&mut self, record: ConsentRecord, told: &mut Vec<Fact>) -> bool {
+    fn record_consent(&mut self, record: ConsentRecord, told: &mut Vec<Fact>) -> bool {
         let is_news = self.consents.is_news(&record);
         if is_news {
             told.push(facts::of_consent(&record));

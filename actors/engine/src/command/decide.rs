@@ -2,7 +2,7 @@
 
 use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};
-use crate::command::send_and_retry::PendingQuestion;
+use crate::command::send_and_retry::PendingRequest;
 use crate::command::{facts, repeats};
 use crate::customer::Customer;
 use crate::customer::contact_history::ContactHistory;
@@ -10,7 +10,7 @@ use crate::customer::dedupe::{IdHash, UsedFor};
 use crate::customer::snapshot::logged::read_by_decision;
 use crate::decision::log::LoggedDecision;
 use crate::decision::open_experiment::stopped;
-use crate::decision::totals::{CONTACT_ROOM, UnitMoves, UnitsLeft};
+use crate::decision::totals::{CONTACT_CAPACITY, UnitMoves, UnitsLeft};
 use crate::decision::{DecisionEffects, Moment, best_hour, central, decide};
 use learning::rungs::Fallback;
 use playbook::Playbook;
@@ -44,10 +44,10 @@ impl Customer {
         if let Some(refusal) = self.check_delivery_channel(&request, &turn.active.playbook) {
             return Outcome::unchanged(Reply::Refused(refusal));
         }
-        let asked = PendingQuestion { question: &request, since: turn.now, give_up_at: None };
+        let asked = PendingRequest { question: &request, since: turn.now, give_up_at: None };
         let outcome = self.decide_and_reserve(&asked, turn.before, turn);
         if let Some((_, hash, asked)) = named {
-            self.recent.note_contents(hash, asked, turn.now);
+            self.recent.record_contents(hash, asked, turn.now);
         }
         outcome
     }
@@ -55,11 +55,11 @@ impl Customer {
     /// Decides, takes the slots, and puts into the outbox what is to be delivered. `before` is the customer as it is now.
     pub(crate) fn decide_and_reserve(
         &mut self,
-        asked: &PendingQuestion<'_>,
+        asked: &PendingRequest<'_>,
         before: &[u8],
         turn: Turn<'_>,
     ) -> Outcome {
-        self.make_contact_room(turn);
+        self.free_contact_capacity(turn);
         let moment = self.moment(turn);
         let (request, decided) = self.decide_in_turn(asked.question, &turn.active.playbook, &moment);
         self.record_decision(asked, request, decided, moment, before, turn)
@@ -68,7 +68,7 @@ impl Customer {
     /// The moment of the customer's next decision.
     pub(crate) fn moment(&self, turn: Turn<'_>) -> Moment {
         let is_full = !self.has_contact_room(turn.active);
-        let no_room = is_full.then(|| UnitsLeft { name: CONTACT_ROOM.into(), units: 0 });
+        let no_room = is_full.then(|| UnitsLeft { name: CONTACT_CAPACITY.into(), units: 0 });
         Moment {
             now: turn.now,
             decision_id: self.next_decision_id(turn.now),
@@ -82,7 +82,7 @@ impl Customer {
     /// Notes what was decided: the slots, what stands, what leaves.
     pub(crate) fn record_decision(
         &mut self,
-        asked: &PendingQuestion<'_>,
+        asked: &PendingRequest<'_>,
         request: DecisionRequest,
         decided: DecisionEffects,
         moment: Moment,
@@ -97,7 +97,7 @@ impl Customer {
         if let Some(standing) = decided.standing {
             self.stand(standing);
         }
-        self.tell_plans(&decided.decision);
+        self.present_plans(&decided.decision);
         if let Some(hash) = request.request_id.as_deref().map(IdHash::request) {
             self.recent.answered(hash, &moment.decision_id, turn.now);
         }

@@ -2,7 +2,7 @@
 
 use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};
-use crate::command::send_and_retry::{MessageToSend, PendingQuestion};
+use crate::command::send_and_retry::{MessageToSend, PendingRequest};
 use crate::customer::Customer;
 use crate::customer::contact_history::Contact;
 use crate::customer::outbox::{DeliveryState, OutboundContent, UnsentMessage};
@@ -32,7 +32,7 @@ impl Customer {
         } else if self.contacts.get(id).is_some_and(Contact::has_arrived) {
             self.outbox.take(id);
         } else if report.attempt == attempts {
-            self.note_failure(report, standing, turn, &mut outcome);
+            self.record_failure(report, standing, turn, &mut outcome);
         } else {
             return outcome;
         }
@@ -42,7 +42,7 @@ impl Customer {
         outcome
     }
 
-    fn note_failure(
+    fn record_failure(
         &mut self,
         report: &DispatchReport,
         standing: DeliveryState,
@@ -62,7 +62,7 @@ impl Customer {
             DispatchResult::Doubtful { why } => {
                 message.standing = DeliveryState::Doubtful;
                 message.last_error = Some(shortened(why));
-                self.note_perhaps_told(&report.contact_id, report.at, turn);
+                self.record_maybe_presented(&report.contact_id, report.at, turn);
             }
             DispatchResult::Refused { why } => {
                 message.standing = certain;
@@ -163,7 +163,7 @@ impl Customer {
                     return None;
                 }
                 let before = self.encode();
-                let asked = PendingQuestion { question: &question, since: turn.now, give_up_at: None };
+                let asked = PendingRequest { question: &question, since: turn.now, give_up_at: None };
                 Some(self.record_decision(&asked, request, decided, moment, &before, turn))
             }
             OutboundContent::Message { content, purpose, about } => {

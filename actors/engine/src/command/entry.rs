@@ -1,7 +1,7 @@
 //! What is kept under an id: a customer, or a pointer to one.
 //!
 //! An alias is an entry of its own shard like a customer is, so ownership, fencing and the order of turns hold for it as
-//! they are. Its first byte tells it from a customer's snapshot. Leaves out the customer's own list ([`crate::customer::identity`]).
+//! they are. Its first byte tells it from a customer's snapshot. Leaves out the customer's own list (`crate::customer::identity`).
 
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::wake::DueMoves;

@@ -49,9 +49,9 @@ impl Customer {
             self.on_update(update, &heard, source);
         }
         self.move_on(Some(&event.kind), &heard);
-        self.recent.hear_event(hash, turn.now);
+        self.recent.record_event(hash, turn.now);
         self.count_event(event, &heard, turn, outcome);
-        self.journeys_hear(&event.kind, &heard, turn, outcome);
+        self.advance_journeys_on_event(&event.kind, &heard, turn, outcome);
         EventOutcome::Accepted
     }
 
@@ -151,7 +151,7 @@ impl Customer {
                     Some(Scalar::Text(text)) => Name::from(text),
                     _ => return,
                 };
-                self.note_product(product, matches!(update.change, EventChange::Own(_)), heard.at);
+                self.record_product(product, matches!(update.change, EventChange::Own(_)), heard.at);
             }
         }
     }
@@ -172,8 +172,8 @@ impl Customer {
     }
 
     /// The newest thing heard of a product counts, whichever comes first.
-    fn note_product(&mut self, product: Name, owned: bool, at: Timestamp) {
-        if !self.derivations.marks.note_product(&product, at) {
+    fn record_product(&mut self, product: Name, owned: bool, at: Timestamp) {
+        if !self.derivations.marks.record_product(&product, at) {
             return;
         }
         let changed = if owned { self.products.insert(product) } else { self.products.remove(&product) };

@@ -51,7 +51,7 @@ impl Customer {
     }
 
     /// Notes what this turn counted for the experiment that the customer takes part in.
-    pub(super) fn note_trial(&mut self, turn: Turn<'_>, outcome: &Outcome) {
+    pub(super) fn record_trial(&mut self, turn: Turn<'_>, outcome: &Outcome) {
         let playbook = &turn.active.playbook;
         if outcome.evidence.is_empty() || playbook.experiments.is_empty() {
             return;

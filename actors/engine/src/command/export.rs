@@ -18,7 +18,7 @@ use crate::customer::outbox::Outbox;
 use crate::customer::overrides::Overrides;
 use crate::customer::plans::Plans;
 use crate::customer::results::Results;
-use crate::customer::standing::{StandingOffer, ToldOffer};
+use crate::customer::standing::{PresentedOffer, StandingOffer};
 use crate::customer::suppression::Refusals;
 use crate::customer::trace::Trace;
 use crate::customer::trials::Trials;
@@ -63,7 +63,7 @@ pub struct ExportState {
     pub standing: Vec<StandingOffer>,
     /// Offers told that can yet be answered.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub told: Vec<ToldOffer>,
+    pub told: Vec<PresentedOffer>,
     /// Decisions taken so far.
     pub decision_count: u64,
     /// The stages it went through.

@@ -29,7 +29,7 @@ impl Customer {
         let reply = |applied| Reply::ContactNoted { contact_id: id.clone(), applied };
         // One that no window reaches any more counts nowhere.
         let is_past = turn.now.since_ms(told.at) > contact_kept_ms(playbook);
-        if let Some(known) = self.contacts.get(&id).filter(|known| !is_told_by(known, told)) {
+        if let Some(known) = self.contacts.get(&id).filter(|known| !is_reported_by(known, told)) {
             let detail = format!(
                 "{} told a contact {} of campaign {} by {} before; give this one an id of its own",
                 told.source, told.id, known.offer, known.channel
@@ -39,7 +39,7 @@ impl Customer {
         if is_past || self.contacts.get(&id).is_some() {
             return Outcome::unchanged(reply(false));
         }
-        self.make_contact_room(turn);
+        self.free_contact_capacity(turn);
         let contacts_max = REPORTED_CONTACTS_FACTOR * turn.active.contacts_max;
         if self.contacts.len() >= contacts_max {
             let detail =
@@ -84,7 +84,7 @@ fn engages(playbook: &Playbook, offer: &str) -> bool {
 }
 
 /// Whether a contact is the one that is told again, perhaps with another time.
-fn is_told_by(known: &Contact, told: &ExternalContact) -> bool {
+fn is_reported_by(known: &Contact, told: &ExternalContact) -> bool {
     known.offer == told.campaign
         && is_same_word(&known.channel, &told.channel)
         && is_same_word(&known.purpose, &told.purpose)

@@ -24,7 +24,7 @@ impl Customer {
 
     pub(super) fn on_identity(&mut self, step: &IdentityStep, turn: Turn<'_>) -> Outcome {
         match step {
-            IdentityStep::NoteAlias { alias, line } => self.note_alias(alias, line.as_ref(), turn.now),
+            IdentityStep::NoteAlias { alias, line } => self.record_alias(alias, line.as_ref(), turn.now),
             IdentityStep::ConfirmAlias(via) => self.confirm_alias(via),
             IdentityStep::RetireAlias { alias, given_on_at: None } => self.retire_alias(alias),
             IdentityStep::RetireAlias { alias, given_on_at: Some(at) } => self.retire_id(alias, *at, turn),
@@ -68,7 +68,7 @@ impl Customer {
     }
 
     /// Listed again, an alias keeps its number, unless it was about to end.
-    fn note_alias(&mut self, alias: &CustomerId, line: Option<&Name>, now: Timestamp) -> Outcome {
+    fn record_alias(&mut self, alias: &CustomerId, line: Option<&Name>, now: Timestamp) -> Outcome {
         if alias.as_str() == self.id() {
             return Outcome::refused("alias_is_the_customer", "an id needs no alias of itself");
         }

@@ -3,10 +3,10 @@
 //! A step is a turn: its effect and the customer's new place are saved together. Leaves out where a customer stands
 //! ([`crate::customer::journey`]).
 
-pub mod entry;
-pub mod steps;
-pub mod waits;
-pub mod message;
+mod entry;
+pub(crate) mod steps;
+mod waits;
+pub(crate) mod message;
 mod order;
-pub mod reach;
+mod reach;
 pub mod change_version;

@@ -14,7 +14,7 @@ pub const LOOK_ID_PREFIX: &str = "look-";
 
 impl Customer {
     /// Totals are asked as for a decision, or a look would show what has run out; their units are given back at once.
-    pub(super) fn on_look(&self, question: &DecisionRequest, turn: Turn<'_>) -> Outcome {
+    pub(super) fn on_preview(&self, question: &DecisionRequest, turn: Turn<'_>) -> Outcome {
         // By its id the question would get the answer of another time.
         let question = DecisionRequest { request_id: None, ..question.clone() };
         let mut decided = self.clone().on_decide(&question, turn);

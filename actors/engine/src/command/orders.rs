@@ -184,7 +184,7 @@ impl Customer {
             for key in due {
                 self.order_due(&key, turn, outcome);
             }
-            self.journeys_hear_of_orders(turn, outcome);
+            self.advance_journeys_on_orders(turn, outcome);
         }
     }
 
@@ -221,7 +221,7 @@ impl Customer {
         outcome.reply = Reply::Dispatched { noted: true };
         if has_moved {
             outcome.orders.push(order.clone());
-            self.journeys_hear_of_orders(turn, &mut outcome);
+            self.advance_journeys_on_orders(turn, &mut outcome);
         }
         Some(outcome)
     }
@@ -254,7 +254,7 @@ impl Customer {
         outcome.reply = Reply::OrderReported { applied, order: (&*order).into() };
         if applied {
             outcome.orders.push(order.clone());
-            self.journeys_hear_of_orders(turn, &mut outcome);
+            self.advance_journeys_on_orders(turn, &mut outcome);
         }
         outcome
     }

@@ -71,7 +71,7 @@ impl Customer {
 
     /// Remembers the plans that a decision told, so that they can be accepted. What stands as top recommendation or was sent outlasts what
     /// stood further down in lists.
-    pub(super) fn tell_plans(&mut self, decision: &Decision) {
+    pub(super) fn present_plans(&mut self, decision: &Decision) {
         if decision.items.iter().all(|item| item.plan.is_none()) {
             return;
         }

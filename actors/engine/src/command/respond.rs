@@ -59,15 +59,15 @@ impl Customer {
             }));
         }
         if let Some(hash) = by_id {
-            self.recent.hear_response(hash, turn.now);
-            self.recent.note_contents(hash, said, turn.now);
+            self.recent.record_response(hash, turn.now);
+            self.recent.record_contents(hash, said, turn.now);
         }
         let flaw = self.answer_flaw(response, &target, at, playbook);
         if let Some(flaw) = flaw.filter(|_| response.kind == ResponseKind::Accepted) {
             return self.on_void_yes(response, &target, at, flaw, turn);
         }
         if let Some(hash) = by_content {
-            self.recent.hear_response(hash, turn.now);
+            self.recent.record_response(hash, turn.now);
         }
         let contact = target.contact.as_ref().and_then(|id| self.contacts.get_mut(id));
         let before = contact.as_ref().map(|contact| contact.outcomes());
@@ -115,7 +115,7 @@ impl Customer {
             self.changed_for_decisions();
         }
         if news {
-            self.note_telling(response, &target, turn);
+            self.record_presentation(response, &target, turn);
         }
         if news && response.by == ResponseBy::Agent {
             let offer = Name::clone(&target.subject.offer);
@@ -155,7 +155,7 @@ impl Customer {
                 Some(_) => Vec::new(),
             };
             outcome.tell(told.counting(counts));
-            self.journeys_hear_of(&target.subject.offer, response.kind, turn, &mut outcome);
+            self.advance_journeys_on_response(&target.subject.offer, response.kind, turn, &mut outcome);
         }
         outcome
     }
@@ -181,7 +181,7 @@ impl Customer {
         outcome.facts.clear();
         let late = contact.filter(|_| flaw == EXPIRED).and_then(|id| self.contacts.get_mut(id));
         if let Some(late) = late
-            && late.note_late_yes()
+            && late.record_late_acceptance()
         {
             outcome.tell(facts::of_response(response, &target.subject.offer, Some(late), at, Some(flaw)));
             outcome.contacts = vec![late.clone()];

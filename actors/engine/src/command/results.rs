@@ -12,7 +12,7 @@ use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::customer::fact::FactFields;
 use crate::customer::journey::JourneyInstance;
-use crate::customer::results::{Coming, DealtGroup, Happening, ReportKind};
+use crate::customer::results::{AssignedGroup, Coming, Happening, ReportKind};
 use crate::decision::context::CaseFacts;
 use crate::decision::protection::is_service;
 use crate::decision::{Arm, Basis, Decision, arbitration};
@@ -48,10 +48,10 @@ impl Customer {
         turn: Turn<'_>,
     ) -> Vec<FactFields> {
         let playbook = &turn.active.playbook;
-        let mut dealt: Vec<DealtGroup> = Vec::new();
+        let mut dealt: Vec<AssignedGroup> = Vec::new();
         if let Some(treatment) = &decision.experiment {
             let experiment = playbook.experiments.iter().find(|one| one.id == treatment.experiment);
-            dealt.push(DealtGroup {
+            dealt.push(AssignedGroup {
                 kind: ReportKind::Experiment,
                 id: Name::clone(&treatment.experiment),
                 group: Name::clone(&treatment.arm),
@@ -73,13 +73,13 @@ impl Customer {
         // What a run of a campaign brought is told by the offers that its question led to.
         if let Some(run) = run_of(request, self.id.as_str()) {
             let offers = dealt.iter().filter(|one| one.kind == ReportKind::Offer);
-            let of_run = |one: &DealtGroup| DealtGroup {
+            let of_run = |one: &AssignedGroup| AssignedGroup {
                 kind: ReportKind::Campaign,
                 id: Name::clone(&run),
                 offer: Some(Name::clone(&one.id)),
                 ..one.clone()
             };
-            let of_run: Vec<DealtGroup> = offers.map(of_run).collect();
+            let of_run: Vec<AssignedGroup> = offers.map(of_run).collect();
             dealt.extend(of_run);
         }
         let mut told = self.come_to(&dealt, &decision.channel, decision.at, turn);
@@ -117,7 +117,7 @@ impl Customer {
         // Whatever arm a customer is in, all that it accepts there is the arm's; a control group is about some offers alone.
         let is_holdout = |id: &Name| playbook.holdouts.iter().any(|holdout| holdout.id == *id);
         let experiments = self.trials.results.experiments_at(at, WITHIN_MS);
-        let group = |kind, id| DealtGroup { kind, id, group: what.clone(), chance: 0.0, offer: None };
+        let group = |kind, id| AssignedGroup { kind, id, group: what.clone(), chance: 0.0, offer: None };
         let runs = self.trials.results.runs_of(offer);
         dealt.extend(runs.into_iter().map(|run| group(ReportKind::Campaign, run)));
         dealt.extend(
@@ -181,9 +181,15 @@ impl Customer {
         let use_case = playbook.results.use_case_of_journey.get(&way.journey);
         let named = [(ReportKind::Journey, Some(&way.journey)), (ReportKind::UseCase, use_case)];
         let dealt = named.into_iter().filter_map(|(kind, id)| {
-            Some(DealtGroup { kind, id: Name::clone(id?), group: Name::clone(&group), chance, offer: None })
+            Some(AssignedGroup {
+                kind,
+                id: Name::clone(id?),
+                group: Name::clone(&group),
+                chance,
+                offer: None,
+            })
         });
-        let dealt: Vec<DealtGroup> = dealt.collect();
+        let dealt: Vec<AssignedGroup> = dealt.collect();
         self.come_to(&dealt, &Name::default(), turn.now, turn)
     }
 
@@ -199,7 +205,7 @@ impl Customer {
 
     fn come_to(
         &mut self,
-        dealt: &[DealtGroup],
+        dealt: &[AssignedGroup],
         channel: &Name,
         at: Timestamp,
         turn: Turn<'_>,
@@ -212,12 +218,12 @@ impl Customer {
 
     /// Everything that an offer belongs to, with the customer's group there. `shown`: the group of those who are shown it, and the chance
     /// to be in it for who is in no control group; `None`: it was held back for one.
-    fn groups_of(&self, offer: &Offer, shown: Option<(&str, f64)>, turn: Turn<'_>) -> Vec<DealtGroup> {
+    fn groups_of(&self, offer: &Offer, shown: Option<(&str, f64)>, turn: Turn<'_>) -> Vec<AssignedGroup> {
         let playbook = &turn.active.playbook;
         let holdouts = self.holdouts_of(offer, turn);
         let (held_by, chance) = self.deal(&holdouts);
         let (group, chance): (Name, f64) = match (shown, held_by) {
-            (Some((group, share)), _) => (group.into(), self.chance_of_none(&holdouts) * share),
+            (Some((group, share)), _) => (group.into(), self.probability_of_none(&holdouts) * share),
             (None, Some(holdout)) => (Name::clone(&holdout.id), chance),
             // Held back for a group that the playbook has no longer.
             (None, None) => return Vec::new(),
@@ -233,7 +239,7 @@ impl Customer {
         let of_holdouts = holdouts.iter().filter(own).map(|holdout| (ReportKind::Experiment, &holdout.id));
         let dealt = named.chain(of_holdouts);
         dealt
-            .map(|(kind, id)| DealtGroup {
+            .map(|(kind, id)| AssignedGroup {
                 kind,
                 id: Name::clone(id),
                 group: group.clone(),
@@ -272,7 +278,7 @@ impl Customer {
         (None, chance)
     }
 
-    fn chance_of_none(&self, holdouts: &[&Holdout]) -> f64 {
+    fn probability_of_none(&self, holdouts: &[&Holdout]) -> f64 {
         holdouts.iter().map(|holdout| 1.0 - share_of(holdout)).product()
     }
 

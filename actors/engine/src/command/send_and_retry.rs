@@ -6,7 +6,7 @@
 //! ([`crate::decision::clearance`]). A contact that meets quiet hours is decided again when they end, never sent blind. One that
 //! somebody holds keeps its slot and looks now and then whether it is released ([`playbook::base::hold`]).
 //! What was to go by whichever channel the customer prefers, and failed in one, goes by the next. Leaves out which message is the
-//! next one ([`super::sending_order`]) and the adapters (the node's).
+//! next one (`super::sending_order`) and the adapters (the node's).
 
 use crate::command::Reply;
 use crate::command::dispatch_report::shortened;
@@ -91,7 +91,7 @@ impl Customer {
     /// nothing through, the question waits for their end.
     pub(super) fn put_into_outbox(
         &mut self,
-        asked: &PendingQuestion<'_>,
+        asked: &PendingRequest<'_>,
         decision: &Decision,
         rest: Option<QuietHold>,
         turn: Turn<'_>,
@@ -124,12 +124,12 @@ impl Customer {
         self.outbox.keep_draft(draft);
     }
 
-    fn defer(&mut self, asked: &PendingQuestion<'_>, rest: QuietHold, turn: Turn<'_>) {
+    fn defer(&mut self, asked: &PendingRequest<'_>, rest: QuietHold, turn: Turn<'_>) {
         let delivery = Delivery::OutboxNow;
         let question = DecisionRequest { request_id: None, delivery, ..asked.question.clone() };
         let give_up_at = asked.give_up_at.unwrap_or_else(|| turn.now.plus_ms(rest.expire_ms));
         if rest.until >= give_up_at || self.outbox.is_full() {
-            return self.give_up_question(
+            return self.give_up_request(
                 &question,
                 "expired",
                 "quiet hours last longer than it may wait",
@@ -139,7 +139,7 @@ impl Customer {
         self.outbox.defer(Deferred { question, since: asked.since, next_at: rest.until, give_up_at });
     }
 
-    pub(super) fn give_up_question(
+    pub(super) fn give_up_request(
         &mut self,
         question: &DecisionRequest,
         code: &str,
@@ -178,7 +178,7 @@ impl Customer {
         if self.outbox.is_full() {
             return Err(objection("outbox_full", "too many messages wait for this customer already".into()));
         }
-        self.make_contact_room(turn);
+        self.free_contact_capacity(turn);
         if !self.has_contact_room(turn.active) {
             return Err(objection(
                 CONTACTS_FULL,
@@ -198,8 +198,9 @@ impl Customer {
             if objections.is_empty() || rests_until.is_some() {
                 let others = channels[place + 1..].to_vec();
                 if let Some(hold) = hold_against(&contact, self, playbook, &turn.active.holds) {
-                    let looks_at = hold.looks_again_at(&id, turn.now).max(rests_until.unwrap_or(turn.now));
-                    held.get_or_insert((contact, adapter, looks_at, others, taken));
+                    let next_evaluation_at =
+                        hold.looks_again_at(&id, turn.now).max(rests_until.unwrap_or(turn.now));
+                    held.get_or_insert((contact, adapter, next_evaluation_at, others, taken));
                     continue;
                 }
                 let mut sent = self.let_wait(contact, message, adapter, rests_until, others, turn);
@@ -209,8 +210,8 @@ impl Customer {
             against = objections.swap_remove(0);
         }
         // Another channel would do; where all are held, it waits for the first.
-        let (contact, adapter, looks_at, others, taken) = held.ok_or(against)?;
-        let mut waits = self.let_wait(contact, message, adapter, Some(looks_at), others, turn);
+        let (contact, adapter, next_evaluation_at, others, taken) = held.ok_or(against)?;
+        let mut waits = self.let_wait(contact, message, adapter, Some(next_evaluation_at), others, turn);
         waits.units.taken = taken;
         Ok(waits)
     }
@@ -278,12 +279,12 @@ impl Customer {
 
     /// Decides again what has waited for its time, and takes silence for an answer where that time is over. With nothing due it does
     /// nothing.
-    pub(super) fn settle_due_questions(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+    pub(super) fn settle_due_requests(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
         if self.outbox.next_at().is_none_or(|next| next > turn.now) {
             return;
         }
         outcome.changed = true;
-        for deferred in self.outbox.take_due_questions(turn.now) {
+        for deferred in self.outbox.take_due_requests(turn.now) {
             self.decide_again(deferred, turn, outcome);
         }
         for AwaitedAnswer { contact_id, until } in self.outbox.take_silent(turn.now) {
@@ -315,9 +316,9 @@ impl Customer {
             if is_decided_now { Vec::new() } else { may_send(contact, self, playbook, turn.now) };
         let hold = hold_against(contact, self, playbook, &turn.active.holds);
         if let Some(hold) = hold.filter(|_| objections.is_empty()) {
-            let looks_at = hold.looks_again_at(contact_id, turn.now);
+            let next_evaluation_at = hold.looks_again_at(contact_id, turn.now);
             if let Some(message) = self.outbox.message_mut(contact_id) {
-                message.next_at = looks_at.min(message.give_up_at);
+                message.next_at = next_evaluation_at.min(message.give_up_at);
                 message.last_error = Some(shortened(&hold.told()));
             }
             return;
@@ -352,7 +353,7 @@ impl Customer {
     ) {
         let Some(message) = self.outbox.message_mut(contact_id) else { return };
         if message.question.is_some() && !message.is_doubtful() && until < message.give_up_at {
-            if let Some(deferred) = self.take_question_back(contact_id, until, turn, outcome) {
+            if let Some(deferred) = self.take_request_back(contact_id, until, turn, outcome) {
                 self.outbox.defer(deferred);
             }
             return;
@@ -361,7 +362,7 @@ impl Customer {
     }
 
     /// Gives back the slot of a message that was certainly not sent. What is left is the question that it answered, for then.
-    pub(super) fn take_question_back(
+    pub(super) fn take_request_back(
         &mut self,
         contact_id: &str,
         next_at: Timestamp,
@@ -378,12 +379,12 @@ impl Customer {
     pub(super) fn decide_again(&mut self, deferred: Deferred, turn: Turn<'_>, outcome: &mut Outcome) {
         let Deferred { question, since, give_up_at, .. } = deferred;
         if turn.now >= give_up_at {
-            return self.give_up_question(&question, "expired", "it waited too long", turn);
+            return self.give_up_request(&question, "expired", "it waited too long", turn);
         }
         if let Some(refusal) = self.check_delivery_channel(&question, &turn.active.playbook) {
-            return self.give_up_question(&question, refusal.code, &refusal.detail, turn);
+            return self.give_up_request(&question, refusal.code, &refusal.detail, turn);
         }
-        self.make_contact_room(turn);
+        self.free_contact_capacity(turn);
         let before = self.encode();
         let moment = self.moment(turn);
         let (request, decided) = self.decide_in_turn(&question, &turn.active.playbook, &moment);
@@ -391,7 +392,7 @@ impl Customer {
             let next_at = hold.looks_again_at(self.id(), turn.now).min(give_up_at);
             return self.outbox.defer(Deferred { question, since, next_at, give_up_at });
         }
-        let asked = PendingQuestion { question: &question, since, give_up_at: Some(give_up_at) };
+        let asked = PendingRequest { question: &question, since, give_up_at: Some(give_up_at) };
         outcome.absorb(self.record_decision(&asked, request, decided, moment, &before, turn));
     }
 
@@ -443,7 +444,7 @@ impl Customer {
 }
 
 /// A question on its way to an answer.
-pub(crate) struct PendingQuestion<'a> {
+pub(crate) struct PendingRequest<'a> {
     /// As it was asked.
     pub question: &'a DecisionRequest,
     /// When it was first asked.

@@ -83,8 +83,8 @@ impl Customer {
                     .filter(same_channel)
                     .is_some_and(|one| self.holds_up_others(other, one, turn))
         });
-        let looks_at = before.map(|(_, other)| other.next_at).min()?;
-        Some(looks_at.min(message.give_up_at))
+        let next_evaluation_at = before.map(|(_, other)| other.next_at).min()?;
+        Some(next_evaluation_at.min(message.give_up_at))
     }
 
     /// Whether those behind a message that was handed out before have to wait for it.

@@ -1,12 +1,12 @@
 //! When an offer counts as told, and until when it stands then.
 //!
 //! Told is what was handed to a gateway, and what somebody at a desk or a voice menu read out. What was only shown in a list is
-//! not. Leaves out what follows for the next question ([`crate::decision::told`]).
+//! not. Leaves out what follows for the next question (`crate::decision::told`).
 
 use crate::command::outcome::Turn;
 use crate::command::respond::{Response, ResponseTarget};
 use crate::customer::Customer;
-use crate::customer::standing::{StandingOffer, Telling, ToldOffer};
+use crate::customer::standing::{PresentedOffer, StandingOffer, Telling};
 use crate::customer::suppression::Subject;
 use playbook::arms::Arm;
 use playbook::base::question::Direction;
@@ -15,7 +15,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 
 /// What a response is about, as it was told.
-struct TellingSource {
+struct PresentationSource {
     decision_id: String,
     telling: Telling,
     was_sent: bool,
@@ -24,7 +24,12 @@ struct TellingSource {
 
 impl Customer {
     /// Notes what a response says of the offer's being told: that it was, that it was not after all, or that it was answered.
-    pub(super) fn note_telling(&mut self, response: &Response, target: &ResponseTarget, turn: Turn<'_>) {
+    pub(super) fn record_presentation(
+        &mut self,
+        response: &Response,
+        target: &ResponseTarget,
+        turn: Turn<'_>,
+    ) {
         use ResponseKind::{
             Accepted, Cancelled, Clicked, Delivered, Expired, Failed, Ignored, Rejected, Seen, Sent,
         };
@@ -34,10 +39,10 @@ impl Customer {
                 let answered = self.decision_answered(response, target);
                 let plan = answered.and_then(|decision| self.plans.told_by(decision, offer));
                 let plan = plan.map(|plan| Name::clone(&plan.instance));
-                let is_same_plan = |one: &ToldOffer| {
+                let is_same_plan = |one: &PresentedOffer| {
                     one.first.plan.as_ref().is_some_and(|told| Some(&told.instance) == plan.as_ref())
                 };
-                let is_answered = |one: &ToldOffer| one.first.offer == *offer || is_same_plan(one);
+                let is_answered = |one: &PresentedOffer| one.first.offer == *offer || is_same_plan(one);
                 if self.standing.told(turn.now).any(is_answered) {
                     self.standing.end(is_answered);
                 }
@@ -46,7 +51,7 @@ impl Customer {
                 let contact = target.contact.as_ref().and_then(|id| self.contacts.get(id));
                 let gone =
                     contact.filter(|contact| !contact.holds_slot()).map(|one| Name::clone(&one.channel));
-                if let Some(channel) = gone.filter(|_| self.standing.has_told(offer)) {
+                if let Some(channel) = gone.filter(|_| self.standing.has_presented(offer)) {
                     self.standing.take_back(offer, &channel);
                 }
             }
@@ -59,11 +64,11 @@ impl Customer {
     }
 
     /// A message may have reached its gateway, though nobody knows: the customer may have it.
-    pub(super) fn note_perhaps_told(&mut self, contact_id: &str, at: Timestamp, turn: Turn<'_>) {
+    pub(super) fn record_maybe_presented(&mut self, contact_id: &str, at: Timestamp, turn: Turn<'_>) {
         let Some(contact) = self.contacts.get(contact_id) else { return };
         let subject = Subject::from(contact);
         let target = ResponseTarget { contact: Some(contact_id.to_owned()), subject };
-        self.note_telling(&Response::to_contact(contact_id, ResponseKind::Sent, at), &target, turn);
+        self.record_presentation(&Response::to_contact(contact_id, ResponseKind::Sent, at), &target, turn);
     }
 
     /// The offer as it was told; `None`: it was not, that is known, or it is answered or over.
@@ -72,7 +77,7 @@ impl Customer {
         response: &Response,
         target: &ResponseTarget,
         turn: Turn<'_>,
-    ) -> Option<(ToldOffer, bool)> {
+    ) -> Option<(PresentedOffer, bool)> {
         let (offer, playbook) = (&target.subject.offer, &turn.active.playbook);
         let by = self.telling(response, target, turn)?;
         let mut known = self.standing.told(turn.now).filter(|one| one.first.offer == *offer);
@@ -107,19 +112,24 @@ impl Customer {
             },
         };
         let price = playbook.offer(offer).and_then(|offer| offer.price).filter(|_| first.plan.is_none());
-        let told = ToldOffer { first, tellings: vec![by.telling], price, holds_unit: by.holds_unit };
+        let told = PresentedOffer { first, tellings: vec![by.telling], price, holds_unit: by.holds_unit };
         Some((told, by.was_sent))
     }
 
     /// Who told it, when and where.
-    fn telling(&self, response: &Response, target: &ResponseTarget, turn: Turn<'_>) -> Option<TellingSource> {
+    fn telling(
+        &self,
+        response: &Response,
+        target: &ResponseTarget,
+        turn: Turn<'_>,
+    ) -> Option<PresentationSource> {
         let read_out =
             |channel: &Name| response.kind == ResponseKind::Seen && matches!(&**channel, "desk" | "ivr");
         let at = response.at.unwrap_or(turn.now).min(turn.now);
         let Some(contact) = target.contact.as_ref().and_then(|id| self.contacts.get(id)) else {
             let channel = self.presentation(response)?.channel;
             let decision_id = response.decision_id.clone()?;
-            return read_out(&channel).then_some(TellingSource {
+            return read_out(&channel).then_some(PresentationSource {
                 decision_id,
                 telling: Telling { channel, at },
                 was_sent: false,
@@ -131,7 +141,7 @@ impl Customer {
             && contact.holds_slot()
             && contact.answer().is_none()
             && (was_sent || read_out(&contact.channel));
-        is_told.then(|| TellingSource {
+        is_told.then(|| PresentationSource {
             decision_id: contact.decision_id.clone(),
             telling: Telling {
                 channel: Name::clone(&contact.channel),
@@ -146,6 +156,8 @@ impl Customer {
     fn has_answered(&self, offer: &str, after: Timestamp) -> bool {
         let answers = [ResponseKind::Accepted, ResponseKind::Rejected, ResponseKind::Ignored];
         let by = [ResponseBy::Customer, ResponseBy::Agent];
-        answers.iter().any(|kind| by.iter().any(|by| self.refusals.heard_after(after, (*kind, *by), offer)))
+        answers
+            .iter()
+            .any(|kind| by.iter().any(|by| self.refusals.received_after(after, (*kind, *by), offer)))
     }
 }

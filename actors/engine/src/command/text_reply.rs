@@ -80,8 +80,8 @@ impl Customer {
             (None, Some(contact)) => self.others_meant(text, means, at, contact),
             _ => Vec::new(),
         };
-        self.recent.hear_response(hash, turn.now);
-        self.recent.note_contents(hash, written, turn.now);
+        self.recent.record_response(hash, turn.now);
+        self.recent.record_contents(hash, written, turn.now);
         let mut outcome = Outcome::changed(Reply::Woken { next_at: None });
         let contact_id = contact.as_ref().map(|contact| contact.id.clone());
         let detail = is_known

@@ -16,7 +16,7 @@ use playbook::base::word::Word;
 use playbook::replies::Meaning;
 
 /// A step to be noted.
-struct HeardStep {
+struct ObservedStep {
     id: String,
     event: TraceEvent,
     at: Timestamp,
@@ -26,8 +26,8 @@ struct HeardStep {
 impl Customer {
     /// Notes what was heard in this turn, and gives each changed contact its steps.
     pub(super) fn trace_messages(&mut self, command: &Command, turn: Turn<'_>, outcome: &mut Outcome) {
-        let heard = self.heard_step(command, turn, &outcome.reply);
-        let told = self.told_now(turn, outcome);
+        let heard = self.observed_step(command, turn, &outcome.reply);
+        let told = self.presented_now(turn, outcome);
         let given_up = self.given_up_now(turn, outcome);
         for step in heard.into_iter().chain(told).chain(given_up) {
             outcome.changed = true;
@@ -41,7 +41,7 @@ impl Customer {
         outcome.traces = traces.filter(|one| !one.steps.is_empty()).collect();
     }
 
-    fn heard_step(&self, command: &Command, turn: Turn<'_>, reply: &Reply) -> Option<HeardStep> {
+    fn observed_step(&self, command: &Command, turn: Turn<'_>, reply: &Reply) -> Option<ObservedStep> {
         match (command, reply) {
             (Command::Dispatched(report), Reply::Dispatched { noted: true }) => {
                 // Instructions to billing are no contacts.
@@ -58,7 +58,7 @@ impl Customer {
                     DispatchResult::Doubtful { why } => (TraceEvent::PerhapsTaken, Some(why.clone())),
                     DispatchResult::Refused { why } => (TraceEvent::Refused, Some(why.clone())),
                 };
-                Some(HeardStep { id: id.clone(), event, at: report.at, note })
+                Some(ObservedStep { id: id.clone(), event, at: report.at, note })
             }
             (Command::Respond(response), Reply::Response(told)) if is_news(told.applied, told.code) => {
                 let offer = response.offer.as_deref();
@@ -71,7 +71,7 @@ impl Customer {
                 let note = response.offer.clone().filter(|_| contact.is_none());
                 let id = contact.or_else(|| response.decision_id.clone())?;
                 let event = answered(response.kind, told.code);
-                Some(HeardStep { id, event, at: response.at.unwrap_or(turn.now), note })
+                Some(ObservedStep { id, event, at: response.at.unwrap_or(turn.now), note })
             }
             (Command::HearText(text), Reply::TextHeard(heard)) if is_news(heard.applied, heard.code) => {
                 let event = match heard.means {
@@ -82,14 +82,14 @@ impl Customer {
                     Meaning::Start | Meaning::Unknown => return None,
                 };
                 let id = heard.contact_id.clone()?;
-                Some(HeardStep { id, event, at: text.at.unwrap_or(turn.now), note: None })
+                Some(ObservedStep { id, event, at: text.at.unwrap_or(turn.now), note: None })
             }
             _ => None,
         }
     }
 
     /// The words of journeys' messages that this turn handed out. An attempt with the same words as the last says nothing new.
-    fn told_now(&self, turn: Turn<'_>, outcome: &Outcome) -> Vec<HeardStep> {
+    fn presented_now(&self, turn: Turn<'_>, outcome: &Outcome) -> Vec<ObservedStep> {
         let of_journeys = outcome.dispatches.iter().filter(|one| {
             one.instruction.is_none()
                 && self.contacts.get(&one.contact_id).is_some_and(|contact| *contact.kind == *MESSAGE)
@@ -99,13 +99,13 @@ impl Customer {
             let noted = self.feedback.trace.told(&one.contact_id);
             let is_news = !words.is_empty() && noted.is_none_or(|noted| !words.starts_with(&**noted));
             let id = one.contact_id.clone();
-            is_news.then_some(HeardStep { id, event: TraceEvent::Told, at: turn.now, note: Some(words) })
+            is_news.then_some(ObservedStep { id, event: TraceEvent::Told, at: turn.now, note: Some(words) })
         });
         steps.collect()
     }
 
     /// Messages that this turn gave up. Their contacts have changed; the outbox is looked at only then.
-    fn given_up_now(&self, turn: Turn<'_>, outcome: &Outcome) -> Vec<HeardStep> {
+    fn given_up_now(&self, turn: Turn<'_>, outcome: &Outcome) -> Vec<ObservedStep> {
         if outcome.contacts.iter().all(|contact| contact.holds_slot()) {
             return Vec::new();
         }
@@ -114,7 +114,7 @@ impl Customer {
         let steps = unsent.filter_map(|one| {
             let id = one.contact_id.clone().filter(|id| is_new(id))?;
             let note = Some(format!("{}: {}", one.code, one.detail));
-            Some(HeardStep { id, event: TraceEvent::GivenUp, at: turn.now, note })
+            Some(ObservedStep { id, event: TraceEvent::GivenUp, at: turn.now, note })
         });
         steps.collect()
     }

@@ -14,7 +14,7 @@ use crate::customer::suppression::Suppressed;
 use crate::customer::tags::TagEntry;
 use crate::customer::trace::{TraceEvent, TraceStep};
 use crate::decision::CapUse;
-use crate::decision::contact_policy::{AskedSlot, SendingSpan, cap_use};
+use crate::decision::contact_policy::{RequestedSlot, SendingSpan, cap_use};
 use crate::decision::script::outside_value;
 use crate::decision::totals::is_total;
 use playbook::Playbook;
@@ -190,7 +190,7 @@ impl Customer {
     pub fn view(&self, playbook: &Playbook, now: Timestamp) -> CustomerView {
         let zone = self.zone(playbook, now);
         let sending = SendingSpan { from: now, until: now.plus_ms(CONTACT_LIVES_MS) };
-        let slot = AskedSlot { sending, line: None, zone: &zone, words: &playbook.vocabulary };
+        let slot = RequestedSlot { sending, line: None, zone: &zone, words: &playbook.vocabulary };
         let mut tags: Vec<TagView> =
             self.tags.iter().filter_map(|entry| self.tag_view(entry, playbook, now)).collect();
         tags.shared_sort_by(|a, b| a.id.cmp(&b.id));
@@ -246,7 +246,8 @@ impl Customer {
 
     /// What leads while nothing is answered; of what was told, when and where.
     fn open_decisions(&self, now: Timestamp, title: impl Fn(&str) -> Option<Name>) -> Vec<OpenDecision> {
-        let is_shown = |one: &&StandingOffer| now < one.expires_at && !self.standing.has_told(&one.offer);
+        let is_shown =
+            |one: &&StandingOffer| now < one.expires_at && !self.standing.has_presented(&one.offer);
         let shown = self.standing.iter().filter(is_shown).map(|one| (one, Vec::new()));
         let told = self.standing.told(now).map(|one| (&one.first, one.tellings.clone()));
         let open = |(standing, told): (&StandingOffer, Vec<Telling>)| OpenDecision {

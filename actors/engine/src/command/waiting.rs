@@ -145,7 +145,7 @@ impl Customer {
             let contact = self.contacts.get(&message.contact_id)?;
             Some(self.pending_message(message, contact, playbook, now))
         });
-        let questions = self.outbox.deferred().map(|deferred| self.pending_question(deferred, playbook, now));
+        let questions = self.outbox.deferred().map(|deferred| self.pending_request(deferred, playbook, now));
         let instructions = self.billing.waiting().iter().enumerate().map(PendingDispatch::of_instruction);
         let orders = self.orders().all().iter().filter(|order| order.state == OrderState::Waiting);
         let orders = orders.map(PendingDispatch::of_order);
@@ -199,7 +199,7 @@ impl Customer {
     }
 
     /// A question waits for the end of quiet hours, or for the best hour where none are now.
-    fn pending_question(&self, deferred: &Deferred, playbook: &Playbook, now: Timestamp) -> PendingDispatch {
+    fn pending_request(&self, deferred: &Deferred, playbook: &Playbook, now: Timestamp) -> PendingDispatch {
         let zone = self.zone(playbook, now);
         let is_quiet = playbook.quiet_hours.iter().any(|hours| quiet_until(hours, now, &zone).is_some());
         PendingDispatch {

@@ -50,7 +50,7 @@ impl Customer {
         let mut outcome = Outcome::unchanged(Reply::Woken { next_at: None });
         self.orders_due(turn, &mut outcome);
         self.journeys_due(turn, &mut outcome);
-        self.settle_due_questions(turn, &mut outcome);
+        self.settle_due_requests(turn, &mut outcome);
         self.send_due_messages(turn, &mut outcome);
         self.billing_due(turn, &mut outcome);
         outcome.reply = Reply::Woken { next_at: self.next_due() };

@@ -1,6 +1,6 @@
 //! An id that points to a customer, as it is kept.
 //!
-//! Its first byte tells it from a customer's snapshot. Leaves out the customer's own list ([`crate::customer::identity`]).
+//! Its first byte tells it from a customer's snapshot. Leaves out the customer's own list (`crate::customer::identity`).
 
 use crate::customer::Customer;
 use crate::customer::snapshot::Snapshot;

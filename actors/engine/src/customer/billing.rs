@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 /// has heard some.
 const WAITING_MAX: usize = 64;
 /// Where the playbook names no billing any more, an instruction looks again after this long.
-pub(crate) const NOBODY_TO_TELL_MS: i64 = HOUR_MS;
+pub(crate) const NO_BILLING_RETRY_MS: i64 = HOUR_MS;
 
 /// Instructions that billing has not heard yet.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

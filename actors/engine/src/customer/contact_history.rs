@@ -1,7 +1,7 @@
 //! Contacts: what was offered to a customer by us, and what became of it.
 //!
 //! A contact takes its slot in the turn that decides. Receipts may come in any order and more than once: the state
-//! follows from the set of what was heard. Leaves out how caps count them ([`crate::decision::contact_policy`]).
+//! follows from the set of what was heard. Leaves out how caps count them (`crate::decision::contact_policy`).
 
 mod answers;
 mod history;

@@ -287,7 +287,7 @@ impl RecentIds {
     }
 
     /// Remembers an event heard now.
-    pub fn hear_event(&mut self, id: IdHash, now: Timestamp) {
+    pub fn record_event(&mut self, id: IdHash, now: Timestamp) {
         self.events.record(id.0, now, EVENT_IDS_MAX);
     }
 
@@ -298,7 +298,7 @@ impl RecentIds {
     }
 
     /// Remembers a response heard now.
-    pub fn hear_response(&mut self, id: IdHash, now: Timestamp) {
+    pub fn record_response(&mut self, id: IdHash, now: Timestamp) {
         self.responses.record(id.0, now, HASHES_PER_CALL * CALL_IDS_MAX);
     }
 
@@ -317,7 +317,7 @@ impl RecentIds {
     }
 
     /// Remembers what comes under an id now.
-    pub fn note_contents(&mut self, id: IdHash, contents: CallContents, now: Timestamp) {
+    pub fn record_contents(&mut self, id: IdHash, contents: CallContents, now: Timestamp) {
         self.responses.record(id.with(contents), now, HASHES_PER_CALL * CALL_IDS_MAX);
     }
 
@@ -379,18 +379,18 @@ mod tests {
         let mut ids = RecentIds::default();
         let first = IdHash::event("crm", "1");
         assert!(!ids.knows_event(first));
-        ids.hear_event(first, start);
+        ids.record_event(first, start);
         ids.forget_old(start.plus_ms(EVENT_ID_KEPT_MS));
         assert!(ids.knows_event(first));
         ids.forget_old(start.plus_ms(EVENT_ID_KEPT_MS + HOUR_MS + 1));
         assert!(!ids.knows_event(first));
 
-        ids.hear_event(first, start);
+        ids.record_event(first, start);
         for n in 1..EVENT_IDS_MAX {
-            ids.hear_event(IdHash::event("crm", &format!("x{n}")), start.plus_ms(n as i64 * 1_000));
+            ids.record_event(IdHash::event("crm", &format!("x{n}")), start.plus_ms(n as i64 * 1_000));
         }
         assert!(ids.knows_event(first));
-        ids.hear_event(IdHash::event("crm", "one more"), start);
+        ids.record_event(IdHash::event("crm", "one more"), start);
         assert!(!ids.knows_event(first));
     }
 
@@ -428,13 +428,13 @@ mod tests {
         let now = Timestamp::from_ms(0);
         let (id, said) = (IdHash::response("r-1"), |text: &str| CallContents::of(&[text]));
         let mut ids = RecentIds::default();
-        ids.hear_response(id, now);
+        ids.record_response(id, now);
         assert_eq!(ids.used_for(id, said("yes")), UsedFor::Unknown, "as version 0.1.0 left it");
-        ids.note_contents(id, said("yes"), now);
-        ids.note_contents(IdHash::request("r-1"), said("no"), now);
+        ids.record_contents(id, said("yes"), now);
+        ids.record_contents(IdHash::request("r-1"), said("no"), now);
         assert_eq!(ids.used_for(id, said("yes")), UsedFor::Same);
         assert_eq!(ids.used_for(id, said("no")), UsedFor::Other);
-        ids.note_contents(id, said("no"), now);
+        ids.record_contents(id, said("no"), now);
         assert_eq!(
             (ids.used_for(id, said("yes")), ids.used_for(id, said("no"))),
             (UsedFor::Same, UsedFor::Same)

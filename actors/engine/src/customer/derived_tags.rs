@@ -7,17 +7,17 @@
 //! Reading order: what a removal leaves behind ([`marks`]), one file for each way to derive a tag, and below how the
 //! playbook's word for it finds the right one; last, what two customers' are together (`union`).
 
-pub mod marks;
+mod marks;
 mod by_tag;
-pub mod window;
-pub mod distinct;
-pub mod calendar;
-pub mod months;
-pub mod levels;
-pub mod near;
-pub mod ordered;
-pub mod ledger;
-pub mod dwell;
+mod window;
+mod distinct;
+pub(crate) mod calendar;
+mod months;
+pub(crate) mod levels;
+pub(crate) mod near;
+pub(crate) mod ordered;
+pub(crate) mod ledger;
+pub(crate) mod dwell;
 mod union;
 
 use crate::customer::packed::SectionReader;

@@ -32,7 +32,7 @@ struct Exposure {
 
 impl Exposure {
     /// A page that is loaded ten times a day shows its top recommendation once.
-    fn is_the_same_showing(&self, now: Timestamp) -> bool {
+    fn is_same_impression(&self, now: Timestamp) -> bool {
         !self.accepted && now.since_ms(self.since) < DECISION_STANDS_MS
     }
 }
@@ -43,7 +43,7 @@ impl Exposures {
         let decision = xxh3_64(decision_id.as_bytes());
         let known = self.0.iter().position(|one| one.offer == *offer && one.channel == *channel);
         if let Some(ix) = known {
-            if self.0[ix].is_the_same_showing(now) {
+            if self.0[ix].is_same_impression(now) {
                 self.0[ix].decision = decision;
                 return Outcomes::default();
             }

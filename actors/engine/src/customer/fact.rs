@@ -2,7 +2,7 @@
 //!
 //! A fact has two parts. One says what happened and stays; the other holds ids, reasons and the words of people, and goes when the
 //! customer is erased. Both are maps of names and plain values, so that a reader passes over what it does not know. Leaves out when a fact
-//! is one (`command::facts`) and where it is kept ([`storage::FactLog`]).
+//! is one (`command::facts`) and where it is kept (`storage::FactLog`).
 
 use playbook::base::msgpack;
 use playbook::base::timestamp::Timestamp;

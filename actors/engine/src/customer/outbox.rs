@@ -3,9 +3,9 @@
 //! A message waits beside its contact, which holds the slot: here is only what is to be said, how often it was handed to its
 //! channel's adapter, and when it wants its next attempt. Every hand-out notes the next one first, so that nothing is lost
 //! when nobody answers. A deferred question waits too; it holds no slot, for it is decided again. Leaves out what a
-//! message does when its time has come ([`crate::command::send_and_retry`]), and from what it was written ([`drafts`]).
+//! message does when its time has come ([`crate::command::send_and_retry`]), and from what it was written (`drafts`).
 
-pub mod drafts;
+pub(crate) mod drafts;
 
 use crate::customer::section::Section;
 use drafts::OutboxWithDrafts;
@@ -213,7 +213,7 @@ impl Outbox {
     }
 
     /// Takes the questions out that are due, the one that was asked first in front.
-    pub fn take_due_questions(&mut self, now: Timestamp) -> Vec<Deferred> {
+    pub fn take_due_requests(&mut self, now: Timestamp) -> Vec<Deferred> {
         let (mut due, rest): (Vec<Deferred>, Vec<Deferred>) =
             std::mem::take(&mut self.deferred).into_iter().partition(|one| one.next_at <= now);
         self.deferred = rest;
@@ -257,7 +257,7 @@ impl Outbox {
     }
 
     /// Takes out the questions that wait and for which this holds.
-    pub fn take_questions(&mut self, wanted: impl Fn(&DecisionRequest) -> bool) -> Vec<Deferred> {
+    pub fn take_requests(&mut self, wanted: impl Fn(&DecisionRequest) -> bool) -> Vec<Deferred> {
         let (taken, rest) =
             std::mem::take(&mut self.deferred).into_iter().partition(|one| wanted(&one.question));
         self.deferred = rest;

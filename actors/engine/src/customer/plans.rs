@@ -27,7 +27,7 @@ const TELLINGS_MAX: usize = 16;
 /// Issued plans kept with the customer, about 300 bytes each: two years of monthly plans. Older ones are in the ledger.
 pub const ISSUED_MAX: usize = 24;
 /// An acceptance may be heard this long after it happened.
-const HEARD_LATE_MS: i64 = 7 * DAY_MS;
+const LATE_ACCEPTANCE_MS: i64 = 7 * DAY_MS;
 
 /// What a customer remembers of plans.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -362,7 +362,7 @@ impl Plans {
     }
 
     /// Takes in what another was told and may yet accept.
-    pub fn absorb_told(&mut self, other: &Plans) {
+    pub fn absorb_presented(&mut self, other: &Plans) {
         for told in &other.told {
             if !self.told.iter().any(|known| known.terms.instance == told.terms.instance) {
                 self.told.push(told.clone());
@@ -448,7 +448,7 @@ impl Customer {
     /// Takes in the plans of another that was merged in.
     pub(super) fn unite_plans(&mut self, other: &Customer) {
         if *other.plans != Plans::default() {
-            self.plans.absorb_told(&other.plans);
+            self.plans.absorb_presented(&other.plans);
             self.plans.absorb(&other.plans, |holder| other.answers_for(holder));
         }
     }
@@ -464,7 +464,7 @@ impl Customer {
 }
 
 fn is_old(told: &OfferedPlan, now: Timestamp) -> bool {
-    now.since_ms(told.terms.accept_until) > HEARD_LATE_MS
+    now.since_ms(told.terms.accept_until) > LATE_ACCEPTANCE_MS
 }
 
 /// A plan as offered to one customer. Nothing of it changes any more.

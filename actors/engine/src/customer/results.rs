@@ -67,7 +67,7 @@ impl ReportKind {
 
 /// A group that a customer was dealt to, in something that is reported.
 #[derive(Clone, Debug, PartialEq)]
-pub struct DealtGroup {
+pub struct AssignedGroup {
     /// What it is.
     pub kind: ReportKind,
     /// Its id.
@@ -161,7 +161,7 @@ pub struct Happening<'a> {
 
 impl Results {
     /// The customer comes to something. What that adds to the counts; nothing, unless it is the first time.
-    pub fn come(&mut self, dealt: &DealtGroup, coming: Coming<'_>) -> Option<FactFields> {
+    pub fn come(&mut self, dealt: &AssignedGroup, coming: Coming<'_>) -> Option<FactFields> {
         if let Some(known) = self.place_mut(dealt.kind, &dealt.id) {
             known.come_again(coming);
             return None;
@@ -379,7 +379,7 @@ mod tests {
     }
 
     fn come(results: &mut Results, id: &str, at: Timestamp) -> bool {
-        let dealt = DealtGroup {
+        let dealt = AssignedGroup {
             kind: ReportKind::Offer,
             id: id.into(),
             group: "optimised".into(),

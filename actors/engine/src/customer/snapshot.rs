@@ -14,7 +14,7 @@
 //! and every section could be decoded, so that decoding one later can't fail. A newer version, and a section this
 //! program does not know, are refused by name: an older program that carried them along could act against them.
 
-pub mod logged;
+pub(crate) mod logged;
 mod version_1;
 
 use crate::customer::Customer;

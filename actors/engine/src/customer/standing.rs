@@ -3,7 +3,7 @@
 //!
 //! I7. An offer is **told** when a message with it was handed to its gateway, or somebody read it out. It stands for as long as it
 //! can be answered, whatever changes meanwhile; whether the customer may still have it is asked at each question
-//! ([`crate::decision::told`]). What was only **shown** first stands until a tag that some rule or weight reads, an owned
+//! (`crate::decision::told`). What was only **shown** first stands until a tag that some rule or weight reads, an owned
 //! product, a consent or an answer changes (the customer drops it then), another playbook, the end of the decision's time, or
 //! a moment that weighs offers differently (the customer walked into a shop).
 
@@ -25,12 +25,12 @@ const TOLD_MAX: usize = 8;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct StandingOffers {
     shown: Vec<StandingOffer>,
-    told: Vec<ToldOffer>,
+    told: Vec<PresentedOffer>,
 }
 
 /// An offer that was told and can yet be answered.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct ToldOffer {
+pub struct PresentedOffer {
     /// How it came to be first, and the plan it was told with. Stands until it can't be answered any more.
     pub first: StandingOffer,
     /// When it was last told, by each channel that told it.
@@ -67,7 +67,7 @@ pub struct StandingOffer {
     pub playbook: Name,
     /// The purpose that was asked for: questions for another purpose have a top recommendation of their own.
     pub asked_purpose: Option<Name>,
-    /// The moment, as [`moment_mark`](crate::decision::arbitration::moment_mark) saw it.
+    /// The moment, as `moment_mark` saw it.
     pub moment_mark: u64,
     /// How it came to be first.
     pub arm: Arm,
@@ -103,7 +103,7 @@ impl StandingOffer {
     }
 }
 
-impl ToldOffer {
+impl PresentedOffer {
     /// When and where it was told last.
     #[must_use]
     pub fn last(&self) -> Option<&Telling> {
@@ -117,7 +117,7 @@ impl ToldOffer {
     }
 
     /// Knows of another telling of the same offer: what it was told with first stays.
-    fn repeat(&mut self, again: ToldOffer) {
+    fn repeat(&mut self, again: PresentedOffer) {
         self.first.expires_at = self.first.expires_at.max(again.first.expires_at);
         self.holds_unit |= again.holds_unit;
         for telling in again.tellings {
@@ -131,12 +131,12 @@ impl ToldOffer {
 
 impl StandingOffers {
     /// What was told and can yet be answered. What leads comes first: the last message, then what was read out.
-    pub fn told(&self, now: Timestamp) -> impl Iterator<Item = &ToldOffer> {
+    pub fn told(&self, now: Timestamp) -> impl Iterator<Item = &PresentedOffer> {
         self.told.iter().filter(move |one| now < one.first.expires_at)
     }
 
     /// Notes that an offer was told. One that was sent leads from now on; one that was read out leads nothing that stands.
-    pub fn tell(&mut self, told: ToldOffer, was_sent: bool, now: Timestamp) {
+    pub fn tell(&mut self, told: PresentedOffer, was_sent: bool, now: Timestamp) {
         self.told.retain(|one| now < one.first.expires_at);
         match self.told.iter_mut().find(|one| one.first.offer == told.first.offer) {
             Some(known) => known.repeat(told),
@@ -148,12 +148,12 @@ impl StandingOffers {
 
     /// Whether the offer was told and has not ended.
     #[must_use]
-    pub fn has_told(&self, offer: &str) -> bool {
+    pub fn has_presented(&self, offer: &str) -> bool {
         self.told.iter().any(|one| *one.first.offer == *offer)
     }
 
     /// These were answered: they stand no longer.
-    pub fn end(&mut self, is_answered: impl Fn(&ToldOffer) -> bool) {
+    pub fn end(&mut self, is_answered: impl Fn(&PresentedOffer) -> bool) {
         self.told.retain(|one| !is_answered(one));
     }
 
@@ -166,7 +166,7 @@ impl StandingOffers {
     }
 
     /// What another was told, who is the same customer, was told to this one.
-    pub fn absorb_told(&mut self, other: &StandingOffers, now: Timestamp) {
+    pub fn absorb_presented(&mut self, other: &StandingOffers, now: Timestamp) {
         for one in other.told(now) {
             self.tell(one.clone(), false, now);
         }
@@ -236,9 +236,9 @@ mod tests {
         }
     }
 
-    fn told(offer: &str, channel: &str, at: i64) -> ToldOffer {
+    fn told(offer: &str, channel: &str, at: i64) -> PresentedOffer {
         let tellings = vec![Telling { channel: channel.into(), at: Timestamp::from_ms(at) }];
-        ToldOffer { first: standing(offer, 100), tellings, price: Some(9.5), holds_unit: false }
+        PresentedOffer { first: standing(offer, 100), tellings, price: Some(9.5), holds_unit: false }
     }
 
     fn leading(offers: &StandingOffers, now: i64) -> Vec<&str> {

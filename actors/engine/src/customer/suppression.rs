@@ -214,7 +214,12 @@ impl Refusals {
 
     /// Whether this was said of an offer, by the same side, after a moment.
     #[must_use]
-    pub fn heard_after(&self, after: Timestamp, (kind, by): (ResponseKind, ResponseBy), offer: &str) -> bool {
+    pub fn received_after(
+        &self,
+        after: Timestamp,
+        (kind, by): (ResponseKind, ResponseBy),
+        offer: &str,
+    ) -> bool {
         let same =
             |heard: &&CountedResponse| heard.kind == kind && heard.by == by && *heard.subject.offer == *offer;
         self.responses.iter().filter(same).any(|heard| heard.at > after)

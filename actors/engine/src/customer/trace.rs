@@ -4,7 +4,7 @@
 //! they stand behind what nodes of earlier releases read, which pass them over. Leaves out who asks (the node).
 
 use crate::customer::contact_history::{Contact, ContactView};
-use playbook::base::limits::{SEND_ERROR_BYTES_MAX, TOLD_BYTES_MAX, TRACE_KEPT_MS, TRACE_STEPS_MAX};
+use playbook::base::limits::{PRESENTED_BYTES_MAX, SEND_ERROR_BYTES_MAX, TRACE_KEPT_MS, TRACE_STEPS_MAX};
 use playbook::base::msgpack;
 use playbook::base::response::ResponseKind;
 use playbook::base::sort::SharedSort;
@@ -134,7 +134,7 @@ impl Trace {
     /// Notes a step of a contact or a decision. Attempts that fail one after the other are one step, with the last reason given.
     pub fn note(&mut self, id: &str, event: TraceEvent, at: Timestamp, note: Option<&str>) {
         let about = hash(id);
-        let bytes_max = if event == TraceEvent::Told { TOLD_BYTES_MAX } else { SEND_ERROR_BYTES_MAX };
+        let bytes_max = if event == TraceEvent::Told { PRESENTED_BYTES_MAX } else { SEND_ERROR_BYTES_MAX };
         let note = note.map(|text| Name::from(&text[..text.floor_char_boundary(bytes_max)]));
         let last = self.0.iter_mut().rev().find(|step| step.about == about);
         if let Some(last) = last.filter(|last| last.event == event && is_attempt(event)) {
@@ -158,7 +158,7 @@ impl Trace {
     /// What a journey's message said last.
     #[must_use]
     pub fn told(&self, contact_id: &str) -> Option<&Name> {
-        words_told(self.of(contact_id))
+        presented_text(self.of(contact_id))
     }
 
     /// Knows the steps of another's messages too.
@@ -213,10 +213,10 @@ pub fn read_row_with_steps(row: &[u8]) -> Result<(Contact, Vec<TraceStep>), Unre
 /// [`Unreadable`] when the row is damaged or of a newer version.
 pub fn view_of_row(row: &[u8], now: Timestamp) -> Result<ContactView, Unreadable> {
     let (contact, steps) = read_row_with_steps(row)?;
-    Ok(ContactView { text: words_told(steps.iter()).cloned(), ..contact.view(now) })
+    Ok(ContactView { text: presented_text(steps.iter()).cloned(), ..contact.view(now) })
 }
 
-fn words_told<'a>(steps: impl Iterator<Item = &'a TraceStep>) -> Option<&'a Name> {
+fn presented_text<'a>(steps: impl Iterator<Item = &'a TraceStep>) -> Option<&'a Name> {
     steps.filter(|step| step.event == TraceEvent::Told).last()?.note.as_ref()
 }
 

@@ -49,7 +49,7 @@ impl Customer {
         }
         self.changed_for_decisions();
         if other.standing.told(now).next().is_some() {
-            self.standing.absorb_told(&other.standing, now);
+            self.standing.absorb_presented(&other.standing, now);
         }
         let (mut taken, mut replaced) = (Customer::new(&self.id), Customer::new(&self.id));
         let present = self.present(playbook, now);
@@ -263,7 +263,7 @@ impl TakenOver {
     }
 
     /// The one taken in gives a consent.
-    pub(crate) fn note_grants(&mut self, grants: Vec<ConsentRecord>) {
+    pub(crate) fn record_grants(&mut self, grants: Vec<ConsentRecord>) {
         self.grants.extend(grants);
     }
 

@@ -4,7 +4,7 @@
 
 use crate::decision::contact_policy::{binds, is_capped};
 use crate::decision::context::CaseFacts;
-use crate::decision::offer_checks::{Case, keeps_last_room};
+use crate::decision::offer_checks::{Case, reserves_last_slot};
 use crate::decision::price_plan::PlanFacts;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::{CapUse, place, relations};
@@ -101,7 +101,7 @@ pub struct Arrangement<'a> {
     /// All offers of the list, the leading one included, by place in the playbook.
     listed: SmallVec<[usize; ITEMS_MAX]>,
     families: SmallVec<[(&'a str, usize); ITEMS_MAX]>,
-    room: ShownRoom<'a>,
+    room: ImpressionCapacity<'a>,
 }
 
 impl<'a> Arrangement<'a> {
@@ -114,7 +114,7 @@ impl<'a> Arrangement<'a> {
             limit,
             listed: SmallVec::new(),
             families: SmallVec::new(),
-            room: ShownRoom::of(case),
+            room: ImpressionCapacity::of(case),
         }
     }
 
@@ -291,7 +291,7 @@ pub fn context_weight(offer: &Offer, weights: &[&ContextWeight]) -> f64 {
 
 /// The context weights that hold in this case, in the order of the playbook.
 #[must_use]
-pub fn weights_in_force<'a>(case: &Case<'a>) -> SmallVec<[&'a ContextWeight; WEIGHTS]> {
+pub fn active_weights<'a>(case: &Case<'a>) -> SmallVec<[&'a ContextWeight; WEIGHTS]> {
     let facts = &case.facts;
     facts.playbook.context_weights.iter().filter(|weight| weight.when.holds(facts) == Some(true)).collect()
 }
@@ -324,20 +324,20 @@ pub(crate) fn includes(scope: &OfferScope, offer: &Offer) -> bool {
 /// Room left in the caps that bind, as the list grows. Of what is shown each place in the list takes room; of what is
 /// sent only the first, and full caps have been asked about before: there only a last room that is kept matters.
 #[derive(Debug)]
-struct ShownRoom<'a> {
+struct ImpressionCapacity<'a> {
     /// The cap, its place among those that bind, and the room left.
     caps: SmallVec<[(&'a Cap, usize, u32); CAPS]>,
     direction: Direction,
 }
 
-impl<'a> ShownRoom<'a> {
+impl<'a> ImpressionCapacity<'a> {
     fn of(case: &Case<'a>) -> Self {
         let direction = case.facts.request.direction;
         let matters = |cap: &Cap| direction == Direction::Inbound || cap.reserve.is_some();
         let room = |(ix, (cap, used)): (usize, &(&'a Cap, CapUse))| {
             matters(cap).then_some((*cap, ix, used.limit.saturating_sub(used.used)))
         };
-        ShownRoom { caps: case.caps.iter().enumerate().filter_map(room).collect(), direction }
+        ImpressionCapacity { caps: case.caps.iter().enumerate().filter_map(room).collect(), direction }
     }
 
     /// Takes a place in every cap that is about this offer; takes none when one of them has no room for it.
@@ -354,7 +354,7 @@ impl<'a> ShownRoom<'a> {
             if left == 0 {
                 return Err(ExclusionReason::ShownBefore);
             }
-            if keeps_last_room(cap, left, one.priority) {
+            if reserves_last_slot(cap, left, one.priority) {
                 return Err(ExclusionReason::ReservePrice(ix));
             }
         }

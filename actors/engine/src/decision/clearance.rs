@@ -8,7 +8,7 @@ use crate::customer::contact_history::{Contact, EXTERNAL, MESSAGE};
 use crate::customer::overrides::OverrideAction;
 use crate::customer::suppression::Subject;
 use crate::decision::contact_policy::{
-    AskedSlot, SendingSpan, asked_when_reserved, find_cap_filled_by_others, is_capped,
+    RequestedSlot, SendingSpan, find_cap_filled_by_others, is_capped, is_evaluated_on_reservation,
 };
 use crate::decision::context::ContactFacts;
 use crate::decision::off_limits::off_limits_until;
@@ -50,7 +50,8 @@ pub fn may_send(
     let facts = SendingFacts { contact, customer, playbook, tags_may_be_used, now };
     let zone = customer.zone(playbook, now);
     let sending = SendingSpan { from: now, until: contact.expires_at.max(now.plus_ms(1)) };
-    let slot = AskedSlot { sending, line: contact.line.as_ref(), zone: &zone, words: &playbook.vocabulary };
+    let slot =
+        RequestedSlot { sending, line: contact.line.as_ref(), zone: &zone, words: &playbook.vocabulary };
     let full = playbook
         .caps
         .iter()
@@ -94,7 +95,7 @@ pub fn caps_matched(
 ) -> Vec<Name> {
     let tags_may_be_used = customer.consents.permits_profiling(&contact.channel, now);
     let facts = SendingFacts { contact, customer, playbook, tags_may_be_used, now };
-    let asked = playbook.caps.iter().filter(|cap| !is_total(cap) && asked_when_reserved(cap));
+    let asked = playbook.caps.iter().filter(|cap| !is_total(cap) && is_evaluated_on_reservation(cap));
     asked.filter(|cap| facts.bound_by(&cap.matches)).map(|cap| Name::clone(&cap.id)).collect()
 }
 

@@ -27,7 +27,7 @@ pub struct SendingSpan {
 
 /// The slot that is asked for.
 #[derive(Clone, Copy, Debug)]
-pub struct AskedSlot<'a> {
+pub struct RequestedSlot<'a> {
     /// When the contact may be sent.
     pub sending: SendingSpan,
     /// To which line; `None`: whichever.
@@ -49,7 +49,7 @@ struct TakenSlot<'a> {
 
 /// How far a cap is used for the slot that is asked for.
 #[must_use]
-pub fn cap_use(cap: &Cap, history: &ContactHistory, slot: AskedSlot<'_>) -> CapUse {
+pub fn cap_use(cap: &Cap, history: &ContactHistory, slot: RequestedSlot<'_>) -> CapUse {
     let (used, next_free_at) = match history.findings() {
         Some(findings) => {
             let found = findings.caps.iter().find(|found| found.cap == cap.id);
@@ -71,7 +71,7 @@ pub fn find_cap_filled_by_others(
     cap: &Cap,
     history: &ContactHistory,
     contact: &Contact,
-    slot: AskedSlot<'_>,
+    slot: RequestedSlot<'_>,
 ) -> Option<CapUse> {
     if is_total(cap) || !counts(cap, &ContactEntry::of(contact), slot.words) {
         return None;
@@ -120,7 +120,7 @@ pub(crate) fn counts(cap: &Cap, one: &ContactEntry<'_>, words: &Vocabulary) -> b
     {
         return false;
     }
-    if asked_when_reserved(cap) {
+    if is_evaluated_on_reservation(cap) {
         return contact.matched_caps.contains(&cap.id);
     }
     ContactFacts::of_entry(one, words).may_be_meant_by(&cap.matches)
@@ -128,7 +128,7 @@ pub(crate) fn counts(cap: &Cap, one: &ContactEntry<'_>, words: &Vocabulary) -> b
 
 /// Whether the cap's rule has to be asked when the contact is reserved.
 #[must_use]
-pub fn asked_when_reserved(cap: &Cap) -> bool {
+pub fn is_evaluated_on_reservation(cap: &Cap) -> bool {
     let rule = &cap.matches;
     let reads_moment = || rule.reads_context().iter().any(|path| !REMEMBERED.contains(&&**path));
     rule.reads_tags().next().is_some() || rule.reads_products() || reads_moment()
@@ -150,7 +150,7 @@ pub fn binds(rule: &Rule, facts: &CaseFacts<'_>) -> bool {
 
 /// The largest number of counting contacts in any window that the asked contact could fall into, on any line that it
 /// could go to.
-fn used_at(cap: &Cap, counting: &[TakenSlot<'_>], slot: AskedSlot<'_>) -> u32 {
+fn used_at(cap: &Cap, counting: &[TakenSlot<'_>], slot: RequestedSlot<'_>) -> u32 {
     match cap.subject {
         CapSubject::Customer | CapSubject::OfferTotal | CapSubject::Shared(_) => {
             used_in(cap.window, counting, slot)
@@ -171,7 +171,7 @@ fn used_at(cap: &Cap, counting: &[TakenSlot<'_>], slot: AskedSlot<'_>) -> u32 {
     }
 }
 
-fn used_in(window: CapWindow, counting: &[TakenSlot<'_>], slot: AskedSlot<'_>) -> u32 {
+fn used_in(window: CapWindow, counting: &[TakenSlot<'_>], slot: RequestedSlot<'_>) -> u32 {
     let sending = slot.sending;
     match window {
         CapWindow::Rolling { length_ms } => {
@@ -200,12 +200,12 @@ const WINDOWS_OF_A_CONTACT_MAX: usize = 3;
 
 /// The first moment at which the cap has room again if nothing else is heard: one at which a window ends, or a contact
 /// leaves it.
-fn next_free(cap: &Cap, counting: &[TakenSlot<'_>], slot: AskedSlot<'_>) -> Option<Timestamp> {
+fn next_free(cap: &Cap, counting: &[TakenSlot<'_>], slot: RequestedSlot<'_>) -> Option<Timestamp> {
     let sending = slot.sending;
     let life_ms = sending.until.since_ms(sending.from);
     let has_room = |at: &Timestamp| {
         let sending = SendingSpan { from: *at, until: at.plus_ms(life_ms) };
-        used_at(cap, counting, AskedSlot { sending, ..slot }) < cap.limit
+        used_at(cap, counting, RequestedSlot { sending, ..slot }) < cap.limit
     };
     if cap.limit == 0 {
         return None;

@@ -10,7 +10,7 @@ use crate::decision::full_scan::{Walk, rank};
 use crate::decision::item::ItemWriter;
 use crate::decision::offer_checks::Case;
 use crate::decision::protection::is_service;
-use crate::decision::told::tell_again;
+use crate::decision::told::present_again;
 use crate::decision::voice::Voice;
 use crate::decision::{
     Arm, Decision, Item, LeadingOffer, ListedOffer, Moment, Withheld, ends_at, lineage, question,
@@ -40,7 +40,7 @@ pub fn decide_without_turn(
 ) -> Decision {
     let stranger = Customer::new(id);
     let case = Case::new(saved.unwrap_or(&stranger), playbook, request, moment);
-    let leading = find_told(&case);
+    let leading = find_presented(&case);
     let told = leading.as_ref().and_then(|leading| leading.repeated);
     let kept = leading.as_ref().and_then(|leading| leading.told);
     let is_considered = |offer: &Offer| {
@@ -67,7 +67,7 @@ pub fn decide_without_turn(
         let shown_probability = repeated.map_or(1.0, |told| told.shown_probability);
         let listed = ListedOffer { scored, shown_probability };
         let mut item = writer.item(&listed, place, repeated.and_then(|told| told.plan.as_ref()));
-        tell_again(kept.filter(|_| place == 0), &writer.voice, &case.facts, &mut item);
+        present_again(kept.filter(|_| place == 0), &writer.voice, &case.facts, &mut item);
         item
     };
     let list: Vec<_> = ranking.lead.into_iter().chain(ranking.list).collect();
@@ -103,7 +103,7 @@ pub fn decide_without_turn(
 
 /// The top recommendation that stands and may be shown here. What we send needs a slot, which nobody takes now; a plan made now
 /// could not be accepted, as nobody would remember its terms.
-fn find_told<'a>(case: &Case<'a>) -> Option<LeadingOffer<'a>> {
+fn find_presented<'a>(case: &Case<'a>) -> Option<LeadingOffer<'a>> {
     if case.facts.request.direction == Direction::Outbound {
         return None;
     }

@@ -4,7 +4,7 @@
 //! catalogue.
 
 use crate::decision::arbitration::{
-    Lead, Ranking, ScoredOffer, any_of, arrange, by_priority, score, weights_in_force,
+    Lead, Ranking, ScoredOffer, active_weights, any_of, arrange, by_priority, score,
 };
 use crate::decision::offer_checks::Case;
 use crate::decision::propensity::{PropensityModel, Term};
@@ -70,13 +70,13 @@ pub(crate) fn screen_all(case: &Case<'_>) -> ScreenedOffers {
 
 /// Scores these offers of the case and lists the best `limit`, the leading one included.
 pub(crate) fn rank(case: &Case<'_>, survivors: &[usize], limit: usize, lead: Option<Lead<'_>>) -> Ranking {
-    let weights = weights_in_force(case);
+    let weights = active_weights(case);
     let mut scored = Vec::with_capacity(survivors.len());
     let mut worthless = Vec::new();
     for ix in survivors {
         let offer = &case.facts.playbook.offers[*ix];
         let facts = case.facts.with(offer);
-        let propensity = case.first_rung().propensity(&case.seen(*ix, &facts));
+        let propensity = case.base_tier().propensity(&case.seen(*ix, &facts));
         match score(case, *ix, propensity, &weights) {
             Ok(one) => scored.push(one),
             Err(reason) => worthless.push((*ix, reason)),

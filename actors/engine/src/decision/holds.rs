@@ -51,7 +51,7 @@ pub fn keys_of_id(id: &str, playbook: &Playbook) -> impl Iterator<Item = u64> + 
 /// The holds that concern a customer.
 #[must_use]
 pub fn holds_on<'a>(customer: &Customer, playbook: &Playbook, holds: &'a Arc<Holds>) -> Cow<'a, Arc<Holds>> {
-    match holds.tell_customers_apart() {
+    match holds.distinguish_customers() {
         true => Cow::Owned(Arc::new(holds.of_customer(&keys_of(customer, playbook)))),
         false => Cow::Borrowed(holds),
     }
@@ -59,7 +59,7 @@ pub fn holds_on<'a>(customer: &Customer, playbook: &Playbook, holds: &'a Arc<Hol
 
 /// What is in force for a customer.
 #[must_use]
-pub fn in_force_for<'a>(customer: &Customer, active: &'a Active) -> Cow<'a, Active> {
+pub fn active_for<'a>(customer: &Customer, active: &'a Active) -> Cow<'a, Active> {
     match holds_on(customer, &active.playbook, &active.holds) {
         Cow::Owned(holds) => Cow::Owned(Active { holds, ..active.clone() }),
         Cow::Borrowed(_) => Cow::Borrowed(active),

@@ -33,7 +33,7 @@ pub struct LoggedDecision {
     pub decision: Arc<Decision>,
     /// The question.
     pub request: DecisionRequest,
-    /// What the decision read of the customer as it was before ([`crate::customer::snapshot::logged`]); empty for one never seen.
+    /// What the decision read of the customer as it was before (`crate::customer::snapshot::logged`); empty for one never seen.
     #[serde(with = "serde_bytes")]
     pub snapshot: Vec<u8>,
     /// When learning began: places the decision on the exploration schedule.

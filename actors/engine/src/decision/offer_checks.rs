@@ -7,15 +7,15 @@ use crate::customer::Customer;
 use crate::customer::contact_history::Unit;
 use crate::customer::overrides::{Override, OverrideAction};
 use crate::decision::arbitration::includes;
-use crate::decision::contact_policy::{AskedSlot, SendingSpan, binds, cap_use, is_capped};
+use crate::decision::contact_policy::{RequestedSlot, SendingSpan, binds, cap_use, is_capped};
 use crate::decision::context::CaseFacts;
 use crate::decision::holds::marks_of_offer;
 use crate::decision::off_limits::off_limits_until;
-use crate::decision::propensity::{AffinityModel, LearnedModel, OfferAtMoment, TopRung};
+use crate::decision::propensity::{AffinityModel, LearnedModel, OfferAtMoment, TopTier};
 use crate::decision::protection::{exclusive_campaigns, is_service, kept_away_by, pauses_on};
 use crate::decision::reason::ExclusionReason;
 use crate::decision::script::check_text;
-use crate::decision::totals::{CONTACT_ROOM, TakenUnit, is_total, total_use, units_of};
+use crate::decision::totals::{CONTACT_CAPACITY, TakenUnit, is_total, total_use, units_of};
 use crate::decision::voice::Voice;
 use crate::decision::windows::{quiet_until, quiet_until_all};
 use crate::decision::{Basis, CapUse, Moment, QuietHold, extras, open_experiment, trigger};
@@ -101,7 +101,7 @@ impl<'a> Case<'a> {
             SendingSpan { from: now, until: now.plus_ms(if outbound { CONTACT_LIVES_MS } else { 1 }) };
         let zone = customer.zone(playbook, now);
         let slot =
-            AskedSlot { sending, line: request.line.as_ref(), zone: &zone, words: &playbook.vocabulary };
+            RequestedSlot { sending, line: request.line.as_ref(), zone: &zone, words: &playbook.vocabulary };
         let binding = |cap: &&Cap| outbound || cap.counts == CountedContacts::Shown;
         let binding: Vec<&Cap> = playbook.caps.iter().filter(binding).collect();
         let totals = binding.iter().filter(|cap| is_total(cap));
@@ -152,7 +152,7 @@ impl<'a> Case<'a> {
             off_limits: outbound.then(|| off_limits_until(playbook, &customer.contacts, now)).flatten(),
             pauses: pauses_on(playbook, &known).collect(),
             caps,
-            has_contact_room: !moment.left.iter().any(|told| *told.name == *CONTACT_ROOM),
+            has_contact_room: !moment.left.iter().any(|told| *told.name == *CONTACT_CAPACITY),
             units,
             quiet,
             consents: RefCell::default(),
@@ -194,8 +194,8 @@ impl<'a> Case<'a> {
 
     /// The model that gives the probabilities that are told.
     #[must_use]
-    pub fn model(&self) -> TopRung<'_> {
-        self.learned().map_or_else(|| TopRung::First(self.first_rung()), TopRung::Learned)
+    pub fn model(&self) -> TopTier<'_> {
+        self.learned().map_or_else(|| TopTier::First(self.base_tier()), TopTier::Learned)
     }
 
     /// The learned model, if it leads.
@@ -207,7 +207,7 @@ impl<'a> Case<'a> {
 
     /// The model by which all offers are put in order first.
     #[must_use]
-    pub fn first_rung(&self) -> AffinityModel<'_> {
+    pub fn base_tier(&self) -> AffinityModel<'_> {
         AffinityModel { priors: &self.priors, affinity: &self.facts.playbook.index.affinity }
     }
 
@@ -402,7 +402,7 @@ impl<'a> Case<'a> {
     /// of it.
     #[must_use]
     pub fn find_full_cap_or_quiet_hours(&self, offer: &Offer) -> Option<ExclusionReason> {
-        if self.lacks_contact_room(offer) {
+        if self.lacks_contact_capacity(offer) {
             return Some(ExclusionReason::ContactsFull);
         }
         let full = self.full_caps_against(offer).next().map(ExclusionReason::Cap);
@@ -411,7 +411,7 @@ impl<'a> Case<'a> {
 
     /// Whether the offer would take a contact and there is no room for one. One that we send takes one, and one that is shown
     /// where a cap counts it.
-    pub(crate) fn lacks_contact_room(&self, offer: &Offer) -> bool {
+    pub(crate) fn lacks_contact_capacity(&self, offer: &Offer) -> bool {
         let is_sent = self.facts.request.direction == Direction::Outbound;
         !self.has_contact_room && (is_sent || self.caps_about(offer).next().is_some())
     }
@@ -613,6 +613,6 @@ fn offers_held<'a>(holds: &Holds, customer: &'a Customer, playbook: &'a Playbook
 
 /// Whether the last room in a cap is kept for something that is worth more.
 #[must_use]
-pub fn keeps_last_room(cap: &Cap, left: u32, priority: f64) -> bool {
+pub fn reserves_last_slot(cap: &Cap, left: u32, priority: f64) -> bool {
     left == 1 && cap.reserve.is_some_and(|reserve| priority < reserve)
 }

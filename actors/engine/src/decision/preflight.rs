@@ -8,7 +8,7 @@ use crate::decision::arbitration::value_by;
 use crate::decision::calendar::{CalendarMeeting, CalendarMeetings};
 use crate::decision::context::CaseFacts;
 use crate::decision::protection::is_service;
-use crate::decision::reach::{Chances, Outlook, moment, question_by, sending_channels};
+use crate::decision::reach::{Chances, Outlook, moment, request_for, sending_channels};
 use crate::decision::reason::ExclusionReason;
 use crate::decision::{Basis, Moment, decide, extras, relations};
 use learning::active::Active;
@@ -219,7 +219,7 @@ impl Preflight {
     /// Counts whom messages with each offer would reach. To be called after [`Preflight::count_rules`] of the same customer.
     pub fn count_reach(&mut self, customer: &Customer, now: Timestamp) {
         let (playbook, moment) = (&*self.active.playbook, moment(&self.active, now));
-        let questions: Vec<DecisionRequest> = sending_channels(playbook).cloned().map(question_by).collect();
+        let questions: Vec<DecisionRequest> = sending_channels(playbook).cloned().map(request_for).collect();
         let outlooks: Vec<Outlook<'_>> =
             questions.iter().map(|question| Outlook::new(customer, playbook, question, &moment)).collect();
         for ix in &self.fitting {

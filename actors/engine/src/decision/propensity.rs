@@ -127,32 +127,32 @@ impl PropensityModel for LearnedModel<'_> {
 
 /// The highest rung that decides.
 #[derive(Clone, Copy, Debug)]
-pub enum TopRung<'a> {
+pub enum TopTier<'a> {
     /// Priors and affinities.
     First(AffinityModel<'a>),
     /// A learned one.
     Learned(LearnedModel<'a>),
 }
 
-impl PropensityModel for TopRung<'_> {
+impl PropensityModel for TopTier<'_> {
     fn id(&self) -> String {
         match self {
-            TopRung::First(model) => model.id(),
-            TopRung::Learned(model) => model.id(),
+            TopTier::First(model) => model.id(),
+            TopTier::Learned(model) => model.id(),
         }
     }
 
     fn prior_logit(&self, seen: &OfferAtMoment<'_, impl Facts>) -> f64 {
         match self {
-            TopRung::First(model) => model.prior_logit(seen),
-            TopRung::Learned(model) => model.prior_logit(seen),
+            TopTier::First(model) => model.prior_logit(seen),
+            TopTier::Learned(model) => model.prior_logit(seen),
         }
     }
 
     fn contributions(&self, seen: &OfferAtMoment<'_, impl Facts>, each: impl FnMut(Term, f64)) {
         match self {
-            TopRung::First(model) => model.contributions(seen, each),
-            TopRung::Learned(model) => model.contributions(seen, each),
+            TopTier::First(model) => model.contributions(seen, each),
+            TopTier::Learned(model) => model.contributions(seen, each),
         }
     }
 }

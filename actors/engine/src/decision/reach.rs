@@ -185,7 +185,7 @@ fn stands_against<'a>(case: &Case<'a>, offer: &'a Offer) -> Option<ExclusionReas
 }
 
 /// The question by which a preflight asks for the reach of each offer.
-pub(crate) fn question_by(channel: Name) -> DecisionRequest {
+pub(crate) fn request_for(channel: Name) -> DecisionRequest {
     DecisionRequest {
         delivery: Delivery::Outbox,
         limit: 1,

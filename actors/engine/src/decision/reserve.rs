@@ -41,7 +41,7 @@ pub(crate) fn reserve(
         let asked_now = playbook
             .caps
             .iter()
-            .filter(|cap| !is_total(cap) && contact_policy::asked_when_reserved(cap))
+            .filter(|cap| !is_total(cap) && contact_policy::is_evaluated_on_reservation(cap))
             .filter(matching);
         let takings = case.takings(offer);
         let id = contact_id(&decision.decision_id, item.rank);

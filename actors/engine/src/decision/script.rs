@@ -1,6 +1,6 @@
 //! Words: what an agent can say, what a channel shows, and the reasons behind a score.
 //!
-//! In the words of [`super::voice`], filled by [`super::wording`]. A private tag is never named.
+//! In the words of `super::voice`, filled by [`super::wording`]. A private tag is never named.
 
 use crate::decision::context::CaseFacts;
 use crate::decision::offer_checks::Case;

@@ -5,9 +5,9 @@
 //! contacts; a journey that wants to send another offer may.
 
 use crate::customer::Customer;
-use crate::customer::standing::ToldOffer;
+use crate::customer::standing::PresentedOffer;
 use crate::decision::answer::Item;
-use crate::decision::arbitration::{ScoredOffer, score, weights_in_force};
+use crate::decision::arbitration::{ScoredOffer, active_weights, score};
 use crate::decision::context::CaseFacts;
 use crate::decision::offer_checks::Case;
 use crate::decision::propensity::PropensityModel;
@@ -21,17 +21,17 @@ use playbook::offer::Offer;
 use playbook::use_cases::RolloutStage;
 
 /// The offer told that leads this decision, with its place among all offers.
-pub(crate) fn find_leading<'a>(case: &Case<'a>) -> Option<(&'a ToldOffer, ScoredOffer)> {
+pub(crate) fn find_leading<'a>(case: &Case<'a>) -> Option<(&'a PresentedOffer, ScoredOffer)> {
     let facts = &case.facts;
     let is_outbound = facts.request.direction == Direction::Outbound;
-    let asked = |told: &ToldOffer| !is_outbound || !asks_for_others(facts.customer, &told.first.offer);
+    let asked = |told: &PresentedOffer| !is_outbound || !asks_for_others(facts.customer, &told.first.offer);
     facts.customer.standing.told(facts.now).filter(|told| asked(told)).find_map(|told| {
         let ix = facts.playbook.offer_ix(&told.first.offer)?;
         let offer = &facts.playbook.offers[ix];
         let leads = may_still_have(case, offer)
             && case.pause_of(offer).is_none()
             && case.refused(offer).is_none()
-            && !case.lacks_contact_room(offer)
+            && !case.lacks_contact_capacity(offer)
             && !has_full_cap(case, offer, told.holds_unit)
             && (!is_outbound || may_be_sent(case, offer));
         leads.then(|| (told, scored(case, ix)))
@@ -39,8 +39,8 @@ pub(crate) fn find_leading<'a>(case: &Case<'a>) -> Option<(&'a ToldOffer, Scored
 }
 
 /// Gives an item the price that was told, and lets whoever reads it out say when and where that was.
-pub(crate) fn tell_again(
-    told: Option<&ToldOffer>,
+pub(crate) fn present_again(
+    told: Option<&PresentedOffer>,
     voice: &Voice<'_>,
     facts: &CaseFacts<'_>,
     item: &mut Item,
@@ -103,5 +103,5 @@ fn scored(case: &Case<'_>, ix: usize) -> ScoredOffer {
     let propensity = case.model().propensity(&case.seen(ix, &facts));
     let worthless =
         ScoredOffer { ix, propensity, context_weight: 1.0, value: 0.0, lever: 1.0, priority: 0.0 };
-    score(case, ix, propensity, &weights_in_force(case)).unwrap_or(worthless)
+    score(case, ix, propensity, &active_weights(case)).unwrap_or(worthless)
 }

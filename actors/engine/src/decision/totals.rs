@@ -27,7 +27,7 @@ pub struct UnitsLeft {
 }
 
 /// Told beside totals when the customer has no room for another contact. No total has this name: theirs hold an `@`.
-pub const CONTACT_ROOM: &str = "contacts";
+pub const CONTACT_CAPACITY: &str = "contacts";
 
 /// A unit that a decision takes, and how many there are in all.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -32,7 +32,7 @@ impl Withholding {
     pub fn note(&mut self, case: &Case<'_>, offer: &Offer, reason: ExclusionReason, offers: usize) {
         match reason {
             ExclusionReason::Cap(_) | ExclusionReason::QuietHours(_) => {
-                self.note_obstacles(case, offer, offers);
+                self.record_obstacles(case, offer, offers);
             }
             ExclusionReason::OffLimits(until) => self.count("off_limits", None, Some(until), offers),
             ExclusionReason::Suppressed(until) => self.count("suppressed", None, Some(until), offers),
@@ -44,7 +44,7 @@ impl Withholding {
     }
 
     /// Notes that so many offers left for a reason that does not end by itself.
-    pub fn note_lasting(&mut self, reason: ExclusionReason, offers: usize) {
+    pub fn record_lasting(&mut self, reason: ExclusionReason, offers: usize) {
         if offers > 0 {
             self.count(reason.code().1, None, None, offers);
         }
@@ -77,7 +77,7 @@ impl Withholding {
     }
 
     /// Everything that holds the offer back is named; it becomes possible when the last of it ends.
-    fn note_obstacles(&mut self, case: &Case<'_>, offer: &Offer, offers: usize) {
+    fn record_obstacles(&mut self, case: &Case<'_>, offer: &Offer, offers: usize) {
         for cap in case.full_caps_against(offer) {
             // A cap that has room from midnight on lets nothing out before the morning.
             let has_room = case.full_cap(cap).next_free_at;

@@ -16,9 +16,9 @@ use std::sync::Arc;
 /// Holds at once at most: whoever needs more has to stop everything.
 pub const HOLDS_MAX: usize = 256;
 /// A message that is held looks this long later at most whether it is released, but for a quarter more that spreads them.
-const LOOKS_AFTER_MS_MAX: i64 = 5 * MINUTE_MS;
+const RECHECK_AFTER_MS_MAX: i64 = 5 * MINUTE_MS;
 /// And not sooner than this.
-const LOOKS_AFTER_MS_MIN: i64 = 1_000;
+const RECHECK_AFTER_MS_MIN: i64 = 1_000;
 
 /// What a hold stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -106,7 +106,7 @@ impl Hold {
     /// soon, and a long hold costs little. `key` spreads them.
     #[must_use]
     pub fn looks_again_at(&self, key: &str, now: Timestamp) -> Timestamp {
-        let after_ms = (now.since_ms(self.at) / 4).clamp(LOOKS_AFTER_MS_MIN, LOOKS_AFTER_MS_MAX);
+        let after_ms = (now.since_ms(self.at) / 4).clamp(RECHECK_AFTER_MS_MIN, RECHECK_AFTER_MS_MAX);
         let draw = xxhash_rust::xxh3::xxh3_64_with_seed(key.as_bytes(), now.ms() as u64);
         now.plus_ms(after_ms + (draw % (after_ms as u64 / 4 + 1)) as i64)
     }
@@ -189,7 +189,7 @@ impl Holds {
     /// Whether some concern only some customers.
     #[must_use]
     #[inline]
-    pub fn tell_customers_apart(&self) -> bool {
+    pub fn distinguish_customers(&self) -> bool {
         !self.only.is_empty()
     }
 
@@ -348,7 +348,7 @@ mod tests {
         check(&[1, 2], "sms", true);
         check(&[], "push", true);
         let stored = Holds::decode(&holds.encode()).expect("whole");
-        assert!(!stored.tell_customers_apart(), "after a restart it concerns everybody");
+        assert!(!stored.distinguish_customers(), "after a restart it concerns everybody");
     }
 
     #[test]

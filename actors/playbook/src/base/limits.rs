@@ -29,10 +29,10 @@ pub const DECISION_STANDS_MS: i64 = DAY_MS;
 
 /// What was shown when the customer came to us can be answered this long, unless the playbook says otherwise: 24 hours, as
 /// long as it stands.
-pub const ANSWERED_AFTER_SHOWING_MS: i64 = DECISION_STANDS_MS;
+pub const INBOUND_RESPONSE_WINDOW_MS: i64 = DECISION_STANDS_MS;
 
 /// What we sent can be answered this long, unless the playbook says otherwise: 14 days.
-pub const ANSWERED_AFTER_TELLING_MS: i64 = 14 * DAY_MS;
+pub const OUTBOUND_RESPONSE_WINDOW_MS: i64 = 14 * DAY_MS;
 
 /// No offer can be answered longer than this: 90 days, for its contact is remembered hardly longer.
 pub const ANSWER_WITHIN_MS_MAX: i64 = 90 * DAY_MS;
@@ -101,7 +101,7 @@ pub const TRACE_STEPS_MAX: usize = 64;
 pub const TRACE_KEPT_MS: i64 = 30 * DAY_MS;
 
 /// Of what a journey's message said this much is remembered, some three text messages long: 480 bytes.
-pub const TOLD_BYTES_MAX: usize = 480;
+pub const PRESENTED_BYTES_MAX: usize = 480;
 
 /// Of what a gateway said why it did not take a message this much is kept: 200 bytes.
 pub const SEND_ERROR_BYTES_MAX: usize = 200;

@@ -1,6 +1,6 @@
 //! A question for the next best action.
 
-use crate::base::limits::{ANSWERED_AFTER_SHOWING_MS, ANSWERED_AFTER_TELLING_MS, ITEMS_MAX};
+use crate::base::limits::{INBOUND_RESPONSE_WINDOW_MS, ITEMS_MAX, OUTBOUND_RESPONSE_WINDOW_MS};
 use crate::base::value::{Name, Value};
 use crate::base::value_map::ValueMap;
 
@@ -118,8 +118,8 @@ impl Direction {
     #[must_use]
     pub fn answer_within_ms(self) -> i64 {
         match self {
-            Direction::Inbound => ANSWERED_AFTER_SHOWING_MS,
-            Direction::Outbound => ANSWERED_AFTER_TELLING_MS,
+            Direction::Inbound => INBOUND_RESPONSE_WINDOW_MS,
+            Direction::Outbound => OUTBOUND_RESPONSE_WINDOW_MS,
         }
     }
 }

@@ -3,12 +3,10 @@
 use serde::{Deserialize, Deserializer, Serializer};
 use std::sync::Arc;
 
-/// Writes the bytes.
-pub fn serialize<S: Serializer>(bytes: &Arc<[u8]>, serializer: S) -> Result<S::Ok, S::Error> {
+pub(crate) fn serialize<S: Serializer>(bytes: &Arc<[u8]>, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_bytes(bytes)
 }
 
-/// Reads the bytes.
-pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Arc<[u8]>, D::Error> {
+pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Arc<[u8]>, D::Error> {
     Ok(serde_bytes::ByteBuf::deserialize(deserializer)?.into_vec().into())
 }

@@ -43,7 +43,7 @@ fn permute(order: &mut [usize], swap: &mut dyn FnMut(usize, usize)) {
         let mut at = start;
         loop {
             let from = std::mem::replace(&mut order[at], at);
-            if from == start || from == at {
+            if from == start {
                 break;
             }
             swap(at, from);

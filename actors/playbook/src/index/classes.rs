@@ -97,7 +97,7 @@ impl RuleSight {
         RuleSight(["owner", "offer", "family", "group", "kind"].map(|path| {
             let mut look = FieldUse::Among(BTreeSet::new());
             for expr in rules.iter().filter_map(|rule| rule.rest()) {
-                look_into(expr, path, &mut look);
+                record_field_use(expr, path, &mut look);
             }
             (path, look)
         }))
@@ -124,7 +124,7 @@ impl RuleSight {
 }
 
 /// Notes how `expr` looks at `c.<path>`.
-fn look_into(expr: &Expr, path: &str, look: &mut FieldUse) {
+fn record_field_use(expr: &Expr, path: &str, look: &mut FieldUse) {
     let is_field = |part: &Expr| matches!(part, Expr::Context(seen) if **seen == *path);
     let text = |part: &Expr| match part {
         Expr::Literal(literal) => Some(literal.clone()),
@@ -148,7 +148,7 @@ fn look_into(expr: &Expr, path: &str, look: &mut FieldUse) {
         _ => {}
     }
     for part in expr.parts() {
-        look_into(part, path, look);
+        record_field_use(part, path, look);
     }
 }
 

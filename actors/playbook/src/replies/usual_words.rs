@@ -75,7 +75,7 @@ static WORDS: LazyLock<UsualWords> = LazyLock::new(|| UsualWords {
 #[must_use]
 pub fn asks_to_stop(text: &str, is_declared: impl Fn(&str) -> bool) -> bool {
     let sentences = sentences(text);
-    if is_absence_note(text) {
+    if is_auto_reply(text) {
         return false;
     }
     let says_stop = |phrase: &str| is_stop(phrase) || is_declared(phrase) && !is_stop_alone(phrase);
@@ -95,7 +95,7 @@ pub fn asks_to_start(text: &str) -> bool {
 }
 
 /// Whether nobody wrote the text: a machine answers for somebody who is away.
-fn is_absence_note(text: &str) -> bool {
+fn is_auto_reply(text: &str) -> bool {
     let words: Vec<String> = sentences(text).into_iter().flatten().collect();
     let text = format!(" {} ", words.join(" "));
     ABSENCE.split('|').any(|note| text.contains(&format!(" {note} ")))

@@ -5,10 +5,10 @@
 //! go there. Turns are the same as for single calls, and so is what each answer promises.
 
 use super::place::{RunningShard, ShardAccess};
-use super::{InHand, LAST_WORD_MS, Region};
+use super::{InFlight, LAST_WORD_MS, Region};
 use crate::serving::call::{Answer, CustomerCall};
 use crate::serving::error::TurnError;
-use crate::serving::shard::{LotReplies, QueuedCall, ReplyTo};
+use crate::serving::shard::{BatchReplies, QueuedCall, ReplyTo};
 use crate::serving::shared::SharedState;
 use cluster::Epoch;
 use futures_util::future::{join, join_all};
@@ -45,13 +45,13 @@ impl Region {
         let Some(patience) = lot.iter().map(|(call, _)| call.deadline).max() else { return Vec::new() };
         let patience = patience + Duration::from_millis(LAST_WORD_MS);
         let ((answers, answered), (open, closed)) = (mpsc::sync_channel(count), oneshot::channel());
-        let replies = Arc::new(LotReplies { answers, _open: open });
+        let replies = Arc::new(BatchReplies { answers, _open: open });
         let mut answers: BatchAnswers = (0..count).map(|_| None).collect();
         let mut in_hand = Vec::with_capacity(count);
         let mut lanes: Vec<Lane> = self.threads.iter().map(|_| Vec::new()).collect();
         let mut apart = Vec::new();
         for (ix, (call, routed)) in lot.into_iter().enumerate() {
-            match self.enter_lot(&call, routed, &mut in_hand) {
+            match self.enter_batch(&call, routed, &mut in_hand) {
                 Ok(ShardAccess::Served(hosted, ticket)) => {
                     let shard = self.shared.ownership.shard_count().shard_of(call.customer.hash64());
                     let reply = ReplyTo::in_batch(ix, Arc::clone(&replies));
@@ -88,13 +88,13 @@ impl Region {
     }
 
     /// Counts a call in and finds its shard.
-    fn enter_lot<'a>(
+    fn enter_batch<'a>(
         &'a self,
         call: &CustomerCall,
         routed: Epoch,
-        in_hand: &mut Vec<InHand<'a>>,
+        in_hand: &mut Vec<InFlight<'a>>,
     ) -> Result<ShardAccess, TurnError> {
-        let counted = InHand::within(&self.shared.in_hand, self.shared.options.in_hand_max, "the node")?;
+        let counted = InFlight::within(&self.shared.in_hand, self.shared.options.in_hand_max, "the node")?;
         let met =
             self.find_shard(self.shared.ownership.shard_count().shard_of(call.customer.hash64()), routed)?;
         if let ShardAccess::Served(..) = &met {

@@ -63,11 +63,11 @@ impl Region {
         };
         let playbook = &active.playbook;
         let Some((mut customer, line)) = saved else {
-            let question = Customer::new(asked).first_question(question, playbook)?;
+            let question = Customer::new(asked).first_request(question, playbook)?;
             return Ok((asked.clone(), decide_without_turn(asked, None, playbook, &question, &moment)));
         };
         customer.refresh(playbook, now);
-        let question = customer.first_question(question, playbook)?;
+        let question = customer.first_request(question, playbook)?;
         let question = DecisionRequest { line: question.line.clone().or(line), ..question };
         let decision = decide_without_turn(asked, Some(&customer), playbook, &question, &moment);
         Ok((customer.customer_id().clone(), decision))

@@ -29,7 +29,7 @@ pub(crate) const ROUND: Duration = Duration::from_millis(250);
 pub(crate) const READS_PER_ROUND: usize = 1_024;
 
 /// Shards read at once.
-pub(crate) const READS_IN_HAND: usize = 16;
+pub(crate) const READS_IN_FLIGHT: usize = 16;
 
 /// A wake waits this long for its turn.
 pub const WAKE_PATIENCE: Duration = Duration::from_secs(10);
@@ -39,7 +39,7 @@ pub(crate) const READ_PATIENCE: Duration = Duration::from_secs(5);
 
 /// What one round did.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct WakeRound {
+pub struct TimerRound {
     /// Shards read.
     pub shards_read: usize,
     /// Customers woken.
@@ -50,7 +50,7 @@ pub struct WakeRound {
     pub is_full: bool,
 }
 
-impl WakeRound {
+impl TimerRound {
     fn count(&mut self, is_done: bool) {
         self.woken += usize::from(is_done);
         self.failed += usize::from(!is_done);
@@ -68,19 +68,19 @@ impl Region {
         let mut rounds = rounds();
         while !self.is_stopping() {
             rounds.tick().await;
-            self.read_due(&mut WakeRound::default()).await;
+            self.read_due(&mut TimerRound::default()).await;
         }
     }
 
     async fn keep_waking_rows<E: Entries>(&self, entries: impl Fn() -> E) {
-        let (mut rounds, mut round) = (rounds(), WakeRound::default());
+        let (mut rounds, mut round) = (rounds(), TimerRound::default());
         let mut rows = Vec::new().into_iter();
         let mut waking = FuturesUnordered::new();
         while !self.is_stopping() {
             tokio::select! {
                 _ = rounds.tick(), if rows.len() == 0 => {
                     metrics::wakes(round.woken, round.failed);
-                    round = WakeRound::default();
+                    round = TimerRound::default();
                     rows = self.take_due().into_iter();
                 }
                 Some(is_done) = waking.next() => round.count(is_done),
@@ -92,14 +92,14 @@ impl Region {
 
     /// One round to its end, for those who count: reads shards whose turn it is, and wakes what is due, within the bounds of the
     /// options. Finds customers of this node alone.
-    pub async fn wake_due(&self) -> WakeRound {
+    pub async fn wake_due(&self) -> TimerRound {
         self.wake_due_through(|| LocalEntries { region: self, deadline: Instant::now() + WAKE_PATIENCE })
             .await
     }
 
     /// The same for a node that is not alone.
-    pub async fn wake_due_through<E: Entries>(&self, entries: impl Fn() -> E) -> WakeRound {
-        let mut round = WakeRound::default();
+    pub async fn wake_due_through<E: Entries>(&self, entries: impl Fn() -> E) -> TimerRound {
+        let mut round = TimerRound::default();
         self.read_due(&mut round).await;
         let due = self.take_due();
         round.is_full = due.len() == self.wakes_per_round();
@@ -136,7 +136,7 @@ impl Region {
         }
     }
 
-    async fn read_due(&self, round: &mut WakeRound) {
+    async fn read_due(&self, round: &mut TimerRound) {
         if !self.may_wake() {
             return;
         }
@@ -145,7 +145,7 @@ impl Region {
         let shards = self.timers().take_reads((self.shared.clock)().ms(), READS_PER_ROUND);
         let mut shards = shards.into_iter();
         let mut reading: FuturesUnordered<_> =
-            shards.by_ref().take(READS_IN_HAND).map(|read| self.read_shard(read)).collect();
+            shards.by_ref().take(READS_IN_FLIGHT).map(|read| self.read_shard(read)).collect();
         while let Some(read) = reading.next().await {
             round.shards_read += usize::from(read.is_ok());
             round.failed += usize::from(read.is_err());

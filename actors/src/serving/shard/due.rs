@@ -36,7 +36,7 @@ fn row(shard: u32, customer: &CustomerId, at: Timestamp) -> DueRow {
 
 impl Shard {
     /// Has the customer woken at a moment, whatever becomes of the turn.
-    pub(super) async fn note_due(
+    pub(super) async fn record_due(
         &self,
         call: &CustomerCall,
         noted: Option<Timestamp>,

@@ -162,7 +162,7 @@ impl Shard {
         self.move_units(&moves.owed, -1);
         for unit in &moves.given_back {
             let spare = self.slices().take_spare(&unit.name());
-            self.hand_back(&unit.name(), spare, deadline).await;
+            self.return_units(&unit.name(), spare, deadline).await;
         }
     }
 
@@ -181,11 +181,11 @@ impl Shard {
     pub async fn give_back(&self, deadline: Instant) {
         let left = self.slices().take_all();
         for (name, units) in left {
-            self.hand_back(&name, units, deadline).await;
+            self.return_units(&name, units, deadline).await;
         }
     }
 
-    async fn hand_back(&self, name: &Name, units: u64, deadline: Instant) {
+    async fn return_units(&self, name: &Name, units: u64, deadline: Instant) {
         if units == 0 {
             return;
         }

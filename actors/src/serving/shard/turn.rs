@@ -11,7 +11,7 @@ use crate::command::{Command, Receipt, Reply};
 use crate::customer::fact;
 use crate::customer::snapshot::Snapshot;
 use crate::customer::trace::row_with_steps;
-use crate::decision::holds::in_force_for;
+use crate::decision::holds::active_for;
 use crate::decision::totals::UnitsLeft;
 use crate::serving::call::{Answer, CustomerCall};
 use crate::serving::error::TurnError;
@@ -107,7 +107,7 @@ impl Shard {
             let stored = StoredCustomer { fence: self.fence(), revision: idle.revision, snapshot };
             return Ok(ActiveCustomer { stored: Some(stored), snapshot: Ok(idle.snapshot) });
         }
-        self.wait_for_pace(call.deadline).await?;
+        self.wait_for_rate_limit(call.deadline).await?;
         let key = key_of(&call.customer);
         let loaded = patiently(call.deadline, self.shared.store_for(call.urgency).load(&key)).await;
         let stored = match loaded {
@@ -129,7 +129,7 @@ impl Shard {
     }
 
     /// After a take-over each reading has a moment of its own; a call that could not wait for it is refused at once.
-    async fn wait_for_pace(&self, deadline: Instant) -> Result<(), TurnError> {
+    async fn wait_for_rate_limit(&self, deadline: Instant) -> Result<(), TurnError> {
         let wait_us = self.shared.pace.wait_us(self.shared.uptime_ms());
         if wait_us == 0 {
             return Ok(());
@@ -177,7 +177,7 @@ impl Shard {
             let id = &call.customer;
             let entry = StoredEntry::open(id, before);
             let own = match &entry {
-                StoredEntry::Customer(customer) => in_force_for(customer, &playbook),
+                StoredEntry::Customer(customer) => active_for(customer, &playbook),
                 StoredEntry::Alias(_) => Cow::Borrowed(&playbook),
             };
             let turn = Turn { active: &own, now, before: before.bytes(), left };
@@ -203,7 +203,7 @@ impl Shard {
         snapshot: Snapshot,
         outcome: &Outcome,
     ) -> Result<u64, TurnError> {
-        let saved = match self.note_due(call, outcome.due.noted).await {
+        let saved = match self.record_due(call, outcome.due.noted).await {
             Ok(()) => self.save(call, before, snapshot, outcome).await,
             Err(error) => Err(error),
         };

@@ -189,7 +189,7 @@ impl Customer {
             && !grants.is_empty()
             && let Some(merge) = self.identity.merge_mut(via.proof)
         {
-            merge.over.note_grants(grants);
+            merge.over.record_grants(grants);
         }
         outcome
     }

@@ -21,7 +21,7 @@ const KEY_BYTES_MAX: usize = 64;
 
 impl Customer {
     /// After an event: goes on where it was waited for, and enters what it lets in.
-    pub(crate) fn journeys_hear(
+    pub(crate) fn advance_journeys_on_event(
         &mut self,
         kind: &str,
         heard: &AppliedEvent<'_>,
@@ -36,7 +36,7 @@ impl Customer {
         }
         // Their rules read what time alone has moved, too.
         self.refresh(&turn.active.playbook, turn.now);
-        let event = EventAtHand { kind, data: heard.data, at: heard.at };
+        let event = CurrentEvent { kind, data: heard.data, at: heard.at };
         self.go_on_with(&event, turn, outcome);
         self.enter_some(&journeys, Some(&event), turn, outcome);
         self.advance_journeys(turn, outcome);
@@ -59,7 +59,7 @@ impl Customer {
     fn enter_some(
         &mut self,
         journeys: &[&Arc<Journey>],
-        event: Option<&EventAtHand<'_>>,
+        event: Option<&CurrentEvent<'_>>,
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) {
@@ -117,7 +117,7 @@ impl Customer {
 }
 
 /// An event, while journeys look at it.
-pub(crate) struct EventAtHand<'a> {
+pub(crate) struct CurrentEvent<'a> {
     pub kind: &'a str,
     pub data: &'a Value,
     pub at: playbook::base::timestamp::Timestamp,

@@ -79,7 +79,7 @@ impl Customer {
             Ok(content) => content,
             Err(Unwritten::Pointless(_)) => return MessageOutcome::No,
             Err(untold) => {
-                self.note_untold(step, &untold, turn);
+                self.record_unsent(step, &untold, turn);
                 return MessageOutcome::No;
             }
         };
@@ -134,7 +134,7 @@ impl Customer {
     }
 
     /// It takes no slot and stands among what was not sent, for whoever asks why.
-    fn note_untold(&mut self, step: &MessageStep, untold: &Unwritten, turn: Turn<'_>) {
+    fn record_unsent(&mut self, step: &MessageStep, untold: &Unwritten, turn: Turn<'_>) {
         let preferred = || self.preferred_channels(&turn.active.playbook).into_iter().next();
         let channel = step.channel.clone().or_else(preferred).unwrap_or_else(|| PREFERRED.into());
         self.outbox.give_up(UnsentMessage {

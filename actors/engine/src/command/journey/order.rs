@@ -44,23 +44,23 @@ impl Customer {
                 outcome.orders.extend(self.make_order(&step.order, cause, turn));
             }
         }
-        self.look_at_order(instance, step, turn)
+        self.evaluate_order(instance, step, turn)
     }
 
     /// Orders have come further: journeys that wait for their results go on.
-    pub(crate) fn journeys_hear_of_orders(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
+    pub(crate) fn advance_journeys_on_orders(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
         if self.journeys.is_idle() {
             return;
         }
         self.each_under_way(turn, outcome, |customer, instance, _, action| match action {
-            Action::Order(step) => customer.look_at_order(instance, step, turn),
+            Action::Order(step) => customer.evaluate_order(instance, step, turn),
             _ => NextStep::Stay,
         });
         self.advance_journeys(turn, outcome);
     }
 
     /// Where the order leads now. An order that nobody knows can't have been done.
-    pub(super) fn look_at_order(
+    pub(super) fn evaluate_order(
         &self,
         instance: &mut JourneyInstance,
         step: &OrderStep,

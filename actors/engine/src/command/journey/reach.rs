@@ -5,7 +5,7 @@
 //! ([`crate::command::send_and_retry`]).
 
 use crate::command::outcome::{Outcome, Turn};
-use crate::command::send_and_retry::PendingQuestion;
+use crate::command::send_and_retry::PendingRequest;
 use crate::customer::Customer;
 use crate::decision::holds::marks_of_offer;
 use crate::decision::{Arm, DecisionEffects};
@@ -37,16 +37,16 @@ impl Customer {
             let in_force = turn.active.playbook.journeys.get(&instance.journey);
             let sends = in_force.is_some_and(|journey| journey.lets_in(self.id()));
             let next = match step.map(|step| &step.action) {
-                Some(Action::Offer(_)) if !sends => NextAsk::At(turn.now.plus_ms(ASKS_AGAIN_MS)),
+                Some(Action::Offer(_)) if !sends => NextAttempt::At(turn.now.plus_ms(ASKS_AGAIN_MS)),
                 Some(Action::Offer(step)) => self.reach(step, turn, outcome),
-                _ => NextAsk::Never,
+                _ => NextAttempt::Never,
             };
             outcome.changed = true;
             let instance = &mut self.journeys.under_way[place];
             match next {
-                NextAsk::Never => instance.asks_at = None,
-                NextAsk::At(at) => instance.asks_at = Some(at),
-                NextAsk::WhenThereIsRoom { goes_on_at } => {
+                NextAttempt::Never => instance.asks_at = None,
+                NextAttempt::At(at) => instance.asks_at = Some(at),
+                NextAttempt::WhenThereIsRoom { goes_on_at } => {
                     (instance.asks_at, instance.due_at, instance.is_capped) = (None, Some(goes_on_at), true);
                 }
             }
@@ -54,10 +54,10 @@ impl Customer {
     }
 
     /// Asks for the best outbound contact now; it is taken up when it is this offer.
-    fn reach(&mut self, step: &OfferStep, turn: Turn<'_>, outcome: &mut Outcome) -> NextAsk {
+    fn reach(&mut self, step: &OfferStep, turn: Turn<'_>, outcome: &mut Outcome) -> NextAttempt {
         let playbook = &turn.active.playbook;
         let (Some(channel), Some(offer)) = (&step.send, playbook.offer(&step.offer)) else {
-            return NextAsk::Never;
+            return NextAttempt::Never;
         };
         let question = DecisionRequest {
             purpose: Some(Name::clone(&offer.purpose)),
@@ -65,7 +65,7 @@ impl Customer {
             delivery: Delivery::OutboxNow,
             ..DecisionRequest::plain(Name::clone(channel), Direction::Outbound)
         };
-        let later = NextAsk::At(turn.now.plus_ms(ASKS_AGAIN_MS));
+        let later = NextAttempt::At(turn.now.plus_ms(ASKS_AGAIN_MS));
         if self.check_delivery_channel(&question, playbook).is_some() {
             return later;
         }
@@ -85,27 +85,27 @@ impl Customer {
         }
         if is_first(&decided) {
             let before = self.encode();
-            let asked = PendingQuestion { question: &question, since: turn.now, give_up_at: None };
+            let asked = PendingRequest { question: &question, since: turn.now, give_up_at: None };
             let sent = self.record_decision(&asked, request, decided, moment, &before, turn);
             outcome.absorb(sent);
-            return NextAsk::Never;
+            return NextAttempt::Never;
         }
         let marks = marks_of_offer(offer, &request.channel, self);
         if let Some(hold) = turn.active.holds.against(&marks) {
-            return NextAsk::At(hold.looks_again_at(self.id(), turn.now));
+            return NextAttempt::At(hold.looks_again_at(self.id(), turn.now));
         }
         if let Some(capped) = step.capped.filter(|_| self.is_capped(offer, turn)) {
-            return NextAsk::WhenThereIsRoom { goes_on_at: turn.now.plus_ms(capped.after_ms) };
+            return NextAttempt::WhenThereIsRoom { goes_on_at: turn.now.plus_ms(capped.after_ms) };
         }
         match decided.rest.filter(|rest| rest.on_hit == OnQuiet::Defer) {
-            Some(rest) => NextAsk::At(rest.until),
+            Some(rest) => NextAttempt::At(rest.until),
             None => later,
         }
     }
 }
 
 /// When the step asks again.
-enum NextAsk {
+enum NextAttempt {
     /// It has been sent, or can't be.
     Never,
     /// Then.

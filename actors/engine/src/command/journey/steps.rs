@@ -3,7 +3,7 @@
 //! A journey goes on from step to step until it comes to one that waits: for a time, an event, a condition, or what the customer
 //! says of an offer. The compiler has seen to it that it always comes to one.
 
-use super::entry::EventAtHand;
+use super::entry::CurrentEvent;
 use super::message::MessageOutcome;
 use crate::command::event::AppliedEvent;
 use crate::command::facts::{self, JourneyEvent};
@@ -35,7 +35,7 @@ const SOURCE: &str = "journey";
 pub(crate) struct JourneyFacts<'a> {
     customer: &'a Customer,
     playbook: &'a Playbook,
-    event: Option<&'a EventAtHand<'a>>,
+    event: Option<&'a CurrentEvent<'a>>,
     now: Timestamp,
     reads_tags: bool,
 }
@@ -45,7 +45,7 @@ impl<'a> JourneyFacts<'a> {
     pub fn of(
         customer: &'a Customer,
         journey: &Journey,
-        event: Option<&'a EventAtHand<'a>>,
+        event: Option<&'a CurrentEvent<'a>>,
         turn: Turn<'a>,
     ) -> Self {
         JourneyFacts::for_purpose(&journey.purpose, customer, event, turn)
@@ -55,7 +55,7 @@ impl<'a> JourneyFacts<'a> {
     pub fn for_purpose(
         purpose: &str,
         customer: &'a Customer,
-        event: Option<&'a EventAtHand<'a>>,
+        event: Option<&'a CurrentEvent<'a>>,
         turn: Turn<'a>,
     ) -> Self {
         let reads_tags = is_service(purpose) || customer.consents.permits_profiling("any", turn.now);
@@ -114,7 +114,7 @@ impl Customer {
     }
 
     /// Something was said of an offer: those that offer it go on.
-    pub(crate) fn journeys_hear_of(
+    pub(crate) fn advance_journeys_on_response(
         &mut self,
         offer: &str,
         kind: ResponseKind,
@@ -146,7 +146,7 @@ impl Customer {
                 return NextStep::Stay;
             }
             match action {
-                Action::Wait(wait) => customer.look_at_wait(instance, journey, wait, turn),
+                Action::Wait(wait) => customer.evaluate_wait(instance, journey, wait, turn),
                 Action::Offer(step) => {
                     if let Some(later) = step.capped.filter(|_| instance.is_capped) {
                         return NextStep::To(later.then);
@@ -157,7 +157,7 @@ impl Customer {
                     }
                     after_silence(instance, step)
                 }
-                Action::Order(step) => customer.look_at_order(instance, step, turn),
+                Action::Order(step) => customer.evaluate_order(instance, step, turn),
                 Action::Message(step) if instance.is_capped => {
                     NextStep::To(step.capped.map_or(step.otherwise, |later| later.then))
                 }
@@ -306,7 +306,7 @@ impl Customer {
         outcome: &mut Outcome,
     ) -> NextStep {
         match action {
-            Action::Wait(wait) => self.look_at_wait(instance, journey, wait, turn),
+            Action::Wait(wait) => self.evaluate_wait(instance, journey, wait, turn),
             Action::Branch(ways) => {
                 let facts = JourneyFacts::of(self, journey, None, turn);
                 let holds = |when: &Rule| when.holds(&facts) == Some(true);

@@ -2,7 +2,7 @@
 //!
 //! Leaves out what other steps do ([`super::steps`]).
 
-use super::entry::{EventAtHand, key_of};
+use super::entry::{CurrentEvent, key_of};
 use super::steps::{JourneyFacts, NextStep};
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
@@ -13,13 +13,13 @@ use playbook::{Derived, Journey, Rule, Tag, TagNumber, TagValue};
 
 impl Customer {
     /// An event was heard: those that wait for it go on, unless it is history from before the wait.
-    pub(super) fn go_on_with(&mut self, event: &EventAtHand<'_>, turn: Turn<'_>, outcome: &mut Outcome) {
+    pub(super) fn go_on_with(&mut self, event: &CurrentEvent<'_>, turn: Turn<'_>, outcome: &mut Outcome) {
         self.each_under_way(turn, outcome, |customer, instance, journey, action| match action {
             Action::Wait(wait) if instance.key.is_some() && matches!(wait.awaits, Awaits::MomentIn(_)) => {
                 // The tag holds one date: an event with another key speaks of another one.
                 let key = key_of(journey, &JourneyFacts::of(customer, journey, Some(event), turn));
                 match key.is_none_or(|key| key == instance.key) {
-                    true => customer.look_at_wait(instance, journey, wait, turn),
+                    true => customer.evaluate_wait(instance, journey, wait, turn),
                     false => NextStep::Stay,
                 }
             }
@@ -46,7 +46,7 @@ impl Customer {
     pub(super) fn go_on_when_true(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
         self.each_under_way(turn, outcome, |customer, instance, journey, action| match action {
             Action::Wait(wait) if instance.key.is_none() && matches!(wait.awaits, Awaits::MomentIn(_)) => {
-                customer.look_at_wait(instance, journey, wait, turn)
+                customer.evaluate_wait(instance, journey, wait, turn)
             }
             Action::Wait(Wait { awaits: Awaits::Condition(rule), then, .. }) => {
                 let facts = JourneyFacts::of(customer, journey, None, turn);
@@ -65,7 +65,7 @@ impl Customer {
             let alike = customer.journeys.under_way().filter(|one| one.journey == instance.journey);
             match action {
                 Action::Wait(wait) if matches!(wait.awaits, Awaits::MomentIn(_)) && alike.count() == 1 => {
-                    customer.look_at_wait(instance, journey, wait, turn)
+                    customer.evaluate_wait(instance, journey, wait, turn)
                 }
                 _ => NextStep::Stay,
             }
@@ -73,7 +73,7 @@ impl Customer {
     }
 
     /// Where a wait leads now, without an event. One that is not over notes when it is to be looked at again.
-    pub(super) fn look_at_wait(
+    pub(super) fn evaluate_wait(
         &self,
         instance: &mut JourneyInstance,
         journey: &Journey,
@@ -100,7 +100,7 @@ impl Customer {
             return NextStep::To(leads);
         }
         instance.due_at = match &wait.awaits {
-            Awaits::Condition(rule) => looks_at(rule, ends_at, turn),
+            Awaits::Condition(rule) => next_evaluation_at(rule, ends_at, turn),
             _ => ends_at,
         };
         NextStep::Stay
@@ -122,7 +122,7 @@ impl Customer {
 
 /// When a waiting step checks its rule without an event: at its timeout, and daily before that if time alone can make the
 /// rule true.
-fn looks_at(rule: &Rule, timeout: Option<Timestamp>, turn: Turn<'_>) -> Option<Timestamp> {
+fn next_evaluation_at(rule: &Rule, timeout: Option<Timestamp>, turn: Turn<'_>) -> Option<Timestamp> {
     let moves = |tag: &Tag| tag.age_max_ms.is_some() || !matches!(tag.derived, None | Some(Derived::Ledger));
     let tags = &turn.active.playbook.tags;
     let time_moves = rule.reads_clock() || rule.reads_tags().any(|tag| tags.get(&tag).is_some_and(moves));

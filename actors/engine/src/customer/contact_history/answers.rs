@@ -28,7 +28,7 @@ impl Contact {
     }
 
     /// Notes a yes that came too late. Whether it is the first.
-    pub fn note_late_yes(&mut self) -> bool {
+    pub fn record_late_acceptance(&mut self) -> bool {
         let before = self.heard.0;
         self.heard.0 |= ACCEPTED_LATE;
         self.heard.0 != before
@@ -99,7 +99,7 @@ mod tests {
     fn a_late_yes_is_remembered_and_no_acceptance() {
         let mut contact = contact();
         contact.record(Seen, at(5));
-        assert!(contact.note_late_yes() && !contact.note_late_yes());
+        assert!(contact.record_late_acceptance() && !contact.record_late_acceptance());
         assert!(!contact.progress().accepted() && contact.outcomes().accepted() == 0);
         assert_eq!((contact.answer(), contact.state(at(9))), (Some("accepted_late"), "seen"));
     }

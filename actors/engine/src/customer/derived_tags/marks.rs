@@ -49,7 +49,7 @@ impl Marks {
     }
 
     /// Notes that the product was got or given up at that time; `false` when something newer is known of it.
-    pub fn note_product(&mut self, product: &Name, at: Timestamp) -> bool {
+    pub fn record_product(&mut self, product: &Name, at: Timestamp) -> bool {
         if self.products.get(product).is_some_and(|known_at| *known_at > at) {
             return false;
         }
@@ -64,7 +64,7 @@ impl Marks {
             self.begin(*tag, *at);
         }
         for (product, at) in &other.products {
-            self.note_product(product, *at);
+            self.record_product(product, *at);
         }
     }
 
@@ -94,7 +94,7 @@ mod tests {
         let at = |n: i64| Timestamp::from_ms(n);
         for n in 0..(MARKS_MAX as i64 + 10) {
             marks.begin(TagNumber(n as u32), at(n));
-            marks.note_product(&format!("p{n}").into(), at(n));
+            marks.record_product(&format!("p{n}").into(), at(n));
         }
         assert_eq!((marks.tags.len(), marks.products.len()), (MARKS_MAX, MARKS_MAX));
         assert!(!marks.outdate(TagNumber(9), at(0)), "the oldest went first");

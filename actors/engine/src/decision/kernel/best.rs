@@ -6,7 +6,7 @@
 
 use super::Scratch;
 use crate::decision::arbitration::{
-    Arrangement, Lead, ScoredOffer, by_priority, context_weight, rescore, score, weights_in_force,
+    Arrangement, Lead, ScoredOffer, active_weights, by_priority, context_weight, rescore, score,
 };
 use crate::decision::offer_checks::Case;
 use crate::decision::propensity::{PROPENSITY_LOGARITHM_MIN, probability};
@@ -33,7 +33,7 @@ pub struct Candidate {
 
 /// Works out C for every class of offers, if any weight is in force.
 pub fn weigh_context(case: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch) {
-    let weights = weights_in_force(case);
+    let weights = active_weights(case);
     if weights.is_empty() {
         return;
     }
@@ -62,11 +62,11 @@ pub fn drop_not_finite(
     if scratch.marked.is_empty() {
         return;
     }
-    let weights = weights_in_force(case);
+    let weights = active_weights(case);
     let marked = std::mem::take(&mut scratch.marked);
     for offer in marked.iter() {
         if let Err(reason) = exact(case, index, scratch, offer, &weights) {
-            withheld.note_lasting(reason, 1);
+            withheld.record_lasting(reason, 1);
             scratch.survivors.remove(offer);
         }
     }
@@ -83,7 +83,7 @@ pub fn best<'a>(
     lead: Option<Lead<'_>>,
     withheld: &mut Withholding,
 ) -> Arrangement<'a> {
-    let weights = weights_in_force(case);
+    let weights = active_weights(case);
     let mut arrangement = Arrangement::new(case, limit);
     let leading = lead.and_then(|lead| match lead {
         Lead::Told(one) => Some(one),

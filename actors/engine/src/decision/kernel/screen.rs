@@ -26,9 +26,9 @@ pub fn screen(case: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch, withhe
     }
     for layer in Layer::ALL.into_iter().filter(|layer| index.rules.asked[*layer as usize]) {
         let failed = scratch.survivors.subtract(&scratch.fail[layer as usize]);
-        withheld.note_lasting(ExclusionReason::Rule(layer), failed);
+        withheld.record_lasting(ExclusionReason::Rule(layer), failed);
         let unknown = scratch.survivors.subtract(&scratch.unknown[layer as usize]);
-        withheld.note_lasting(ExclusionReason::MissingTag(layer), unknown);
+        withheld.record_lasting(ExclusionReason::MissingTag(layer), unknown);
     }
     for ix in index.rules.walked.iter() {
         let offer = &offers[ix as usize];
@@ -41,7 +41,7 @@ pub fn screen(case: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch, withhe
     if case.facts.request.delivery.leaves() {
         for class in index.plain_texts.iter() {
             if let Err(reason) = case.passes_text(&offers[class.example as usize]) {
-                withheld.note_lasting(reason, class.members.take_from(&mut scratch.survivors));
+                withheld.record_lasting(reason, class.members.take_from(&mut scratch.survivors));
             }
         }
     }
@@ -68,7 +68,7 @@ pub fn screen(case: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch, withhe
                 held += class.members.take_from(&mut scratch.survivors);
             }
         }
-        withheld.note_lasting(ExclusionReason::Holdout, held);
+        withheld.record_lasting(ExclusionReason::Holdout, held);
         scratch.held_out.subtract(&scratch.survivors);
     }
 }
@@ -81,7 +81,7 @@ pub fn drop_worthless(
     withheld: &mut Withholding,
 ) {
     let worthless = scratch.survivors.subtract(&index.worth.worthless);
-    withheld.note_lasting(ExclusionReason::NoValue, worthless);
+    withheld.record_lasting(ExclusionReason::NoValue, worthless);
     scratch.held_out.subtract(&index.worth.worthless);
     if !index.worth.varying.is_empty() {
         scratch.marked.copy_from(&index.worth.varying);
@@ -93,7 +93,7 @@ pub fn drop_worthless(
             }
             if let WorthBound::None(reason) = *worth {
                 if scratch.survivors.contains(offer) {
-                    withheld.note_lasting(reason, 1);
+                    withheld.record_lasting(reason, 1);
                 }
                 scratch.survivors.remove(offer);
                 scratch.held_out.remove(offer);

@@ -23,7 +23,7 @@ impl Customer {
     }
 
     /// Lets contacts go that nobody needs, where there is no room for new ones.
-    pub(crate) fn make_contact_room(&mut self, turn: Turn<'_>) {
+    pub(crate) fn free_contact_capacity(&mut self, turn: Turn<'_>) {
         if self.has_contact_room(turn.active) {
             return;
         }

@@ -42,7 +42,7 @@ impl Customer {
             if draft.playbook == turn.active.playbook.id {
                 return true;
             }
-            if let Some(deferred) = self.take_question_back(contact_id, turn.now, turn, outcome) {
+            if let Some(deferred) = self.take_request_back(contact_id, turn.now, turn, outcome) {
                 self.decide_again(deferred, turn, outcome);
             }
             return false;

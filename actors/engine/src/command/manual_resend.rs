@@ -2,7 +2,7 @@
 
 use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};
-use crate::command::send_and_retry::{MessageToSend, PendingQuestion};
+use crate::command::send_and_retry::{MessageToSend, PendingRequest};
 use crate::customer::Customer;
 use crate::customer::outbox::OutboundContent;
 use crate::decision::holds::CODE;
@@ -36,7 +36,7 @@ impl Customer {
                 }
                 let before = self.encode();
                 self.decide_and_reserve(
-                    &PendingQuestion { question: &question, since: turn.now, give_up_at: None },
+                    &PendingRequest { question: &question, since: turn.now, give_up_at: None },
                     &before,
                     turn,
                 )
