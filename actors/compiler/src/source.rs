@@ -4,12 +4,16 @@
 //! no part in it, and neither do places in files, which every value carries beside itself. What is given as text
 //! (durations, rules, dates) stays text here; the compiler reads it.
 
+mod shape;
+mod keys;
 mod fields;
 pub mod extras;
 mod channels;
 pub mod journeys;
 mod read;
 mod read_policy;
+#[cfg(test)]
+mod schema_tests;
 
 pub use extras::Extras;
 pub use journeys::Journey;

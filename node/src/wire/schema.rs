@@ -1,4 +1,4 @@
-//! The JSON Schema of a playbook's files, kept by hand and held against the reader.
+//! The JSON Schema of a playbook's files, generated from the keys that the compiler declares.
 //!
 //! Says which keys there are and of what types. Leaves out what only the compiler knows: names that must
 //! exist, rules that must hold together.

@@ -1,6 +1,7 @@
 //! Reading `channels` and what else says how customers are reached, and `sources`, from which we hear of them.
 
 use super::fields::Fields;
+use super::keys;
 use super::{BestHour, Channel, EventSource, Feed, OffLimits, PreferredChannel, RecordMapping, Replies};
 use crate::text::{Findings, Node, NodeKind};
 use std::cell::RefCell;
@@ -16,14 +17,16 @@ pub(super) fn channels(node: &Node, findings: &RefCell<Findings>) -> BTreeMap<St
         return BTreeMap::new();
     };
     let named = |(name, node): &(String, Node)| {
-        Some((name.clone(), channel(&format!("channel {name}"), node, findings)?))
+        Some((
+            name.clone(),
+            channel(Fields::open(node, &format!("channel {name}"), &keys::CHANNEL, findings)?)?,
+        ))
     };
     entries.iter().filter_map(named).collect()
 }
 
 /// One of `channels`, and `billing`, which is reached in the same ways.
-pub(super) fn channel(about: &str, node: &Node, findings: &RefCell<Findings>) -> Option<Channel> {
-    let mut fields = Fields::open(node, about, findings)?;
+pub(super) fn channel(mut fields: Fields<'_>) -> Option<Channel> {
     let way = way(&mut fields);
     let (provider, in_flight, rate) = (fields.text("provider"), fields.int("in_flight"), fields.int("rate"));
     let (give_up_after, cost) = (fields.text("give_up_after"), fields.number("cost"));
@@ -33,17 +36,14 @@ pub(super) fn channel(about: &str, node: &Node, findings: &RefCell<Findings>) ->
 
 /// One of `feeds`. It sends in order and never gives up, so it lacks some keys of a channel.
 pub(super) fn feed(fields: &mut Fields<'_>) -> Option<Feed> {
-    let id = fields.needed_text("id");
-    if let Some(id) = &id {
-        fields.rename(format!("feed {}", id.value));
-    }
+    let id = fields.id("id", "feed");
     let (types, way) = (fields.texts("types"), way(fields));
     Some(Feed { id: id?, types, way: way? })
 }
 
 /// Where something goes and how patiently, without what only messages have.
 fn way(fields: &mut Fields<'_>) -> Option<Channel> {
-    let kind = fields.needed_text("kind");
+    let kind = fields.text("kind");
     let (url, path) = (fields.text("url"), fields.text("path"));
     let (brokers, topic) = (fields.text("brokers"), fields.text("topic"));
     let timeout = fields.text("timeout");
@@ -67,11 +67,8 @@ fn way(fields: &mut Fields<'_>) -> Option<Channel> {
 }
 
 pub(super) fn event_source(fields: &mut Fields<'_>) -> Option<EventSource> {
-    let id = fields.needed_text("id");
-    if let Some(id) = &id {
-        fields.rename(format!("source {}", id.value));
-    }
-    let kind = fields.needed_text("kind");
+    let id = fields.id("id", "source");
+    let kind = fields.text("kind");
     let [brokers, topic, group, dead_letter, user, mechanism] =
         ["brokers", "topic", "group", "dead_letter", "user", "mechanism"].map(|key| fields.text(key));
     let tls = fields.flag("tls");
@@ -85,7 +82,7 @@ pub(super) fn event_source(fields: &mut Fields<'_>) -> Option<EventSource> {
 }
 
 fn record_mapping(mut fields: Fields<'_>) -> Option<RecordMapping> {
-    let kind = fields.needed_text("type");
+    let kind = fields.text("type");
     let types = fields.expressions("types");
     let [customer, id, time, source] = ["customer", "id", "time", "source"].map(|key| fields.text(key));
     let data = fields.value("data");
@@ -100,7 +97,7 @@ pub(super) fn replies(node: &Node, findings: &RefCell<Findings>) -> BTreeMap<Str
         return BTreeMap::new();
     };
     let words = |(language, node): &(String, Node)| {
-        let mut fields = Fields::open(node, &format!("replies, {language}"), findings)?;
+        let mut fields = Fields::open(node, &format!("replies, {language}"), &keys::REPLIES, findings)?;
         let [stop, start, yes, no] = ["stop", "start", "yes", "no"].map(|key| fields.texts(key));
         fields.close();
         Some((language.clone(), Replies { stop, yes, no, start }))
@@ -109,8 +106,8 @@ pub(super) fn replies(node: &Node, findings: &RefCell<Findings>) -> BTreeMap<Str
 }
 
 pub(super) fn best_hour(node: &Node, findings: &RefCell<Findings>) -> Option<BestHour> {
-    let mut fields = Fields::open(node, "best_hour", findings)?;
-    let matches = fields.needed_expression("match");
+    let mut fields = Fields::section(node, "best_hour", findings)?;
+    let matches = fields.expression("match");
     let (looks_min, within, otherwise) =
         (fields.int("looks_min"), fields.text("within"), fields.int("otherwise"));
     fields.close();
@@ -118,9 +115,9 @@ pub(super) fn best_hour(node: &Node, findings: &RefCell<Findings>) -> Option<Bes
 }
 
 pub(super) fn off_limits(node: &Node, findings: &RefCell<Findings>) -> Option<OffLimits> {
-    let mut fields = Fields::open(node, "off_limits", findings)?;
+    let mut fields = Fields::section(node, "off_limits", findings)?;
     let matches = fields.expression("match");
-    let (lasts, engaged_for) = (fields.needed_text("for"), fields.text("engaged_for"));
+    let (lasts, engaged_for) = (fields.text("for"), fields.text("engaged_for"));
     fields.close();
     Some(OffLimits { matches, lasts: lasts?, engaged_for })
 }

@@ -66,33 +66,10 @@ sections! {
     }
 }
 
-/// The keys of an offer that belong here.
-const KEYS: [&str; 17] = [
-    "requires",
-    "excludes",
-    "follows",
-    "components",
-    "volume",
-    "place",
-    "hours",
-    "trigger",
-    "partner_pays",
-    "audience_min",
-    "variants",
-    "price_plan",
-    "journey_only",
-    "use_case",
-    "answer_within",
-    "order",
-    "cost",
-];
-
 /// The optional parts of an offer; `None` when it has none of them.
 pub(super) fn extras(fields: &mut Fields<'_>) -> Option<Box<Extras>> {
-    if !fields.knows_any(&KEYS) {
-        return None;
-    }
-    Some(Box::new(Extras {
+    let found_before = fields.found_count();
+    let extras = Extras {
         requires: fields.texts("requires"),
         excludes: fields.texts("excludes"),
         follows: fields.texts("follows"),
@@ -110,7 +87,8 @@ pub(super) fn extras(fields: &mut Fields<'_>) -> Option<Box<Extras>> {
         answer_within: answer_within(fields),
         order: fields.text("order"),
         cost: fields.number("cost"),
-    }))
+    };
+    (fields.found_count() > found_before).then(|| Box::new(extras))
 }
 
 /// One time for all channels, or a map of them.
@@ -124,8 +102,8 @@ fn answer_within(fields: &mut Fields<'_>) -> BTreeMap<String, Text> {
 
 fn place(fields: &mut Fields<'_>) -> Option<Place> {
     let mut place = fields.inner("place")?;
-    let (lat, lon) = (place.needed_number("lat"), place.needed_number("lon"));
-    let (within_m, zone) = (place.needed_number("within_m"), place.text("zone"));
+    let (lat, lon) = (place.number("lat"), place.number("lon"));
+    let (within_m, zone) = (place.number("within_m"), place.text("zone"));
     place.close();
     Some(Place { lat: lat?, lon: lon?, within_m: within_m?, zone })
 }
@@ -137,7 +115,7 @@ fn open_hours(fields: &mut Fields<'_>) -> Option<OpenHours> {
 
 fn trigger(fields: &mut Fields<'_>) -> Option<Trigger> {
     let mut trigger = fields.inner("trigger")?;
-    let (at, lives) = (trigger.needed_text("at"), trigger.needed_text("lives"));
+    let (at, lives) = (trigger.text("at"), trigger.text("lives"));
     trigger.close();
     Some(Trigger { at: at?, lives: lives? })
 }
@@ -149,29 +127,23 @@ fn variant(fields: &mut Fields<'_>) -> Option<Variant> {
 }
 
 pub(super) fn fit(fields: &mut Fields<'_>) -> Option<Fit> {
-    let usage = fields.needed_expression("usage");
+    let usage = fields.expression("usage");
     let (min, max) = (fields.number("min"), fields.number("max"));
     let (family, group) = (fields.text("family"), fields.text("group"));
     Some(Fit { usage: usage?, min, max, family, group })
 }
 
 pub(super) fn price_plan(fields: &mut Fields<'_>) -> Option<PricePlan> {
-    let id = fields.needed_text("id");
-    if let Some(id) = &id {
-        fields.rename(format!("price plan {}", id.value));
-    }
-    let unit = fields.needed_text("unit");
+    let id = fields.id("id", "price plan");
+    let unit = fields.text("unit");
     let (volume, price) = (measure("volume", fields), measure("price", fields));
-    let (lasts, accept_within) = (fields.needed_text("lasts"), fields.text("accept_within"));
+    let (lasts, accept_within) = (fields.text("lasts"), fields.text("accept_within"));
     Some(PricePlan { id: id?, unit: unit?, volume: volume?, price: price?, lasts: lasts?, accept_within })
 }
 
 fn measure(key: &'static str, fields: &mut Fields<'_>) -> Option<Measure> {
-    let Some(mut inner) = fields.inner(key) else {
-        fields.missing_unless_wrong(key);
-        return None;
-    };
-    let formula = inner.needed_expression("formula");
+    let mut inner = fields.inner(key)?;
+    let formula = inner.expression("formula");
     let (step, round) = (inner.number("step"), inner.text("round"));
     let (min, max, outside) = (inner.number("min"), inner.number("max"), inner.text("outside"));
     inner.close();
@@ -179,10 +151,7 @@ fn measure(key: &'static str, fields: &mut Fields<'_>) -> Option<Measure> {
 }
 
 pub(super) fn partner(fields: &mut Fields<'_>) -> Option<Partner> {
-    let id = fields.needed_text("id");
-    if let Some(id) = &id {
-        fields.rename(format!("partner {}", id.value));
-    }
+    let id = fields.id("id", "partner");
     let (tags, audience_min) = (fields.texts("tags"), fields.int("audience_min"));
     Some(Partner { id: id?, tags, audience_min })
 }

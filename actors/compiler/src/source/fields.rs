@@ -1,34 +1,64 @@
-//! Reading a map key by key: what is missing, of a wrong type or not asked for becomes a finding, and reading goes on.
+//! Reading a map key by key: what is missing, of a wrong type or not declared becomes a finding, and reading goes on.
 
+use super::keys::PLAYBOOK;
+use super::shape::{Keys, Presence, Shape};
 use super::{Located, Text};
 use crate::text::{FilePosition, Findings, Node, NodeKind, nearest};
 use playbook::base::value::Value;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-/// The keys of one map.
-pub struct Fields<'a> {
+/// One map of a file, and the keys that are declared for it.
+pub(super) struct Fields<'a> {
     about: String,
     at: FilePosition,
     entries: &'a [(String, Node)],
-    asked: Vec<&'a str>,
+    declared: &'static Keys,
+    /// Whether keys that are not declared were read too.
+    is_open: bool,
+    /// How often a key that was asked for was there.
+    found_count: usize,
+    /// Filled in debug builds only, which assert that the reader and the declaration agree.
+    asked: Vec<&'static str>,
     findings: &'a RefCell<Findings>,
 }
 
 impl<'a> Fields<'a> {
     /// Opens a map; `about` names it in findings.
-    pub fn open(node: &'a Node, about: &str, findings: &'a RefCell<Findings>) -> Option<Self> {
+    pub fn open(
+        node: &'a Node,
+        about: &str,
+        declared: &'static Keys,
+        findings: &'a RefCell<Findings>,
+    ) -> Option<Self> {
         let NodeKind::Map(entries) = &node.kind else {
             let what = format!("{about} is {}", node.word());
             findings.borrow_mut().error(node.at, what, "write a map: {key: value}");
             return None;
         };
-        Some(Fields { about: about.to_owned(), at: node.at, entries, asked: Vec::new(), findings })
+        let (about, at) = (about.to_owned(), node.at);
+        Some(Fields {
+            about,
+            at,
+            entries,
+            declared,
+            is_open: false,
+            found_count: 0,
+            asked: Vec::new(),
+            findings,
+        })
     }
 
-    /// Names the map by its id from here on.
-    pub fn rename(&mut self, about: String) {
-        self.about = about;
+    /// Opens a section that is a map.
+    pub fn section(node: &'a Node, name: &str, findings: &'a RefCell<Findings>) -> Option<Self> {
+        Fields::open(node, name, PLAYBOOK.inner(name), findings)
+    }
+
+    /// Reads the text that identifies the map, and names the map `{word} {id}` from here on.
+    pub fn id(&mut self, key: &'static str, word: &str) -> Option<Text> {
+        let id = self.text(key)?;
+        self.about = format!("{word} {}", id.value);
+        Some(id)
     }
 
     /// Where the map begins.
@@ -37,13 +67,25 @@ impl<'a> Fields<'a> {
         self.at
     }
 
-    /// Reports keys that nobody asked for.
+    /// Reports required keys that are missing, and keys that are not declared.
     pub fn close(self) {
+        for key in self.declared.keys {
+            debug_assert!(
+                self.asked.contains(&key.name),
+                "{} of {} is declared and not read",
+                key.name,
+                self.about
+            );
+            if key.presence == Presence::Required && self.find(key.name).is_none_or(is_null) {
+                self.missing(key.name);
+            }
+        }
         for (key, node) in self.entries {
-            if !self.asked.contains(&key.as_str()) {
-                let fix = match nearest(key, self.asked.iter().copied()) {
+            if !self.is_open && self.declared.get(key).is_none() {
+                let known = self.declared.names();
+                let fix = match nearest(key, known.iter().copied()) {
                     Some(near) => format!("did you mean {near}?"),
-                    None => format!("known keys are {}", self.asked.join(", ")),
+                    None => format!("known keys are {}", known.join(", ")),
                 };
                 let what = format!("{} has an unknown key {key}", self.about);
                 self.findings.borrow_mut().error(node.at, what, fix);
@@ -53,15 +95,27 @@ impl<'a> Fields<'a> {
 
     /// The node of a key; an empty value counts as absent.
     pub fn node(&mut self, key: &'static str) -> Option<&'a Node> {
-        self.asked.push(key);
-        let (_, node) = self.entries.iter().find(|(name, _)| name == key)?;
-        (!matches!(node.kind, NodeKind::Null)).then_some(node)
+        self.node_as(key, Shape::Any)
     }
 
-    /// Whether any of these keys is there. They count as asked for.
-    pub fn knows_any(&mut self, keys: &[&'static str]) -> bool {
-        self.asked.extend(keys);
-        self.entries.iter().any(|(name, _)| keys.contains(&name.as_str()))
+    fn node_as(&mut self, key: &'static str, wanted: Shape) -> Option<&'a Node> {
+        if cfg!(debug_assertions) {
+            let is_declared = self.declared.get(key).is_some_and(|key| key.shape.is_read_as(wanted));
+            assert!(is_declared, "{key} of {} is not declared as it is read", self.about);
+            self.asked.push(key);
+        }
+        let node = self.find(key)?;
+        self.found_count += 1;
+        (!is_null(node)).then_some(node)
+    }
+
+    fn find(&self, key: &str) -> Option<&'a Node> {
+        self.entries.iter().find(|(name, _)| name == key).map(|(_, node)| node)
+    }
+
+    /// Grows whenever a key that is asked for is there, even with an empty value.
+    pub fn found_count(&self) -> usize {
+        self.found_count
     }
 
     /// Reports a key that is not there.
@@ -73,67 +127,27 @@ impl<'a> Fields<'a> {
         );
     }
 
-    /// Reports a key that is not there. One that is there and unusable was reported already.
-    pub fn missing_unless_wrong(&mut self, key: &'static str) {
-        if self.node(key).is_none() {
-            self.missing(key);
-        }
-    }
-
     /// Text.
     pub fn text(&mut self, key: &'static str) -> Option<Text> {
-        let node = self.node(key)?;
+        let node = self.node_as(key, Shape::Text)?;
         self.text_of(key, node)
-    }
-
-    /// Text that must be there.
-    pub fn needed_text(&mut self, key: &'static str) -> Option<Text> {
-        match self.node(key) {
-            Some(node) => self.text_of(key, node),
-            None => {
-                self.missing(key);
-                None
-            }
-        }
     }
 
     /// A rule or formula: text, or a plain number or truth value.
     pub fn expression(&mut self, key: &'static str) -> Option<Text> {
-        let node = self.node(key)?;
+        let node = self.node_as(key, Shape::Expression)?;
         self.expression_of(key, node)
-    }
-
-    /// A rule or formula that must be there.
-    pub fn needed_expression(&mut self, key: &'static str) -> Option<Text> {
-        match self.node(key) {
-            Some(node) => self.expression_of(key, node),
-            None => {
-                self.missing(key);
-                None
-            }
-        }
     }
 
     /// A finite number.
     pub fn number(&mut self, key: &'static str) -> Option<Located<f64>> {
-        let node = self.node(key)?;
+        let node = self.node_as(key, Shape::Number)?;
         self.number_of(key, node)
-    }
-
-    /// A finite number that must be there.
-    pub fn needed_number(&mut self, key: &'static str) -> Option<Located<f64>> {
-        match self.node(key) {
-            Some(node) => self.number_of(key, node),
-            None => {
-                self.missing(key);
-                None
-            }
-        }
     }
 
     /// Two finite numbers, the second not below the first.
     pub fn range(&mut self, key: &'static str) -> Option<Located<[f64; 2]>> {
-        let node = self.node(key)?;
+        let node = self.node_as(key, Shape::Range)?;
         let ends = match &node.kind {
             NodeKind::List(items) => items.iter().map(finite).collect::<Option<Vec<f64>>>(),
             _ => None,
@@ -146,7 +160,7 @@ impl<'a> Fields<'a> {
 
     /// A whole number.
     pub fn int(&mut self, key: &'static str) -> Option<Located<i64>> {
-        let node = self.node(key)?;
+        let node = self.node_as(key, Shape::Int)?;
         match node.kind {
             NodeKind::Int(value) => Some(Located { value, at: node.at }),
             _ => self.wrong(key, node, "a whole number"),
@@ -155,7 +169,7 @@ impl<'a> Fields<'a> {
 
     /// `true` or `false`.
     pub fn flag(&mut self, key: &'static str) -> Option<Located<bool>> {
-        let node = self.node(key)?;
+        let node = self.node_as(key, Shape::Flag)?;
         match node.kind {
             NodeKind::Bool(value) => Some(Located { value, at: node.at }),
             _ => self.wrong(key, node, "true or false"),
@@ -164,7 +178,7 @@ impl<'a> Fields<'a> {
 
     /// The items of a list; none when it is absent.
     pub fn list(&mut self, key: &'static str) -> &'a [Node] {
-        let Some(node) = self.node(key) else { return &[] };
+        let Some(node) = self.node_as(key, Shape::List(&Shape::Any)) else { return &[] };
         match &node.kind {
             NodeKind::List(items) => items,
             _ => {
@@ -182,7 +196,7 @@ impl<'a> Fields<'a> {
 
     /// The entries of a map with free keys; none when it is absent.
     pub fn map(&mut self, key: &'static str) -> &'a [(String, Node)] {
-        let Some(node) = self.node(key) else { return &[] };
+        let Some(node) = self.node_as(key, Shape::Map(&Shape::Any)) else { return &[] };
         match &node.kind {
             NodeKind::Map(entries) => entries,
             _ => {
@@ -220,20 +234,20 @@ impl<'a> Fields<'a> {
         entries.iter().map(|(name, node)| (name.clone(), located(node))).collect()
     }
 
-    /// Values of any shape under all keys that were not asked for: the author chooses them.
+    /// Values of any shape under all keys that are not declared: the author chooses them.
     pub fn others(&mut self) -> BTreeMap<String, Located<Value>> {
         let entries = self.entries;
-        let others = entries.iter().filter(|(name, _)| !self.asked.contains(&name.as_str()));
+        let others = entries.iter().filter(|(name, _)| self.declared.get(name).is_none());
         let located = |node: &Node| Located { value: self.loose(node), at: node.at };
         let others = others.map(|(name, node)| (name.clone(), located(node))).collect();
-        self.asked.extend(entries.iter().map(|(name, _)| name.as_str()));
+        self.is_open = true;
         others
     }
 
     /// Opens the map below a key.
     pub fn inner(&mut self, key: &'static str) -> Option<Fields<'a>> {
         let node = self.node(key)?;
-        Fields::open(node, &format!("{key} of {}", self.about), self.findings)
+        Fields::open(node, &format!("{key} of {}", self.about), self.declared.inner(key), self.findings)
     }
 
     /// The maps of a map with free keys.
@@ -241,7 +255,7 @@ impl<'a> Fields<'a> {
         let entries = self.map(key);
         let open = |(name, node): &'a (String, Node)| {
             let about = format!("{name} in {key} of {}", self.about);
-            Some((name.clone(), Fields::open(node, &about, self.findings)?))
+            Some((name.clone(), Fields::open(node, &about, self.declared.inner(key), self.findings)?))
         };
         entries.iter().filter_map(open).collect()
     }
@@ -255,7 +269,7 @@ impl<'a> Fields<'a> {
     ) -> Vec<T> {
         let about = format!("{item} of {}", self.about);
         let read_one = |node: &'a Node| {
-            let mut fields = Fields::open(node, &about, self.findings)?;
+            let mut fields = Fields::open(node, &about, self.declared.inner(key), self.findings)?;
             let result = read(&mut fields);
             fields.close();
             result
@@ -316,6 +330,10 @@ impl<'a> Fields<'a> {
         self.findings.borrow_mut().error(node.at, what, format!("give {wanted}"));
         None
     }
+}
+
+fn is_null(node: &Node) -> bool {
+    matches!(node.kind, NodeKind::Null)
 }
 
 fn finite(node: &Node) -> Option<f64> {

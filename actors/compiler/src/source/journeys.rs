@@ -61,10 +61,7 @@ pub struct Entry {
 const ACTIONS: [&str; 8] = ["offer", "wait", "branch", "message", "order", "set_tag", "goal", "exit"];
 
 pub(super) fn journey(fields: &mut Fields<'_>) -> Option<Journey> {
-    let id = fields.needed_text("id");
-    if let Some(id) = &id {
-        fields.rename(format!("journey {}", id.value));
-    }
+    let id = fields.id("id", "journey");
     let entry = match fields.inner("entry") {
         Some(mut entry) => {
             let place = Located { value: (), at: entry.at() };
@@ -74,10 +71,7 @@ pub(super) fn journey(fields: &mut Fields<'_>) -> Option<Journey> {
             entry.close();
             Entry { when, on, reentry, key, within, place }
         }
-        None => {
-            fields.missing("entry");
-            Entry::default()
-        }
+        None => Entry::default(),
     };
     let (group, worth, purpose) = (fields.text("group"), fields.expression("worth"), fields.text("purpose"));
     let path = fields.nested("steps", "a step", step);
@@ -89,10 +83,7 @@ pub(super) fn journey(fields: &mut Fields<'_>) -> Option<Journey> {
 }
 
 fn step(fields: &mut Fields<'_>) -> Option<Step> {
-    let id = fields.needed_text("id");
-    if let Some(id) = &id {
-        fields.rename(format!("step {}", id.value));
-    }
+    let id = fields.id("id", "step");
     let does = ACTIONS.into_iter().filter_map(|action| {
         let node = fields.node(action)?;
         Some(Located { value: action.to_owned(), at: node.at })
@@ -104,7 +95,7 @@ fn step(fields: &mut Fields<'_>) -> Option<Step> {
         ["on_accept", "on_reject", "on_ignore", "on_capped"].map(|key| after(fields, key));
     let wait = fields.inner("wait").map(wait);
     let branch = fields.nested("branch", "a branch", |branch| {
-        let (when, then) = (branch.expression("when"), branch.needed_text("then"));
+        let (when, then) = (branch.expression("when"), branch.text("then"));
         Some(Branch { when, then: then? })
     });
     let message = fields.inner("message").and_then(message);
@@ -136,7 +127,7 @@ fn after(fields: &mut Fields<'_>, key: &'static str) -> Option<After> {
     match &fields.node(key)?.kind {
         NodeKind::Map(_) => {
             let mut inner = fields.inner(key)?;
-            let (after, then, max) = (inner.text("after"), inner.needed_text("then"), inner.int("max"));
+            let (after, then, max) = (inner.text("after"), inner.text("then"), inner.int("max"));
             inner.close();
             Some(After { after, then: then?, max })
         }
@@ -153,11 +144,8 @@ fn wait(mut wait: Fields<'_>) -> Wait {
 }
 
 fn message(mut message: Fields<'_>) -> Option<Message> {
-    let (channel, purpose) = (message.needed_text("channel"), message.needed_text("purpose"));
+    let (channel, purpose) = (message.text("channel"), message.text("purpose"));
     let content = message.value("content");
-    if content.is_none() {
-        message.missing("content");
-    }
     let only_while = message.expression("while");
     message.close();
     Some(Message { channel: channel?, purpose: purpose?, content: content?, only_while })

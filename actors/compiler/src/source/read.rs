@@ -1,6 +1,8 @@
 //! From the nodes of files to the sections of a playbook.
 
 use super::fields::Fields;
+use super::keys::{self, PLAYBOOK};
+use super::shape::{Keys, Shape};
 use super::{
     Affinity, Event, Located, Model, Offer, Order, SharedText, Source, Tag, TagWords, Tenant, Text, Update,
     Voucher, channels, extras, read_policy,
@@ -9,66 +11,6 @@ use crate::parallel::in_halves;
 use crate::text::{FilePosition, Findings, Node, NodeKind, nearest};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-
-/// The sections of a playbook; lists may be spread over files, the others stand in one place.
-pub(crate) const SECTIONS: [&str; 40] = [
-    "tenant",
-    "kpi",
-    "tags",
-    "events",
-    "offers",
-    "context_weights",
-    "caps",
-    "suppress",
-    "quiet_hours",
-    "calendar",
-    "holdouts",
-    "experiments",
-    "explore",
-    "family_max",
-    "learning",
-    "journeys",
-    "channels",
-    "fit",
-    "partners",
-    "languages",
-    "fences",
-    "lifecycle",
-    "pauses",
-    "price_plans",
-    "preferred_channel",
-    "off_limits",
-    "replies",
-    "best_hour",
-    "billing",
-    "feeds",
-    "use_cases",
-    "texts",
-    "aliases",
-    "orders",
-    "vouchers",
-    "sources",
-    "outcomes",
-    "segments",
-    "approvals",
-    "models",
-];
-const ONCE: [&str; 14] = [
-    "tenant",
-    "kpi",
-    "explore",
-    "family_max",
-    "learning",
-    "channels",
-    "languages",
-    "lifecycle",
-    "preferred_channel",
-    "off_limits",
-    "replies",
-    "best_hour",
-    "billing",
-    "approvals",
-];
 
 /// Reads the sections of all files together. What can't be read is a finding and left out.
 pub fn read(files: &[Node], findings: &RefCell<Findings>) -> Source {
@@ -86,7 +28,8 @@ pub fn read(files: &[Node], findings: &RefCell<Findings>) -> Source {
             }
         };
         for (name, node) in sections {
-            if ONCE.contains(&name.as_str())
+            // Lists may be spread over files; every other section stands in one place.
+            if PLAYBOOK.get(name).is_some_and(|section| !matches!(section.shape, Shape::List(_)))
                 && let Some(before) = seen.insert(name, node.at)
             {
                 findings.borrow_mut().twice(name, node.at, before);
@@ -95,7 +38,7 @@ pub fn read(files: &[Node], findings: &RefCell<Findings>) -> Source {
             match name.as_str() {
                 // There may be tens of thousands: they are read together.
                 "offers" if !matches!(node.kind, NodeKind::Null) => {
-                    offers.extend(Items { node, item: "offer", findings }.listed());
+                    offers.extend(Items { node, item: "offer", keys: &keys::OFFER, findings }.listed());
                 }
                 _ => section(name, node, &mut source, findings),
             }
@@ -104,7 +47,8 @@ pub fn read(files: &[Node], findings: &RefCell<Findings>) -> Source {
     let apart = findings.borrow().apart();
     for (read, found) in in_halves(&offers, |offers| {
         let found = RefCell::new(apart.clone());
-        let read: Vec<Offer> = offers.iter().filter_map(|node| item(node, "offer", &found, offer)).collect();
+        let read: Vec<Offer> =
+            offers.iter().filter_map(|node| item(node, "offer", &keys::OFFER, &found, offer)).collect();
         (read, found.into_inner().diagnostics)
     }) {
         source.offers.extend(read);
@@ -114,13 +58,13 @@ pub fn read(files: &[Node], findings: &RefCell<Findings>) -> Source {
 }
 
 fn section(name: &str, node: &Node, source: &mut Source, findings: &RefCell<Findings>) {
-    let list = |item: &'static str| Items { node, item, findings };
+    let list = |item: &'static str| Items { node, item, keys: PLAYBOOK.inner(name), findings };
     match name {
         _ if matches!(node.kind, NodeKind::Null) => {}
         "tenant" => source.tenant = tenant(node, findings),
         "kpi" => {
-            if let Some(mut fields) = Fields::open(node, "kpi", findings) {
-                source.kpi = fields.needed_text("active");
+            if let Some(mut fields) = Fields::section(node, "kpi", findings) {
+                source.kpi = fields.text("active");
                 fields.close();
             }
         }
@@ -138,7 +82,7 @@ fn section(name: &str, node: &Node, source: &mut Source, findings: &RefCell<Find
         "journeys" => source.journeys.extend(list("journey").read(super::journeys::journey)),
         "explore" => source.explore = read_policy::explore(node, findings),
         "learning" => {
-            if let Some(mut fields) = Fields::open(node, "learning", findings) {
+            if let Some(mut fields) = Fields::section(node, "learning", findings) {
                 source.learning = fields.flag("enabled");
                 source.learning_strength = fields.number("strength");
                 source.learning_model = fields.text("model");
@@ -150,11 +94,11 @@ fn section(name: &str, node: &Node, source: &mut Source, findings: &RefCell<Find
         "channels" => source.channels = channels::channels(node, findings),
         "best_hour" => source.best_hour = channels::best_hour(node, findings),
         "replies" => source.replies = channels::replies(node, findings),
-        "billing" => source.billing = channels::channel("billing", node, findings),
+        "billing" => source.billing = Fields::section(node, name, findings).and_then(channels::channel),
         "feeds" => source.feeds.extend(list("feed").read(channels::feed)),
         "off_limits" => source.off_limits = channels::off_limits(node, findings),
         "preferred_channel" => {
-            let fields = Fields::open(node, name, findings);
+            let fields = Fields::section(node, name, findings);
             source.preferred_channel = fields.map(channels::preferred_channel);
         }
         "lifecycle" => source.lifecycle = read_policy::life_cycle(node, findings),
@@ -173,12 +117,12 @@ fn section(name: &str, node: &Node, source: &mut Source, findings: &RefCell<Find
         "price_plans" => source.price_plans.extend(list("price plan").read(extras::price_plan)),
         "partners" => source.partners.extend(list("partner").read(extras::partner)),
         "languages" => {
-            source.languages = Fields::open(node, "languages", findings).map(extras::languages);
+            source.languages = Fields::section(node, "languages", findings).map(extras::languages);
         }
         _ => {
-            let fix = match nearest(name, SECTIONS) {
+            let fix = match nearest(name, PLAYBOOK.names()) {
                 Some(near) => format!("did you mean {near}?"),
-                None => format!("the sections are {}", SECTIONS.join(", ")),
+                None => format!("the sections are {}", PLAYBOOK.names().join(", ")),
             };
             findings.borrow_mut().error(node.at, format!("unknown section {name}"), fix);
         }
@@ -197,12 +141,16 @@ fn whole_number(name: &str, node: &Node, findings: &RefCell<Findings>) -> Option
 struct Items<'a> {
     node: &'a Node,
     item: &'static str,
+    keys: &'static Keys,
     findings: &'a RefCell<Findings>,
 }
 
 impl<'a> Items<'a> {
     fn read<T>(self, read: impl Fn(&mut Fields<'a>) -> Option<T>) -> Vec<T> {
-        self.listed().iter().filter_map(|node| item(node, self.item, self.findings, &read)).collect()
+        self.listed()
+            .iter()
+            .filter_map(|node| item(node, self.item, self.keys, self.findings, &read))
+            .collect()
     }
 
     fn listed(&self) -> &'a [Node] {
@@ -218,17 +166,18 @@ impl<'a> Items<'a> {
 fn item<'a, T>(
     node: &'a Node,
     word: &str,
+    keys: &'static Keys,
     findings: &'a RefCell<Findings>,
     read: impl Fn(&mut Fields<'a>) -> Option<T>,
 ) -> Option<T> {
-    let mut fields = Fields::open(node, word, findings)?;
+    let mut fields = Fields::open(node, word, keys, findings)?;
     let result = read(&mut fields);
     fields.close();
     result
 }
 
 fn tenant(node: &Node, findings: &RefCell<Findings>) -> Option<Tenant> {
-    let mut fields = Fields::open(node, "tenant", findings)?;
+    let mut fields = Fields::section(node, "tenant", findings)?;
     let tenant = Tenant {
         zone: fields.text("zone"),
         currency: fields.text("currency"),
@@ -240,11 +189,8 @@ fn tenant(node: &Node, findings: &RefCell<Findings>) -> Option<Tenant> {
 }
 
 fn tag(fields: &mut Fields<'_>) -> Option<Tag> {
-    let id = fields.needed_text("id");
-    if let Some(id) = &id {
-        fields.rename(format!("tag {}", id.value));
-    }
-    let kind = fields.needed_text("type");
+    let id = fields.id("id", "tag");
+    let kind = fields.text("type");
     let values = fields.texts("values");
     let max_age = fields.text("max_age");
     let private = fields.flag("private").is_some_and(|flag| flag.value);
@@ -277,10 +223,7 @@ fn tag(fields: &mut Fields<'_>) -> Option<Tag> {
 }
 
 fn model(fields: &mut Fields<'_>) -> Option<Model> {
-    let id = fields.needed_text("id");
-    if let Some(id) = &id {
-        fields.rename(format!("model {}", id.value));
-    }
+    let id = fields.id("id", "model");
     let (offer, since) = (fields.text("for"), fields.text("since"));
     let (base, sigmoid, bits) = (fields.number("base"), fields.number("sigmoid"), fields.int("bits"));
     let (inputs, trees) = (fields.texts("inputs"), fields.texts("trees"));
@@ -294,10 +237,7 @@ fn tag_words(mut fields: Fields<'_>) -> TagWords {
 }
 
 fn event(fields: &mut Fields<'_>) -> Option<Event> {
-    let id = fields.needed_text("type");
-    if let Some(id) = &id {
-        fields.rename(format!("event {}", id.value));
-    }
+    let id = fields.id("type", "event");
     let data = fields.expressions("data");
     let updates = fields.nested("updates", "an update", update);
     Some(Event { id: id?, data, updates })
@@ -332,10 +272,7 @@ fn words(names: &[&'static str], fields: &mut Fields<'_>) -> BTreeMap<String, Te
 }
 
 fn offer(fields: &mut Fields<'_>) -> Option<Offer> {
-    let id = fields.needed_text("id");
-    if let Some(id) = &id {
-        fields.rename(format!("offer {}", id.value));
-    }
+    let id = fields.id("id", "offer");
     let (mut valid_from, mut valid_to) = (None, None);
     if let Some(mut valid) = fields.inner("valid") {
         (valid_from, valid_to) = (valid.text("from"), valid.text("to"));
@@ -375,10 +312,7 @@ fn offer(fields: &mut Fields<'_>) -> Option<Offer> {
 }
 
 fn shared_text(fields: &mut Fields<'_>) -> Option<SharedText> {
-    let id = fields.needed_text("id");
-    if let Some(id) = &id {
-        fields.rename(format!("text {}", id.value));
-    }
+    let id = fields.id("id", "text");
     let content = fields.others();
     if content.is_empty() {
         fields.missing("a channel, such as sms");
@@ -387,12 +321,12 @@ fn shared_text(fields: &mut Fields<'_>) -> Option<SharedText> {
 }
 
 fn order(fields: &mut Fields<'_>) -> Option<Order> {
-    let id = fields.needed_text("id");
-    if let Some(id) = &id {
-        fields.rename(format!("order {}", id.value));
-    }
+    let id = fields.id("id", "order");
     let voucher = fields.text("voucher");
-    let to = if voucher.is_some() { fields.text("to") } else { fields.needed_text("to") };
+    if voucher.is_none() && fields.node("to").is_none() {
+        fields.missing("to");
+    }
+    let to = fields.text("to");
     let data = fields.expressions("data");
     let (done_when, report_within) = (fields.text("done_when"), fields.text("report_within"));
     (to.is_some() || voucher.is_some()).then_some(Order {
@@ -406,15 +340,12 @@ fn order(fields: &mut Fields<'_>) -> Option<Order> {
 }
 
 fn voucher(fields: &mut Fields<'_>) -> Option<Voucher> {
-    let id = fields.needed_text("id");
-    if let Some(id) = &id {
-        fields.rename(format!("pool {}", id.value));
-    }
+    let id = fields.id("id", "pool");
     Some(Voucher { id: id?, warn_below: fields.int("warn_below") })
 }
 
 fn affinity(fields: &mut Fields<'_>) -> Option<Affinity> {
-    let (tag, weight) = (fields.needed_text("tag"), fields.needed_number("weight"));
+    let (tag, weight) = (fields.text("tag"), fields.number("weight"));
     let (center, scale, mean) = (fields.number("center"), fields.number("scale"), fields.number("mean"));
     let equals = fields.value("equals");
     Some(Affinity { tag: tag?, weight: weight?, center, scale, mean, equals })

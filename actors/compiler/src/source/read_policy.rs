@@ -12,22 +12,16 @@ use std::cell::RefCell;
 pub(crate) const SHARED: &str = "t.";
 
 pub(super) fn context_weight(fields: &mut Fields<'_>) -> Option<ContextWeight> {
-    let (when, weight) = (fields.needed_expression("when"), fields.needed_number("weight"));
+    let (when, weight) = (fields.expression("when"), fields.number("weight"));
     let (group, family, offer) = (fields.text("group"), fields.text("family"), fields.text("offer"));
     Some(ContextWeight { when: when?, group, family, offer, weight: weight? })
 }
 
 pub(super) fn cap(fields: &mut Fields<'_>) -> Option<Cap> {
-    let id = fields.needed_text("id");
-    if let Some(id) = &id {
-        fields.rename(format!("cap {}", id.value));
-    }
-    let matches = fields.needed_expression("match");
+    let id = fields.id("id", "cap");
+    let matches = fields.expression("match");
     let subject = subject(fields);
     let limit = fields.int("limit");
-    if limit.is_none() {
-        fields.missing("a whole limit");
-    }
     let (mut calendar, mut rolling) = (None, None);
     match fields.inner("window") {
         Some(mut window) => {
@@ -48,7 +42,7 @@ fn subject(fields: &mut Fields<'_>) -> Option<Text> {
     match fields.node(KEY).map(|node| &node.kind) {
         Some(NodeKind::Map(_)) => {
             let mut inner = fields.inner(KEY)?;
-            let tag = inner.needed_text("tag");
+            let tag = inner.text("tag");
             inner.close();
             tag.map(|tag| {
                 let id = tag.value.strip_prefix(SHARED).unwrap_or(&tag.value);
@@ -60,34 +54,30 @@ fn subject(fields: &mut Fields<'_>) -> Option<Text> {
 }
 
 pub(super) fn suppress(fields: &mut Fields<'_>) -> Option<Suppress> {
-    let (on, scope, then) =
-        (fields.needed_text("on"), fields.needed_text("scope"), fields.needed_text("then"));
+    let (on, scope, then) = (fields.text("on"), fields.text("scope"), fields.text("then"));
     let (count, within, channels) = (fields.int("count"), fields.text("within"), fields.texts("channels"));
     let by = fields.text("by");
     Some(Suppress { on: on?, by, count, within, scope: scope?, channels, then: then? })
 }
 
 pub(super) fn quiet_hours(fields: &mut Fields<'_>) -> Option<QuietHours> {
-    let matches = fields.needed_expression("match");
+    let matches = fields.expression("match");
     let (local, days, holidays) = (fields.texts("local"), fields.texts("days"), fields.texts("holidays"));
     let (on_hit, expire) = (fields.text("on_hit"), fields.text("expire"));
     Some(QuietHours { matches: matches?, local, days, holidays, on_hit, expire })
 }
 
 pub(super) fn calendar_entry(fields: &mut Fields<'_>) -> Option<CalendarEntry> {
-    let id = fields.needed_text("id");
-    if let Some(id) = &id {
-        fields.rename(format!("calendar entry {}", id.value));
-    }
-    let (from, to) = (fields.needed_text("from"), fields.needed_text("to"));
+    let id = fields.id("id", "calendar entry");
+    let (from, to) = (fields.text("from"), fields.text("to"));
     let segment = fields.expression("segment");
     let exclusive = fields.flag("exclusive").is_some_and(|flag| flag.value);
     Some(CalendarEntry { id: id?, segment, from: from?, to: to?, exclusive })
 }
 
 pub(super) fn life_cycle(node: &Node, findings: &RefCell<Findings>) -> Option<LifeCycle> {
-    let mut fields = Fields::open(node, "lifecycle", findings)?;
-    let (tag, stages) = (fields.needed_text("tag"), fields.texts("stages"));
+    let mut fields = Fields::section(node, "lifecycle", findings)?;
+    let (tag, stages) = (fields.text("tag"), fields.texts("stages"));
     let moves = fields.nested("moves", "a move", one_move);
     fields.close();
     Some(LifeCycle { tag: tag?, stages, moves })
@@ -96,67 +86,53 @@ pub(super) fn life_cycle(node: &Node, findings: &RefCell<Findings>) -> Option<Li
 /// `from` is one stage, a list of them, or `any`.
 fn one_move(fields: &mut Fields<'_>) -> Option<Move> {
     let from = match fields.node("from").map(|node| &node.kind) {
-        None => {
-            fields.missing("from");
-            Vec::new()
-        }
         Some(NodeKind::List(_)) => fields.texts("from"),
-        Some(_) => fields.needed_text("from").into_iter().collect(),
+        _ => fields.text("from").into_iter().collect(),
     };
-    let to = fields.needed_text("to");
+    let to = fields.text("to");
     let (on, when) = (fields.text("on"), fields.expression("when"));
     Some(Move { from, to: to?, on, when })
 }
 
 pub(super) fn pause(fields: &mut Fields<'_>) -> Option<Pause> {
-    let id = fields.needed_text("id");
-    if let Some(id) = &id {
-        fields.rename(format!("pause {}", id.value));
-    }
-    let (when, purposes) = (fields.needed_expression("when"), fields.texts("purposes"));
+    let id = fields.id("id", "pause");
+    let (when, purposes) = (fields.expression("when"), fields.texts("purposes"));
     Some(Pause { id: id?, when: when?, purposes })
 }
 
 pub(super) fn fence(fields: &mut Fields<'_>) -> Option<Fence> {
-    let id = fields.needed_text("id");
-    if let Some(id) = &id {
-        fields.rename(format!("fence {}", id.value));
-    }
-    let (lat, lon) = (fields.needed_number("lat"), fields.needed_number("lon"));
-    let (radius_m, group) = (fields.needed_number("radius_m"), fields.text("group"));
+    let id = fields.id("id", "fence");
+    let (lat, lon) = (fields.number("lat"), fields.number("lon"));
+    let (radius_m, group) = (fields.number("radius_m"), fields.text("group"));
     Some(Fence { id: id?, lat: lat?, lon: lon?, radius_m: radius_m?, group })
 }
 
 pub(super) fn holdout(fields: &mut Fields<'_>) -> Option<Holdout> {
-    let (id, share, salt) =
-        (fields.needed_text("id"), fields.needed_number("share"), fields.needed_expression("salt"));
+    let (id, share, salt) = (fields.text("id"), fields.number("share"), fields.expression("salt"));
     let (matches, use_case) = (fields.expression("match"), fields.text("use_case"));
     Some(Holdout { id: id?, share: share?, salt: salt?, matches, use_case })
 }
 
 pub(super) fn use_case(fields: &mut Fields<'_>) -> Option<UseCase> {
-    let (id, stage, share) = (fields.needed_text("id"), fields.needed_text("stage"), fields.number("share"));
+    let (id, stage, share) = (fields.text("id"), fields.text("stage"), fields.number("share"));
     let tags = fields.texts("tags");
     Some(UseCase { id: id?, stage: stage?, share, tags })
 }
 
 pub(super) fn alias(fields: &mut Fields<'_>) -> Option<Alias> {
-    let (kind, country) = (fields.needed_text("kind"), fields.text("country"));
+    let (kind, country) = (fields.text("kind"), fields.text("country"));
     Some(Alias { kind: kind?, country })
 }
 
 pub(super) fn experiment(fields: &mut Fields<'_>) -> Option<Experiment> {
-    let id = fields.needed_text("id");
-    if let Some(id) = &id {
-        fields.rename(format!("experiment {}", id.value));
-    }
-    let salt = fields.needed_expression("salt");
+    let id = fields.id("id", "experiment");
+    let salt = fields.expression("salt");
     let (ramp, enabled) = (fields.number("ramp"), fields.flag("enabled"));
     let arms = fields.nested("arms", "an arm", |arm| {
-        let (id, share) = (arm.needed_text("id"), arm.needed_number("share"));
+        let (id, share) = (arm.text("id"), arm.number("share"));
         let (explore, list) = (arm.number("explore"), arm.texts("list"));
         let levers = arm.nested("levers", "a lever", |lever| {
-            let percent = lever.needed_number("lever");
+            let percent = lever.number("lever");
             let (group, family, offer) = (lever.text("group"), lever.text("family"), lever.text("offer"));
             Some(ArmLever { lever: percent?, group, family, offer })
         });
@@ -184,29 +160,22 @@ pub(super) fn experiment(fields: &mut Fields<'_>) -> Option<Experiment> {
 }
 
 pub(super) fn outcome(fields: &mut Fields<'_>) -> Option<Outcome> {
-    let id = fields.needed_text("id");
-    if let Some(id) = &id {
-        fields.rename(format!("outcome {}", id.value));
-    }
-    let (on, when, amount) =
-        (fields.needed_text("on"), fields.expression("when"), fields.expression("amount"));
+    let id = fields.id("id", "outcome");
+    let (on, when, amount) = (fields.text("on"), fields.expression("when"), fields.expression("amount"));
     let (within, better, score) = (fields.text("within"), fields.text("better"), fields.text("score"));
     Some(Outcome { id: id?, on: on?, when, amount, within, better, score })
 }
 
 pub(super) fn segment(fields: &mut Fields<'_>) -> Option<Segment> {
-    let id = fields.needed_text("id");
-    if let Some(id) = &id {
-        fields.rename(format!("segment {}", id.value));
-    }
-    let matches = fields.needed_expression("match");
+    let id = fields.id("id", "segment");
+    let matches = fields.expression("match");
     Some(Segment { id: id?, matches: matches? })
 }
 
 pub(super) fn explore(node: &Node, findings: &RefCell<Findings>) -> Option<Explore> {
-    let mut fields = Fields::open(node, "explore", findings)?;
-    let (start, steady) = (fields.needed_number("start"), fields.needed_number("steady"));
-    let ramp = fields.needed_text("ramp");
+    let mut fields = Fields::section(node, "explore", findings)?;
+    let (start, steady) = (fields.number("start"), fields.number("steady"));
+    let ramp = fields.text("ramp");
     fields.close();
     Some(Explore { start: start?, steady: steady?, ramp: ramp? })
 }

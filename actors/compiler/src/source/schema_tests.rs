@@ -1,0 +1,140 @@
+//! Generates `playbooks/schema.json` from the declared keys, and checks that the reader reads all of them.
+
+use super::keys::PLAYBOOK;
+use super::shape::{Key, Keys, Presence, Shape};
+use crate::text::{FilePosition, Findings, Node, NodeKind};
+use serde::{Serialize, Serializer};
+use serde_json::{Value, json};
+use std::cell::RefCell;
+
+/// Set to write the file instead of comparing it.
+const WRITE: &str = "RAPPORT_WRITE_SCHEMA";
+
+#[test]
+fn the_schema_file_is_what_the_declared_keys_give() {
+    let mut schema = vec![
+        entry("$schema", json!("https://json-schema.org/draft/2020-12/schema")),
+        entry("$comment", json!("Generated from actors/compiler/src/source/keys.rs. Do not edit.")),
+        entry("title", json!("Rapport playbook")),
+    ];
+    schema.extend(schema_of(Shape::Object(&PLAYBOOK)));
+    let fresh = serde_json::to_string_pretty(&Json::Object(schema)).unwrap() + "\n";
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../playbooks/schema.json");
+    if std::env::var_os(WRITE).is_some() {
+        std::fs::write(path, &fresh).unwrap();
+    }
+    let is_current = std::fs::read_to_string(path).unwrap() == fresh;
+    assert!(is_current, "playbooks/schema.json is stale; run `{WRITE}=1 cargo test -p compiler schema`");
+}
+
+/// The reader asserts that it reads each declared key, and as its declared shape. This file takes it through every map.
+#[test]
+fn a_file_with_every_declared_key_is_read_without_a_diagnostic() {
+    for takes_first in [true, false] {
+        let mut findings = Findings::default();
+        findings.file("all.yaml");
+        let findings = RefCell::new(findings);
+        let source = super::read(&[example(Shape::Object(&PLAYBOOK), takes_first)], &findings);
+        assert_eq!(findings.into_inner().diagnostics, []);
+        assert_eq!((source.offers.len(), source.journeys[0].path.len()), (1, 1));
+    }
+}
+
+/// JSON whose objects keep their order: the manual lists keys as the schema does.
+enum Json {
+    Plain(Value),
+    List(Vec<Json>),
+    Object(Entries),
+}
+
+type Entries = Vec<(&'static str, Json)>;
+
+impl Serialize for Json {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self {
+            Json::Plain(value) => value.serialize(serializer),
+            Json::List(items) => items.serialize(serializer),
+            Json::Object(entries) => {
+                serializer.collect_map(entries.iter().map(|(name, value)| (name, value)))
+            }
+        }
+    }
+}
+
+fn entry(name: &'static str, value: Value) -> (&'static str, Json) {
+    (name, Json::Plain(value))
+}
+
+fn description(comment: &str) -> Option<(&'static str, Json)> {
+    (!comment.is_empty()).then(|| entry("description", json!(comment.trim())))
+}
+
+fn schema_of(shape: Shape) -> Entries {
+    let kind = |name: &str| entry("type", json!(name));
+    let inner = |shape: &Shape| Json::Object(schema_of(*shape));
+    match shape {
+        Shape::Text => vec![kind("string")],
+        Shape::OneOf(words) => vec![kind("string"), entry("enum", json!(words))],
+        Shape::Expression => vec![entry("type", json!(["string", "number", "boolean"]))],
+        Shape::Number => vec![kind("number")],
+        Shape::Int => vec![kind("integer")],
+        Shape::Flag => vec![kind("boolean")],
+        Shape::Range => vec![
+            kind("array"),
+            ("items", inner(&Shape::Number)),
+            entry("minItems", json!(2)),
+            entry("maxItems", json!(2)),
+        ],
+        Shape::Any => Vec::new(),
+        Shape::List(item) => vec![kind("array"), ("items", inner(item))],
+        Shape::Map(value) => vec![kind("object"), ("additionalProperties", inner(value))],
+        Shape::Object(keys) => schema_of_object(keys, json!(false)),
+        Shape::OpenObject(keys) => schema_of_object(keys, json!({})),
+        Shape::Either(one, other) => vec![("anyOf", Json::List(vec![inner(one), inner(other)]))],
+    }
+}
+
+fn schema_of_object(keys: &Keys, others: Value) -> Entries {
+    let properties = keys.keys.iter().map(|key| (key.name, Json::Object(schema_of_key(key))));
+    let required = keys.keys.iter().filter(|key| key.presence != Presence::Optional);
+    let required: Vec<&str> = required.map(|key| key.name).collect();
+    let mut schema = Entries::from_iter(description(keys.description));
+    schema.push(entry("type", json!("object")));
+    schema.push(("properties", Json::Object(properties.collect())));
+    schema.push(entry("additionalProperties", others));
+    schema.extend((!required.is_empty()).then(|| entry("required", json!(required))));
+    schema
+}
+
+fn schema_of_key(key: &Key) -> Entries {
+    let mut schema = Entries::from_iter(key.title.map(|title| entry("title", json!(title))));
+    schema.extend(description(key.description));
+    schema.extend(schema_of(key.shape));
+    schema.extend(key.default.map(|default| entry("default", serde_json::from_str(default).unwrap())));
+    schema.extend(key.min.map(|min| entry("minimum", json!(min))));
+    schema.extend(key.max.map(|max| entry("maximum", json!(max))));
+    schema
+}
+
+/// A value of a shape, with every key of its maps; of two alternatives the first or the second.
+fn example(shape: Shape, takes_first: bool) -> Node {
+    let of = |shape: &Shape| example(*shape, takes_first);
+    let entries =
+        |keys: &Keys| keys.keys.iter().map(|key| (key.name.to_owned(), of(&key.shape))).collect::<Vec<_>>();
+    let kind = match shape {
+        Shape::Text | Shape::Any => NodeKind::Text("a".to_owned()),
+        Shape::OneOf(words) => NodeKind::Text(words[0].to_owned()),
+        Shape::Expression | Shape::Flag => NodeKind::Bool(true),
+        Shape::Number => NodeKind::Number(0.5),
+        Shape::Int => NodeKind::Int(1),
+        Shape::Range => NodeKind::List(vec![of(&Shape::Number), of(&Shape::Int)]),
+        Shape::List(item) => NodeKind::List(vec![of(item)]),
+        Shape::Map(value) => NodeKind::Map(vec![("a".to_owned(), of(value))]),
+        Shape::Object(keys) => NodeKind::Map(entries(keys)),
+        Shape::OpenObject(keys) => {
+            NodeKind::Map([entries(keys), vec![("a".to_owned(), of(&Shape::Any))]].concat())
+        }
+        Shape::Either(one, other) => return of(if takes_first { one } else { other }),
+    };
+    Node { at: FilePosition { file: 0, line: 1 }, kind }
+}

@@ -1,0 +1,133 @@
+//! The types in which [`super::keys`] declares a playbook's keys.
+
+#![cfg_attr(
+    not(test),
+    allow(dead_code, reason = "descriptions, defaults and bounds are read by the schema generator, a test")
+)]
+
+/// What the value of a key looks like.
+#[derive(Clone, Copy)]
+pub(super) enum Shape {
+    Text,
+    /// Text out of a closed list; the compiler checks the list.
+    OneOf(&'static [&'static str]),
+    /// Text, or a number or boolean that is read as text.
+    Expression,
+    Number,
+    Int,
+    Flag,
+    /// Two numbers.
+    Range,
+    Any,
+    List(&'static Shape),
+    /// A map whose keys the author chooses.
+    Map(&'static Shape),
+    /// A map with these keys and no others.
+    Object(&'static Keys),
+    /// A map with these keys, and others of any shape.
+    OpenObject(&'static Keys),
+    Either(&'static Shape, &'static Shape),
+}
+
+impl Shape {
+    /// The keys of the map that this is, or holds.
+    pub(super) fn keys(self) -> Option<&'static Keys> {
+        match self {
+            Shape::Object(keys) | Shape::OpenObject(keys) => Some(keys),
+            Shape::List(inner) | Shape::Map(inner) | Shape::Either(_, inner) => inner.keys(),
+            _ => None,
+        }
+    }
+
+    /// Whether a value of this shape may be read as `wanted`, whatever is inside lists and maps.
+    pub(super) fn is_read_as(self, wanted: Shape) -> bool {
+        match (self, wanted) {
+            (_, Shape::Any) | (Shape::OneOf(_), Shape::Text) => true,
+            (Shape::Either(one, other), _) => one.is_read_as(wanted) || other.is_read_as(wanted),
+            _ => std::mem::discriminant(&self) == std::mem::discriminant(&wanted),
+        }
+    }
+}
+
+/// The keys of one kind of map, the most important first.
+pub(super) struct Keys {
+    pub(super) description: &'static str,
+    pub(super) keys: &'static [Key],
+}
+
+impl Keys {
+    pub(super) fn get(&self, name: &str) -> Option<&'static Key> {
+        self.keys.iter().find(|key| key.name == name)
+    }
+
+    /// The keys of the map or maps under the key `name`.
+    pub(super) fn inner(&self, name: &str) -> &'static Keys {
+        self.get(name).and_then(|key| key.shape.keys()).expect("the reader opens only declared maps")
+    }
+
+    pub(super) fn names(&self) -> Vec<&'static str> {
+        self.keys.iter().map(|key| key.name).collect()
+    }
+}
+
+/// Whether a key may be left out.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Presence {
+    Optional,
+    Required,
+    /// Required, and reported by code that has more to say than "add it".
+    RequiredLater,
+}
+
+/// One key. Defaults and bounds are for editors and the manual; the compiler applies them.
+pub(super) struct Key {
+    pub(super) name: &'static str,
+    pub(super) shape: Shape,
+    pub(super) presence: Presence,
+    pub(super) description: &'static str,
+    /// The type in the manual's words, such as `duration`.
+    pub(super) title: Option<&'static str>,
+    /// As JSON.
+    pub(super) default: Option<&'static str>,
+    pub(super) min: Option<i64>,
+    pub(super) max: Option<i64>,
+}
+
+impl Key {
+    pub(super) const fn new(name: &'static str, shape: Shape, description: &'static str) -> Key {
+        Key {
+            name,
+            shape,
+            presence: Presence::Optional,
+            description,
+            title: None,
+            default: None,
+            min: None,
+            max: None,
+        }
+    }
+
+    pub(super) const fn required(self) -> Key {
+        Key { presence: Presence::Required, ..self }
+    }
+
+    pub(super) const fn required_later(self) -> Key {
+        Key { presence: Presence::RequiredLater, ..self }
+    }
+
+    pub(super) const fn title(self, title: &'static str) -> Key {
+        Key { title: Some(title), ..self }
+    }
+
+    pub(super) const fn default(self, json: &'static str) -> Key {
+        Key { default: Some(json), ..self }
+    }
+
+    pub(super) const fn min(self, min: i64) -> Key {
+        Key { min: Some(min), ..self }
+    }
+
+    pub(super) const fn max(self, max: i64) -> Key {
+        Key { max: Some(max), ..self }
+    }
+}
