@@ -143,7 +143,7 @@ pub fn from_canonical(bytes: &[u8], dictionary: &Dictionary) -> Result<Playbook,
     let mut findings = Findings::of_stored();
     findings.file("canonical form");
     let at = FilePosition { file: 0, line: 1 };
-    let source: Option<Source> = match rmp_serde::from_slice(bytes) {
+    let source: Option<Source> = match msgpack::from_slice(bytes) {
         Ok(source) if bytes.len() <= CANONICAL_BYTES_MAX => Some(source),
         Ok(_) => {
             findings.error(at, "the playbook is too large", "spread it over several tenants");
@@ -182,7 +182,7 @@ pub fn journeys_from_canonical(
     }
     let is_known =
         |journey: &source::Journey| known(&journey.id.value.as_str().into(), &journeys::version(journey));
-    match rmp_serde::from_slice::<Written>(bytes) {
+    match msgpack::from_slice::<Written>(bytes) {
         Ok(written) if written.journeys.iter().all(is_known) => Ok(Vec::new()),
         _ => Ok(from_canonical(bytes, dictionary)?.journeys.iter().cloned().collect()),
     }

@@ -21,6 +21,7 @@ pub use read::{CHANGES, read};
 pub(crate) use read_policy::SHARED;
 
 use crate::text::FilePosition;
+use playbook::base::msgpack;
 use playbook::base::sort::SharedSort;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Value;
@@ -129,7 +130,7 @@ impl Source {
     /// # Errors
     /// [`Unreadable`] when the bytes are no playbook of this version.
     pub fn from_canonical(canonical: &[u8]) -> Result<Source, Unreadable> {
-        rmp_serde::from_slice(canonical).map_err(|error| Unreadable::new("canonical playbook", error))
+        msgpack::from_slice(canonical).map_err(|error| Unreadable::new("canonical playbook", error))
     }
 
     /// Sorts what has no order. Updates, weights, suppressions, quiet hours, fit rules,

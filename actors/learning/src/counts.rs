@@ -212,12 +212,11 @@ impl OutcomeCounts {
     /// [`Unreadable`] when the bytes are damaged or of a newer version.
     pub fn decode(bytes: &[u8]) -> Result<OutcomeCounts, Unreadable> {
         let unreadable = |error| Unreadable::new("evidence counts", error);
-        let mut rest = bytes;
-        let (changes, rows): (u64, Vec<(Name, Name, Outcomes)>) =
-            rmp_serde::from_read(&mut rest).map_err(unreadable)?;
-        let audiences: Vec<((Name, Name), Audience)> = match rest {
-            [] => Vec::new(),
-            rest => rmp_serde::from_slice(rest).map_err(unreadable)?,
+        let mut input = msgpack::Reader::new(bytes);
+        let (changes, rows): (u64, Vec<(Name, Name, Outcomes)>) = input.read().map_err(unreadable)?;
+        let audiences: Vec<((Name, Name), Audience)> = match input.is_at_end() {
+            true => Vec::new(),
+            false => input.read().map_err(unreadable)?,
         };
         let mut counts = OutcomeCounts { changes, ..OutcomeCounts::default() };
         for (offer, channel, outcomes) in rows {

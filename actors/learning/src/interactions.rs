@@ -123,7 +123,7 @@ impl InteractionTable {
             let detail = format!("{wanted} was asked for, this is {id}");
             return Err(Unreadable::new("table of interactions", detail));
         }
-        let mut input = rmp_serde::Deserializer::from_read_ref(bytes);
+        let mut input = msgpack::Reader::new(bytes);
         let body = InteractionBody::deserialize(&mut input)
             .map_err(|error| Unreadable::new("table of interactions", error))?;
         let of_all = |weights: &Vec<i16>| weights.len() == body.traits.len();

@@ -212,7 +212,7 @@ impl Dictionary {
     /// When the bytes are not that.
     pub fn decode(bytes: &[u8]) -> Result<Dictionary, DictionaryError> {
         let entries: Vec<DictionaryEntry> =
-            rmp_serde::from_slice(bytes).map_err(|error| DictionaryError::Unreadable(error.to_string()))?;
+            msgpack::from_slice(bytes).map_err(|error| DictionaryError::Unreadable(error.to_string()))?;
         let mut dictionary = Dictionary::default();
         for (ix, entry) in entries.iter().enumerate() {
             let tag = dictionary.extend_by_one(Declaration {

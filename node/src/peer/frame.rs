@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// How deep values may lie within each other: data of events of any shape that JSON may have.
-const DEPTH_MAX: usize = 512;
+const DEPTH_MAX: u16 = 512;
 
 /// One frame.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -147,10 +147,9 @@ pub fn encode(frame: &Frame) -> Bytes {
 /// # Errors
 /// [`MalformedFrame`] for any other bytes.
 pub fn decode(bytes: &[u8]) -> Result<Frame, MalformedFrame> {
-    let mut reader = rmp_serde::Deserializer::new(std::io::Cursor::new(bytes));
-    reader.set_max_depth(DEPTH_MAX);
+    let mut reader = actors::base::msgpack::Reader::with_depth_limit(bytes, DEPTH_MAX);
     let frame = Frame::deserialize(&mut reader).map_err(|error| MalformedFrame(error.to_string()))?;
-    match reader.position() == bytes.len() as u64 {
+    match reader.is_at_end() {
         true => Ok(frame),
         false => Err(MalformedFrame("there are bytes after its end".to_owned())),
     }

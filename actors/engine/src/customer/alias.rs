@@ -50,7 +50,7 @@ impl Alias {
     /// # Errors
     /// [`Unreadable`] when it is damaged or of a newer version.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Alias, Unreadable> {
-        rmp_serde::from_slice(&bytes[1..]).map_err(|error| Unreadable::new(WHAT, error))
+        msgpack::from_slice(&bytes[1..]).map_err(|error| Unreadable::new(WHAT, error))
     }
 
     pub(crate) fn encode(&self) -> Snapshot {

@@ -246,10 +246,10 @@ pub fn decode<Fields: for<'de> Deserialize<'de>>(
     personal: &[u8],
 ) -> Result<Vec<ToldFact<Fields>>, Unreadable> {
     let wrong = |error| Unreadable::new("facts", error);
-    let bodies: Vec<(String, Timestamp, Fields)> = rmp_serde::from_slice(bodies).map_err(wrong)?;
+    let bodies: Vec<(String, Timestamp, Fields)> = msgpack::from_slice(bodies).map_err(wrong)?;
     let mut personal: Vec<Option<Fields>> = match personal.is_empty() {
         true => Vec::new(),
-        false => rmp_serde::from_slice(personal).map_err(wrong)?,
+        false => msgpack::from_slice(personal).map_err(wrong)?,
     };
     personal.resize_with(bodies.len(), || None);
     let facts = bodies.into_iter().zip(personal);

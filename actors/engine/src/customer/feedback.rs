@@ -72,7 +72,7 @@ impl SectionFormat for Feedback {
     }
 
     fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
-        let mut input = rmp_serde::Deserializer::from_read_ref(&**section);
+        let mut input = msgpack::Reader::new(section);
         let words = Vec::deserialize(&mut input).map_err(|error| Unreadable::new("feedback", error))?;
         // Nothing, or what a newer program wrote otherwise: it is for people alone.
         let trace = Trace::deserialize(&mut input).unwrap_or_default();

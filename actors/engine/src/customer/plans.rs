@@ -169,7 +169,7 @@ impl LedgerEntry {
     /// # Errors
     /// [`Unreadable`] when it is damaged or of a newer version.
     pub fn of_row(row: &[u8]) -> Result<Self, Unreadable> {
-        rmp_serde::from_slice(row).map_err(|error| Unreadable::new("entry in the ledger of plans", error))
+        msgpack::from_slice(row).map_err(|error| Unreadable::new("entry in the ledger of plans", error))
     }
 }
 

@@ -42,11 +42,11 @@ pub fn read_with_addition<T: DeserializeOwned, A: DeserializeOwned + Default>(
     section: &SectionBytes,
     [known_name, addition_name]: [&'static str; 2],
 ) -> Result<(T, A), Unreadable> {
-    let mut rest: &[u8] = section;
-    let known = rmp_serde::from_read(&mut rest).map_err(|error| Unreadable::new(known_name, error))?;
-    let addition = match rest.is_empty() {
+    let mut input = msgpack::Reader::new(section);
+    let known = input.read().map_err(|error| Unreadable::new(known_name, error))?;
+    let addition = match input.is_at_end() {
         true => A::default(),
-        false => rmp_serde::from_slice(rest).map_err(|error| Unreadable::new(addition_name, error))?,
+        false => input.read().map_err(|error| Unreadable::new(addition_name, error))?,
     };
     Ok((known, addition))
 }
@@ -57,7 +57,7 @@ impl<T: Serialize + DeserializeOwned + Default + PartialEq> SectionFormat for T 
     }
 
     fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
-        rmp_serde::from_slice(section).map_err(|error| Unreadable::new("customer snapshot", error))
+        msgpack::from_slice(section).map_err(|error| Unreadable::new("customer snapshot", error))
     }
 }
 

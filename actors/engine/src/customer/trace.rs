@@ -200,7 +200,7 @@ pub fn row_with_steps(contact: &Contact, steps: &[TraceStep]) -> Vec<u8> {
 /// # Errors
 /// [`Unreadable`] when the contact in it is damaged or of a newer version.
 pub fn read_row_with_steps(row: &[u8]) -> Result<(Contact, Vec<TraceStep>), Unreadable> {
-    let mut input = rmp_serde::Deserializer::from_read_ref(row);
+    let mut input = msgpack::Reader::new(row);
     let contact = Contact::deserialize(&mut input).map_err(|error| Unreadable::new("contact", error))?;
     // Nothing, or what a newer program wrote otherwise: it is for people alone.
     let steps = Vec::deserialize(&mut input).unwrap_or_default();

@@ -75,7 +75,7 @@ impl LoggedDecision {
     /// # Errors
     /// [`Unreadable`] when it is damaged or of a newer version.
     pub fn decode(row: &[u8]) -> Result<Self, Unreadable> {
-        let mut input = rmp_serde::Deserializer::from_read_ref(row);
+        let mut input = msgpack::Reader::new(row);
         let logged =
             Self::deserialize(&mut input).map_err(|error| Unreadable::new("logged decision", error))?;
         let mut next = || Option::<Name>::deserialize(&mut input).ok().flatten();

@@ -267,7 +267,7 @@ impl Holds {
     /// # Errors
     /// [`Unreadable`] when it is damaged or of a newer version.
     pub fn decode(bytes: &[u8]) -> Result<Self, Unreadable> {
-        rmp_serde::from_slice(bytes).map_err(|error| Unreadable::new("holds", error))
+        msgpack::from_slice(bytes).map_err(|error| Unreadable::new("holds", error))
     }
 }
 

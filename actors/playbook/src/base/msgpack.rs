@@ -1,9 +1,23 @@
-//! Writes MessagePack through one writer type.
+//! MessagePack through one writer type and one reader type.
 //!
 //! serde generates the code of a type once per writer type, and `rmp_serde::to_vec` has a writer of its own. Writing to a
 //! vector fails only for types that MessagePack can't express, and we store none of those.
 
-use serde::Serialize;
+mod read;
+#[cfg(test)]
+mod tests;
+
+pub use read::{ReadError, Reader};
+
+use serde::{Deserialize, Serialize};
+
+/// Reads the first value of `bytes`; what follows it is ignored.
+///
+/// # Errors
+/// As [`Reader::read`].
+pub fn from_slice<'de, T: Deserialize<'de>>(bytes: &'de [u8]) -> Result<T, ReadError> {
+    Reader::new(bytes).read()
+}
 
 /// Appends `value`, with structs as lists.
 pub fn write<T: Serialize + ?Sized>(out: &mut Vec<u8>, value: &T) {

@@ -275,11 +275,11 @@ impl SectionFormat for ContactHistory {
         match section.first() {
             Some(&PACKED) => {
                 let (older, newer) = OlderContacts::read(&rest(), WHAT)?;
-                let newer = rmp_serde::from_slice(&newer).map_err(wrong)?;
+                let newer = msgpack::from_slice(&newer).map_err(wrong)?;
                 Ok(ContactHistory { older, newer, ..ContactHistory::default() })
             }
-            Some(&FOUND) => rmp_serde::from_slice(&rest()).map(ContactHistory::of_findings).map_err(wrong),
-            _ => rmp_serde::from_slice::<PlainContacts<_>>(section).map(ContactHistory::from).map_err(wrong),
+            Some(&FOUND) => msgpack::from_slice(&rest()).map(ContactHistory::of_findings).map_err(wrong),
+            _ => msgpack::from_slice::<PlainContacts<_>>(section).map(ContactHistory::from).map_err(wrong),
         }
     }
 }

@@ -6,6 +6,7 @@
 use super::{Contact, ContactProgress, ReceivedReceipts};
 use crate::customer::packed::{SectionReader, put_unsigned};
 use crate::customer::section::SectionBytes;
+use playbook::base::msgpack;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use std::ops::Range;
@@ -168,7 +169,7 @@ impl OlderContacts {
         let mut older = OlderContacts::default();
         for _ in 0..input.count(1)? {
             let length = input.count(1)?;
-            let example = rmp_serde::from_slice(input.take(length)?);
+            let example = msgpack::from_slice(input.take(length)?);
             older.kinds.push(ContactKind::of(example.map_err(|error| Unreadable::new(what, error))?));
         }
         let records = input.count(RECORD_BYTES)?;

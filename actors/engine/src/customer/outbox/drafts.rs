@@ -98,7 +98,7 @@ impl SectionFormat for OutboxWithDrafts {
     }
 
     fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
-        let mut input = rmp_serde::Deserializer::from_read_ref(&**section);
+        let mut input = msgpack::Reader::new(section);
         let outbox = Outbox::deserialize(&mut input).map_err(|error| Unreadable::new("outbox", error))?;
         // Nothing, or what a newer program wrote otherwise: its messages leave as they are.
         let drafts = Vec::deserialize(&mut input).unwrap_or_default();

@@ -12,6 +12,7 @@ use crate::customer::derived_tags::{Derivations, DerivationsOfVersion1};
 use crate::customer::standing::{StandingOffer, StandingOffers};
 use crate::customer::suppression::Refusals;
 use playbook::base::customer_id::CustomerId;
+use playbook::base::msgpack;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
@@ -35,7 +36,7 @@ struct Version1 {
 /// Reads what follows the version byte.
 pub(super) fn decode(id: &CustomerId, body: &[u8]) -> Result<Customer, Unreadable> {
     let body: Version1 =
-        rmp_serde::from_slice(body).map_err(|error| Unreadable::new("customer snapshot", error))?;
+        msgpack::from_slice(body).map_err(|error| Unreadable::new("customer snapshot", error))?;
     let derivations = Derivations::from(body.derivations);
     let mut tags = tags::decode(&body.tags)?;
     for number in derivations.moving_tags() {
