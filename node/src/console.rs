@@ -4,11 +4,10 @@
 //! see, hides what is hidden from them, and is written down where the API's calls are. Leaves out every decision: nothing here
 //! knows the store or a customer.
 //!
-//! Reading order: who reads ([`visit`]), what is asked ([`own_api`], [`answers`]), how it is shown ([`layout`], [`telling`]), and a file
+//! Reading order: who reads ([`visit`]), what is asked ([`own_api`]), how it is shown ([`layout`], [`telling`]), and a file
 //! for each page.
 
 pub mod own_api;
-pub mod answers;
 pub mod telling;
 pub mod layout;
 pub mod visit;

@@ -4,6 +4,9 @@
 //! Names are the contract with clients: they are added to, not changed. A field that a request does not know
 //! is refused like one of the wrong type ([`strict`]): what its sender meant by it would not happen.
 //!
+//! The CLI and the console send and read these same types, so renaming a field breaks their build. Clients ignore unknown
+//! fields in answers; a field that is skipped when empty needs `#[serde(default)]`. See [`url`], [`page`] and [`lenient`].
+//!
 //! The schema of a type in `/openapi.json` is part of the contract as well: a type that is called otherwise
 //! here keeps the schema's name by `schemars(rename)`.
 //!
@@ -16,6 +19,9 @@
 //! ([`node_status`], [`cluster`]), who may do what and who did ([`access`], [`audit`]), and errors ([`problem`]).
 
 pub mod strict;
+pub mod lenient;
+pub mod url;
+pub mod page;
 pub mod time;
 pub mod value;
 pub mod merge_patch;

@@ -1,13 +1,21 @@
-//! Calls to a node: one address, JSON in and out, problems told apart by what the operator can do.
+//! Calls to a node: one address, typed requests and answers, problems told apart by what the operator can do.
 //!
 //! Blocking, one connection per thread that uses it. Waits are bounded: a call has a deadline, and a node that says
 //! "not now" is asked again a limited number of times. A repeated call may be heard twice, so callers put an id or a
 //! time into whatever must have one effect. Leaves out what the answers mean.
 
+use crate::output::{Shape, print, print_json};
 use node::gateway::authorities::Authorities;
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
+use node::wire::cluster::{ClusterChangeAnswer, ClusterChangeQuery};
+use node::wire::event::EventsAnswer;
+use node::wire::page::Page;
+use node::wire::problem::ProblemAnswer;
+use node::wire::url::with_query;
+use serde::Serialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
+use std::fmt::Display;
+use std::ops::Deref;
 use std::time::Duration;
 use tokio_rustls::rustls::crypto::ring;
 use ureq::http::request::Builder as RequestBuilder;
@@ -102,7 +110,7 @@ pub enum CallError {
     },
     /// The node answered that it won't; the problem says why.
     #[error("{0}")]
-    Refused(Box<Problem>),
+    Refused(Box<ProblemAnswer>),
     /// An answer that is not the API's: another program listens there, or another version.
     #[error("{server} answered something else than rapport's API: {detail}")]
     NotRapport {
@@ -113,28 +121,67 @@ pub enum CallError {
     },
 }
 
-/// problem+json (RFC 9457) as the node sends it.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-pub struct Problem {
-    /// HTTP status.
-    pub status: u16,
-    /// What kind of problem.
-    pub title: String,
-    /// This problem.
-    pub detail: String,
-    /// One of a closed list.
-    pub code: String,
-    /// What comes with it: `mistakes`...
-    #[serde(flatten)]
-    pub more: serde_json::Map<String, Value>,
+/// A typed answer, and the JSON that it was read from.
+#[derive(Debug)]
+pub struct Answer<T> {
+    typed: T,
+    body: Vec<u8>,
 }
 
-impl std::fmt::Display for Problem {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let text = if self.detail.is_empty() { &self.title } else { &self.detail };
-        write!(f, "{text} (code {}, HTTP {})", self.code, self.status)
+impl<T> Answer<T> {
+    /// The typed answer alone.
+    pub fn into_inner(self) -> T {
+        self.typed
     }
+
+    /// The answer as the node sent it, including fields that `T` does not know.
+    pub fn json(&self) -> Value {
+        json_of(&self.body)
+    }
+
+    /// Prints `text`, or with `--json` the answer as the node sent it.
+    pub fn print(&self, shape: Shape, text: &dyn Display) {
+        match shape {
+            Shape::Json => print_json(&self.json()),
+            Shape::Text => print(text),
+        }
+    }
+}
+
+impl<T> Deref for Answer<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.typed
+    }
+}
+
+fn json_of(body: &[u8]) -> Value {
+    serde_json::from_slice(body).unwrap_or_default()
+}
+
+/// The items of a list in an [`Answer`] as the node sent them: `raw_items!(page.entries)`. The compiler checks the field names.
+macro_rules! raw_items {
+    ($answer:ident $(.$field:ident)+) => {{
+        let mut items = Vec::with_capacity($answer$(.$field)+.len());
+        if let serde_json::Value::Array(sent) = &mut $answer.json()$([stringify!($field)])+ {
+            items.append(sent);
+        }
+        items
+    }};
+}
+pub(crate) use raw_items;
+
+/// Every page of a paginated answer, up to the first error. `fetch` gets the cursor, which is `None` for the first page.
+pub fn pages<T: Page>(
+    mut fetch: impl FnMut(Option<String>) -> Result<Answer<T>, CallError>,
+) -> impl Iterator<Item = Result<Answer<T>, CallError>> {
+    let mut next = Some(None);
+    std::iter::from_fn(move || {
+        let page = fetch(next.take()?);
+        next = page.as_ref().ok().and_then(|page| page.next_cursor()).map(Some);
+        Some(page)
+    })
 }
 
 /// What is sent along with a call.
@@ -168,7 +215,7 @@ struct RawAnswer {
 impl RawAnswer {
     /// Whether the same call would only wait for the same answer again.
     fn is_final(&self) -> bool {
-        serde_json::from_slice::<Problem>(&self.body)
+        serde_json::from_slice::<ProblemAnswer>(&self.body)
             .is_ok_and(|problem| FINAL_CODES.contains(&problem.code.as_str()))
     }
 }
@@ -221,7 +268,7 @@ impl Client {
     /// The same node, which may be started anew in the middle: calls that broke off or found nobody are repeated, so they have to be
     /// safe to hear twice. Somebody has to be there now.
     pub fn surviving_restarts(self) -> Result<Self, CallError> {
-        self.get("/healthz")?;
+        self.get::<IgnoredAny>("/healthz")?;
         Ok(Client { interruptions_max: INTERRUPTIONS_MAX, ..self })
     }
 
@@ -231,13 +278,17 @@ impl Client {
     }
 
     /// Reads `path`.
-    pub fn get(&self, path: &str) -> Result<Value, CallError> {
-        self.call(&Method::GET, path, Body::None)
+    pub fn get<T: DeserializeOwned>(&self, path: &str) -> Result<Answer<T>, CallError> {
+        self.parse_answer(self.hear(&Method::GET, path, Body::None))
     }
 
-    /// Reads `path` into a type, which may leave out most of a large answer.
-    pub fn read<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
-        self.parse_answer(&self.hear(&Method::GET, path, Body::None)?)
+    /// Reads `path` with a query.
+    pub fn query<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        query: &impl Serialize,
+    ) -> Result<Answer<T>, CallError> {
+        self.get(&with_query(path, query))
     }
 
     /// Reads lines of `path`.
@@ -250,42 +301,55 @@ impl Client {
     }
 
     /// Posts one JSON value.
-    pub fn post(&self, path: &str, body: &Value) -> Result<Value, CallError> {
-        self.call(&Method::POST, path, Body::Json(body.to_string().as_bytes()))
+    pub fn post<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<Answer<T>, CallError> {
+        self.parse_answer(self.hear(&Method::POST, path, Body::Json(&to_body(body))))
+    }
+
+    /// Posts to a route that takes no fields.
+    pub fn post_empty<T: DeserializeOwned>(&self, path: &str) -> Result<Answer<T>, CallError> {
+        self.parse_answer(self.hear(&Method::POST, path, Body::Json(b"{}")))
     }
 
     /// Asks for a change that a cluster has to agree on, and takes the first word for an answer: the node itself waits some seconds
     /// for a leader, and a second wish could be refused for what the first one did.
-    pub fn ask_cluster(&self, path: &str) -> Result<Value, CallError> {
-        self.parse_answer(&self.call_once(&Method::POST, path, Body::Json(b"{}"))?)
+    pub fn ask_cluster(
+        &self,
+        path: &str,
+        query: &ClusterChangeQuery,
+    ) -> Result<Answer<ClusterChangeAnswer>, CallError> {
+        self.parse_answer(self.call_once(&Method::POST, &with_query(path, query), Body::Json(b"{}")))
     }
 
     /// Puts one JSON value.
-    pub fn put(&self, path: &str, body: &Value) -> Result<Value, CallError> {
-        self.call(&Method::PUT, path, Body::Json(body.to_string().as_bytes()))
+    pub fn put<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<Answer<T>, CallError> {
+        self.parse_answer(self.hear(&Method::PUT, path, Body::Json(&to_body(body))))
     }
 
     /// Deletes `path`.
-    pub fn delete(&self, path: &str) -> Result<Value, CallError> {
-        self.call(&Method::DELETE, path, Body::None)
+    pub fn delete<T: DeserializeOwned>(&self, path: &str) -> Result<Answer<T>, CallError> {
+        self.parse_answer(self.hear(&Method::DELETE, path, Body::None))
     }
 
     /// Posts one event.
-    pub fn post_event(&self, event: &Value) -> Result<Value, CallError> {
-        self.call(&Method::POST, "/v1/events", Body::Event(event.to_string().as_bytes()))
+    pub fn post_event(&self, event: &Value) -> Result<Answer<EventsAnswer>, CallError> {
+        self.parse_answer(self.hear(&Method::POST, "/v1/events", Body::Event(&to_body(event))))
     }
 
     /// Posts lines of JSON. The caller has made them safe to hear twice: ids or an `as_of` in every line.
-    pub fn post_lines(&self, path: &str, lines: &[u8]) -> Result<Value, CallError> {
-        let once_more = |error: &CallError| matches!(error, CallError::Interrupted { .. });
-        match self.call(&Method::POST, path, Body::Lines(lines)) {
-            Err(error) if once_more(&error) => self.call(&Method::POST, path, Body::Lines(lines)),
+    pub fn post_lines<T: DeserializeOwned>(&self, path: &str, lines: &[u8]) -> Result<Answer<T>, CallError> {
+        let send = || self.hear(&Method::POST, path, Body::Lines(lines));
+        self.parse_answer(match send() {
+            Err(CallError::Interrupted { .. }) => send(),
             other => other,
-        }
-    }
-
-    fn call(&self, method: &Method, path: &str, body: Body<'_>) -> Result<Value, CallError> {
-        self.parse_answer(&self.hear(method, path, body)?)
+        })
     }
 
     /// The answer to one call, repeated while the node says that it has too much to do.
@@ -357,17 +421,27 @@ impl Client {
         self.agent.run(request)
     }
 
-    fn parse_answer<T: DeserializeOwned>(&self, heard: &RawAnswer) -> Result<T, CallError> {
-        if (200..300).contains(&heard.status) {
-            let body: &[u8] = if heard.body.is_empty() { b"null" } else { &heard.body };
-            return serde_json::from_slice(body).map_err(|error| self.foreign(error.to_string()));
+    /// The only place where answers are deserialized, so that the code of each type is generated once.
+    fn parse_answer<T: DeserializeOwned>(
+        &self,
+        answer: Result<RawAnswer, CallError>,
+    ) -> Result<Answer<T>, CallError> {
+        let body = self.success_body(answer?)?;
+        let typed = serde_json::from_slice(&body).map_err(|error| self.foreign(error.to_string()))?;
+        Ok(Answer { typed, body })
+    }
+
+    fn success_body(&self, answer: RawAnswer) -> Result<Vec<u8>, CallError> {
+        match answer.status {
+            200..300 if answer.body.is_empty() => Ok(b"null".to_vec()),
+            200..300 => Ok(answer.body),
+            _ => Err(self.refusal(&answer)),
         }
-        Err(self.refusal(heard))
     }
 
     fn refusal(&self, heard: &RawAnswer) -> CallError {
-        match serde_json::from_slice::<Problem>(&heard.body) {
-            Ok(problem) => CallError::Refused(Box::new(Problem { status: heard.status, ..problem })),
+        match serde_json::from_slice::<ProblemAnswer>(&heard.body) {
+            Ok(problem) => CallError::Refused(Box::new(ProblemAnswer { status: heard.status, ..problem })),
             Err(_) => self.foreign(format!("HTTP {} without a problem document", heard.status)),
         }
     }
@@ -398,38 +472,17 @@ fn wait_before(attempt: u32, asked: Option<Duration>) -> Duration {
     asked.unwrap_or_else(|| Duration::from_millis(100 << attempt.min(10))).min(WAIT_MAX)
 }
 
-/// A customer's place in the API, whatever is in the id: `/v1/customers/a%2Fb` + `rest`.
-pub fn customer_path(customer: &str, rest: &str) -> String {
-    format!("/v1/customers/{}{rest}", percent_encoded(customer))
-}
-
-/// Percent-encodes all but RFC 3986's unreserved characters.
-pub fn percent_encoded(text: &str) -> String {
-    let mut path = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        match byte {
-            b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => {
-                path.push(char::from(byte));
-            }
-            _ => path.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    path
+fn to_body(request: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(request).expect("a request has only text as keys")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use node::wire::scan::EngagedPage;
+    use serde_json::json;
     use std::io::{Read, Write};
     use std::net::TcpListener;
-
-    #[test]
-    fn an_id_with_any_characters_stays_one_segment_of_the_path() {
-        let check = |id: &str, expected: &str| assert_eq!(customer_path(id, "/export"), expected);
-        check("c-1", "/v1/customers/c-1/export");
-        check("a/b?c", "/v1/customers/a%2Fb%3Fc/export");
-        check("+49 é", "/v1/customers/%2B49%20%C3%A9/export");
-    }
 
     #[test]
     fn waiting_follows_the_node_and_is_bounded() {
@@ -445,7 +498,9 @@ mod tests {
 
     #[test]
     fn nobody_there_says_how_to_start_one() {
-        let error = Client::new("http://127.0.0.1:1/").get("/healthz").expect_err("nobody listens on port 1");
+        let error = Client::new("http://127.0.0.1:1/")
+            .get::<Value>("/healthz")
+            .expect_err("nobody listens on port 1");
         assert!(matches!(error, CallError::NoNode { .. }), "{error:?}");
         assert!(error.to_string().starts_with("no node answers at http://127.0.0.1:1 ("), "{error}");
     }
@@ -482,8 +537,8 @@ mod tests {
                 let _ = stream.write_all(&[head.as_bytes(), &vec![b'a'; letters], b"\""].concat());
             }
         });
-        assert!(client.get("/").is_err());
-        let answer = client.for_playbooks().get("/").expect("an answer");
+        assert!(client.get::<Value>("/").is_err());
+        let answer = client.for_playbooks().get::<Value>("/").expect("an answer");
         assert_eq!(answer.as_str().map(str::len), Some(letters));
         answering.join().expect("both answered");
     }
@@ -502,7 +557,9 @@ mod tests {
             drop(asked);
             // Whoever asks again is refused by the system, and says so.
         });
-        let refused = Client::new(&server).ask_cluster("/v1/cluster/freeze").expect_err("no leader");
+        let refused = Client::new(&server)
+            .ask_cluster("/v1/cluster/freeze", &ClusterChangeQuery::default())
+            .expect_err("no leader");
         node.join().expect("no panic");
         assert!(
             refused.to_string().contains("no leader is known here (code no_leader, HTTP 503)"),
@@ -511,18 +568,37 @@ mod tests {
     }
 
     #[test]
+    fn pages_follow_the_cursor_and_keep_unknown_fields() {
+        let client = Client::new("http://h");
+        let fetch = |cursor: Option<String>| {
+            let next = cursor.is_none().then_some("2");
+            let item = json!({"customer": "c", "engaged_until": "2026-03-01T09:00:00Z", "newer": cursor});
+            let body = to_body(&json!({"engaged": [item], "walked": 1, "next_cursor": next}));
+            client.parse_answer::<EngagedPage>(Ok(RawAnswer {
+                status: 200,
+                position: None,
+                retry_after: None,
+                body,
+            }))
+        };
+        let items: Vec<Value> = pages(fetch).flatten().flat_map(|page| raw_items!(page.engaged)).collect();
+        assert_eq!(items.iter().map(|item| item["newer"].as_str()).collect::<Vec<_>>(), [None, Some("2")]);
+        assert_eq!(pages::<EngagedPage>(|_| Err(client.foreign(String::new()))).count(), 1);
+    }
+
+    #[test]
     fn a_problem_is_shown_with_its_code() {
         let heard = RawAnswer {
             status: 422,
             position: None,
             retry_after: None,
-            body: br#"{"title":"Invalid","detail":"tag x is unknown","code":"unknown_tag","mistakes":[1]}"#
+            body: br#"{"title":"Invalid","detail":"tag x is unknown","code":"unknown_tag","newer":[1]}"#
                 .to_vec(),
         };
-        let Err(CallError::Refused(problem)) = Client::new("http://h").parse_answer::<Value>(&heard) else {
+        let Err(CallError::Refused(problem)) = Client::new("http://h").parse_answer::<Value>(Ok(heard))
+        else {
             panic!("a problem")
         };
         assert_eq!(problem.to_string(), "tag x is unknown (code unknown_tag, HTTP 422)");
-        assert!(problem.more.contains_key("mistakes"));
     }
 }

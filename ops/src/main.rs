@@ -10,6 +10,8 @@ mod chance;
 mod interrupt;
 mod output;
 mod error;
+#[cfg(test)]
+mod fixture;
 
 use clap::Parser;
 use error::Failure;

@@ -2,10 +2,14 @@
 //!
 //! Data goes to stdout. Bars go to stderr and only when that is a terminal.
 
+use actors::{Name, Timestamp};
 use indicatif::{ProgressBar, ProgressStyle};
+use node::wire::time::Time;
+use node::wire::words::Word;
 use serde_json::Value;
 use std::fmt;
 use std::io::Write;
+use unicode_width::UnicodeWidthStr;
 
 /// What the reader of stdout is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,6 +74,11 @@ impl Table {
         self.rows.push(cells);
     }
 
+    /// Adds a row of values, each written as [`Show`] does.
+    pub fn push(&mut self, cells: &[&dyn Show]) {
+        self.row(cells.iter().map(|cell| cell.show()));
+    }
+
     /// No rows.
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
@@ -80,14 +89,15 @@ impl fmt::Display for Table {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let names: Vec<&str> = self.header.iter().map(|name| name.trim_end_matches('>')).collect();
         let width = |column: usize| {
-            let cells = self.rows.iter().map(|row| row[column].chars().count());
-            cells.chain([names[column].chars().count()]).max().unwrap_or(0)
+            let cells = self.rows.iter().map(|row| row[column].width());
+            cells.chain([names[column].width()]).max().unwrap_or(0)
         };
         let widths: Vec<usize> = (0..names.len()).map(width).collect();
         let header: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
         for (at, row) in std::iter::once(&header).chain(&self.rows).enumerate() {
             let cells = row.iter().zip(&self.header).zip(&widths).map(|((cell, name), width)| {
-                if name.ends_with('>') { format!("{cell:>width$}") } else { format!("{cell:<width$}") }
+                let padding = " ".repeat(width - cell.width());
+                if name.ends_with('>') { padding + cell } else { format!("{cell}{padding}") }
             });
             let line = cells.collect::<Vec<_>>().join("  ");
             if at > 0 {
@@ -115,19 +125,63 @@ pub fn bytes_bar(total: u64, what: &'static str) -> ProgressBar {
         .with_prefix(what)
 }
 
-/// A JSON value the way a person writes it: no quotes around text, whole numbers without a point.
-pub fn format_value(value: &Value) -> String {
-    match value {
-        Value::Null => "-".to_owned(),
-        // What customers and other systems wrote must not steer the terminal, nor look like another row.
-        Value::String(text) if text.contains(char::is_control) => text.escape_debug().to_string(),
-        Value::String(text) => text.clone(),
-        Value::Number(number) => match number.as_f64() {
-            Some(x) if !number.is_i64() && !number.is_u64() => format_number(x),
-            _ => number.to_string(),
-        },
-        other => other.to_string(),
+/// A value of an answer, written for a terminal.
+pub trait Show {
+    /// Text without control characters, a short number, a time to the second, `-` for nothing.
+    fn show(&self) -> String;
+}
+
+/// What customers and other systems wrote must not steer the terminal, nor look like another row.
+impl Show for str {
+    fn show(&self) -> String {
+        if self.contains(char::is_control) { self.escape_debug().to_string() } else { self.to_owned() }
     }
+}
+
+macro_rules! show_with {
+    ($write:path: $($type:ty),+) => {$(
+        impl Show for $type {
+            fn show(&self) -> String {
+                $write(self)
+            }
+        }
+    )+};
+}
+show_with!(str::show: &str, String, Name, Word);
+show_with!(ToString::to_string: u16, u32, u64, usize);
+
+impl Show for f64 {
+    fn show(&self) -> String {
+        if self.is_finite() { format_number(*self) } else { "-".to_owned() }
+    }
+}
+
+impl Show for Time {
+    fn show(&self) -> String {
+        Timestamp::from_ms(self.0.ms() - self.0.ms().rem_euclid(1_000)).to_string().replace('T', " ")
+    }
+}
+
+impl<T: Show> Show for Option<T> {
+    fn show(&self) -> String {
+        show_or(self, "-")
+    }
+}
+
+impl Show for Value {
+    fn show(&self) -> String {
+        match self {
+            Value::Null => "-".to_owned(),
+            Value::String(text) => text.show(),
+            Value::Number(number) if number.is_f64() => number.as_f64().show(),
+            other => other.to_string(),
+        }
+    }
+}
+
+/// The value, or `otherwise` where there is none.
+pub fn show_or(value: &Option<impl Show>, otherwise: &str) -> String {
+    value.as_ref().map_or_else(|| otherwise.to_owned(), Show::show)
 }
 
 /// A number with as many digits as one can use: 0.0312, 3.14, 240.
@@ -156,31 +210,6 @@ pub fn format_count(count: u64) -> String {
     text
 }
 
-/// A count in an answer, with its thousands apart; `-` where there is none.
-pub fn count_of(value: &Value) -> String {
-    value.as_u64().map_or_else(|| "-".to_owned(), format_count)
-}
-
-/// A time without its fractions of a second: `2026-03-01 09:00:00Z`. Anything else stays as it is.
-pub fn format_time(value: &Value) -> String {
-    let Some(at) = value.as_str().and_then(actors::base::timestamp::Timestamp::parse) else {
-        return format_value(value);
-    };
-    actors::base::timestamp::Timestamp::from_ms(at.ms() - at.ms().rem_euclid(1_000))
-        .to_string()
-        .replace('T', " ")
-}
-
-/// The text under `key`, or `-`.
-pub fn field(value: &Value, key: &str) -> String {
-    format_value(&value[key])
-}
-
-/// The list under `key`, or nothing.
-pub fn list<'a>(value: &'a Value, key: &str) -> &'a [Value] {
-    value[key].as_array().map_or(&[], Vec::as_slice)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -192,6 +221,14 @@ mod tests {
         table.row(["data-xl".to_owned(), "4".to_owned(), String::new()]);
         table.row(["x".to_owned(), "12".to_owned(), "cap".to_owned()]);
         assert_eq!(table.to_string(), "  offer    used  why\n  data-xl     4\n  x          12  cap");
+    }
+
+    #[test]
+    fn columns_are_aligned_by_their_width_on_a_terminal() {
+        let mut table = Table::new(&["name", "n>"]);
+        table.push(&[&"日本語", &1_u32]);
+        table.push(&[&"e\u{301}", &None::<u32>]);
+        assert_eq!(table.to_string(), "name    n\n日本語  1\ne\u{301}       -");
     }
 
     #[test]
@@ -208,13 +245,13 @@ mod tests {
 
     #[test]
     fn json_is_shown_without_its_quotes() {
-        let check = |value: Value, expected: &str| assert_eq!(format_value(&value), expected);
+        let check = |value: Value, expected: &str| assert_eq!(value.show(), expected);
         check(json!(null), "-");
         check(json!("a b"), "a b");
         check(json!("a\u{1b}[2J\nb"), "a\\u{1b}[2J\\nb");
         check(json!(12), "12");
         check(json!(12.0), "12");
         check(json!(["a"]), "[\"a\"]");
-        assert_eq!(format_time(&json!("2026-03-01T09:00:00.123Z")), "2026-03-01 09:00:00Z");
+        assert_eq!(Timestamp::parse("2026-03-01T09:00:00.123Z").map(Time).show(), "2026-03-01 09:00:00Z");
     }
 }

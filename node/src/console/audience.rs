@@ -12,11 +12,11 @@ use crate::console::own_api::ApiRefusal;
 use crate::console::telling::{channel, plain, sentence};
 use crate::console::visit::Visit;
 use crate::http::page_session::PAGES;
+use crate::wire::campaign::ReachBody;
 use actix_web::{HttpResponse, web};
 use actors::playbook::Playbook;
 use maud::{Markup, html};
 use rule::Wish;
-use serde_json::{Value as Json, json};
 
 /// Registers the pages of the audience.
 pub fn configure(pages: &mut web::ServiceConfig) {
@@ -92,11 +92,15 @@ fn message(wish: &Wish, playbook: &Playbook) -> Markup {
 const OFFERS_MAX: usize = 500;
 
 /// What the API is asked: a rule, a channel, and what is offered.
-fn question(wish: &Wish, rule: &str) -> Json {
-    let mut question = json!({"segment": rule, "channel": wish.channel});
+fn question(wish: &Wish, rule: &str) -> ReachBody {
+    let mut question = ReachBody {
+        segment: Some(rule.to_owned()),
+        channel: wish.channel.as_str().into(),
+        ..ReachBody::default()
+    };
     match wish.about.split_once(':') {
-        Some(("use_case", id)) => question["use_case"] = id.into(),
-        Some((_, id)) => question["offers"] = json!([id]),
+        Some(("use_case", id)) => question.use_case = Some(id.into()),
+        Some((_, id)) => question.offers = Some(vec![id.into()]),
         None => {}
     }
     question

@@ -10,19 +10,23 @@ mod known;
 mod answering;
 
 use crate::access::rights::Right;
-use crate::console::answers::{list, text};
 use crate::console::layout::{Place, bare_page, lead_to, refusal};
-use crate::console::own_api::{ApiRefusal, segment};
+use crate::console::own_api::ApiRefusal;
 use crate::console::visit::Visit;
 use crate::http::page_session::PAGES;
 use crate::http::request;
-use actix_web::http::Method;
+use crate::wire::customer::CustomerAnswer;
+use crate::wire::explanation::ExplanationAnswer;
+use crate::wire::history::{DecisionsPage, PageQuery};
+use crate::wire::look::LookQuestion;
+use crate::wire::url::{customer_path, encode};
+use actors::Name;
+
 use actix_web::http::header::{CONTENT_SECURITY_POLICY, HeaderValue};
 use actix_web::{HttpResponse, web};
 use futures_util::future::join3;
 use maud::{Markup, html};
 use serde::Deserialize;
-use serde_json::{Value as Json, json};
 
 /// The channel through which an agent speaks.
 const DESK: &str = "desk";
@@ -55,7 +59,7 @@ struct CustomerQuery {
 async fn find(visit: Visit, query: web::Query<FindQuery>) -> HttpResponse {
     let id = query.id.as_deref().unwrap_or_default().trim();
     if !id.is_empty() {
-        return lead_to(&format!("{PAGES}/customers/{}", segment(id)));
+        return lead_to(&format!("{PAGES}/customers/{}", encode(id)));
     }
     let text = html! {
         h1 { "Customer" }
@@ -93,21 +97,21 @@ async fn render(
 ) -> Result<HttpResponse, ApiRefusal> {
     let id = request::customer_id(&visit.request)?;
     let is_bare = visit.request.path().starts_with(&format!("{PAGES}/frame/"));
-    let path = format!("/v1/customers/{}", segment(id.as_str()));
-    let (decisions, looks) = (format!("{path}/decisions?limit=20"), format!("{path}/looks"));
+    let [path, decisions, looks] = ["", "/decisions", "/looks"].map(|rest| customer_path(id.as_str(), rest));
     let asked = why_not::ExplainedOffer::of(visit, query.why_not.as_deref());
-    let mut question = json!({"channel": DESK});
-    if let Some(offer) = asked.told_of() {
-        question["offer"] = offer.into();
-    }
+    let question = LookQuestion {
+        channel: DESK.into(),
+        offer: asked.told_of().map(Name::from),
+        ..LookQuestion::default()
+    };
     let (customer, look, told) = join3(
-        visit.api.get(&path),
-        visit.api.send(Method::POST, &looks, &question),
-        visit.api.get(&decisions),
+        visit.api.get::<CustomerAnswer>(&path),
+        visit.api.post::<ExplanationAnswer>(&looks, &question),
+        visit.api.query::<DecisionsPage>(&decisions, &PageQuery { limit: Some(20), ..PageQuery::default() }),
     )
     .await;
     let customer = customer?;
-    let told = told.unwrap_or_default();
+    let told = told.map(|page| page.decisions).unwrap_or_default();
     let title = name(&customer);
     let text = html! {
         @if !is_bare { (search("", false)) }
@@ -154,32 +158,28 @@ fn framed(visit: &Visit, mut response: HttpResponse) -> HttpResponse {
 }
 
 /// The name that the tags tell, else the id.
-fn name(customer: &Json) -> String {
+fn name(customer: &CustomerAnswer) -> String {
     let parts = ["first_name", "last_name", "name"].iter();
-    let parts = parts.filter_map(|tag| customer["tags"][tag]["value"].as_str());
+    let parts = parts.filter_map(|tag| customer.tags.get(*tag)?.value.as_str());
     let name = parts.collect::<Vec<_>>().join(" ");
-    if name.trim().is_empty() { text(customer, "customer").to_owned() } else { name }
+    if name.trim().is_empty() { customer.customer.clone() } else { name }
 }
 
-fn head(visit: &Visit, customer: &Json, title: &str) -> Markup {
-    let id = text(customer, "customer");
-    let stage = customer["tags"]["life_stage"]["value"].as_str();
+fn head(visit: &Visit, customer: &CustomerAnswer, title: &str) -> Markup {
+    let id = &customer.customer;
+    let stage = customer.tags.get("life_stage").and_then(|tag| tag.value.as_str());
     html! {
         header.customer {
             h1 { bdi { (title) } }
             p.quiet {
                 @if title != id { span { "Id " bdi { (id) } } }
-                @for other in list(customer, "aliases") { " · also " bdi { (other.as_str().unwrap_or_default()) } }
+                @for other in &customer.aliases { " · also " bdi { (other) } }
                 @if let Some(stage) = stage { " · " (crate::console::telling::plain(stage)) }
             }
-            @if is_unknown(customer) {
+            @if customer.revision == 0 {
                 div.notice { "Nothing is known of this customer yet. The id may be mistyped." }
             }
             @if !visit.may(Right::Respond) { p.quiet { "You can look, but not answer for the customer." } }
         }
     }
-}
-
-fn is_unknown(customer: &Json) -> bool {
-    customer["revision"] == 0
 }

@@ -1,16 +1,15 @@
 //! The last events, accepted and refused, from all nodes: for whoever connects a system, or asks why nothing arrives.
 
-use crate::console::answers::{list, text};
 use crate::console::layout::{self, Place, refusal};
-use crate::console::own_api::segment;
 use crate::console::telling::{grouped, marked};
 use crate::console::visit::Visit;
 use crate::http::page_session::PAGES;
 use crate::http::remedies;
+use crate::wire::recent_event::{RecentEvent, RecentEventsAnswer, RecentEventsQuery};
+use crate::wire::url::encode;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use serde::Deserialize;
-use serde_json::Value as Json;
 
 /// How often the list comes anew, in seconds.
 const EVERY_S: u32 = 3;
@@ -29,12 +28,12 @@ struct LiveQuery {
 }
 
 impl LiveQuery {
-    /// What was filled in, by the names that the API or this page has for it.
-    fn written(&self, kind: &str) -> String {
-        let fields = [("customer", &self.customer), (kind, &self.kind), ("refused", &self.refused)];
+    /// What was filled in, as a query of this page.
+    fn written(&self) -> String {
+        let fields = [("customer", &self.customer), ("kind", &self.kind), ("refused", &self.refused)];
         let filled = fields.iter().filter_map(|(name, value)| Some((name, value.as_deref()?.trim())));
         let filled = filled.filter(|(_, value)| !value.is_empty());
-        filled.map(|(name, value)| format!("&{name}={}", segment(value))).collect()
+        filled.map(|(name, value)| format!("&{name}={}", encode(value))).collect()
     }
 }
 
@@ -54,7 +53,7 @@ async fn show(visit: Visit, query: web::Query<LiveQuery>) -> HttpResponse {
             }
             datalist #types { @for kind in types { option value=(kind) {} } }
         }
-        div data-load={ (PAGES) "/events/now?" (query.written("kind")) } data-every=(EVERY_S) data-ready { (now(&visit, &query).await) }
+        div data-load={ (PAGES) "/events/now?" (query.written()) } data-every=(EVERY_S) data-ready { (now(&visit, &query).await) }
     };
     visit.page("Live events", Place::Events, &text)
 }
@@ -64,12 +63,20 @@ async fn show_now(visit: Visit, query: web::Query<LiveQuery>) -> HttpResponse {
 }
 
 async fn now(visit: &Visit, query: &LiveQuery) -> Markup {
-    let answer = visit.api.get(&format!("/v1/events/recent?limit=100{}", query.written("type"))).await;
-    let answer = match answer {
+    let filled =
+        |field: &Option<String>| Some(field.as_deref()?.trim().to_owned()).filter(|text| !text.is_empty());
+    let refused = filled(&query.refused).map(|refused| refused == "true");
+    let query = RecentEventsQuery {
+        customer: filled(&query.customer),
+        kind: filled(&query.kind),
+        refused,
+        limit: Some(100),
+    };
+    let answer: RecentEventsAnswer = match visit.api.query("/v1/events/recent", &query).await {
         Ok(answer) => answer,
         Err(why) => return refusal("Events", &why),
     };
-    let events = list(&answer, "events");
+    let events = &answer.events;
     html! {
         (refusals(&answer))
         section.card {
@@ -86,23 +93,22 @@ async fn now(visit: &Visit, query: &LiveQuery) -> Markup {
     }
 }
 
-fn row(visit: &Visit, event: &Json) -> Markup {
+fn row(visit: &Visit, event: &RecentEvent) -> Markup {
     html! {
         tr {
-            td { (visit.teller.second(&event["at"])) }
-            td { bdi { (event["type"].as_str().unwrap_or("not readable")) } div.quiet { bdi { (text(event, "id")) } } }
-            td { code { (text(event, "customer")) } }
-            td { @if event["code"].is_string() { strong.bad { "refused" } ": " bdi { (text(event, "detail")) } } @else { span.good { "accepted" } } }
-            td { bdi { (text(event, "node")) } }
+            td { (visit.teller.second(event.at)) }
+            td { bdi { (event.kind.as_deref().unwrap_or("not readable")) } div.quiet { bdi { (event.id.as_deref().unwrap_or_default()) } } }
+            td { code { (event.customer.as_deref().unwrap_or_default()) } }
+            td { @if event.code.is_some() { strong.bad { "refused" } ": " bdi { (event.detail.as_deref().unwrap_or_default()) } } @else { span.good { "accepted" } } }
+            td { bdi { (event.node) } }
         }
     }
 }
 
 /// How many were refused for which reason, each with what to do.
-pub fn refusals(answer: &Json) -> Markup {
-    let refused = answer["refused"].as_object().into_iter().flatten();
+pub fn refusals(answer: &RecentEventsAnswer) -> Markup {
     let mut refused: Vec<(&String, u64)> =
-        refused.map(|(code, count)| (code, count.as_u64().unwrap_or_default())).collect();
+        answer.refused.iter().map(|(code, count)| (code, *count)).collect();
     refused.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
     html! {
         section.card {

@@ -6,6 +6,8 @@
 use crate::access::caller::Caller;
 use crate::http::error::Problem;
 use crate::http::{self, Services};
+use crate::wire::problem::ProblemAnswer;
+use crate::wire::url::with_query;
 use actix_http::{Payload, Request};
 use actix_service::{IntoServiceFactory, Service, ServiceFactory};
 use actix_web::body::{BoxBody, to_bytes_limited};
@@ -14,7 +16,8 @@ use actix_web::http::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use actix_web::http::{Method, StatusCode, Uri};
 use actix_web::{App, HttpMessage, HttpRequest, ResponseError, web};
 use bytes::Bytes;
-use serde_json::Value as Json;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use std::cell::OnceCell;
 use std::fmt;
 use std::future::Future;
@@ -67,26 +70,50 @@ impl PageClient {
         PageClient { api, services, caller, page }
     }
 
-    /// What `GET` answers. The path is written with [`segment`] where it holds words of people.
+    /// What `GET` answers. The path is written with [`encode`](crate::wire::url::encode) where it holds words of people.
     ///
     /// # Errors
     /// The refusal of the API.
-    pub async fn get(&self, path: &str) -> Result<Json, ApiRefusal> {
-        self.ask(Method::GET, path, None).await
+    pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, ApiRefusal> {
+        parse(&self.ask(Method::GET, path, None).await?)
     }
 
-    /// What a change answers.
+    /// The same with a query.
     ///
     /// # Errors
     /// The refusal of the API.
-    pub async fn send(&self, method: Method, path: &str, body: &Json) -> Result<Json, ApiRefusal> {
-        self.ask(method, path, Some(body)).await
+    pub async fn query<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        query: &impl Serialize,
+    ) -> Result<T, ApiRefusal> {
+        self.get(&with_query(path, query)).await
     }
 
-    async fn ask(&self, method: Method, path: &str, body: Option<&Json>) -> Result<Json, ApiRefusal> {
+    /// What `POST` answers.
+    ///
+    /// # Errors
+    /// The refusal of the API.
+    pub async fn post<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<T, ApiRefusal> {
+        parse(&self.ask(Method::POST, path, Some(serde_json::to_vec(body)?)).await?)
+    }
+
+    /// Requests a change whose answer is not needed.
+    ///
+    /// # Errors
+    /// The refusal of the API.
+    pub async fn send(&self, method: Method, path: &str, body: &impl Serialize) -> Result<(), ApiRefusal> {
+        self.ask(method, path, Some(serde_json::to_vec(body)?)).await.map(|_| ())
+    }
+
+    async fn ask(&self, method: Method, path: &str, body: Option<Vec<u8>>) -> Result<Bytes, ApiRefusal> {
         let service = self.api.service(&self.services).await?;
         let uri: Uri = path.parse().map_err(|_| ApiRefusal::ours(&format!("{path} is no path")))?;
-        let payload = body.map_or(Payload::None, |body| Payload::from(Bytes::from(body.to_string())));
+        let payload = body.map_or(Payload::None, |body| Payload::from(Bytes::from(body)));
         let mut request = Request::with_payload(payload);
         let head = request.head_mut();
         (head.method, head.uri, head.peer_addr) = (method, uri, self.page.peer_addr());
@@ -102,19 +129,16 @@ impl PageClient {
         let body = to_bytes_limited(response.into_body(), ANSWER_BYTES_MAX).await;
         let body = body.ok().and_then(Result::ok);
         let body = body.ok_or_else(|| ApiRefusal::ours("the answer is too large for a page"))?;
-        let answer = if body.is_empty() { Ok(Json::Null) } else { serde_json::from_slice(&body) };
-        let answer = answer.map_err(|error| ApiRefusal::ours(&error.to_string()))?;
-        if status.is_success() { Ok(answer) } else { Err(ApiRefusal { status, answer }) }
+        if status.is_success() {
+            Ok(body)
+        } else {
+            Err(ApiRefusal { status, answer: Box::new(parse(&body).unwrap_or_default()) })
+        }
     }
 }
 
-/// A part of a path, such as an id: whatever letters it has, it stays one part.
-#[must_use]
-pub fn segment(text: &str) -> String {
-    let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_~".contains(byte);
-    let write =
-        |byte: u8| if is_plain(&byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") };
-    text.bytes().map(write).collect()
+fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiRefusal> {
+    Ok(serde_json::from_slice(body)?)
 }
 
 /// What the API said instead of an answer.
@@ -123,7 +147,7 @@ pub struct ApiRefusal {
     /// Its status.
     pub status: StatusCode,
     /// The problem, as clients get it.
-    pub answer: Json,
+    pub answer: Box<ProblemAnswer>,
 }
 
 impl ApiRefusal {
@@ -136,13 +160,13 @@ impl ApiRefusal {
     /// Its code.
     #[must_use]
     pub fn code(&self) -> &str {
-        self.answer["code"].as_str().unwrap_or_default()
+        &self.answer.code
     }
 
     /// What is wrong, and what to do.
     #[must_use]
     pub fn detail(&self) -> &str {
-        self.answer["detail"].as_str().unwrap_or_default()
+        &self.answer.detail
     }
 
     /// Whether the reader's role may not ask this.
@@ -154,10 +178,13 @@ impl ApiRefusal {
 
 impl From<Problem> for ApiRefusal {
     fn from(problem: Problem) -> Self {
-        ApiRefusal {
-            status: problem.status(),
-            answer: serde_json::from_slice(&problem.body()).unwrap_or_default(),
-        }
+        ApiRefusal { status: problem.status(), answer: Box::new(problem.answer()) }
+    }
+}
+
+impl From<serde_json::Error> for ApiRefusal {
+    fn from(error: serde_json::Error) -> Self {
+        ApiRefusal::ours(&error.to_string())
     }
 }
 
@@ -174,17 +201,5 @@ impl ResponseError for ApiRefusal {
 
     fn error_response(&self) -> actix_web::HttpResponse {
         super::layout::refused_page(self)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn whatever_an_id_holds_stays_one_part_of_a_path() {
-        assert_eq!(segment("c-1"), "c-1");
-        assert_eq!(segment("a/b?c=d#e f."), "a%2Fb%3Fc%3Dd%23e%20f%2E");
-        assert_eq!(segment("منى"), "%D9%85%D9%86%D9%89");
     }
 }

@@ -17,6 +17,7 @@ use crate::console::own_api::ApiRefusal;
 use crate::console::telling::{many, plain, sentence};
 use crate::console::visit::Visit;
 use crate::http::page_session::PAGES;
+use crate::wire::url::encode;
 use actix_web::{HttpResponse, web};
 use futures_util::future::join;
 use maud::{Markup, html};
@@ -74,7 +75,7 @@ async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
 }
 
 fn journey_path(id: &str) -> String {
-    format!("{PAGES}/playbook/journeys/{}", crate::console::own_api::segment(id))
+    format!("{PAGES}/playbook/journeys/{}", encode(id))
 }
 
 /// The way back to the first page of the playbook.

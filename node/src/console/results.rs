@@ -5,12 +5,12 @@ mod report;
 mod learned;
 
 use crate::access::rights::Right;
-use crate::console::answers::list;
 use crate::console::layout::{Place, refusal};
-use crate::console::own_api::segment;
 use crate::console::telling::{plain, sentence};
 use crate::console::visit::Visit;
 use crate::http::page_session::PAGES;
+use crate::wire::report::{KpisAnswer, KpisQuery};
+use crate::wire::url::encode;
 use actix_web::{HttpResponse, web};
 use futures_util::future::join3;
 use maud::{Markup, html};
@@ -32,13 +32,9 @@ struct DaysQuery {
 }
 
 impl DaysQuery {
-    /// For the API, where they were filled in.
-    fn written(&self, first: char) -> String {
-        let days = [("from", &self.from), ("to", &self.to)];
-        let days =
-            days.iter().filter_map(|(name, day)| Some((name, day.as_deref().filter(|day| !day.is_empty())?)));
-        let days: Vec<String> = days.map(|(name, day)| format!("{name}={}", segment(day))).collect();
-        if days.is_empty() { String::new() } else { format!("{first}{}", days.join("&")) }
+    /// The first and the last day, where they were filled in.
+    fn filled(&self) -> [Option<String>; 2] {
+        [&self.from, &self.to].map(|day| day.clone().filter(|day| !day.is_empty()))
     }
 
     fn form(&self) -> Markup {
@@ -53,21 +49,18 @@ impl DaysQuery {
 }
 
 async fn show(visit: Visit, query: web::Query<DaysQuery>) -> HttpResponse {
-    let days = query.written('&');
-    let (by_day, by_offer, by_channel) = (
-        format!("/v1/kpis?by=day{days}"),
-        format!("/v1/kpis?by=offer{days}"),
-        format!("/v1/kpis?by=channel{days}"),
-    );
-    let (by_day, by_offer, by_channel) =
-        join3(visit.api.get(&by_day), visit.api.get(&by_offer), visit.api.get(&by_channel)).await;
+    let kpis = async |by: &str| {
+        let [from, to] = query.filled();
+        visit.api.query::<KpisAnswer>("/v1/kpis", &KpisQuery { from, to, by: Some(by.to_owned()) }).await
+    };
+    let (by_day, by_offer, by_channel) = join3(kpis("day"), kpis("offer"), kpis("channel")).await;
     let text = html! {
         div.row { h1 { "Results" } (query.form()) }
         @match &by_day {
             Err(why) => (refusal("Results", why)),
             Ok(by_day) => {
                 (over_time::total(&visit, by_day))
-                @if !list(by_day, "drifts").is_empty() { (over_time::drifts(&visit, by_day)) }
+                @if !by_day.drifts.is_empty() { (over_time::drifts(&visit, by_day)) }
                 div.columns {
                     div { @if let Ok(by_offer) = &by_offer { (over_time::offers(&visit, by_offer)) } }
                     div {
@@ -97,7 +90,7 @@ fn reports(visit: &Visit) -> Markup {
             h2 { "Reports" }
             @for (name, kind, ids) in groups.iter().filter(|(_, _, ids)| !ids.is_empty()) {
                 h3 { (name) }
-                ul.links { @for id in ids { li { a href={ (PAGES) "/results/" (kind) "/" (segment(id)) } { (sentence(&plain(id))) } } } }
+                ul.links { @for id in ids { li { a href={ (PAGES) "/results/" (kind) "/" (encode(id)) } { (sentence(&plain(id))) } } } }
             }
             p { a href={ (PAGES) "/results/learned" } { "What the node has learned of each offer" } }
         }

@@ -1,11 +1,9 @@
 //! Looking through customers page by page, for as long as somebody likes to wait.
 
-use crate::console::answers::count;
-use crate::console::own_api::{ApiRefusal, segment};
+use crate::console::own_api::ApiRefusal;
 use crate::console::telling::grouped;
-use crate::console::visit::Visit;
+
 use crate::wire::cursor::read_place;
-use serde_json::Value as Json;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -38,28 +36,23 @@ impl Looked {
     }
 }
 
-/// Asks for page after page of `path`, which has a query already, until `patience` is over.
+/// Reads pages from `cursor` on until the last one, or until `patience` is over. `read_page` returns how many customers a page
+/// scanned, and its next cursor. The cursor in the result continues an unfinished scan.
 ///
 /// # Errors
 /// The refusal of the API.
-pub async fn look_through(
-    visit: &Visit,
-    path: &str,
+pub async fn scan(
     patience: Duration,
-    mut note: impl FnMut(&Json),
-) -> Result<Looked, ApiRefusal> {
-    let (mut looked, begun, mut asked) = (Looked::default(), Instant::now(), path.to_owned());
+    mut cursor: Option<String>,
+    mut read_page: impl AsyncFnMut(Option<String>) -> Result<(usize, Option<String>), ApiRefusal>,
+) -> Result<(Looked, Option<String>), ApiRefusal> {
+    let (mut walked, begun) = (0, Instant::now());
     loop {
-        let page = visit.api.get(&asked).await?;
-        looked.walked += count(&page, "walked");
-        note(&page);
-        let Some(cursor) = page["next_cursor"].as_str() else {
-            return Ok(Looked { share: Some(1.0), ..looked });
-        };
-        looked.share = read_place(cursor).ok().and_then(|place| place.share());
-        if begun.elapsed() > patience {
-            return Ok(looked);
+        let (scanned, next) = read_page(cursor).await?;
+        (walked, cursor) = (walked + scanned as u64, next);
+        if cursor.is_none() || begun.elapsed() > patience {
+            let share = cursor.as_deref().map_or(Some(1.0), |cursor| read_place(cursor).ok()?.share());
+            return Ok((Looked { walked, share }, cursor));
         }
-        asked = format!("{path}&cursor={}", segment(cursor));
     }
 }

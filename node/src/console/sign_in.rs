@@ -3,11 +3,12 @@
 use crate::access::sign_on::code_flow::{BroughtCode, challenge};
 use crate::access::token::new_secret;
 use crate::console::layout::{self, bare_page};
-use crate::console::own_api::{ApiRefusal, segment};
+use crate::console::own_api::ApiRefusal;
 use crate::console::visit::Visit;
 use crate::http::admission::{identify, refuse_token};
 use crate::http::page_session::{PAGES, SESSION, cookie, is_page, set_cookie};
 use crate::http::request::percent_decoded;
+use crate::wire::url::encode;
 use actix_web::http::StatusCode;
 use actix_web::http::header::SET_COOKIE;
 use actix_web::{HttpRequest, HttpResponse, web};
@@ -107,10 +108,10 @@ pub async fn depart(
         ("code_challenge", challenge.as_str()),
         ("code_challenge_method", "S256"),
     ];
-    let asked: Vec<String> = asked.iter().map(|(name, value)| format!("{name}={}", segment(value))).collect();
+    let asked: Vec<String> = asked.iter().map(|(name, value)| format!("{name}={}", encode(value))).collect();
     let sign = if entrance.contains('?') { '&' } else { '?' };
     let response = layout::lead_to(&format!("{entrance}{sign}{}", asked.join("&")));
-    Ok(with_cookie(&visit, UNDER_WAY, &format!("{state}.{proof}.{}", segment(to)), response))
+    Ok(with_cookie(&visit, UNDER_WAY, &format!("{state}.{proof}.{}", encode(to)), response))
 }
 
 /// `GET /console/sign-in/back`: the browser comes from the provider.
@@ -174,7 +175,7 @@ fn form(visit: &Visit, to: &str, wrong: Option<&str>) -> Markup {
             p { "Sign in to see customers, campaigns and what was said to whom." }
             @if let Some(wrong) = wrong { div.notice.bad role="alert" { (wrong) } }
             @if let Some(sign_on) = &visit.services.sign_on {
-                p { a.button href={ (PAGES) "/sign-in/provider?to=" (segment(to)) } { "Sign in with " (sign_on.host()) } }
+                p { a.button href={ (PAGES) "/sign-in/provider?to=" (encode(to)) } { "Sign in with " (sign_on.host()) } }
                 p.quiet { "Or with a token:" }
             }
             form method="post" action={ (PAGES) "/sign-in" } {

@@ -1,6 +1,6 @@
 //! How moments, amounts and names are told on a page: in the words of the playbook, in the time of its tenant.
 
-use crate::console::answers::text;
+use crate::wire::time::Time;
 use actors::playbook::Playbook;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
@@ -44,19 +44,19 @@ impl Teller {
 
     /// A moment as people say it: the hour of today, the day of another. The exact one stands in the title.
     #[must_use]
-    pub fn moment(&self, at: &Json) -> Markup {
-        self.moment_as(at, "%H:%M")
+    pub fn moment(&self, at: impl Into<Option<Time>>) -> Markup {
+        self.moment_as(at.into(), "%H:%M")
     }
 
     /// The same to the second, where things follow each other fast.
     #[must_use]
-    pub fn second(&self, at: &Json) -> Markup {
-        self.moment_as(at, "%H:%M:%S")
+    pub fn second(&self, at: impl Into<Option<Time>>) -> Markup {
+        self.moment_as(at.into(), "%H:%M:%S")
     }
 
-    fn moment_as(&self, at: &Json, today: &str) -> Markup {
-        let Some(at) = at.as_str().and_then(|at| at.parse::<Timestamp>().ok()) else { return html! {} };
-        let at = at.to_zoned(self.now.time_zone().clone());
+    fn moment_as(&self, at: Option<Time>, today: &str) -> Markup {
+        let Some(Time(at)) = at else { return html! {} };
+        let at = at.to_jiff().to_zoned(self.now.time_zone().clone());
         let form = match (at.date() == self.now.date(), at.year() == self.now.year()) {
             (true, _) => today,
             (false, true) => "%-d %b, %H:%M",
@@ -68,9 +68,8 @@ impl Teller {
 
     /// How long ago a moment was, or how far ahead it is.
     #[must_use]
-    pub fn distance(&self, at: &Json) -> String {
-        let Some(at) = at.as_str().and_then(|at| at.parse::<Timestamp>().ok()) else { return String::new() };
-        let seconds = at.as_second() - self.now.timestamp().as_second();
+    pub fn distance(&self, at: Time) -> String {
+        let seconds = at.0.to_jiff().as_second() - self.now.timestamp().as_second();
         match (span(seconds.abs()), seconds) {
             (_, -59..=59) => "now".to_owned(),
             (span, ..0) => format!("{span} ago"),
@@ -92,15 +91,17 @@ impl Teller {
         tag.map_or_else(|| plain(id), |tag| tag.text.to_string())
     }
 
-    /// An offer's title, from the answer or the playbook.
+    /// An offer's title in the active playbook.
     #[must_use]
-    pub fn offer(&self, one: &Json) -> String {
-        let (title, id) = (text(one, "title"), text(one, "offer"));
-        if !title.is_empty() {
-            return title.to_owned();
-        }
+    pub fn offer(&self, id: &str) -> String {
         let offer = self.playbook().and_then(|playbook| playbook.offer(id));
         offer.map_or_else(|| plain(id), |offer| offer.title.to_string())
+    }
+
+    /// The title that an answer gives an offer, or else that of the playbook.
+    #[must_use]
+    pub fn titled(&self, id: &str, title: Option<&str>) -> String {
+        title.filter(|title| !title.is_empty()).map_or_else(|| self.offer(id), str::to_owned)
     }
 
     /// A tag's value.
@@ -110,7 +111,7 @@ impl Teller {
             Json::Null => html! { "unknown" },
             Json::Bool(is) => html! { (if *is { "yes" } else { "no" }) },
             Json::Number(number) => html! { (written(number.as_f64().unwrap_or_default())) },
-            Json::String(text) if is_moment(text) => self.moment(value),
+            Json::String(text) if is_moment(text) => self.moment(actors::Timestamp::parse(text).map(Time)),
             Json::String(text) => html! { bdi { (text) } },
             Json::Array(all) => {
                 html! { @for (at, one) in all.iter().enumerate() { @if at > 0 { ", " } (self.value(one)) } }
@@ -254,15 +255,16 @@ mod tests {
     fn a_moment_is_told_from_where_the_reader_stands() {
         let teller = Teller::new(1_798_000_000_000, None);
         let check = |at: &str, expected: &str, distance: &str| {
-            let told = teller.moment(&json!(at)).into_string();
+            let time = Time(actors::Timestamp::parse(at).expect("a time"));
+            let told = teller.moment(time).into_string();
             assert!(told.contains(&format!(">{expected}</time>")), "{told}");
-            assert_eq!(teller.distance(&json!(at)), distance, "{at}");
+            assert_eq!(teller.distance(time), distance, "{at}");
         };
         check("2026-12-23T04:26:40Z", "04:26", "now");
         check("2026-12-23T02:00:00Z", "02:00", "2 hours ago");
         check("2026-12-25T04:26:40Z", "25 Dec, 04:26", "in 2 days");
         check("2025-01-02T04:26:40Z", "2 Jan 2025", "720 days ago");
-        assert_eq!(teller.moment(&Json::Null).into_string(), "");
+        assert_eq!(teller.moment(None).into_string(), "");
     }
 
     #[test]

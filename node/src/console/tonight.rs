@@ -6,19 +6,22 @@ mod changes;
 mod switch;
 
 use crate::access::rights::Right;
-use crate::console::answers::{list, text};
 use crate::console::layout::{self, Place, lead_to, refusal};
 use crate::console::live::refusals;
-use crate::console::own_api::{ApiRefusal, segment};
+use crate::console::own_api::ApiRefusal;
 use crate::console::visit::Visit;
 use crate::http::error::Problem;
 use crate::http::page_session::PAGES;
+use crate::wire::audit::AuditQuery;
+use crate::wire::hold::{HoldBody, HoldsAnswer};
+use crate::wire::node_status::ClusterAnswer;
+use crate::wire::recent_event::RecentEventsQuery;
+use crate::wire::url::encode;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use futures_util::future::join5;
 use maud::{Markup, html};
 use serde::Deserialize;
-use serde_json::{Value as Json, json};
 
 /// How often the page looks again by itself, in seconds.
 const EVERY_S: u32 = 10;
@@ -73,8 +76,8 @@ async fn now(visit: &Visit) -> Markup {
         api.get("/v1/cluster"),
         api.get("/v1/holds"),
         api.get("/v1/campaigns"),
-        api.get("/v1/audit?limit=200"),
-        api.get("/v1/events/recent?limit=1"),
+        api.query("/v1/audit", &AuditQuery { limit: Some(200), ..AuditQuery::default() }),
+        api.query("/v1/events/recent", &RecentEventsQuery { limit: Some(1), ..RecentEventsQuery::default() }),
     )
     .await;
     html! {
@@ -106,23 +109,26 @@ async fn now(visit: &Visit) -> Markup {
 }
 
 /// The answer to "is anything wrong?", in one line.
-fn verdict(cluster: Option<&Json>, holds: Option<&Json>) -> Markup {
+fn verdict(cluster: Option<&ClusterAnswer>, holds: Option<&HoldsAnswer>) -> Markup {
     let mut wrong: Vec<String> = Vec::new();
     if let Some(cluster) = cluster {
-        if cluster["ready"] == false {
-            wrong.push(format!("this node does not serve: {}", text(cluster, "not_ready")));
+        if !cluster.ready {
+            wrong.push(format!(
+                "this node does not serve: {}",
+                cluster.not_ready.as_deref().unwrap_or_default()
+            ));
         }
-        let agreed = &cluster["agreed"];
-        if agreed["majority"] == false {
+        let agreed = &cluster.agreed;
+        if !agreed.majority {
             wrong.push("the nodes have no majority, so nothing can be changed in the cluster".to_owned());
         }
-        let down = list(agreed, "members").iter().filter(|one| one["down"] == true);
-        wrong.extend(down.map(|one| format!("node {} is down", text(one, "node"))));
-        let gateways = list(cluster, "gateways").iter().filter(|one| one["up"] == false);
-        wrong.extend(gateways.map(|one| format!("the gateway of {} does not answer", text(one, "channel"))));
-        wrong.extend(cluster["access_warning"].as_str().map(str::to_owned));
+        let down = agreed.members.iter().filter(|one| one.down);
+        wrong.extend(down.map(|one| format!("node {} is down", one.node)));
+        let gateways = cluster.gateways.iter().filter(|one| !one.up);
+        wrong.extend(gateways.map(|one| format!("the gateway of {} does not answer", one.channel)));
+        wrong.extend(cluster.access_warning.as_deref().map(str::to_owned));
     }
-    let is_held = holds.is_some_and(|holds| !list(holds, "holds").is_empty());
+    let is_held = holds.is_some_and(|holds| !holds.holds.is_empty());
     html! {
         @if !wrong.is_empty() {
             div.notice.bad role="status" { strong { "Look at this: " } (wrong.join("; ")) "." }
@@ -139,10 +145,11 @@ async fn hold(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRe
     if form.text("reason").is_empty() {
         return Err(Problem::bad("bad_text", "say why: whoever comes next has to know").into());
     }
-    let mut wanted = json!({"scope": scope, "reason": form.text("reason"), "by": visit.caller.name()});
-    if !id.is_empty() {
-        wanted["id"] = id.into();
-    }
+    let scope = serde_json::from_value(scope.into())
+        .map_err(|_| Problem::bad("bad_hold", "the form does not say what to stop; load the page again"))?;
+    let id = (!id.is_empty()).then(|| id.into());
+    let wanted =
+        HoldBody { scope, id, reason: form.text("reason").into(), by: Some(visit.caller.name().into()) };
     visit.api.send(Method::POST, "/v1/holds", &wanted).await?;
     Ok(lead_to(&format!("{PAGES}/tonight?done=held")))
 }
@@ -150,7 +157,7 @@ async fn hold(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRe
 /// `POST /console/tonight/release`
 async fn release(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
     let form = visit.read_form(payload).await?;
-    let path = format!("/v1/holds/{}", segment(form.text("hold")));
-    visit.api.send(Method::DELETE, &path, &Json::Null).await?;
+    let path = format!("/v1/holds/{}", encode(form.text("hold")));
+    visit.api.send(Method::DELETE, &path, &()).await?;
     Ok(lead_to(&format!("{PAGES}/tonight?done=released")))
 }

@@ -4,12 +4,13 @@ use crate::access::caller::Caller;
 use crate::access::rights::Right;
 use crate::access::token::new_secret;
 use crate::console::layout::{self, Place};
-use crate::console::own_api::{ApiRefusal, OwnApi, PageClient, segment};
+use crate::console::own_api::{ApiRefusal, OwnApi, PageClient};
 use crate::console::telling::Teller;
 use crate::http::admission::require;
 use crate::http::error::Problem;
 use crate::http::page_session::{PAGES, cookie, is_encrypted, set_cookie};
 use crate::http::{Services, request};
+use crate::wire::url::encode;
 use actix_web::dev::Payload;
 use actix_web::error::InternalError;
 use actix_web::http::StatusCode;
@@ -145,7 +146,7 @@ impl FromRequest for Visit {
     fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
         ready(match Visit::of_anybody(request) {
             Ok(visit) if matches!(visit.caller, Caller::Nobody) => {
-                let to = segment(&request.uri().to_string());
+                let to = encode(&request.uri().to_string());
                 let asked = layout::lead_to(&format!("{PAGES}/sign-in?to={to}"));
                 Err(InternalError::from_response("not signed in", asked).into())
             }

@@ -97,7 +97,7 @@ pub async fn cluster(services: web::Data<Services>) -> HttpResponse {
     let gateways = gateways.map(gateway_answer).collect();
     reply::json(&ClusterAnswer {
         node: ownership.node().to_string(),
-        version: env!("CARGO_PKG_VERSION"),
+        version: env!("CARGO_PKG_VERSION").into(),
         epoch: epochs.max().map_or(0, |epoch| epoch.0),
         shard_count: count.get(),
         owned_shards: ownership.placement().owned_by(ownership.node()),
@@ -115,8 +115,8 @@ pub async fn cluster(services: web::Data<Services>) -> HttpResponse {
         ready: readiness.is_ok(),
         not_ready: readiness.err().map(|why| why.to_string()),
         time_zones: zones_in_use().to_owned(),
-        access: services.access.door().word(),
-        access_warning: services.access.warning(),
+        access: services.access.door().word().into(),
+        access_warning: services.access.warning().map(Into::into),
         certificate: services.router.peers().and_then(|peers| certificate(peers, clocks.now)),
         agreed: agreed(&services, clocks),
     })
@@ -140,5 +140,8 @@ fn agreed(services: &Services, clocks: Clocks) -> AgreedAnswer {
 
 fn certificate(peers: &Peers, now: Timestamp) -> Option<CertificateAnswer> {
     let expires_at = peers.tls()?.expires_at()?;
-    Some(CertificateAnswer { expires_at: Time(expires_at), warning: words_for(days_until(expires_at, now)) })
+    Some(CertificateAnswer {
+        expires_at: Time(expires_at),
+        warning: words_for(days_until(expires_at, now)).map(Into::into),
+    })
 }

@@ -291,13 +291,13 @@ fn warnings(run: &CampaignRun, has_control_group: bool, playbook: &Playbook) -> 
     let mut warnings = Vec::new();
     if !has_control_group {
         let text = "nobody is held out of it, so what it brings can't be measured; declare a group under holdouts in the playbook";
-        warnings.push(CampaignWarning { code: "no_control_group", text: text.to_owned() });
+        warnings.push(CampaignWarning { code: "no_control_group".into(), text: text.to_owned() });
     }
     let gateway = playbook.adapter(&run.question.channel).and_then(|adapter| adapter.rate);
     if let Some(rate) = gateway.filter(|rate| *rate < run.pace.per_second) {
         let text =
             format!("the gateway takes {rate} messages a second, so it asks no more customers than that");
-        warnings.push(CampaignWarning { code: "faster_than_gateway", text });
+        warnings.push(CampaignWarning { code: "faster_than_gateway".into(), text });
     }
     warnings
 }
@@ -329,8 +329,8 @@ fn answer(services: &Services, active: &Active, run: CampaignRun) -> CampaignAns
     CampaignAnswer {
         run: run.run,
         node,
-        state,
-        ended_by: run.ended_by.map(RunEnd::word),
+        state: state.into(),
+        ended_by: run.ended_by.map(RunEnd::word).map(Into::into),
         trouble: run.trouble.map(|one| CampaignTrouble { why: one.why, since: Time(one.since) }),
         segment: run.question.segment,
         channel: run.question.channel,

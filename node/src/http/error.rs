@@ -102,19 +102,24 @@ impl Problem {
         self.status
     }
 
-    /// The same as JSON.
+    /// The problem document.
     #[must_use]
-    pub fn body(&self) -> Vec<u8> {
-        let body = ProblemAnswer {
-            kind: "about:blank",
+    pub fn answer(&self) -> ProblemAnswer {
+        ProblemAnswer {
+            kind: "about:blank".into(),
             title: self.status.canonical_reason().unwrap_or("Error").to_string(),
             status: self.status.as_u16(),
             detail: self.detail.clone(),
             code: self.code.to_string(),
             mistakes: self.mistakes.clone(),
             rejected: self.rejected.clone(),
-        };
-        serde_json::to_vec(&body).unwrap_or_default()
+        }
+    }
+
+    /// The same as JSON.
+    #[must_use]
+    pub fn body(&self) -> Vec<u8> {
+        serde_json::to_vec(&self.answer()).unwrap_or_default()
     }
 
     /// The same as a response.

@@ -81,8 +81,8 @@ fn learned_model(active: &Active) -> LearnedModelAnswer {
         _ => "it is no worse than priors and affinities",
     };
     let answer = LearnedModelAnswer {
-        decides: decides.word(),
-        why,
+        decides: decides.word().into(),
+        why: why.into(),
         fallback: fallback.map(Fallback::text),
         ..LearnedModelAnswer::default()
     };

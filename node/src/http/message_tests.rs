@@ -100,7 +100,8 @@ pub async fn send(
     };
     let (result, detail) = told(result);
     let content = value::to_json(&item.content);
-    let answer = MessageTestAnswer { contact_id, channel, to: test.to, result, detail, content };
+    let answer =
+        MessageTestAnswer { contact_id, channel, to: test.to, result: result.into(), detail, content };
     Ok(reply::customer_json(origin, &answer))
 }
 

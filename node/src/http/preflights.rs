@@ -98,7 +98,7 @@ fn answer(run: &PreflightRun) -> PreflightAnswer {
     PreflightAnswer {
         preflight: run.id.clone(),
         playbook: Name::clone(&run.playbook.id),
-        state,
+        state: state.into(),
         detail,
         customers: run.scanned(),
         unreadable: run.unreadable(),

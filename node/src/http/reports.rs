@@ -74,7 +74,7 @@ pub async fn report(
     let experiment = playbook.filter(|_| kind == ReportKind::Experiment);
     let experiment = experiment.and_then(|one| one.experiments.iter().find(|one| *one.id == *id));
     Ok(reply::json(&ResultsAnswer {
-        kind: kind.word(),
+        kind: kind.word().into(),
         from: span.from,
         to: span.to,
         counted_until: counted_until(&state),
@@ -125,7 +125,7 @@ pub async fn kpis(
     Ok(reply::json(&KpisAnswer {
         from: from.to_string(),
         to: to.to_string(),
-        by: by.word(),
+        by: by.word().into(),
         counted_until: counted_until(&counter_state(&*services.store).await?),
         total,
         items,

@@ -33,7 +33,7 @@ pub struct TokenWish {
 }
 
 /// A token to be made.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TokenBody {
     /// Whose it is: a program, or a person.
@@ -92,7 +92,7 @@ impl TokenBody {
 }
 
 /// A token. Nobody can read its secret again.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TokenAnswer {
     /// Names it here; not secret.
     pub id: String,
@@ -119,14 +119,14 @@ pub struct TokenAnswer {
 }
 
 /// All tokens.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TokensAnswer {
     /// The newest last.
     pub tokens: Vec<TokenAnswer>,
 }
 
 /// A token that was just made.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct MadeTokenAnswer {
     /// Names it in the list of tokens.
     pub id: String,

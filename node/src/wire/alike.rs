@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 pub const LISTED_MAX: usize = 1_000;
 
 /// Whose like is looked for: a segment, a list, or both together.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AlikeQuestion {
     /// Customers for whom this rule holds. The tags that it reads are not compared.
@@ -50,7 +50,7 @@ impl AlikeQuestion {
 }
 
 /// Who is like them, by a sample of all customers. Those without consent to profiling are like nobody.
-#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct AlikeAnswer {
     /// Who is alike, as a segment; null: nothing sets them apart, or fewer than 20 of them were found.
     pub rule: Option<String>,

@@ -1,5 +1,6 @@
 //! A backtest: which playbook is tried on which decisions, how far it is, and what it found.
 
+use crate::wire::lenient;
 use crate::wire::playbook::{BringsPlaybook, PlaybookFile};
 use crate::wire::strict;
 use crate::wire::time::Time;
@@ -9,7 +10,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// A playbook to try on logged decisions.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BacktestQuestion {
     /// Its files.
@@ -33,7 +34,7 @@ impl BringsPlaybook for BacktestQuestion {
 }
 
 /// How far a backtest is.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct BacktestAnswer {
     /// Names it.
     pub backtest: String,
@@ -52,7 +53,7 @@ pub struct BacktestAnswer {
 }
 
 /// How far a backtest is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum BacktestState {
     /// At work.
@@ -64,7 +65,7 @@ pub enum BacktestState {
 }
 
 /// What another playbook would have changed.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct BacktestReport {
     /// Decisions in that time.
     pub logged: u64,
@@ -85,7 +86,7 @@ pub struct BacktestReport {
 }
 
 /// How often an offer led.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OfferShift {
     /// The offer; null: nothing was offered.
     pub offer: Option<Name>,
@@ -96,7 +97,7 @@ pub struct OfferShift {
 }
 
 /// An offer that led instead of another.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OfferMove {
     /// As it was decided; null: nothing was offered.
     pub before: Option<Name>,
@@ -107,7 +108,7 @@ pub struct OfferMove {
 }
 
 /// What another way to decide would have brought for each decision, estimated in several ways.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PolicyAnswer {
     /// Decisions by which it is judged: those that were a choice.
     pub rows: usize,
@@ -134,15 +135,19 @@ pub struct PolicyAnswer {
 }
 
 /// An estimate and its 95 % interval.
-#[derive(Clone, Copy, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct EstimateAnswer {
     /// The estimate.
+    #[serde(deserialize_with = "lenient::number")]
     pub value: f64,
     /// The lower end.
+    #[serde(deserialize_with = "lenient::number")]
     pub low: f64,
     /// The upper end.
+    #[serde(deserialize_with = "lenient::number")]
     pub high: f64,
     /// The standard error.
+    #[serde(deserialize_with = "lenient::number")]
     pub error: f64,
 }
 

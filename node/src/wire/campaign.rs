@@ -4,7 +4,7 @@ use crate::wire::limits::{self, FieldError, NAME_BYTES_MAX};
 use crate::wire::scan::{ScanPage, read_page};
 use crate::wire::strict;
 use crate::wire::time::Time;
-use crate::wire::words::{RunEndWord, RunStateWord};
+use crate::wire::words::{RunEndWord, RunStateWord, Word};
 use actors::Name;
 use actors::base::question::{DecisionRequest, Delivery, Direction, OfferChoice};
 use actors::decision::reach::Reach;
@@ -23,7 +23,7 @@ const RUN_BYTES_MAX: usize = 64;
 const SEGMENT_BYTES_MAX: usize = 16 << 10;
 
 /// A campaign to run.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CampaignBody {
     /// Names the run: 1 to 64 letters, digits, dots, dashes or underscores. The same name with the same question goes on where it stood;
@@ -63,7 +63,7 @@ pub struct CampaignBody {
 }
 
 /// Whom a campaign would reach.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReachBody {
     /// Only customers for whom this rule holds; all when left out.
@@ -88,7 +88,7 @@ pub struct ReachBody {
 }
 
 /// How to take a campaign.
-#[derive(Clone, Copy, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CampaignQuery {
     /// Only say what is wrong with it or odd about it; begin nothing.
@@ -170,6 +170,13 @@ impl CampaignBody {
 }
 
 impl ReachBody {
+    /// A campaign run for the same audience and offers, with the default schedule.
+    #[must_use]
+    pub fn into_campaign(self, run: String) -> CampaignBody {
+        let ReachBody { segment, channel, purpose, offers, use_case, .. } = self;
+        CampaignBody { run, segment, channel, purpose, offers, use_case, ..CampaignBody::default() }
+    }
+
     /// Whom it asks for what, and the page of customers to look at.
     ///
     /// # Errors
@@ -182,16 +189,16 @@ impl ReachBody {
 }
 
 /// A campaign run, and how far it is.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignAnswer {
     /// Its name.
     pub run: String,
     /// running, waiting (for its time or hours), paused or ended.
     #[schemars(with = "RunStateWord")]
-    pub state: &'static str,
+    pub state: Word,
     /// Why it has ended: done, time, budget or stopped.
     #[schemars(with = "Option<RunEndWord>")]
-    pub ended_by: Option<&'static str>,
+    pub ended_by: Option<Word>,
     /// The node that carries it out.
     pub node: String,
     /// What keeps it from going on; null: nothing.
@@ -231,12 +238,12 @@ pub struct CampaignAnswer {
     /// Messages that wait for the channel's gateway, of whatever campaign, as far as this node knows.
     pub waiting: usize,
     /// What is odd about it; only told when it is begun.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<CampaignWarning>,
 }
 
 /// What became of a campaign's customers.
-#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignCounts {
     /// Customers looked at.
     pub walked: u64,
@@ -261,7 +268,7 @@ pub struct CampaignCounts {
 }
 
 /// What keeps a campaign from going on.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignTrouble {
     /// What it is.
     pub why: String,
@@ -270,30 +277,30 @@ pub struct CampaignTrouble {
 }
 
 /// Something odd about a campaign.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignWarning {
     /// `no_control_group`, `faster_than_gateway`.
-    pub code: &'static str,
+    pub code: Word,
     /// What it is, and what to do.
     pub text: String,
 }
 
 /// All campaign runs.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignsAnswer {
     /// The newest first.
     pub campaigns: Vec<CampaignAnswer>,
 }
 
 /// Customers for whom a run decided nothing.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignRejects {
     /// The first 1,000 of them.
     pub rejects: Vec<CampaignReject>,
 }
 
 /// A customer for whom a run decided nothing.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignReject {
     /// The customer's id.
     pub customer: String,
@@ -304,7 +311,7 @@ pub struct CampaignReject {
 }
 
 /// Whom a campaign would reach, of a page of customers. To add up over all pages.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ReachPage {
     /// Customers looked at for this page.
     pub walked: usize,
@@ -329,7 +336,7 @@ pub struct ReachPage {
 }
 
 /// A customer of a segment, by whom nobody can tell who it is.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SegmentExample {
     /// The pseudonym that logs use.
     pub pseudonym: String,
@@ -338,6 +345,22 @@ pub struct SegmentExample {
 }
 
 impl ReachPage {
+    /// Adds the counts of the next page, and its examples up to `examples_max`.
+    pub fn add(&mut self, page: &ReachPage, examples_max: usize) {
+        self.walked += page.walked;
+        self.not_looked_at += page.not_looked_at;
+        self.customers += page.customers;
+        self.could_get += page.could_get;
+        self.would_get += page.would_get;
+        self.gets_now += page.gets_now;
+        self.parts += page.parts;
+        for (code, count) in &page.out {
+            *self.out.entry(code.clone()).or_default() += count;
+        }
+        self.examples.extend(page.examples.iter().cloned());
+        self.examples.truncate(examples_max);
+    }
+
     /// As JSON.
     #[must_use]
     pub fn of(

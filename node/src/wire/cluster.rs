@@ -4,7 +4,7 @@
 //! may name that version, and is refused when something changed in between.
 
 use crate::wire::time::Time;
-use crate::wire::words::{PhaseWord, StandingWord};
+use crate::wire::words::{PhaseWord, StandingWord, Word};
 use actors::Timestamp;
 use cluster::placement::Placement;
 use cluster::placement::planner::{Plan, PlannedMove};
@@ -14,13 +14,13 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// What was agreed, in one node's view.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AgreedAnswer {
     /// The cluster's own name.
     pub cluster: String,
     /// `joining`, `member` or `refused`.
     #[schemars(with = "StandingWord")]
-    pub standing: &'static str,
+    pub standing: Word,
     /// The version of the agreed state.
     pub state_version: u64,
     /// Who leads, if this node knows.
@@ -48,13 +48,13 @@ pub struct AgreedAnswer {
 }
 
 /// A member.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct MemberAnswer {
     /// Its name.
     pub node: String,
     /// `joining`, `active`, `draining`, `left` or `lost`.
     #[schemars(with = "PhaseWord")]
-    pub phase: &'static str,
+    pub phase: Word,
     /// Whether it takes no more shards.
     pub cordoned: bool,
     /// Whether it votes.
@@ -84,7 +84,7 @@ pub struct MemberAnswer {
 }
 
 /// A shard on its way.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct HandoverAnswer {
     /// The shard.
     pub shard: u32,
@@ -97,7 +97,7 @@ pub struct HandoverAnswer {
 }
 
 /// What should move, in one node's view.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PlanAnswer")]
 pub struct MovePlanAnswer {
     /// Whose view it is made of.
@@ -111,7 +111,7 @@ pub struct MovePlanAnswer {
 }
 
 /// A move and its reason.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct MoveAnswer {
     /// The shard.
     pub shard: u32,
@@ -124,7 +124,7 @@ pub struct MoveAnswer {
 }
 
 /// All shards, in one node's view.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ShardsAnswer {
     /// Whose view it is.
     pub node: String,
@@ -135,7 +135,7 @@ pub struct ShardsAnswer {
 }
 
 /// A shard.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ShardAnswer {
     /// Its number.
     pub shard: u32,
@@ -150,7 +150,7 @@ pub struct ShardAnswer {
 }
 
 /// A change that the cluster has agreed on.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "AgreedStep")]
 pub struct ClusterChangeAnswer {
     /// The version of the state in which it is.
@@ -158,7 +158,7 @@ pub struct ClusterChangeAnswer {
 }
 
 /// How a change of the cluster is bound to what the caller has seen.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "SeenQuery")]
 pub struct ClusterChangeQuery {
@@ -169,7 +169,7 @@ pub struct ClusterChangeQuery {
 }
 
 /// Which plan is asked for.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "PlanQuery")]
 pub struct MovePlanQuery {
@@ -178,7 +178,7 @@ pub struct MovePlanQuery {
 }
 
 /// Which shards are asked for.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ShardsQuery {
     /// Only those of this node.
@@ -212,7 +212,8 @@ impl AgreedAnswer {
                 Standing::Member => "member",
                 Standing::Refused(_) => "refused",
                 Standing::Over(_) => "over",
-            },
+            }
+            .into(),
             state_version: status.version,
             leader: status.leader.as_ref().map(NodeId::to_string),
             term: status.term,
@@ -233,7 +234,7 @@ impl MemberAnswer {
     fn at(clocks: Clocks, status: &MemberStatus) -> Self {
         MemberAnswer {
             node: status.node.to_string(),
-            phase: status.member.phase.as_str(),
+            phase: status.member.phase.as_str().into(),
             cordoned: status.member.cordoned,
             votes: status.votes,
             incarnation: status.member.incarnation.0,

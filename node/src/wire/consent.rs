@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// A consent to note.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ConsentNote")]
 pub struct ConsentBody {
@@ -37,7 +37,7 @@ pub struct ConsentBody {
 }
 
 /// What a customer said to a purpose.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ConsentWord {
     /// Yes.
@@ -86,7 +86,7 @@ impl ConsentBody {
 }
 
 /// A consent as recorded.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ConsentAnswer {
     /// marketing, telesales, location, profiling, ...
     pub purpose: Name,

@@ -62,18 +62,13 @@ fn bad_cursor() -> FieldError {
 /// Text in hexadecimal.
 #[must_use]
 pub fn encode_hex(text: &str) -> String {
-    text.bytes().fold(String::new(), |hex, byte| hex + &format!("{byte:02x}"))
+    hex::encode(text)
 }
 
 /// Text from hexadecimal.
 #[must_use]
-pub fn decode_hex(hex: &str) -> Option<String> {
-    if !hex.is_ascii() || !hex.len().is_multiple_of(2) {
-        return None;
-    }
-    let bytes: Option<Vec<u8>> =
-        (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).ok()).collect();
-    String::from_utf8(bytes?).ok()
+pub fn decode_hex(text: &str) -> Option<String> {
+    String::from_utf8(hex::decode(text).ok()?).ok()
 }
 
 #[cfg(test)]

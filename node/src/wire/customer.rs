@@ -10,7 +10,7 @@ use crate::wire::outbound::OutboxAnswer;
 use crate::wire::overrides::OverrideAnswer;
 use crate::wire::response::{ByWord, ResponseWord};
 use crate::wire::time::Time;
-use crate::wire::words::{AnswerWord, ContactStateWord, RefusalScopeWord};
+use crate::wire::words::{AnswerWord, ContactStateWord, RefusalScopeWord, Word};
 use crate::wire::{strict, value};
 use actors::base::question::Direction;
 use actors::base::response::ResponseKind;
@@ -26,7 +26,7 @@ use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Everything known of a customer.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct CustomerAnswer {
     /// The customer's id.
     pub customer: String,
@@ -71,7 +71,7 @@ pub struct CustomerAnswer {
 }
 
 /// A tag.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TagAnswer {
     /// Its value.
     pub value: Json,
@@ -91,7 +91,7 @@ pub struct TagAnswer {
 }
 
 /// A journey under way.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct JourneyAnswer {
     /// Its id.
     pub journey: Name,
@@ -110,7 +110,7 @@ pub struct JourneyAnswer {
 }
 
 /// A journey that found no room.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "TurnedAwayAnswer")]
 pub struct RefusedJourneyAnswer {
     /// Its id.
@@ -120,7 +120,7 @@ pub struct RefusedJourneyAnswer {
 }
 
 /// A contact.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ContactAnswer {
     /// Its id.
     pub contact_id: String,
@@ -134,12 +134,12 @@ pub struct ContactAnswer {
     pub line: Option<Name>,
     /// reserved, sent, delivered, seen, clicked, failed, expired or cancelled.
     #[schemars(with = "ContactStateWord")]
-    pub state: &'static str,
+    pub state: Word,
     /// When it was reserved.
     pub at: Time,
     /// What the customer answered: accepted, accepted_late, rejected or ignored; null: nothing yet.
     #[schemars(with = "Option<AnswerWord>")]
-    pub answer: Option<&'static str>,
+    pub answer: Option<Word>,
     /// The offer's title; null: the playbook in force has no such offer.
     pub title: Option<Name>,
     /// The journey whose own message it is; null for an offer.
@@ -149,11 +149,11 @@ pub struct ContactAnswer {
     /// By when it had been sent, as far as is known.
     pub sent_at: Option<Time>,
     /// outbound: we went to the customer; inbound: it was shown when the customer came to us.
-    pub direction: Option<&'static str>,
+    pub direction: Option<Word>,
 }
 
 /// An answer to an offer or a message.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct GivenAnswer {
     /// The offer's id; the journey's for its own message.
     pub offer: Name,
@@ -164,17 +164,17 @@ pub struct GivenAnswer {
     /// The contact that was answered; null: the offer was shown when the customer came to us.
     pub contact_id: Option<String>,
     /// accepted, accepted_late, rejected, ignored, or stopped for a customer who wrote STOP.
-    pub answer: &'static str,
+    pub answer: Word,
     /// When.
     pub at: Time,
 }
 
 /// Something that is not offered.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RefusalAnswer {
     /// offer, family, group, partner or all.
     #[schemars(with = "RefusalScopeWord")]
-    pub scope: &'static str,
+    pub scope: Word,
     /// The id of what is refused; `*` for all.
     pub id: Name,
     /// Only in these channels; empty: all.
@@ -186,28 +186,28 @@ pub struct RefusalAnswer {
     /// The title of a single offer; null: it is more than one, or the playbook in force does not have it.
     pub title: Option<Name>,
     /// The answer that led to it: accepted, rejected, ignored or clicked; null: it is not known any more.
-    pub after: Option<&'static str>,
+    pub after: Option<Word>,
 }
 
 /// What an agent has said about an offer.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct FeedbackAnswer {
     /// The offer.
     pub offer: Name,
     /// What the agent said became of it.
     #[schemars(with = "ResponseWord")]
-    pub response: &'static str,
+    pub response: Word,
     /// The agent's reason.
     pub reason: Option<Name>,
     /// Who said it: `agent`.
     #[schemars(with = "ByWord")]
-    pub by: &'static str,
+    pub by: Word,
     /// When the agent said it.
     pub at: Time,
 }
 
 /// A decision that stands.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OpenDecisionAnswer {
     /// Its id.
     pub decision_id: String,
@@ -284,6 +284,19 @@ impl TagAnswer {
 }
 
 impl ContactAnswer {
+    /// Whether it was shown to a customer who came to us, rather than sent.
+    #[must_use]
+    pub fn is_inbound(&self) -> bool {
+        self.direction.as_deref() == Some(Direction::Inbound.word())
+    }
+
+    /// The response to this contact, or else the last later response to the same offer.
+    #[must_use]
+    pub fn response<'a>(&'a self, answers: &'a [GivenAnswer]) -> Option<&'a str> {
+        let later = answers.iter().rfind(|one| one.offer == self.offer && one.at >= self.at);
+        self.answer.as_deref().or(later.map(|one| &*one.answer))
+    }
+
     /// As JSON.
     #[must_use]
     pub fn of(contact: &ContactView) -> Self {
@@ -293,14 +306,14 @@ impl ContactAnswer {
             channel: contact.channel.clone(),
             purpose: contact.purpose.clone(),
             line: contact.line.clone(),
-            state: contact.state,
+            state: contact.state.into(),
             at: Time(contact.at),
-            answer: contact.answer,
+            answer: contact.answer.map(Into::into),
             title: contact.title.clone(),
             journey: contact.journey.clone(),
             text: contact.text.clone(),
             sent_at: contact.sent_at.map(Time),
-            direction: contact.direction.map(Direction::word),
+            direction: contact.direction.map(Direction::word).map(Into::into),
         }
     }
 }
@@ -312,7 +325,7 @@ impl GivenAnswer {
             title: answer.title.clone(),
             channel: answer.channel.clone(),
             contact_id: answer.contact_id.clone(),
-            answer: answer.answer,
+            answer: answer.answer.into(),
             at: Time(answer.at),
         }
     }
@@ -322,9 +335,9 @@ impl FeedbackAnswer {
     fn of(feedback: &AgentFeedback) -> Self {
         FeedbackAnswer {
             offer: feedback.offer.clone(),
-            response: feedback.kind.word(),
+            response: feedback.kind.word().into(),
             reason: feedback.reason.clone(),
-            by: "agent",
+            by: "agent".into(),
             at: Time(feedback.at),
         }
     }
@@ -333,13 +346,13 @@ impl FeedbackAnswer {
 impl RefusalAnswer {
     fn of(refusal: &RefusalView) -> Self {
         RefusalAnswer {
-            scope: refusal.scope.word(),
+            scope: refusal.scope.word().into(),
             id: refusal.id.clone(),
             channels: refusal.channels.clone(),
             at: Time(refusal.at),
             until: refusal.until.map(Time),
             title: refusal.title.clone(),
-            after: refusal.after.map(ResponseKind::word),
+            after: refusal.after.map(ResponseKind::word).map(Into::into),
         }
     }
 }
@@ -416,7 +429,7 @@ impl From<PatchOutcome> for TagsAnswer {
 }
 
 /// Proof of an erasure, without saying of whom.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ReceiptAnswer {
     /// Names the erasure.
     pub receipt_id: String,
@@ -427,7 +440,7 @@ pub struct ReceiptAnswer {
 }
 
 /// What an erasure removed.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "Removed")]
 pub struct RemovedRows {
     /// Snapshots.

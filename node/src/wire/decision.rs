@@ -6,7 +6,7 @@ use crate::wire::overrides::OverrideAnswer;
 use crate::wire::plan::PlanAnswer;
 use crate::wire::time::Time;
 use crate::wire::understood::UnderstoodWord;
-use crate::wire::words::{ArmWord, BasisWord, OfferKindWord};
+use crate::wire::words::{ArmWord, BasisWord, OfferKindWord, Word};
 use crate::wire::{strict, value};
 use actors::base::customer_id::CustomerId;
 use actors::base::hold::Hold;
@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 /// A question for the next best action.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DecisionQuestion {
     /// Where the answer will be shown or sent.
@@ -65,7 +65,7 @@ pub struct DecisionQuestion {
 }
 
 /// Who began a conversation.
-#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DirectionWord {
     /// The customer came to us.
@@ -147,7 +147,7 @@ impl DecisionQuestion {
 }
 
 /// A decision.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DecisionAnswer {
     /// Unique. That of a fallback begins with `f-`, that of a look with `look-`, and no response can name them.
     pub decision_id: String,
@@ -163,15 +163,15 @@ pub struct DecisionAnswer {
     pub channel: Name,
     /// inbound or outbound.
     #[schemars(with = "DirectionWord")]
-    pub direction: &'static str,
+    pub direction: Word,
     /// optimised, test or control.
     #[schemars(with = "ArmWord")]
-    pub arm: &'static str,
+    pub arm: Word,
     /// The experiment the customer takes part in, and the arm dealt to them.
     pub experiment: Option<TreatmentAnswer>,
     /// full, context_only, or fallback.
     #[schemars(with = "BasisWord")]
-    pub basis: &'static str,
+    pub basis: Word,
     /// Best first.
     pub items: Vec<ItemAnswer>,
     /// Why other offers were held back.
@@ -185,12 +185,12 @@ pub struct DecisionAnswer {
     /// The override that put the first item first.
     pub pinned: Option<OverrideAnswer>,
     /// Words of the question that were understood differently than they were written.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub understood: Vec<UnderstoodWord>,
 }
 
 /// An experiment and an arm.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TreatmentAnswer {
     /// The experiment's id.
     pub id: Name,
@@ -205,7 +205,7 @@ impl TreatmentAnswer {
 }
 
 /// One chosen offer.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ItemAnswer {
     /// 1 is the best.
     pub rank: usize,
@@ -248,7 +248,7 @@ pub struct ItemAnswer {
 }
 
 /// A reason in plain words.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ReasonAnswer {
     /// For an agent or the customer.
     pub text: String,
@@ -259,7 +259,7 @@ pub struct ReasonAnswer {
 }
 
 /// Why some offers were held back.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct WithheldAnswer {
     /// The reason's code.
     pub code: Name,
@@ -275,14 +275,14 @@ pub struct WithheldAnswer {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit: Option<u32>,
     /// For code `held`: who stopped the sending, and why.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub holds: Vec<HoldAnswer>,
     /// When it ends, if it does by itself.
     pub next_free_at: Option<Time>,
 }
 
 /// Where a repeated top recommendation comes from.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LineageAnswer {
     /// The first decision that put this offer first.
     pub decision_id: String,
@@ -295,7 +295,7 @@ pub struct LineageAnswer {
 }
 
 /// When and by which channel a customer has seen an offer.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ToldAnswer")]
 pub struct EarlierContactAnswer {
     /// The channel.
@@ -315,10 +315,10 @@ impl DecisionAnswer {
             expires_at: Time(decision.expires_at),
             playbook: decision.playbook.clone(),
             channel: decision.channel.clone(),
-            direction: decision.direction.word(),
-            arm: decision.arm.word(),
+            direction: decision.direction.word().into(),
+            arm: decision.arm.word().into(),
             experiment: decision.experiment.as_ref().map(TreatmentAnswer::of),
-            basis: decision.basis.word(),
+            basis: decision.basis.word().into(),
             items: decision.items.iter().map(ItemAnswer::of).collect(),
             withheld: decision.withheld.iter().map(|one| WithheldAnswer::of(one, &decision.held)).collect(),
             next_free_at: decision.next_free_at.map(Time),
@@ -348,7 +348,7 @@ impl DecisionAnswer {
     /// A decision that could not be taken in time, and that nobody remembers.
     #[must_use]
     pub fn without_turn(customer: &CustomerId, decision: &Decision) -> Self {
-        DecisionAnswer { basis: FALLBACK, ..DecisionAnswer::of(customer, decision) }
+        DecisionAnswer { basis: FALLBACK.into(), ..DecisionAnswer::of(customer, decision) }
     }
 
     /// The same as a look: nobody took the decision, so it names nothing that could be answered.

@@ -249,7 +249,7 @@ fn time(text: &str) -> Result<Timestamp, FieldError> {
 }
 
 /// What became of a body of events. `accepted + duplicate + rejected_count` is their number.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct EventsAnswer {
     /// Applied, durably.
     pub accepted: u64,
@@ -265,7 +265,7 @@ pub struct EventsAnswer {
 }
 
 /// An event that was not applied.
-#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RejectedEvent {
     /// Its place in the body, from 0; the line, for a stream.
     pub index: u64,

@@ -1,7 +1,7 @@
 //! What the arms of an experiment gained.
 
 use crate::wire::cursor::{decode_hex, encode_hex, read_place};
-use crate::wire::words::VerdictWord;
+use crate::wire::words::{VerdictWord, Word};
 use actors::Name;
 use actors::learning::lift::{ArmCounts, Lift};
 use actors::playbook::experiments::Experiment;
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use storage::WalkPlace;
 
 /// Where the report goes on, and what to compare with.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReportQuery {
     /// The arm that the others are compared with; the first of the playbook when left out.
@@ -21,7 +21,7 @@ pub struct ReportQuery {
 
 /// What the arms of an experiment gained, by the customers looked at so far. The part without a `next_cursor`
 /// tells it all.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ExperimentReport {
     /// The experiment.
     pub experiment: Name,
@@ -36,7 +36,7 @@ pub struct ExperimentReport {
 }
 
 /// An arm.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ArmReport {
     /// Its id.
     pub arm: Name,
@@ -58,7 +58,7 @@ pub struct ArmReport {
 }
 
 /// A gain, as parts of the control arm's share: 0.1 is a tenth more.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LiftAnswer {
     /// As seen.
     pub gain: f64,
@@ -68,7 +68,7 @@ pub struct LiftAnswer {
     pub to: f64,
     /// better, worse, or not_told_apart from chance.
     #[schemars(with = "VerdictWord")]
-    pub verdict: &'static str,
+    pub verdict: Word,
 }
 
 /// What was counted so far: travels in the cursor, so that the last part tells it all and nobody keeps
@@ -145,7 +145,7 @@ impl ReportProgress {
 
 impl LiftAnswer {
     fn of(lift: Lift) -> Self {
-        LiftAnswer { gain: lift.gain, from: lift.from, to: lift.to, verdict: lift.verdict() }
+        LiftAnswer { gain: lift.gain, from: lift.from, to: lift.to, verdict: lift.verdict().into() }
     }
 }
 
@@ -211,7 +211,7 @@ mod tests {
                 "list: 12.00 % of 10000 customers accepted, +20.0 % against as-is (+10.9 % to +29.9 %): better",
             ]
         );
-        assert_eq!(whole.arms[1].lift.as_ref().map(|lift| lift.verdict), Some("better"));
+        assert_eq!(whole.arms[1].lift.as_ref().map(|lift| &*lift.verdict), Some("better"));
         assert!(whole.arms[0].lift.is_none());
     }
 }

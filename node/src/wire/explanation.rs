@@ -1,24 +1,25 @@
 //! A decision explained: the answer again, and what became of every offer.
 
 use crate::wire::decision::DecisionAnswer;
+use crate::wire::lenient;
 use crate::wire::time::Time;
 use crate::wire::value;
-use crate::wire::words::StageWord;
+use crate::wire::words::{StageWord, Word};
 use actors::Name;
 use actors::base::customer_id::CustomerId;
 use actors::base::question::DecisionRequest;
 use actors::decision::CapUse;
 use actors::decision::explanation::{DecisionStage, Explanation, Fate, Score, TagGround};
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
 /// A decision, replayed from the log.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ExplanationAnswer {
     /// The decision as it was answered.
-    #[serde(flatten)]
+    #[serde(flatten, deserialize_with = "lenient::flattened")]
     pub decision: DecisionAnswer,
     /// The place within the channel.
     pub placement: Option<Name>,
@@ -34,19 +35,19 @@ pub struct ExplanationAnswer {
     /// The version of the time zones that it was taken by; null where its row does not tell. By others a replay may differ.
     pub time_zones: Option<Name>,
     /// Tags that offers read and that name a lawful basis: which, and whether it was in force.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub grounds: Vec<GroundAnswer>,
     /// For a customer in a control group: the offer that would have been first.
     pub ghost: Option<Name>,
     /// By each offer shown, what speaks for it, for an agent to say. First the reasons, then what its rules found.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub speaks_for: BTreeMap<Name, Vec<String>>,
     /// Every offer of the playbook (or the one asked for), those shown first, then by how far they came.
     pub candidates: Vec<CandidateAnswer>,
 }
 
 /// What became of one offer.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "Candidate")]
 pub struct CandidateAnswer {
     /// The offer's id.
@@ -55,9 +56,9 @@ pub struct CandidateAnswer {
     pub title: Name,
     /// The stage at which it left, or `shown`.
     #[schemars(with = "StageWord")]
-    pub stage: &'static str,
+    pub stage: Word,
     /// The reason's code.
-    pub code: &'static str,
+    pub code: Word,
     /// The failing predicate as its author wrote it.
     pub needed: Option<String>,
     /// What was found instead.
@@ -75,7 +76,7 @@ pub struct CandidateAnswer {
 }
 
 /// How far a cap is used.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CapAnswer {
     /// The cap's id.
     pub id: Name,
@@ -88,26 +89,32 @@ pub struct CapAnswer {
 }
 
 /// P x C x V x L, and what P is made of.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ScoreAnswer {
     /// P.
+    #[serde(deserialize_with = "lenient::number")]
     pub propensity: f64,
     /// C.
+    #[serde(deserialize_with = "lenient::number")]
     pub context_weight: f64,
     /// V.
+    #[serde(deserialize_with = "lenient::number")]
     pub value: f64,
     /// L.
+    #[serde(deserialize_with = "lenient::number")]
     pub lever: f64,
     /// P x C x V x L.
+    #[serde(deserialize_with = "lenient::number")]
     pub priority: f64,
     /// Log-odds of the prior.
+    #[serde(deserialize_with = "lenient::number")]
     pub prior_logit: f64,
     /// Each tag's share of the log-odds; with `prior_logit` they add up to logit P.
     pub contributions: Vec<ContributionAnswer>,
 }
 
 /// The lawful basis of a tag.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct GroundAnswer {
     /// The tag; `private` for a private one.
     pub tag: Name,
@@ -118,12 +125,13 @@ pub struct GroundAnswer {
 }
 
 /// A tag's share of the log-odds.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "Contribution")]
 pub struct ContributionAnswer {
     /// The tag; `private` for a private one.
     pub tag: Name,
     /// Natural logarithm.
+    #[serde(deserialize_with = "lenient::number")]
     pub contribution: f64,
 }
 
@@ -165,8 +173,8 @@ impl CandidateAnswer {
         CandidateAnswer {
             offer: fate.offer.clone(),
             title: fate.title.clone(),
-            stage: stage_word(fate.stage),
-            code: fate.code,
+            stage: stage_word(fate.stage).into(),
+            code: fate.code.into(),
             needed: fate.needed.clone(),
             actual: fate.actual.clone(),
             cap: fate.cap.as_ref().map(CapAnswer::of),

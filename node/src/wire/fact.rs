@@ -4,6 +4,7 @@ use crate::wire::cursor::checksum;
 use crate::wire::limits::FieldError;
 use crate::wire::strict;
 use crate::wire::time::Time;
+use crate::wire::words::Word;
 use actors::base::unreadable::Unreadable;
 use actors::customer::fact::{FactKind, ToldFact, decode};
 use actors::{Name, Timestamp};
@@ -20,7 +21,7 @@ pub const FACTS_PAGE_MAX: u64 = 10_000;
 const TYPE_PREFIX: &str = "rapport.";
 
 /// Which facts, and from where.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FactsQuery {
     /// The `position` of the last line that was read; from the first that is kept when left out.
@@ -40,14 +41,14 @@ pub struct FactsQuery {
 pub struct WantedFacts(Option<Vec<&'static str>>);
 
 /// One fact: a CloudEvent in JSON.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct FactAnswer {
     /// `1.0`.
-    pub specversion: &'static str,
+    pub specversion: Word,
     /// Unique; a fact that is read twice has the same.
     pub id: String,
     /// `rapport`.
-    pub source: &'static str,
+    pub source: Word,
     /// What it is about, such as `rapport.decision`.
     #[serde(rename = "type")]
     pub kind: String,
@@ -197,9 +198,9 @@ pub fn lines_of(
         data.extend(fact.personal.unwrap_or_default());
         let read = if index + 1 == count { 0 } else { index + 1 };
         FactAnswer {
-            specversion: "1.0",
+            specversion: "1.0".into(),
             id: format!("{:x}.{:x}.{index:x}", turn.place.at_us, turn.place.log),
-            source: "rapport",
+            source: "rapport".into(),
             kind: format!("{TYPE_PREFIX}{}", fact.kind),
             subject: turn.customer.as_deref().map(str::to_owned),
             time: Time(fact.at),

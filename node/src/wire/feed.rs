@@ -5,14 +5,14 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 
 /// All feeds of the playbook in force.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct FeedsAnswer {
     /// Each, by id.
     pub feeds: Vec<FeedAnswer>,
 }
 
 /// How far a feed has come.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct FeedAnswer {
     /// Its id in the playbook.
     pub id: String,
@@ -33,7 +33,7 @@ pub struct FeedAnswer {
 }
 
 /// How facts leave.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum FeedKind {
     /// Posted in lines.
@@ -45,7 +45,7 @@ pub enum FeedKind {
 }
 
 /// Where a feed is to go on.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReplayBody {
     /// The `position` of the last fact that is not to come again; `null`: all that are kept come again.

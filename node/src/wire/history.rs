@@ -19,7 +19,7 @@ pub const PAGE_ROWS: usize = 50;
 pub const PAGE_ROWS_MAX: usize = 500;
 
 /// Which part of the past.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PageQuery {
     /// Only at or after this time.
@@ -35,7 +35,7 @@ pub struct PageQuery {
 }
 
 /// Which offer to explain.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OfferQuery {
     /// Only this offer: why it, or why not.
@@ -63,7 +63,7 @@ impl PageQuery {
 }
 
 /// A page of contacts, newest first.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ContactsPage {
     /// Newest first.
     pub contacts: Vec<ContactAnswer>,
@@ -72,7 +72,7 @@ pub struct ContactsPage {
 }
 
 /// A page of decisions, newest first.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DecisionsPage {
     /// Newest first.
     pub decisions: Vec<DecisionAnswer>,

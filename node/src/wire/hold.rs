@@ -1,7 +1,9 @@
 //! Sending that somebody has stopped by hand.
 
+use crate::wire::lenient;
 use crate::wire::limits::{self, FieldError, NAME_BYTES_MAX};
 use crate::wire::time::Time;
+use crate::wire::words::Word;
 use actors::base::hold::{Hold, HoldScope, Holds};
 use actors::customer::overrides::OVERRIDE_TEXT_BYTES_MAX;
 use actors::{Name, Timestamp};
@@ -12,7 +14,7 @@ use serde::{Deserialize, Serialize};
 const SOMEBODY: &str = "somebody";
 
 /// Something to stop sending.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct HoldBody {
     /// What kind of thing.
@@ -29,7 +31,7 @@ pub struct HoldBody {
 }
 
 /// What a hold stops.
-#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum HoldScopeWord {
     /// Every message.
@@ -95,13 +97,13 @@ impl HoldBody {
 }
 
 /// A hold.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct HoldAnswer {
     /// Its name, by which it is released.
     pub hold: String,
     /// all, marketing, channel, campaign, offer, journey or experiment.
     #[schemars(with = "HoldScopeWord")]
-    pub scope: &'static str,
+    pub scope: Word,
     /// Which one; null for `all`.
     pub id: Option<Name>,
     /// Why.
@@ -118,7 +120,7 @@ impl HoldAnswer {
     pub fn of(hold: &Hold) -> Self {
         HoldAnswer {
             hold: hold.id(),
-            scope: hold.word(),
+            scope: hold.word().into(),
             id: Some(Name::clone(&hold.subject)).filter(|id| !id.is_empty()),
             reason: Name::clone(&hold.reason),
             by: Name::clone(&hold.by),
@@ -128,10 +130,10 @@ impl HoldAnswer {
 }
 
 /// A hold that has just been asked for.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct HeldAnswer {
     /// The hold in force. What was held before keeps its reason.
-    #[serde(flatten)]
+    #[serde(flatten, deserialize_with = "lenient::flattened")]
     pub hold: HoldAnswer,
     /// Messages that gateways were being handed at that moment: they can't be called back. Null in a cluster, where each node
     /// knows only its own.
@@ -139,7 +141,7 @@ pub struct HeldAnswer {
 }
 
 /// Some of the customers whom alone a hold concerns.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct HeldCustomersBody {
     /// How many were named before; 0 begins anew.
@@ -161,7 +163,7 @@ pub struct HeldCustomersAnswer {
 }
 
 /// All holds in force.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct HoldsAnswer {
     /// Oldest first.
     pub holds: Vec<HoldAnswer>,

@@ -2,7 +2,7 @@
 
 use crate::wire::limits::{self, FieldError, NAME_BYTES_MAX, SOURCE_BYTES_MAX};
 use crate::wire::time::Time;
-use crate::wire::words::LinkStateWord;
+use crate::wire::words::{LinkStateWord, Word};
 use actors::Name;
 use actors::base::customer_id::CustomerId;
 use actors::base::identity::{Link, LinkState};
@@ -11,7 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Another id of a customer.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LinkAnswer {
     /// The id.
     pub alias: String,
@@ -21,7 +21,7 @@ pub struct LinkAnswer {
     pub since: Time,
     /// active; pending or ending when a change was not brought to its end: repeat it.
     #[schemars(with = "LinkStateWord")]
-    pub state: &'static str,
+    pub state: Word,
     /// The id was a customer of its own, before a merge.
     pub merged: bool,
 }
@@ -34,7 +34,7 @@ impl LinkAnswer {
             alias: link.alias.as_str().to_owned(),
             line: link.pointer.line.clone(),
             since: Time(link.since),
-            state: link.state.word(),
+            state: link.state.word().into(),
             merged: link.merged,
         }
     }
@@ -48,7 +48,7 @@ pub fn in_force(links: &[Link]) -> Vec<String> {
 }
 
 /// What goes with a new alias.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AliasBody {
     /// The line it belongs to, such as a SIM or a fixed line, at most 64 bytes.
@@ -68,7 +68,7 @@ impl AliasBody {
 }
 
 /// What became of an alias.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AliasAnswer {
     /// The customer, under its own id.
     pub customer: String,
@@ -79,7 +79,7 @@ pub struct AliasAnswer {
 }
 
 /// Which customer to take in.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MergeBody {
     /// Any id of the customer to take in.
@@ -92,7 +92,7 @@ pub struct MergeBody {
 }
 
 /// Which merge to undo.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UnmergeBody {
     /// The merge's name.
@@ -129,7 +129,7 @@ fn merge_id(text: &str) -> Result<Name, FieldError> {
 }
 
 /// What became of a merge.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct MergeAnswer {
     /// The survivor, under its own id.
     pub customer: String,
@@ -142,7 +142,7 @@ pub struct MergeAnswer {
 }
 
 /// A customer that was taken in.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct MergedAnswer {
     /// The merge's name.
     pub merge_id: Name,

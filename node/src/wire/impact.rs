@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// A changed playbook, compared with the one in force.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ImpactQuestion {
     /// Its files.
@@ -22,7 +22,7 @@ impl BringsPlaybook for ImpactQuestion {
 }
 
 /// Customers whom the change touches, among those looked at.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ImpactAnswer {
     /// Customers looked at.
     pub walked: u64,
@@ -35,7 +35,7 @@ pub struct ImpactAnswer {
 }
 
 /// Who may have a changed offer.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "OfferImpact")]
 pub struct OfferImpactAnswer {
     /// The offer.
@@ -47,7 +47,7 @@ pub struct OfferImpactAnswer {
 }
 
 /// Who stands at a changed step.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "StepImpact")]
 pub struct StepImpactAnswer {
     /// The journey.

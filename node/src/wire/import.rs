@@ -112,7 +112,7 @@ impl ConsentLine {
 }
 
 /// What became of an import. `applied + unchanged + rejected_count` is the number of lines.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ImportAnswer {
     /// Lines that changed something, durably.
     pub applied: u64,
@@ -123,10 +123,10 @@ pub struct ImportAnswer {
     /// The first 1,000 that were not applied.
     pub rejected: Vec<RejectedLine>,
     /// How many lines have words that were understood differently than they are written.
-    #[serde(skip_serializing_if = "is_none")]
+    #[serde(default, skip_serializing_if = "is_none")]
     pub understood_count: u64,
     /// Examples of such words, each once.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub understood: Vec<UnderstoodWord>,
     /// How the body was read, if it was a table or not in UTF-8.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -141,7 +141,7 @@ fn is_none(count: &u64) -> bool {
 }
 
 /// A line that was not applied.
-#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RejectedLine {
     /// The line, from 0.
     pub index: u64,

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 const STEPS_MAX: usize = 64;
 
 /// Which journey to look at.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "StandingQuery")]
 pub struct JourneyPositionsQuery {
@@ -40,7 +40,7 @@ impl JourneyPositionsQuery {
 }
 
 /// The customers in a journey.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "StandingPage")]
 pub struct JourneyPositionsPage {
     /// The journey.
@@ -58,7 +58,7 @@ pub struct JourneyPositionsPage {
 }
 
 /// A customer in a journey.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "StandingAnswer")]
 pub struct JourneyPositionAnswer {
     /// The customer's id; empty for who may only count them.
@@ -81,7 +81,7 @@ impl JourneyPositionAnswer {
 }
 
 /// How customers in an older version of a journey go on.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct JourneyMoveBody {
     /// The journey's id.
@@ -111,7 +111,7 @@ impl JourneyMoveBody {
 }
 
 /// What became of it.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "JourneyMoved")]
 pub struct MoveJourneyAnswer {
     /// How many journeys of the customer go on in the version in force.

@@ -2,6 +2,7 @@
 
 use crate::wire::strict;
 use crate::wire::time::Time;
+use crate::wire::words::Word;
 use actors::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,7 +11,7 @@ use serde::{Deserialize, Serialize};
 pub const PAIRS_MAX: usize = 10_000;
 
 /// Which pairs to show.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LearningQuery {
     /// Only this offer.
@@ -23,7 +24,7 @@ pub struct LearningQuery {
 }
 
 /// What decisions know from responses.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LearningAnswer {
     /// Whether the playbook in force lets evidence move its priors.
     pub enabled: bool,
@@ -44,12 +45,12 @@ pub struct LearningAnswer {
 }
 
 /// The model that learns which customers like which offers: what it reads, since when, how good.
-#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct LearnedModelAnswer {
     /// What scores offers: `interactions`, `touchpoint` or `trees`, or `bayes`: priors and affinities alone.
-    pub decides: &'static str,
+    pub decides: Word,
     /// Why, in a few words.
-    pub why: &'static str,
+    pub why: Word,
     /// The first rung that would decide, and what is wrong with it; null: none is wrong.
     pub fallback: Option<Name>,
     /// The table that it decides by; null: it has learned nothing yet.
@@ -75,7 +76,7 @@ pub struct LearnedModelAnswer {
 }
 
 /// One offer in one channel.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "LearnedAnswer")]
 pub struct LearnedPriorAnswer {
     /// The offer's id.

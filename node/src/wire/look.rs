@@ -8,11 +8,11 @@ use actors::Name;
 use actors::base::question::DecisionRequest;
 use actors::base::value_map::ValueMap;
 use schemars::JsonSchema;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 /// A question for what would be decided, and why.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LookQuestion {
     /// Where the answer would be shown or sent.

@@ -1,7 +1,7 @@
 //! A message that is tried out: which, to whom, and what became of it.
 
 use crate::wire::limits::{self, FieldError, NAME_BYTES_MAX};
-use crate::wire::words::TestResultWord;
+use crate::wire::words::{TestResultWord, Word};
 use actors::Name;
 use actors::base::customer_id::CustomerId;
 use actors::command::dispatch_report::DispatchResult;
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 /// A message to be tried out.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MessageTest {
     /// The offer whose message it is.
@@ -25,7 +25,7 @@ pub struct MessageTest {
 }
 
 /// What became of a message that was tried out.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct MessageTestAnswer {
     /// The key under which the gateway got it.
     pub contact_id: String,
@@ -35,7 +35,7 @@ pub struct MessageTestAnswer {
     pub to: String,
     /// sent, not_sent, doubtful or refused.
     #[schemars(with = "TestResultWord")]
-    pub result: &'static str,
+    pub result: Word,
     /// Why it was not sent, or perhaps not.
     pub detail: Option<String>,
     /// What was sent.

@@ -3,13 +3,14 @@
 use crate::wire::playbook::SentFileAnswer;
 use crate::wire::strict;
 use crate::wire::time::Time;
+use crate::wire::words::Word;
 use actors::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
 
 /// A model that was trained elsewhere.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ModelUpload {
     /// The text of its file: LightGBM's, or XGBoost's JSON.
@@ -27,7 +28,7 @@ pub struct ModelUpload {
 }
 
 /// A model as part of a playbook.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ImportedModelAnswer {
     /// The model's id, which is that of its tag.
     pub id: String,
@@ -42,14 +43,14 @@ pub struct ImportedModelAnswer {
 }
 
 /// All models.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ModelsAnswer {
     /// The rungs of learning from the lowest, then those that were imported.
     pub models: Vec<ModelCard>,
 }
 
 /// What people should know of a model.
-#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ModelCard {
     /// The name of a rung, or the tag of an imported model.
     pub id: Name,
@@ -73,10 +74,10 @@ pub struct ModelCard {
 }
 
 /// A model beside the one below it, on outcomes that came after it was learned.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ModelGate {
     /// What it is held against, beside the best offer for everybody.
-    pub against: &'static str,
+    pub against: Word,
     /// On how many outcomes.
     pub judged: u64,
     /// For each of them, above 0 is better: log-likelihood; of the central policy, units of the active KPI.
@@ -86,7 +87,7 @@ pub struct ModelGate {
 }
 
 /// Outcomes of which about the same was told.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CalibrationAnswer {
     /// How many.
     pub outcomes: u64,

@@ -3,18 +3,18 @@
 use crate::wire::cluster::AgreedAnswer;
 use crate::wire::hold::HoldAnswer;
 use crate::wire::time::Time;
-use crate::wire::words::StatusWord;
+use crate::wire::words::{StatusWord, Word};
 use actors::Name;
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The state of a node, as the node itself sees it.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ClusterAnswer {
     /// Whose view this is.
     pub node: String,
     /// The version of the program.
-    pub version: &'static str,
+    pub version: Word,
     /// The newest epoch under which this node owns a shard.
     pub epoch: u64,
     /// Into how many shards the customers are cut.
@@ -35,7 +35,7 @@ pub struct ClusterAnswer {
     pub sources: Vec<SourceAnswer>,
     /// Its rules that name what there is not, and so may protect nobody. Only older playbooks have any: by now such
     /// rules are refused.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub misspelt_rules: Vec<String>,
     /// Whether customers are served.
     pub ready: bool,
@@ -44,9 +44,9 @@ pub struct ClusterAnswer {
     /// The version of the time zones that this node goes by.
     pub time_zones: String,
     /// Who needs a token here: `tokens`, everybody; `loopback`, everybody but programs of this machine; `open`, nobody.
-    pub access: &'static str,
+    pub access: Word,
     /// What an operator should do about that; null: nothing.
-    pub access_warning: Option<&'static str>,
+    pub access_warning: Option<Word>,
     /// The certificate that this node shows to others; null when they talk without.
     pub certificate: Option<CertificateAnswer>,
     /// What the nodes have agreed on, as far as this one has heard.
@@ -54,7 +54,7 @@ pub struct ClusterAnswer {
 }
 
 /// A channel's gateway, as far as this node has tried it.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct GatewayAnswer {
     /// The channel, or `billing`.
     pub channel: Name,
@@ -73,7 +73,7 @@ pub struct GatewayAnswer {
 }
 
 /// A source of events, as far as this node reads it: the others read other partitions.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SourceAnswer {
     /// Its id in the playbook.
     pub source: Name,
@@ -90,16 +90,16 @@ pub struct SourceAnswer {
 }
 
 /// A node's certificate for other nodes.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CertificateAnswer {
     /// When it ends, or the first one above it.
     pub expires_at: Time,
     /// What to do when that is soon, or past; null while there is time.
-    pub warning: Option<&'static str>,
+    pub warning: Option<Word>,
 }
 
 /// What is in memory.
-#[derive(Clone, Copy, Debug, Default, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ResidencyAnswer {
     /// Customers.
     pub customers: u64,

@@ -3,7 +3,7 @@
 use crate::wire::limits::{self, FieldError, NAME_BYTES_MAX, NOTE_BYTES_MAX};
 use crate::wire::time::Time;
 use crate::wire::value;
-use crate::wire::words::OrderStateWord;
+use crate::wire::words::{OrderStateWord, Word};
 use actors::Name;
 use actors::command::orders::{OrderReceipt, OrderReport};
 use actors::command::send_and_retry::OutboundMessage;
@@ -144,7 +144,7 @@ pub struct OrderResultAnswer {
 }
 
 /// An order in short.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OrderReceiptAnswer {
     /// Its key.
     pub order_id: Name,
@@ -152,7 +152,7 @@ pub struct OrderReceiptAnswer {
     pub order: Name,
     /// waiting (for the system to take it), taken, done or failed.
     #[schemars(with = "OrderStateWord")]
-    pub state: &'static str,
+    pub state: Word,
     /// Why it failed, or why it still waits; null: nothing went wrong.
     pub reason: Option<Name>,
     /// What the customer gets by it and needs to know, such as a voucher's code; null: nothing, or not yet.
@@ -162,12 +162,12 @@ pub struct OrderReceiptAnswer {
 impl From<OrderReceipt> for OrderReceiptAnswer {
     fn from(order: OrderReceipt) -> Self {
         let OrderReceipt { order_id, order, state, reason, code } = order;
-        OrderReceiptAnswer { order_id, order, state: state.word(), reason, code }
+        OrderReceiptAnswer { order_id, order, state: state.word().into(), reason, code }
     }
 }
 
 /// An order to another system, and how far it has come.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OrderAnswer {
     /// Its key.
     pub order_id: Name,
@@ -177,7 +177,7 @@ pub struct OrderAnswer {
     pub to: Name,
     /// waiting (for the system to take it), taken, done or failed.
     #[schemars(with = "OrderStateWord")]
-    pub state: &'static str,
+    pub state: Word,
     /// Why it failed, or why it still waits; null: nothing went wrong.
     pub reason: Option<Name>,
     /// What the customer gets by it and needs to know, such as a voucher's code; null: nothing, or not yet.
@@ -206,7 +206,7 @@ impl OrderAnswer {
             order_id: order.key.clone(),
             order: order.order.clone(),
             to: order.channel.clone(),
-            state: order.state.word(),
+            state: order.state.word().into(),
             reason: order.reason.clone(),
             code: order.code.clone(),
             offer: order.offer.clone(),

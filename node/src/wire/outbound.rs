@@ -9,7 +9,7 @@ use actors::command::send_and_retry::OutboundMessage;
 use actors::customer::billing::Instruction;
 use actors::customer::outbox::{Deferred, Outbox, UnsentMessage, WaitingMessage};
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 /// A message for a gateway. Where the customer is reached (a number, an address) the gateway knows.
@@ -112,7 +112,7 @@ impl InstructionBody {
 }
 
 /// What waits to be sent to a customer, and what was not sent after all.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct OutboxAnswer {
     /// Messages that wait.
     pub waiting: Vec<WaitingAnswer>,
@@ -123,7 +123,7 @@ pub struct OutboxAnswer {
 }
 
 /// A message that waits.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct WaitingAnswer {
     /// Its contact.
     pub contact_id: String,
@@ -138,7 +138,7 @@ pub struct WaitingAnswer {
 }
 
 /// A question that is decided again.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DeferredAnswer {
     /// The channel asked for.
     pub channel: Name,
@@ -151,7 +151,7 @@ pub struct DeferredAnswer {
 }
 
 /// A message that was given up.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct UnsentAnswer {
     /// Its contact; null for a deferred question, which had none.
     pub contact_id: Option<String>,
@@ -211,7 +211,7 @@ impl UnsentAnswer {
 }
 
 /// The new contact of a message that is sent again.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "SentAnewAnswer")]
 pub struct ResendAnswer {
     /// Its new contact; null: nothing may be sent now, or it waits for the end of quiet hours.

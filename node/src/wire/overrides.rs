@@ -2,13 +2,14 @@
 
 use crate::wire::limits::{self, FieldError, NAME_BYTES_MAX};
 use crate::wire::time::Time;
+use crate::wire::words::Word;
 use actors::customer::overrides::{OVERRIDE_TEXT_BYTES_MAX, Override, OverrideAction};
 use actors::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// An override to put.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OverrideBody {
     /// The offer.
@@ -27,7 +28,7 @@ pub struct OverrideBody {
 }
 
 /// What becomes of an offer.
-#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ActionWord {
     /// It leads every list that it may stand in.
@@ -55,7 +56,7 @@ impl OverrideBody {
 }
 
 /// Which override to end.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OverrideQuery {
     /// The offer it is about; needed.
@@ -64,7 +65,7 @@ pub struct OverrideQuery {
 }
 
 /// What putting or ending an override did.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "OverriddenAnswer")]
 pub struct OverrideChangeAnswer {
     /// False when there was nothing to end.
@@ -72,13 +73,13 @@ pub struct OverrideChangeAnswer {
 }
 
 /// An override in force.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OverrideAnswer {
     /// The offer.
     pub offer: Name,
     /// pin or block.
     #[schemars(with = "ActionWord")]
-    pub action: &'static str,
+    pub action: Word,
     /// The reason for it.
     pub reason: Name,
     /// Who says so.
@@ -95,7 +96,7 @@ impl OverrideAnswer {
     pub fn of(one: &Override) -> Self {
         OverrideAnswer {
             offer: one.offer.clone(),
-            action: one.action.word(),
+            action: one.action.word().into(),
             reason: one.reason.clone(),
             by: one.by.clone(),
             at: Time(one.at),

@@ -1,9 +1,10 @@
 //! Price plans made for one customer: their terms, how to rate at a moment, and the ledger.
 
+use crate::wire::lenient;
 use crate::wire::limits::FieldError;
 use crate::wire::response::ByWord;
 use crate::wire::time::Time;
-use crate::wire::words::{LedgerWord, NoPlanWord};
+use crate::wire::words::{LedgerWord, NoPlanWord, Word};
 use actors::Name;
 use actors::base::customer_id::CustomerId;
 use actors::base::response::ResponseBy;
@@ -18,7 +19,7 @@ use serde::{Deserialize, Serialize};
 const REASON_BYTES_MAX: usize = 256;
 
 /// A plan as offered to one customer.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PlanAnswer {
     /// Names this plan of this customer among all plans: the key by which billing hears of it once.
     pub instance: Name,
@@ -68,10 +69,10 @@ impl PlanAnswer {
 }
 
 /// An accepted plan.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct IssuedAnswer {
     /// What was agreed.
-    #[serde(flatten)]
+    #[serde(flatten, deserialize_with = "lenient::flattened")]
     pub plan: PlanAnswer,
     /// The offer it was offered by.
     pub offer: Name,
@@ -104,7 +105,7 @@ impl IssuedAnswer {
 }
 
 /// Which moment to rate.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RateQuery {
     /// The moment; now when left out.
@@ -112,7 +113,7 @@ pub struct RateQuery {
 }
 
 /// How to rate a customer at a moment.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RatesAnswer {
     /// Whom.
     pub customer: String,
@@ -125,7 +126,7 @@ pub struct RatesAnswer {
 }
 
 /// Instructions that billing has not heard yet.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct BillingAnswer {
     /// How many.
     pub waiting: usize,
@@ -145,7 +146,7 @@ impl BillingAnswer {
 }
 
 /// How to rate one unit on one line.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RateAnswer {
     /// What is counted.
     pub unit: Name,
@@ -155,7 +156,7 @@ pub struct RateAnswer {
     pub plan: Option<IssuedAnswer>,
     /// Why there is none: `not_begun`, `expired` or `cancelled`.
     #[schemars(with = "Option<NoPlanWord>")]
-    pub reason: Option<&'static str>,
+    pub reason: Option<Word>,
     /// When the first one begins, or the last one ended.
     pub since: Option<Time>,
 }
@@ -174,14 +175,14 @@ impl RateAnswer {
             unit: rate.unit.clone(),
             line: rate.line.cloned(),
             plan: rate.plan.ok().map(IssuedAnswer::of),
-            reason,
+            reason: reason.map(Into::into),
             since: since.map(Time),
         }
     }
 }
 
 /// How a plan is cancelled.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CancelQuery {
     /// From when on; now when left out.
@@ -210,7 +211,7 @@ impl CancelQuery {
 }
 
 /// What a cancellation did.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CancelAnswer {
     /// The plan.
     pub instance: Name,
@@ -219,7 +220,7 @@ pub struct CancelAnswer {
 }
 
 /// Where the ledger goes on.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LedgerQuery {
     /// `next_cursor` of the page before.
@@ -227,7 +228,7 @@ pub struct LedgerQuery {
 }
 
 /// A part of the ledger of all plans. It may hold no entry before the end.
-#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct LedgerPage {
     /// Entries, customer by customer, newest first.
     pub entries: Vec<LedgerEntryAnswer>,
@@ -242,7 +243,7 @@ pub struct LedgerPage {
 }
 
 /// An entry in the ledger.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "EntryAnswer")]
 pub struct LedgerEntryAnswer {
     /// Under whose id it was written.
@@ -251,7 +252,7 @@ pub struct LedgerEntryAnswer {
     pub entry_id: String,
     /// issued or cancelled.
     #[schemars(with = "LedgerWord")]
-    pub entry: &'static str,
+    pub entry: Word,
     /// When it happened.
     pub at: Time,
     /// The plan.
@@ -277,7 +278,7 @@ impl LedgerEntryAnswer {
         LedgerEntryAnswer {
             customer: customer.as_str().to_owned(),
             entry_id: entry.id(),
-            entry: word,
+            entry: word.into(),
             at: Time(entry.at()),
             instance: instance.clone(),
             plan,

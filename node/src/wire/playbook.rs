@@ -2,7 +2,7 @@
 
 use crate::wire::strict;
 use crate::wire::time::Time;
-use crate::wire::words::{MistakeWord, OfferKindWord};
+use crate::wire::words::{MistakeWord, OfferKindWord, Word};
 use actors::Name;
 use actors::playbook::offer::Offer;
 use actors::playbook::source::Source;
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 /// A playbook to store.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PlaybookUpload {
     /// Its files.
@@ -29,7 +29,7 @@ pub struct PlaybookUpload {
 }
 
 /// A playbook's files as their author sent them.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PlaybookFilesAnswer {
     /// The playbook.
     pub id: String,
@@ -40,7 +40,7 @@ pub struct PlaybookFilesAnswer {
 }
 
 /// One file as it was sent.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "SentPlaybookFile")]
 pub struct SentFileAnswer {
     /// Its name.
@@ -50,7 +50,7 @@ pub struct SentFileAnswer {
 }
 
 /// What to compare a playbook with.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ChangesQuery {
     /// Another playbook. Left out: the one of whose files the first draft was made that led to this one.
@@ -58,7 +58,7 @@ pub struct ChangesQuery {
 }
 
 /// What a playbook changed in another one.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ChangesAnswer {
     /// The playbook.
     pub id: String,
@@ -77,7 +77,7 @@ pub trait BringsPlaybook {
 }
 
 /// One file of a playbook.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PlaybookFile {
     /// Its name, for messages.
@@ -92,7 +92,7 @@ fn is_zero(count: &usize) -> bool {
 }
 
 /// How to take an upload.
-#[derive(Clone, Copy, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UploadQuery {
     /// Only say whether it is valid; store nothing.
@@ -104,7 +104,7 @@ pub struct UploadQuery {
 }
 
 /// A playbook was accepted.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PlaybookAnswer {
     /// SHA-256 of its canonical form.
     pub id: String,
@@ -116,7 +116,7 @@ pub struct PlaybookAnswer {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub scheduled_at: Option<Time>,
     /// How many people besides its author have to approve it before it can be activated; left out when nobody has to.
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub approvals_missing: usize,
     /// How many offers it has.
     pub offers: usize,
@@ -135,14 +135,14 @@ pub struct ActivateQuery {
 }
 
 /// Playbooks that are to be activated.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ScheduledAnswer {
     /// In the order of time.
     pub scheduled: Vec<ScheduledEntry>,
 }
 
 /// A playbook that is to be activated.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ScheduledEntry {
     /// The playbook.
     pub id: String,
@@ -152,16 +152,16 @@ pub struct ScheduledEntry {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
     /// How many people have to approve it until then; left out when nobody has to.
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub approvals_missing: usize,
 }
 
 /// Something wrong with a playbook.
-#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct MistakeAnswer {
     /// error or warning.
     #[schemars(with = "MistakeWord")]
-    pub severity: &'static str,
+    pub severity: Word,
     /// The file, as named by its author.
     pub file: String,
     /// The line, from 1.
@@ -180,7 +180,8 @@ impl MistakeAnswer {
             severity: match mistake.severity {
                 Severity::Error => "error",
                 Severity::Warning => "warning",
-            },
+            }
+            .into(),
             file: mistake.file.clone(),
             line: mistake.line,
             what: mistake.what.clone(),
@@ -190,7 +191,7 @@ impl MistakeAnswer {
 }
 
 /// All playbooks ever accepted.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PlaybooksAnswer {
     /// The one in force.
     pub active: Option<String>,
@@ -203,7 +204,7 @@ pub struct PlaybooksAnswer {
 }
 
 /// A stored playbook.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PlaybookEntry {
     /// SHA-256 of its canonical form.
     pub id: String,
@@ -215,14 +216,14 @@ pub struct PlaybookEntry {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub handed_in_by: Option<Name>,
     /// Who else has approved it.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub approved_by: Vec<ApprovalEntry>,
     /// How many more people have to approve it before it can be activated.
     pub approvals_missing: usize,
 }
 
 /// Who has approved a playbook.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ApprovalEntry {
     /// The name.
     pub who: Name,
@@ -231,7 +232,7 @@ pub struct ApprovalEntry {
 }
 
 /// When a playbook was put in force.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ActivationEntry {
     /// The playbook's id.
     pub id: String,
@@ -240,8 +241,9 @@ pub struct ActivationEntry {
 }
 
 /// A stored playbook in short.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
-pub struct PlaybookSummary {
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(bound = "")]
+pub struct PlaybookSummary<Document = Source> {
     /// SHA-256 of its canonical form.
     pub id: String,
     /// Whether it is in force on this node.
@@ -262,11 +264,11 @@ pub struct PlaybookSummary {
     pub channels: Vec<String>,
     /// What its author wrote, section by section.
     #[schemars(with = "Json")]
-    pub document: Source,
+    pub document: Document,
 }
 
 /// An offer in short.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OfferSummary {
     /// Its id.
     pub id: String,
@@ -274,7 +276,7 @@ pub struct OfferSummary {
     pub title: String,
     /// offer, service, retention, info or survey.
     #[schemars(with = "OfferKindWord")]
-    pub kind: &'static str,
+    pub kind: Word,
     /// Its family.
     pub family: String,
     /// Its purpose.
@@ -309,9 +311,15 @@ impl OfferSummary {
         OfferSummary {
             id: offer.id.to_string(),
             title: offer.title.to_string(),
-            kind: offer.kind.word(),
+            kind: offer.kind.word().into(),
             family: offer.family.to_string(),
             purpose: offer.purpose.to_string(),
         }
+    }
+}
+
+impl From<SentFileAnswer> for PlaybookFile {
+    fn from(SentFileAnswer { name, text }: SentFileAnswer) -> Self {
+        PlaybookFile { name, text }
     }
 }

@@ -3,7 +3,7 @@
 use crate::wire::playbook::{BringsPlaybook, PlaybookFile};
 use crate::wire::strict;
 use crate::wire::time::Time;
-use crate::wire::words::{FindingWord, PreflightStateWord};
+use crate::wire::words::{FindingWord, PreflightStateWord, Word};
 use actors::Name;
 use actors::decision::calendar::CalendarMeeting;
 use actors::decision::preflight::{Finding, OfferCount};
@@ -12,7 +12,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// A playbook to look at with the stored customers.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PreflightQuestion {
     /// Its files.
@@ -42,7 +42,7 @@ impl BringsPlaybook for PreflightQuestion {
 }
 
 /// How far a preflight is, and what it found.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PreflightAnswer {
     /// Names it.
     pub preflight: String,
@@ -50,7 +50,7 @@ pub struct PreflightAnswer {
     pub playbook: Name,
     /// walking, done, stopped or failed.
     #[schemars(with = "PreflightStateWord")]
-    pub state: &'static str,
+    pub state: Word,
     /// Why it failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub detail: Option<String>,
@@ -64,7 +64,7 @@ pub struct PreflightAnswer {
 }
 
 /// What a preflight found.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PreflightReport {
     /// Whether nothing was found that should keep the playbook from becoming active.
     pub passed: bool,
@@ -87,7 +87,7 @@ pub struct PreflightReport {
 }
 
 /// Two things that want the same customers over the same days.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CalendarMeetingAnswer {
     /// The exclusive entry of the calendar.
     pub campaign: Name,
@@ -104,13 +104,13 @@ pub struct CalendarMeetingAnswer {
 }
 
 /// Something that looks wrong.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct FindingAnswer {
     /// fail, warn or note.
     #[schemars(with = "FindingWord")]
-    pub severity: &'static str,
+    pub severity: Word,
     /// The kind of finding.
-    pub code: &'static str,
+    pub code: Word,
     /// The offer it is about.
     pub offer: Option<Name>,
     /// What was found and what to do.
@@ -118,7 +118,7 @@ pub struct FindingAnswer {
 }
 
 /// What was counted of one offer.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OfferAnswer {
     /// The offer's id.
     pub offer: Name,
@@ -147,8 +147,8 @@ impl FindingAnswer {
     #[must_use]
     pub fn of(finding: &Finding) -> Self {
         FindingAnswer {
-            severity: finding.severity.word(),
-            code: finding.code,
+            severity: finding.severity.word().into(),
+            code: finding.code.into(),
             offer: finding.offer.clone(),
             text: finding.text.clone(),
         }

@@ -2,16 +2,18 @@
 
 use crate::wire::event::RejectedEvent;
 use crate::wire::playbook::MistakeAnswer;
-use crate::wire::words::ErrorCode;
+use crate::wire::words::{ErrorCode, Word};
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
+use std::fmt;
 
 /// What went wrong.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
 pub struct ProblemAnswer {
     /// `about:blank`: the code says it all.
     #[serde(rename = "type")]
-    pub kind: &'static str,
+    pub kind: Word,
     /// The HTTP status in words.
     pub title: String,
     /// The HTTP status.
@@ -27,4 +29,11 @@ pub struct ProblemAnswer {
     /// For a batch of CloudEvents: the first 1,000 that were refused.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub rejected: Vec<RejectedEvent>,
+}
+
+impl fmt::Display for ProblemAnswer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let text = if self.detail.is_empty() { &self.title } else { &self.detail };
+        write!(f, "{text} (code {}, HTTP {})", self.code, self.status)
+    }
 }

@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Offers that a partner would like to make.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ProposalBody {
     /// All of its offers, in files of a playbook that have the section `offers` alone. They take the place of those it has.
@@ -24,7 +24,7 @@ impl BringsPlaybook for ProposalBody {
 }
 
 /// Why a proposal is not taken.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RefusalBody {
     /// Why, for the partner, 1 to 256 bytes.
@@ -33,7 +33,7 @@ pub struct RefusalBody {
 }
 
 /// What became of a proposal.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ProposalState {
     /// Nobody has decided yet.
@@ -45,7 +45,7 @@ pub enum ProposalState {
 }
 
 /// What a partner proposes.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ProposalAnswer {
     /// The partner, as behind `partner:` of its offers.
     pub partner: Name,
@@ -60,12 +60,12 @@ pub struct ProposalAnswer {
     /// Its files, as they were sent.
     pub files: Vec<ProposedFile>,
     /// What its author may not have meant; told when it is proposed.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<MistakeAnswer>,
 }
 
 /// A file of a proposal.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ProposedFile {
     /// Its name.
     pub name: String,
@@ -74,14 +74,14 @@ pub struct ProposedFile {
 }
 
 /// What partners propose.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ProposalsAnswer {
     /// By partner.
     pub proposals: Vec<ProposalAnswer>,
 }
 
 /// Whom a partner would like to reach.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AudienceQuery {
     /// A rule over the tags that the partner may read.
@@ -90,7 +90,7 @@ pub struct AudienceQuery {
 }
 
 /// How many customers a rule holds for, never who.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AudienceAnswer {
     /// About so many, in two digits; null: fewer than `smallest`, and nobody is told how many.
     pub customers: Option<u64>,

@@ -13,7 +13,7 @@ const LIMIT: i64 = 50;
 const LIMIT_MAX: i64 = 200;
 
 /// Which of the last events to tell.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RecentEventsQuery {
     /// Only of this customer.
@@ -72,7 +72,7 @@ impl RecentEvent {
 }
 
 /// The last events, and how many were refused.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RecentEventsAnswer {
     /// The newest first.
     pub events: Vec<RecentEvent>,

@@ -1,7 +1,9 @@
 //! What decisions brought: reports of one thing, and figures over time.
 
+use crate::wire::lenient;
 use crate::wire::limits::FieldError;
 use crate::wire::time::Time;
+use crate::wire::words::Word;
 use actors::Name;
 use actors::base::day::Day;
 use schemars::JsonSchema;
@@ -9,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// What a report counts.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ResultsQuery {
     /// The first day, such as `2026-01-31`, of the tenant's calendar: customers count on the day of their first decision. From the
@@ -24,10 +26,10 @@ pub struct ResultsQuery {
 }
 
 /// What a use case, an offer, a campaign, a journey or an experiment brought.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ResultsAnswer {
     /// `use_case`, `offer`, `campaign`, `journey` or `experiment`.
-    pub kind: &'static str,
+    pub kind: Word,
     /// Its id.
     pub id: String,
     /// The first day that is counted; null: from the beginning.
@@ -56,7 +58,7 @@ pub struct ResultsAnswer {
 }
 
 /// Customers of one group. Each counts once, in the group and on the day of the first decision.
-#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct GroupAnswer {
     /// The arm, the control group, or `optimised` (the offer led because it was best), `test` (it led by chance), `listed` (another
     /// led, and it was accepted all the same).
@@ -78,12 +80,12 @@ pub struct GroupAnswer {
     /// What the playbook's `outcomes` count.
     pub outcomes: BTreeMap<String, OutcomeAnswer>,
     /// Goals of a journey.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub goals: BTreeMap<String, OutcomeAnswer>,
 }
 
 /// What came of a group's customers, and whether that is more than in the group compared with.
-#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct OutcomeAnswer {
     /// Customers with at least one.
     pub count: u64,
@@ -115,7 +117,7 @@ pub struct OutcomeAnswer {
 }
 
 /// What may be said of a group against another.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ResultWord {
     /// It did better.
@@ -129,11 +131,13 @@ pub enum ResultWord {
 }
 
 /// Amounts for each customer of a group, those without one included.
-#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct MoneyAnswer {
     /// For each customer.
+    #[serde(deserialize_with = "lenient::number")]
     pub mean: f64,
     /// The standard error of that. The customer is the unit, however often it bought.
+    #[serde(deserialize_with = "lenient::number")]
     pub error: f64,
     /// More than in the group compared with. Null: it is not compared.
     pub lift: Option<f64>,
@@ -148,7 +152,7 @@ pub struct MoneyAnswer {
 }
 
 /// Which days, and what to tell apart.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct KpisQuery {
     /// The first day, such as `2026-01-31`, of the tenant's calendar; 29 days before `to` when left out.
@@ -160,14 +164,14 @@ pub struct KpisQuery {
 }
 
 /// Figures over time.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct KpisAnswer {
     /// The first day.
     pub from: String,
     /// The last day.
     pub to: String,
     /// `day`, `offer`, `channel`, `segment` or `arm`.
-    pub by: &'static str,
+    pub by: Word,
     /// What happened up to here is counted; null: nothing yet.
     pub counted_until: Option<Time>,
     /// All days together.
@@ -181,7 +185,7 @@ pub struct KpisAnswer {
 }
 
 /// A rate that left what it was.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DriftAnswer {
     /// `offer`, `channel`, `segment` or `arm`.
     pub by: String,
@@ -196,7 +200,7 @@ pub struct DriftAnswer {
 }
 
 /// What happened, by the day on which it did.
-#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct KpiAnswer {
     /// The day, the offer, the channel, the segment, or the arm as `EXPERIMENT/ARM`; `total`.
     pub id: String,
@@ -221,12 +225,12 @@ pub struct KpiAnswer {
     /// The same for each acceptance.
     pub cost_per_acceptance: Option<f64>,
     /// What the playbook's `outcomes` count. Empty for offers and channels: reports link outcomes to them.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub outcomes: BTreeMap<String, KpiOutcomeAnswer>,
 }
 
 /// Which partners' leads.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LeadsQuery {
     /// The first day, such as `2026-01-31`, of the tenant's calendar; 29 days before `to` when left out.
@@ -238,7 +242,7 @@ pub struct LeadsQuery {
 }
 
 /// Acceptances that partners pay for.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LeadLedgerAnswer {
     /// The first day.
     pub from: String,
@@ -255,7 +259,7 @@ pub struct LeadLedgerAnswer {
 }
 
 /// What a partner owes for the acceptances of an offer on one day.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LeadsAnswer {
     /// The day.
     pub day: String,
@@ -270,7 +274,7 @@ pub struct LeadsAnswer {
 }
 
 /// A rate and its 95 % interval.
-#[derive(Clone, Copy, Debug, Default, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ShareAnswer {
     /// As seen.
     pub rate: f64,
@@ -281,13 +285,15 @@ pub struct ShareAnswer {
 }
 
 /// Events that count.
-#[derive(Clone, Copy, Debug, Default, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct KpiOutcomeAnswer {
     /// How many.
     pub events: u64,
     /// What all are worth together.
+    #[serde(deserialize_with = "lenient::number")]
     pub amount: f64,
     /// For each event; the score of a survey.
+    #[serde(deserialize_with = "lenient::number")]
     pub mean: f64,
 }
 

@@ -3,7 +3,7 @@
 use crate::wire::limits::{self, FieldError, NAME_BYTES_MAX, NOTE_BYTES_MAX};
 use crate::wire::order::OrderReceiptAnswer;
 use crate::wire::time::Time;
-use crate::wire::words::{ContactStateWord, NotAppliedWord, NotIssuedWord};
+use crate::wire::words::{ContactStateWord, NotAppliedWord, NotIssuedWord, Word};
 use actors::Name;
 use actors::base::response::{ResponseBy, ResponseKind};
 use actors::command::respond::{Response, ResponseOutcome};
@@ -13,7 +13,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// What became of a contact or an offer. One of `contact_id` and `decision_id` is needed.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ResponseReport {
     /// The contact it is about.
@@ -40,7 +40,7 @@ pub struct ResponseReport {
 }
 
 /// What can become of a contact or an offer.
-#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[allow(missing_docs, reason = "the words are the wire's")]
 pub enum ResponseWord {
@@ -57,7 +57,7 @@ pub enum ResponseWord {
 }
 
 /// Who gives a response.
-#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ByWord {
     /// The customer.
@@ -67,6 +67,21 @@ pub enum ByWord {
 }
 
 impl ResponseReport {
+    /// A response to one offer of a decision. `response_id` makes it safe to repeat.
+    #[must_use]
+    pub fn for_offer(decision_id: &str, offer: &str, response: ResponseWord, response_id: String) -> Self {
+        ResponseReport {
+            contact_id: None,
+            decision_id: Some(decision_id.to_owned()),
+            offer: Some(offer.to_owned()),
+            response,
+            at: None,
+            response_id: Some(response_id),
+            reason: None,
+            by: None,
+        }
+    }
+
     /// The response as the actors know it.
     ///
     /// # Errors
@@ -126,18 +141,18 @@ impl From<ResponseWord> for ResponseKind {
 }
 
 /// What a response did.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ResponseAnswer {
     /// False when it had been received before, or came after the offer's time to be answered.
     pub applied: bool,
     /// The contact's state afterwards.
     #[schemars(with = "Option<ContactStateWord>")]
-    pub contact_state: Option<&'static str>,
+    pub contact_state: Option<Word>,
     /// What is suppressed from now on, as `scope:id`.
     pub suppressed: Vec<String>,
     /// Why it was not applied: repeated or expired.
     #[schemars(with = "Option<NotAppliedWord>")]
-    pub code: Option<&'static str>,
+    pub code: Option<Word>,
     /// The same, for people.
     pub detail: Option<String>,
     /// For an acceptance: what became of the plan that was offered; null where there was none.
@@ -150,9 +165,9 @@ impl From<ResponseOutcome> for ResponseAnswer {
     fn from(outcome: ResponseOutcome) -> Self {
         ResponseAnswer {
             applied: outcome.applied,
-            contact_state: outcome.contact_state,
+            contact_state: outcome.contact_state.map(Into::into),
             suppressed: outcome.suppressed,
-            code: outcome.code,
+            code: outcome.code.map(Into::into),
             detail: outcome.detail,
             plan: outcome.plan.map(AcceptanceAnswer::from),
             order: outcome.order.map(OrderReceiptAnswer::from),
@@ -161,7 +176,7 @@ impl From<ResponseOutcome> for ResponseAnswer {
 }
 
 /// What became of the plan that an accepted offer came with.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AcceptanceAnswer {
     /// The plan; null when none of that offer is known.
     pub instance: Option<Name>,
@@ -169,13 +184,13 @@ pub struct AcceptanceAnswer {
     pub issued: bool,
     /// Why it is not: `too_late`, `not_told`, `too_many_plans` or `billing_behind`.
     #[schemars(with = "Option<NotIssuedWord>")]
-    pub reason: Option<&'static str>,
+    pub reason: Option<Word>,
 }
 
 impl From<Acceptance> for AcceptanceAnswer {
     fn from(acceptance: Acceptance) -> Self {
         let Acceptance { instance, issued, reason } = acceptance;
-        AcceptanceAnswer { instance, issued, reason }
+        AcceptanceAnswer { instance, issued, reason: reason.map(Into::into) }
     }
 }
 

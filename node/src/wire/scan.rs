@@ -1,6 +1,7 @@
 //! Scans of all stored customers, page by page.
 
 use crate::wire::cursor::read_place;
+use crate::wire::lenient;
 use crate::wire::limits::FieldError;
 use crate::wire::outbound::UnsentAnswer;
 use crate::wire::strict;
@@ -16,7 +17,7 @@ const PAGE_ROWS: i64 = 200;
 const PAGE_ROWS_MAX: i64 = 1_000;
 
 /// Whom to look for.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SegmentQuery {
     /// A rule over the customer; all customers when left out.
@@ -32,7 +33,7 @@ pub struct SegmentQuery {
 }
 
 /// Where to go on.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EngagedQuery {
     /// Customers to look at, 1 to 1000; 200 when left out.
@@ -85,7 +86,7 @@ pub(super) fn read_page(limit: Option<i64>, cursor: Option<&String>) -> Result<S
 }
 
 /// Customers of a segment.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SegmentPage {
     /// Their ids; none for who may only count them.
     pub customers: Vec<String>,
@@ -100,7 +101,7 @@ pub struct SegmentPage {
 }
 
 /// Customers whom our own contacts keep engaged.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct EngagedPage {
     /// Each with the time until which it is engaged.
     pub engaged: Vec<EngagedCustomer>,
@@ -111,7 +112,7 @@ pub struct EngagedPage {
 }
 
 /// A customer whom our own contacts keep engaged.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "Engaged")]
 pub struct EngagedCustomer {
     /// The customer's id.
@@ -121,7 +122,7 @@ pub struct EngagedCustomer {
 }
 
 /// Customers by the one spelling of their ids. Those who share one are one person, on this page or on another.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SpellingsPage {
     /// Those who have an id of a kind that the playbook declares.
     pub customers: Vec<CustomerSpellings>,
@@ -132,7 +133,7 @@ pub struct SpellingsPage {
 }
 
 /// A customer, and how its ids are spelled.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CustomerSpellings {
     /// The customer's id, as it is stored.
     pub customer: String,
@@ -142,7 +143,7 @@ pub struct CustomerSpellings {
 }
 
 /// Messages that were given up.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct UnsentPage {
     /// Each with its customer.
     pub unsent: Vec<UnsentMessage>,
@@ -153,11 +154,11 @@ pub struct UnsentPage {
 }
 
 /// A message that was given up.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct UnsentMessage {
     /// The customer's id.
     pub customer: String,
     /// What was given up and why.
-    #[serde(flatten)]
+    #[serde(flatten, deserialize_with = "lenient::flattened")]
     pub unsent: UnsentAnswer,
 }

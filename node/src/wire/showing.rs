@@ -1,13 +1,14 @@
 //! Offers that were shown first, with what was known then: a training set, once it is joined with the responses.
 
 use crate::wire::time::Time;
+use crate::wire::words::Word;
 use actors::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
 /// Where to read on.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ShowingsQuery {
     /// The `position` of the page before, or of a fact. From the oldest fact when left out.
@@ -15,7 +16,7 @@ pub struct ShowingsQuery {
 }
 
 /// Some showings.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ShowingsPage {
     /// Oldest first.
     pub showings: Vec<ShowingAnswer>,
@@ -24,7 +25,7 @@ pub struct ShowingsPage {
 }
 
 /// The top recommendation of one decision.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ShowingAnswer {
     /// For whom.
     pub customer: String,
@@ -37,7 +38,7 @@ pub struct ShowingAnswer {
     /// Where.
     pub channel: Name,
     /// `inbound` or `outbound`.
-    pub direction: &'static str,
+    pub direction: Word,
     /// What.
     pub offer: Name,
     /// The probability of a yes that was told.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Tags of the customers of a page. The counts of all pages add up.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TagQualityPage {
     /// On the first page every tag of the playbook, on the others those that some customer there has. Sorted by id.
     pub tags: Vec<TagQualityAnswer>,
@@ -18,7 +18,7 @@ pub struct TagQualityPage {
 }
 
 /// A tag, who answers for it and needs it, and how many customers have it. All others lack it.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "TagQuality")]
 pub struct TagQualityAnswer {
     /// Its id.
@@ -40,7 +40,7 @@ pub struct TagQualityAnswer {
 }
 
 /// Values that tags refused before they came to the node.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RefusedValuesBody {
     /// How many, by tag.

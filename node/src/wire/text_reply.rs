@@ -2,7 +2,7 @@
 
 use crate::wire::limits::{self, FieldError, NAME_BYTES_MAX};
 use crate::wire::time::Time;
-use crate::wire::words::{MeaningWord, NotAppliedWord};
+use crate::wire::words::{MeaningWord, NotAppliedWord, Word};
 use actors::Name;
 use actors::command::text_reply::{TextOutcome, TextReply};
 use actors::playbook::replies::Meaning;
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 const TEXT_BYTES_MAX: usize = 1_600;
 
 /// A text that a customer wrote back.
-#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReplyReport {
     /// Its id with the gateway: the same one has one effect.
@@ -63,11 +63,11 @@ impl ReplyReport {
 }
 
 /// What became of a text.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ReplyAnswer {
     /// stop, start, yes, no or unknown.
     #[schemars(with = "MeaningWord")]
-    pub means: &'static str,
+    pub means: Word,
     /// Whether a consent was withdrawn or an offer answered by it.
     pub applied: bool,
     /// The contact that it answers.
@@ -75,19 +75,19 @@ pub struct ReplyAnswer {
     /// The purpose and channel for which consent was withdrawn.
     pub withdrawn: Option<WithdrawnConsent>,
     /// The purposes and channels for which a START gave back the consent that STOP had taken.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub given_back: Vec<WithdrawnConsent>,
     /// Whether it counts as an event `rapport.reply` as well.
     pub kept: bool,
     /// Why nothing was applied: repeated, expired or no_offer.
     #[schemars(with = "Option<NotAppliedWord>")]
-    pub code: Option<&'static str>,
+    pub code: Option<Word>,
     /// The same, for people.
     pub detail: Option<String>,
 }
 
 /// A purpose and channel for which consent was withdrawn, or given back.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "Withdrawn")]
 pub struct WithdrawnConsent {
     /// The purpose.
@@ -103,7 +103,7 @@ impl From<TextOutcome> for ReplyAnswer {
         let consent = |(purpose, channel)| WithdrawnConsent { purpose, channel };
         let withdrawn = withdrawn.map(consent);
         let given_back = given_back.into_iter().flatten().map(consent).collect();
-        let means = means.word();
+        let (means, code) = (means.word().into(), code.map(Into::into));
         ReplyAnswer { means, applied, contact_id, withdrawn, given_back, kept, code, detail }
     }
 }

@@ -4,16 +4,16 @@ use crate::wire::explanation::ExplanationAnswer;
 use crate::wire::outbound::UnsentAnswer;
 use crate::wire::time::Time;
 use crate::wire::waiting::WaitingDispatch;
-use crate::wire::words::{AnswerWord, ChosenByWord, ContactStateWord, TraceWord};
+use crate::wire::words::{AnswerWord, ChosenByWord, ContactStateWord, TraceWord, Word};
 use actors::Name;
 use actors::base::response::ResponseKind;
 use actors::customer::contact_history::{Contact, EXTERNAL, MESSAGE};
 use actors::customer::trace::{TraceEvent, TraceStep};
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// What became of a message, or of a decision that nothing was sent for.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TraceAnswer {
     /// The customer's id.
     pub customer: String,
@@ -28,13 +28,13 @@ pub struct TraceAnswer {
 }
 
 /// A message, wherever it stands.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TracedMessage {
     /// Its contact.
     pub contact_id: String,
     /// Who chose it: `decision`, `journey`, or `external` for another tool.
     #[schemars(with = "ChosenByWord")]
-    pub from: &'static str,
+    pub from: Word,
     /// The offer; null for a journey's own text.
     pub offer: Option<Name>,
     /// The journey that wrote it, or whose step offers this now.
@@ -49,14 +49,14 @@ pub struct TracedMessage {
     pub line: Option<Name>,
     /// reserved, sent, delivered, seen, clicked, failed, expired or cancelled.
     #[schemars(with = "ContactStateWord")]
-    pub state: &'static str,
+    pub state: Word,
     /// When it was decided.
     pub decided_at: Time,
     /// By when it had been sent, as far as is known.
     pub sent_at: Option<Time>,
     /// What the customer answered: accepted, accepted_late, rejected or ignored; null: nothing yet.
     #[schemars(with = "Option<AnswerWord>")]
-    pub answer: Option<&'static str>,
+    pub answer: Option<Word>,
     /// Why it has not left; null: it does not wait.
     pub waiting: Option<WaitingDispatch>,
     /// Why it was given up, in the last 30 days; null: it was not.
@@ -64,12 +64,12 @@ pub struct TracedMessage {
 }
 
 /// One attempt, receipt or answer.
-#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct TraceStepAnswer {
     /// A response (sent, delivered, seen, clicked, accepted, rejected, ignored, failed, expired, cancelled), or not_taken, perhaps_taken,
     /// refused, given_up, stopped, accepted_late; told, when a journey's message was handed out.
     #[schemars(with = "TraceWord")]
-    pub event: &'static str,
+    pub event: Word,
     /// When; of several attempts the last. Null: not known any more.
     pub at: Option<Time>,
     /// How many attempts in a row ended so.
@@ -91,17 +91,17 @@ impl TracedMessage {
         let (offer, journey) = if from == "journey" { (None, about) } else { (about, None) };
         TracedMessage {
             contact_id: contact.id.clone(),
-            from,
+            from: from.into(),
             offer,
             journey,
             step: None,
             channel: Name::clone(&contact.channel),
             purpose: Name::clone(&contact.purpose),
             line: contact.line.clone(),
-            state: contact.state(now),
+            state: contact.state(now).into(),
             decided_at: Time(contact.reserved_at),
             sent_at: contact.sent_at.map(Time),
-            answer: contact.answer(),
+            answer: contact.answer().map(Into::into),
             waiting: None,
             given_up: None,
         }
@@ -118,14 +118,14 @@ impl TraceStepAnswer {
         for kind in TraceEvent::responses() {
             if contact.has_heard(kind) && !noted.iter().any(|step| step.event == TraceEvent::Response(kind)) {
                 let at = contact.sent_at.filter(|_| kind == ResponseKind::Sent).map(Time);
-                steps.push(TraceStepAnswer { event: kind.word(), at, times: 1, detail: None });
+                steps.push(TraceStepAnswer { event: kind.word().into(), at, times: 1, detail: None });
             }
         }
         steps
     }
 
     fn of(step: &TraceStep) -> Self {
-        let (event, at) = (step.event.word(), Some(Time(step.at)));
+        let (event, at) = (step.event.word().into(), Some(Time(step.at)));
         TraceStepAnswer { event, at, times: step.times, detail: step.note.clone() }
     }
 }

@@ -7,13 +7,13 @@ use actors::base::question::DecisionRequest;
 use actors::command::external_contact::ExternalContact;
 use actors::playbook::Vocabulary;
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// Stands for every channel or purpose that a word could have meant.
 const ANY: &str = "any";
 
 /// A word of a request that was understood differently than it was written.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct UnderstoodWord {
     /// The field, such as `channel` or `[1].purpose`.
     pub field: String,

@@ -10,7 +10,7 @@ pub const CODES_MAX: usize = 50_000;
 const CODE_BYTES_MAX: usize = 64;
 
 /// Codes for a pool.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct VoucherCodes {
     /// Each is given to one customer. Those that the pool had already are left out.
@@ -38,7 +38,7 @@ impl VoucherCodes {
 }
 
 /// What became of codes.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AddedCodesAnswer {
     /// New ones.
     pub added: u64,
@@ -49,14 +49,14 @@ pub struct AddedCodesAnswer {
 }
 
 /// All pools of the playbook in force.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct VoucherPoolsAnswer {
     /// Each, by id.
     pub pools: Vec<VoucherPoolAnswer>,
 }
 
 /// How full a pool is.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct VoucherPoolAnswer {
     /// Its id in the playbook.
     pub id: String,

@@ -4,14 +4,14 @@ use crate::wire::limits::FieldError;
 use crate::wire::scan::{ScanPage, read_page};
 use crate::wire::strict;
 use crate::wire::time::Time;
-use crate::wire::words::WaitWord;
+use crate::wire::words::{WaitWord, Word};
 use actors::Name;
 use actors::command::waiting::PendingDispatch;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Which messages are asked for.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WaitingQuery {
     /// Only those of this channel; `billing` for instructions to billing.
@@ -35,7 +35,7 @@ impl WaitingQuery {
 }
 
 /// Messages that wait.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct WaitingPage {
     /// Each with its customer.
     pub waiting: Vec<WaitingDispatch>,
@@ -46,7 +46,7 @@ pub struct WaitingPage {
 }
 
 /// A message that was decided and has not left.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct WaitingDispatch {
     /// The customer's id.
     pub customer: String,
@@ -65,7 +65,7 @@ pub struct WaitingDispatch {
     pub since: Time,
     /// Why it waits: gateway_down, retry, in_hand, queue_full, quiet_hours, best_hour, in_order or held.
     #[schemars(with = "WaitWord")]
-    pub reason: &'static str,
+    pub reason: Word,
     /// How often it was handed to its gateway.
     pub attempts: u32,
     /// When it is tried, or decided, again.
@@ -88,7 +88,7 @@ impl WaitingDispatch {
             offer: pending.offer,
             journey: pending.journey,
             since: Time(pending.since),
-            reason: pending.reason.word(),
+            reason: pending.reason.word().into(),
             attempts: pending.attempts,
             next_at: Time(pending.next_at),
             give_up_at: pending.give_up_at.map(Time),

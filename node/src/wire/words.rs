@@ -3,7 +3,17 @@
 //! The words themselves are said by the types that mean them. Tests hold answers against the description.
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::Serialize;
 use std::borrow::Cow;
+
+/// A fixed word in an answer. The node borrows it without allocating; a client owns it, and so accepts words added later.
+pub type Word = Cow<'static, str>;
+
+/// How a variant of an enum is written in JSON.
+#[must_use]
+pub fn word_of(variant: impl Serialize) -> String {
+    serde_json::to_string(&variant).unwrap_or_default().replace('"', "")
+}
 
 macro_rules! words {
     ($($(#[$doc:meta])+ $name:ident: $($word:literal),+;)+) => {$(

@@ -1,12 +1,15 @@
 //! `rapport access`: tokens, and whether a store asks for them.
 
-use crate::client::percent_encoded;
-use crate::cmd::flags::{CallArgs, parse_time};
+use crate::client::Answer;
+use crate::cmd::flags::{CallArgs, optional_time};
 use crate::error::Failure;
-use crate::output::{Shape, Table, field, format_time, list, print, print_json, say};
+use crate::output::{Shape, Show, Table, say};
+use actors::Name;
 use actors::base::timestamp::Timestamp;
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use node::wire::access::{MadeTokenAnswer, TokenAnswer, TokenBody, TokensAnswer};
+use node::wire::url::encode;
+use serde::de::IgnoredAny;
 
 /// `rapport access`.
 #[derive(Debug, Subcommand)]
@@ -52,16 +55,16 @@ pub enum TokenCommand {
 pub struct CreateArgs {
     /// Whose it is: a program, or a person
     #[arg(long)]
-    name: String,
+    name: Name,
     /// ingest, channel, gateway, billing, agent, marketer, publisher, operator, reader, partner:NAME or admin
     #[arg(long)]
-    role: String,
+    role: Name,
     /// The only channels it is for, separated by commas; all when left out
     #[arg(long, value_delimiter = ',', value_name = "NAMES")]
-    channels: Option<Vec<String>>,
+    channels: Option<Vec<Name>>,
     /// Its owner's team, which sees the private tags that it answers for
     #[arg(long)]
-    team: Option<String>,
+    team: Option<Name>,
     /// Calls in a second that each node takes at most
     #[arg(long, value_name = "CALLS")]
     rate: Option<u32>,
@@ -76,94 +79,77 @@ pub struct CreateArgs {
 pub fn run(command: &AccessCommand) -> Result<(), Failure> {
     match command {
         AccessCommand::Token(TokenCommand::Create(args)) => {
-            let expires_at =
-                args.expires_at.as_deref().map(|text| parse_time("--expires-at", text)).transpose()?;
-            let body = json!({
-                "name": args.name, "role": args.role, "channels": args.channels, "team": args.team, "rate": args.rate,
-                "expires_at": expires_at.map(|at| at.to_string()),
-            });
-            show_made(&args.call, "/v1/access/tokens", &body)
+            let body = TokenBody {
+                name: args.name.clone(),
+                role: args.role.clone(),
+                channels: args.channels.clone(),
+                team: args.team.clone(),
+                rate: args.rate.map(i64::from),
+                expires_at: optional_time("--expires-at", args.expires_at.as_deref())?,
+            };
+            let (client, shape) = args.call.open();
+            show_made(&client.without_repeats().post("/v1/access/tokens", &body)?, shape);
         }
         AccessCommand::Token(TokenCommand::Rotate { id, call }) => {
-            show_made(call, &format!("{}/rotate", token_path(id)), &json!({}))?;
+            let (client, shape) = call.open();
+            show_made(&client.without_repeats().post_empty(&format!("{}/rotate", token_path(id)))?, shape);
             say(&format_args!("{id} goes on for a day; `rapport access token revoke {id}` ends it sooner"));
-            Ok(())
         }
         AccessCommand::Token(TokenCommand::List { call }) => {
             let (client, shape) = call.open();
-            let answer = client.get("/v1/access/tokens")?;
-            match shape {
-                Shape::Json => print_json(&answer),
-                Shape::Text => print(&render(list(&answer, "tokens"), crate::clock::now())),
-            }
-            Ok(())
+            let answer = client.get::<TokensAnswer>("/v1/access/tokens")?;
+            answer.print(shape, &render(&answer.tokens, crate::clock::now()));
         }
         AccessCommand::Token(TokenCommand::Revoke { id, call }) => {
             let (client, shape) = call.open();
-            let revoked = client.delete(&token_path(id))?;
-            match shape {
-                Shape::Json => print_json(&revoked),
-                Shape::Text => print(&format_args!(
-                    "revoked {id} of {}; it ends on every node within seconds",
-                    field(&revoked, "name")
-                )),
-            }
-            Ok(())
+            let token = client.delete::<TokenAnswer>(&token_path(id))?;
+            token.print(
+                shape,
+                &format!("revoked {id} of {}; it ends on every node within seconds", token.name),
+            );
         }
         AccessCommand::Close { call } => {
             let (client, shape) = call.open();
-            let closed = client.post("/v1/access/close", &json!({}))?;
-            match shape {
-                Shape::Json => print_json(&closed),
-                Shape::Text => {
-                    print(&"closed: within seconds every node asks for tokens, as its options say");
-                }
-            }
-            Ok(())
-        }
-    }
-}
-
-fn token_path(id: &str) -> String {
-    format!("/v1/access/tokens/{}", percent_encoded(id))
-}
-
-/// The token alone goes to stdout: `rapport access token create .. > file` makes a token file.
-fn show_made(call: &CallArgs, path: &str, body: &Value) -> Result<(), Failure> {
-    let (client, shape) = call.open();
-    let made = client.without_repeats().post(path, body)?;
-    match shape {
-        Shape::Json => print_json(&made),
-        Shape::Text => {
-            say(&format_args!("made {}; this is the only time that its secret is shown", field(&made, "id")));
-            print(&field(&made, "token"));
+            let closed = client.post_empty::<IgnoredAny>("/v1/access/close")?;
+            closed.print(shape, &"closed: within seconds every node asks for tokens, as its options say");
         }
     }
     Ok(())
 }
 
-fn render(tokens: &[Value], now: Timestamp) -> String {
+fn token_path(id: &str) -> String {
+    format!("/v1/access/tokens/{}", encode(id))
+}
+
+/// The token alone goes to stdout: `rapport access token create .. > file` makes a token file.
+fn show_made(made: &Answer<MadeTokenAnswer>, shape: Shape) {
+    if shape == Shape::Text {
+        say(&format_args!("made {}; this is the only time that its secret is shown", made.id));
+    }
+    made.print(shape, &made.token);
+}
+
+fn render(tokens: &[TokenAnswer], now: Timestamp) -> String {
     if tokens.is_empty() {
         return "there are no tokens; `rapport access token create` makes one".to_owned();
     }
     let mut table = Table::new(&["id", "name", "role", "for", "rate>", "ends", "last heard here"]);
     for token in tokens {
-        let ended = token["expires_at"].as_str().and_then(Timestamp::parse).is_some_and(|end| end <= now);
-        let ends = match (token["revoked_at"].is_null(), ended) {
-            (false, _) => format!("revoked {}", format_time(&token["revoked_at"])),
-            (true, true) => format!("ended {}", format_time(&token["expires_at"])),
-            (true, false) => format_time(&token["expires_at"]),
+        let ends = match (token.revoked_at, token.expires_at) {
+            (Some(at), _) => format!("revoked {}", at.show()),
+            (None, Some(at)) if at.0 <= now => format!("ended {}", at.show()),
+            (None, at) => at.show(),
         };
-        let channels: Vec<&str> = list(token, "channels").iter().filter_map(Value::as_str).collect();
-        let limits = channels.into_iter().chain(token["team"].as_str()).collect::<Vec<_>>().join(", ");
-        table.row([
-            field(token, "id"),
-            field(token, "name"),
-            field(token, "role"),
-            limits,
-            field(token, "rate"),
-            ends,
-            format_time(&token["used_at"]),
+        let limits: Vec<&str> =
+            token.channels.iter().flatten().chain(&token.team).map(|name| &**name).collect();
+        table.push(&[
+            &token.id,
+            &token.name,
+            &token.role,
+            &limits.join(", "),
+            &token.rate,
+            &ends,
+            &token.used_at,
         ]);
     }
     table.to_string()
@@ -172,12 +158,13 @@ fn render(tokens: &[Value], now: Timestamp) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::fixture;
+    use serde_json::json;
 
     #[test]
     fn a_list_of_tokens_says_which_are_over() {
         let token = |id: &str, expires_at: Option<&str>, revoked_at: Option<&str>| {
-            json!({"id": id, "name": "crm", "role": "ingest", "channels": ["sms"], "team": null, "rate": 10,
-                   "expires_at": expires_at, "revoked_at": revoked_at, "used_at": null})
+            fixture(json!({"id": id, "name": "crm", "expires_at": expires_at, "revoked_at": revoked_at}))
         };
         let (past, ahead) = ("2026-01-01T00:00:00Z", "2027-01-01T00:00:00Z");
         let now = Timestamp::parse("2026-06-01T00:00:00Z").expect("a time");

@@ -10,8 +10,9 @@ mod playbook;
 use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
 use crate::output::{Shape, Table, format_count, format_number, print, print_json};
-use actors::statistics::off_policy::{Estimate, PolicyValue, WeighedRow, judge};
+use actors::statistics::off_policy::{PolicyValue, WeighedRow, judge};
 use clap::Args;
+use node::wire::backtest::EstimateAnswer;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeSet, HashMap};
 use std::fs::File;
@@ -269,10 +270,7 @@ fn lines_of(path: &Path) -> Result<impl Iterator<Item = Result<Line, Failure>>, 
 }
 
 fn document(value: &PolicyValue) -> Value {
-    let estimate = |one: Estimate| {
-        let interval = one.interval();
-        json!({"value": one.value, "low": interval.low, "high": interval.high, "error": one.error})
-    };
+    let estimate = EstimateAnswer::from;
     json!({
         "rows": value.rows,
         "logged": estimate(value.logged),

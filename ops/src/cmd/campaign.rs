@@ -7,12 +7,13 @@ mod follow;
 mod reach;
 mod told;
 
-use crate::client::percent_encoded;
+use crate::client::Answer;
 use crate::cmd::flags::{CallArgs, run_name};
 use crate::error::Failure;
-use crate::output::{Shape, list, print, print_json};
+use actors::Name;
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use node::wire::campaign::{CampaignAnswer, CampaignBody, CampaignsAnswer, ReachBody};
+use node::wire::url::encode;
 use std::path::PathBuf;
 
 /// `rapport campaign`.
@@ -65,10 +66,10 @@ pub struct CampaignRunArgs {
     pub purpose: String,
     /// Only this offer, and no message to whom it does not fit; may be given several times
     #[arg(long, value_name = "ID", conflicts_with = "use_case")]
-    pub offer: Vec<String>,
+    pub offer: Vec<Name>,
     /// Only offers of this use case
     #[arg(long, value_name = "ID")]
-    pub use_case: Option<String>,
+    pub use_case: Option<Name>,
     /// Customers per second, at most; 100 when left out
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub rate: Option<u32>,
@@ -111,35 +112,41 @@ pub struct CampaignRunArgs {
 
 impl CampaignRunArgs {
     /// Whom it asks for what, as the node takes it.
-    fn question(&self) -> Value {
-        json!({
-            "segment": self.segment, "channel": self.channel, "purpose": self.purpose,
-            "offers": given(&self.offer), "use_case": self.use_case,
-        })
+    fn question(&self) -> ReachBody {
+        ReachBody {
+            segment: self.segment.clone(),
+            channel: self.channel.as_str().into(),
+            purpose: Some(self.purpose.as_str().into()),
+            offers: given(&self.offer),
+            use_case: self.use_case.clone(),
+            ..ReachBody::default()
+        }
     }
 
     /// The whole run, as the node takes it.
-    fn body(&self, after: Option<&str>) -> Value {
-        let mut body = self.question();
-        let more = json!({
-            "run": self.run, "rate": self.rate, "start": self.start, "end": self.end, "every": self.every,
-            "budget": self.budget, "hours": given(&self.hours), "days": given(&self.days), "after": after,
-        });
-        if let (Value::Object(body), Value::Object(more)) = (&mut body, more) {
-            body.extend(more);
+    fn body(&self, after: Option<String>) -> CampaignBody {
+        CampaignBody {
+            rate: self.rate,
+            start: self.start.clone(),
+            end: self.end.clone(),
+            every: self.every.clone(),
+            budget: self.budget,
+            hours: given(&self.hours),
+            days: given(&self.days),
+            after,
+            ..self.question().into_campaign(self.run.clone())
         }
-        body
     }
 }
 
 /// A list that was given, or nothing.
-fn given(words: &[String]) -> Option<&[String]> {
-    (!words.is_empty()).then_some(words)
+fn given<T: Clone>(words: &[T]) -> Option<Vec<T>> {
+    (!words.is_empty()).then(|| words.to_vec())
 }
 
 /// Where a run is.
 fn path_of(run: &str) -> String {
-    format!("/v1/campaigns/{}", percent_encoded(run))
+    format!("/v1/campaigns/{}", encode(run))
 }
 
 /// Runs one verb.
@@ -158,23 +165,17 @@ pub fn run(command: &CampaignCommand) -> Result<(), Failure> {
 fn show(named: &NamedRun, verb: Option<&str>) -> Result<(), Failure> {
     let (client, shape) = named.call.open();
     let path = path_of(&named.run);
-    let run = match verb {
+    let run: Answer<CampaignAnswer> = match verb {
         None => client.get(&path)?,
-        Some(verb) => client.post(&format!("{path}/{verb}"), &json!({}))?,
+        Some(verb) => client.post_empty(&format!("{path}/{verb}"))?,
     };
-    match shape {
-        Shape::Json => print_json(&run),
-        Shape::Text => print(&told::in_full(&run)),
-    }
+    run.print(shape, &told::in_full(&run));
     Ok(())
 }
 
 fn show_all(call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = call.open();
-    let answer = client.get("/v1/campaigns")?;
-    match shape {
-        Shape::Json => print_json(&answer),
-        Shape::Text => print(&told::as_table(list(&answer, "campaigns"))),
-    }
+    let answer = client.get::<CampaignsAnswer>("/v1/campaigns")?;
+    answer.print(shape, &told::as_table(&answer.campaigns));
     Ok(())
 }

@@ -1,13 +1,18 @@
 //! `rapport cluster`: which nodes there are, what they own and what should move, as the node asked sees it.
 
+use crate::client::{Answer, CallError, Client};
 use crate::cmd::flags::CallArgs;
-use crate::cmd::hold::holds_told;
+use crate::cmd::hold::hold_line;
 use crate::cmd::store::KeyspaceArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Table, field, format_time, format_value, list, print, print_json, say};
+use crate::output::{Show, Table, print, print_json, say, show_or};
 use clap::Subcommand;
+use node::wire::cluster::{
+    AgreedAnswer, ClusterChangeAnswer, ClusterChangeQuery, MemberAnswer, MovePlanAnswer,
+};
+use node::wire::node_status::{CertificateAnswer, ClusterAnswer, GatewayAnswer, SourceAnswer};
 use node::{NodeOptions, Recovery, Sure};
-use serde_json::{Value, json};
+use serde_json::json;
 
 /// `rapport cluster`.
 #[derive(Debug, Subcommand)]
@@ -56,19 +61,13 @@ pub fn run(command: &ClusterCommand) -> Result<(), Failure> {
     match command {
         ClusterCommand::Status { call } => {
             let (client, shape) = call.open();
-            let cluster = client.get("/v1/cluster")?;
-            match shape {
-                Shape::Json => print_json(&cluster),
-                Shape::Text => print(&render(&cluster, client.server())),
-            }
+            let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
+            cluster.print(shape, &render(&cluster, client.server()));
         }
         ClusterCommand::Plan { call } => {
             let (client, shape) = call.open();
-            let plan = client.get("/v1/cluster/plan")?;
-            match shape {
-                Shape::Json => print_json(&plan),
-                Shape::Text => print(&render_plan(&plan, client.server())),
-            }
+            let plan = client.get::<MovePlanAnswer>("/v1/cluster/plan")?;
+            plan.print(shape, &render_plan(&plan, client.server()));
         }
         ClusterCommand::Freeze { call } => {
             request_change(call, "freeze", "frozen: only shards without a running owner move")?;
@@ -115,234 +114,204 @@ fn recover(options: &NodeOptions, sure: Sure, json: bool) -> Result<(), Failure>
 /// Says whose view the operator goes by, asks for a change that is bound to it, and says that it was agreed.
 pub fn request_change(call: &CallArgs, what: &str, told: &str) -> Result<(), Failure> {
     let (client, shape) = call.open();
-    let cluster = client.get("/v1/cluster")?;
+    let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
     say_whose_view(&cluster, client.server());
-    let step = client.ask_cluster(&change_path(what, &cluster))?;
-    match shape {
-        Shape::Json => print_json(&step),
-        Shape::Text => print(&format_args!("{told} (state version {})", field(&step, "state_version"))),
-    }
+    let step = change(&client, what, &cluster)?;
+    step.print(shape, &format!("{told} (state version {})", step.state_version));
     Ok(())
 }
 
-/// The path of a change, bound to the state that the operator was shown.
-pub fn change_path(what: &str, cluster: &Value) -> String {
-    format!("/v1/cluster/{what}?seen={}", field(&cluster["agreed"], "state_version"))
+/// Requests a change, bound to the state that the operator was shown.
+pub fn change(
+    client: &Client,
+    what: &str,
+    shown: &ClusterAnswer,
+) -> Result<Answer<ClusterChangeAnswer>, CallError> {
+    let query = ClusterChangeQuery { seen: Some(shown.agreed.state_version), to: None };
+    client.ask_cluster(&format!("/v1/cluster/{what}"), &query)
 }
 
 /// Where the cluster stands, on stderr: the plan before something is changed.
-pub fn say_whose_view(cluster: &Value, server: &str) {
-    say(&format_args!("{}", whose_view(cluster, &cluster["agreed"]["state_version"], server)));
+pub fn say_whose_view(cluster: &ClusterAnswer, server: &str) {
+    say(&whose_view(&cluster.node, cluster.agreed.state_version, server));
 }
 
 /// The members, one a row.
-pub fn members_table(cluster: &Value) -> Table {
-    let agreed = &cluster["agreed"];
+pub fn members_table(agreed: &AgreedAnswer) -> Table {
     let mut table = Table::new(&[
         "node", "phase", "votes", "shards>", "coming>", "going>", "start>", "silent>", "address", "zone",
     ]);
-    for member in list(agreed, "members") {
+    for member in &agreed.members {
         // What was agreed last is old where nobody can agree on anything.
-        let is_silent = member["down"] == true && member["phase"] != "lost";
-        let phase = if is_silent { "down".to_owned() } else { field(member, "phase") };
-        let leads = if agreed["leader"] == member["node"] { "leads" } else { "yes" };
-        table.row([
-            field(member, "node"),
-            if member["cordoned"] == true { format!("{phase}, cordoned") } else { phase },
-            if member["votes"] == true { leads.to_owned() } else { "no".to_owned() },
-            field(member, "owned_count"),
-            field(member, "incoming_count"),
-            field(member, "outgoing_count"),
-            field(member, "incarnation"),
-            member["silent_ms"].as_u64().map_or("-".to_owned(), |ms| format!("{ms} ms")),
-            field(member, "address"),
-            field(member, "zone"),
+        let phase = if member.down && member.phase != "lost" { "down" } else { &member.phase };
+        let leads = if agreed.leader.as_ref() == Some(&member.node) { "leads" } else { "yes" };
+        table.push(&[
+            &member.node,
+            &format!("{phase}{}", if member.cordoned { ", cordoned" } else { "" }),
+            &if member.votes { leads } else { "no" },
+            &member.owned_count,
+            &member.incoming_count,
+            &member.outgoing_count,
+            &member.incarnation,
+            &member.silent_ms.map(|ms| format!("{ms} ms")),
+            &member.address,
+            &member.zone,
         ]);
     }
     table
 }
 
 /// Says whose view it is: another node may know more or less.
-fn whose_view(answer: &Value, version: &Value, server: &str) -> String {
-    format!("as seen by {} at {server}, state version {}", field(answer, "node"), format_value(version))
+pub fn whose_view(node: &str, state_version: u64, server: &str) -> String {
+    format!("as seen by {node} at {server}, state version {state_version}")
 }
 
-fn render(cluster: &Value, server: &str) -> String {
+fn render(cluster: &ClusterAnswer, server: &str) -> String {
+    let ClusterAnswer { node, version, agreed, .. } = cluster;
     let mut table =
         Table::new(&["node", "ready", "shards>", "of>", "epoch>", "customers>", "memory>", "calls>"]);
-    let resident = &cluster["residency"];
-    let megabytes = resident["bytes"].as_f64().unwrap_or_default() / f64::from(1 << 20);
-    table.row([
-        field(cluster, "node"),
-        if cluster["ready"] == true { "yes" } else { "no" }.to_owned(),
-        field(cluster, "owned_shards"),
-        field(cluster, "shard_count"),
-        field(cluster, "epoch"),
-        field(resident, "customers"),
-        format!("{megabytes:.1} MB"),
-        field(cluster, "calls_in_hand"),
+    let megabytes = cluster.residency.bytes as f64 / f64::from(1 << 20);
+    table.push(&[
+        node,
+        &if cluster.ready { "yes" } else { "no" },
+        &cluster.owned_shards,
+        &cluster.shard_count,
+        &cluster.epoch,
+        &cluster.residency.customers,
+        &format!("{megabytes:.1} MB"),
+        &cluster.calls_in_hand,
     ]);
-    let head = format!(
-        "as seen by {} at {server}, version {}, playbook {}\n\n{table}",
-        field(cluster, "node"),
-        field(cluster, "version"),
-        field(cluster, "playbook"),
-    );
-    let agreed = &cluster["agreed"];
-    let misspelt: Vec<String> =
-        list(cluster, "misspelt_rules").iter().map(|rule| format!("\n  {}", format_value(rule))).collect();
-    let head = match misspelt.is_empty() {
-        true => head,
-        false => format!(
-            "{head}\n\nthe playbook has rules that name what there is not, and may protect nobody:{}",
-            misspelt.concat()
-        ),
-    };
-    let head = match cluster["not_ready"].as_str() {
-        Some(why) => format!("{head}\n\n{} is not ready: {why}", field(cluster, "node")),
-        None => head,
-    };
-    let head = match holds_told(cluster).join("\n") {
-        holds if holds.is_empty() => head,
-        holds => format!("{head}\n\n{holds}"),
-    };
-    let gateways: Vec<String> = list(cluster, "gateways").iter().filter_map(gateway_down).collect();
-    let head = if gateways.is_empty() { head } else { format!("{head}\n\n{}", gateways.join("\n")) };
-    let sources: Vec<String> = list(cluster, "sources").iter().map(source_told).collect();
-    let head = if sources.is_empty() { head } else { format!("{head}\n\n{}", sources.join("\n")) };
-    let head = match cluster["certificate"]["warning"].as_str() {
-        Some(why) => format!("{head}\n\n{why} ({})", field(&cluster["certificate"], "expires_at")),
-        None => head,
-    };
-    let head = match cluster["access_warning"].as_str() {
-        Some(why) => format!("{head}\n\n{why}"),
-        None => head,
-    };
-    if list(agreed, "members").len() < 2 {
-        return head;
+    let head =
+        format!("as seen by {node} at {server}, version {version}, playbook {}", cluster.playbook.show());
+    let mut paragraphs = vec![head, table.to_string()];
+    let misspelt: String = cluster.misspelt_rules.iter().map(|rule| format!("\n  {}", rule.show())).collect();
+    if !misspelt.is_empty() {
+        paragraphs.push(format!(
+            "the playbook has rules that name what there is not, and may protect nobody:{misspelt}"
+        ));
     }
-    let leader = agreed["leader"].as_str().unwrap_or("nobody");
-    let mut told = vec![format!(
-        "cluster {}: {} here, led by {leader}, state version {}",
-        field(agreed, "cluster"),
-        field(agreed, "standing"),
-        field(agreed, "state_version"),
-    )];
-    told.extend(majority(agreed));
-    told.extend(down_members(cluster));
-    told.extend(unreached_members(cluster));
-    told.extend(other_time_zones(cluster));
-    if agreed["frozen"] == true {
-        told.push(
+    paragraphs.extend(cluster.not_ready.as_ref().map(|why| format!("{node} is not ready: {why}")));
+    paragraphs.push(Vec::from_iter(cluster.holds.iter().map(hold_line)).join("\n"));
+    paragraphs.push(Vec::from_iter(cluster.gateways.iter().filter_map(gateway_down)).join("\n"));
+    paragraphs.push(Vec::from_iter(cluster.sources.iter().map(source_told)).join("\n"));
+    if let Some(CertificateAnswer { expires_at, warning: Some(why) }) = &cluster.certificate {
+        paragraphs.push(format!("{why} ({})", expires_at.0));
+    }
+    paragraphs.extend(cluster.access_warning.as_deref().map(str::to_owned));
+    if agreed.members.len() > 1 {
+        paragraphs.extend([agreement(cluster), members_table(agreed).to_string()]);
+    }
+    paragraphs.retain(|paragraph| !paragraph.is_empty());
+    paragraphs.join("\n\n")
+}
+
+/// Leader, majority and members that need attention.
+fn agreement(cluster: &ClusterAnswer) -> String {
+    let AgreedAnswer { cluster: id, standing, state_version, .. } = &cluster.agreed;
+    let (agreed, leader) = (&cluster.agreed, show_or(&cluster.agreed.leader, "nobody"));
+    let mut lines = vec![
+        format!("cluster {id}: {standing} here, led by {leader}, state version {state_version}"),
+        majority(agreed),
+    ];
+    lines.extend(
+        agreed.members.iter().filter(|member| member.down).map(|member| down_member(cluster, member)),
+    );
+    lines.extend(agreed.members.iter().filter_map(|member| {
+        Some(format!("{} has no connection to {}: {}", cluster.node, member.node, member.unreached.as_ref()?))
+    }));
+    lines.extend(other_time_zones(cluster));
+    if agreed.frozen {
+        lines.push(
             "frozen: only shards without a running owner move; `rapport cluster thaw` ends it".to_owned(),
         );
     }
-    let (moving, paused) = (list(agreed, "handovers").len(), list(agreed, "paused").len());
-    told.push(format!("{moving} shards on their way, {paused} paused"));
-    format!("{head}\n\n{}\n\n{}", told.join("\n"), members_table(cluster))
+    lines.push(format!("{} shards on their way, {} paused", agreed.handovers.len(), agreed.paused.len()));
+    lines.join("\n")
 }
 
 /// A gateway that is down, with what waits for it and where to look.
-fn gateway_down(gateway: &Value) -> Option<String> {
-    let since = gateway["down_since"].as_str()?;
-    let [channel, waiting, error] = ["channel", "waiting", "last_error"].map(|key| field(gateway, key));
+fn gateway_down(gateway: &GatewayAnswer) -> Option<String> {
+    let GatewayAnswer { channel, waiting, .. } = gateway;
+    let (since, error) = (gateway.down_since?.show(), gateway.last_error.show());
     Some(format!(
-        "the gateway of {channel} is down since {}: {error}\n{waiting} messages of this node wait for it; \
-         `rapport message waiting --channel {channel}` lists all",
-        format_time(&since.into())
+        "the gateway of {channel} is down since {since}: {error}\n{waiting} messages of this node wait for it; \
+         `rapport message waiting --channel {channel}` lists all"
     ))
 }
 
 /// How a source of events is, and why it stands still.
-fn source_told(source: &Value) -> String {
-    let [id, partitions, lag, waiting] =
-        ["source", "partitions", "lag", "waiting"].map(|key| field(source, key));
-    let read = format!("source {id}: {partitions} partitions read here, {lag} records behind");
-    match source["last_error"].as_str() {
+fn source_told(SourceAnswer { source, partitions, lag, waiting, last_error, .. }: &SourceAnswer) -> String {
+    let read = format!("source {source}: {partitions} partitions read here, {lag} records behind");
+    match last_error {
         Some(why) => format!("{read}\nit stands still, with {waiting} records in hand: {why}"),
         None => read,
     }
 }
 
-/// Whether anything can be agreed on, and what to do when not. Nothing from a node that does not tell.
-fn majority(agreed: &Value) -> Option<String> {
-    let (voters, answering) = (agreed["voters"].as_u64()?, agreed["voters_answering"].as_u64()?);
-    let counted = format!("{answering} of {voters} voters answer");
-    if agreed["majority"] == true {
-        let elects = if agreed["leader"].is_null() { "; they elect a leader within seconds" } else { "" };
-        return Some(format!("{counted}, a majority{elects}"));
+/// Whether anything can be agreed on, and what to do when not.
+fn majority(agreed: &AgreedAnswer) -> String {
+    let counted = format!("{} of {} voters answer", agreed.voters_answering, agreed.voters);
+    if agreed.majority {
+        let elects = if agreed.leader.is_none() { "; they elect a leader within seconds" } else { "" };
+        return format!("{counted}, a majority{elects}");
     }
-    let silent = list(agreed, "members").iter().filter(|one| one["votes"] == true && one["down"] == true);
-    let silent: Vec<String> = silent.map(|one| field(one, "node")).collect();
+    let silent: Vec<&str> =
+        agreed.members.iter().filter(|one| one.votes && one.down).map(|one| &*one.node).collect();
     let start = if silent.is_empty() { "them".to_owned() } else { silent.join(", ") };
-    Some(format!(
+    format!(
         "{counted}, NO MAJORITY: nobody takes over the shards of nodes that are down, and no node joins or leaves\n\
          start {start} again, with the same data directories. Only when most of those are lost for good: `rapport cluster recover`"
-    ))
+    )
 }
 
 /// Who is down, since when, and what to do about it.
-fn down_members(cluster: &Value) -> Vec<String> {
-    let agreed = &cluster["agreed"];
-    let told = |member: &Value| {
-        let (node, shards) = (field(member, "node"), member["owned_count"].as_u64().unwrap_or(0));
-        let since = match member["down_since"].as_str() {
-            Some(since) => format!("since {since}"),
-            None => format!("since before {} was started", field(cluster, "node")),
-        };
-        let served = match (shards, agreed["majority"] == true) {
-            (0, _) => "others have its shards".to_owned(),
-            (shards, true) => format!("others take over its {shards} shards"),
-            (shards, false) => format!("nobody serves its {shards} shards"),
-        };
-        let next = match agreed["majority"] == true {
-            true => format!(". Start it again; if its disk is lost, `rapport node remove {node}`"),
-            false => String::new(),
-        };
-        format!("{node} is down {since}; {served}{next}")
+fn down_member(cluster: &ClusterAnswer, member: &MemberAnswer) -> String {
+    let node = &member.node;
+    let since = member
+        .down_since
+        .map_or_else(|| format!("before {} was started", cluster.node), |at| at.0.to_string());
+    let served = match (member.owned_count, cluster.agreed.majority) {
+        (0, _) => "others have its shards".to_owned(),
+        (shards, true) => format!("others take over its {shards} shards"),
+        (shards, false) => format!("nobody serves its {shards} shards"),
     };
-    list(agreed, "members").iter().filter(|member| member["down"] == true).map(told).collect()
-}
-
-/// To whom the node asked has no connection, and why.
-fn unreached_members(cluster: &Value) -> Vec<String> {
-    let told = |member: &Value| {
-        let why = member["unreached"].as_str()?;
-        Some(format!("{} has no connection to {}: {why}", field(cluster, "node"), field(member, "node")))
+    let next = match cluster.agreed.majority {
+        true => format!(". Start it again; if its disk is lost, `rapport node remove {node}`"),
+        false => String::new(),
     };
-    list(&cluster["agreed"], "members").iter().filter_map(told).collect()
+    format!("{node} is down since {since}; {served}{next}")
 }
 
 /// Which nodes go by other time zones than the node asked, and what to do about it.
-fn other_time_zones(cluster: &Value) -> Option<String> {
-    let ours = cluster["time_zones"].as_str()?;
-    let other = |member: &&Value| member["time_zones"].as_str().is_some_and(|theirs| theirs != ours);
-    let others = list(&cluster["agreed"], "members").iter().filter(other);
-    let others: Vec<String> = others
-        .map(|member| format!("{} by {}", field(member, "node"), field(member, "time_zones")))
-        .collect();
+fn other_time_zones(cluster: &ClusterAnswer) -> Option<String> {
+    let ours = &cluster.time_zones;
+    let other = |member: &MemberAnswer| {
+        let theirs = member.time_zones.as_ref().filter(|theirs| *theirs != ours)?;
+        Some(format!("{} by {theirs}", member.node))
+    };
+    let others: Vec<String> = cluster.agreed.members.iter().filter_map(other).collect();
     (!others.is_empty()).then(|| {
         format!(
             "{} goes by time zones {ours}, {}: local days may differ. Bring the tzdata of all machines to the same version, and \
              restart their nodes",
-            field(cluster, "node"),
+            cluster.node,
             others.join(", ")
         )
     })
 }
 
-fn render_plan(plan: &Value, server: &str) -> String {
-    let moves = list(plan, "moves");
-    let mut text = whose_view(plan, &plan["state_version"], server);
-    for note in list(plan, "notes") {
-        text.push_str(&format!("\nnote: {}", format_value(note)));
+fn render_plan(plan: &MovePlanAnswer, server: &str) -> String {
+    let moves = &plan.moves;
+    let mut text = whose_view(&plan.node, plan.state_version, server);
+    for note in &plan.notes {
+        text.push_str(&format!("\nnote: {}", note.show()));
     }
     if moves.is_empty() {
         return text + "\n\nnothing should move";
     }
     let mut table = Table::new(&["shard>", "from", "to", "why"]);
     for one in moves.iter().take(MOVES_SHOWN) {
-        table.row(["shard", "from", "to", "reason"].map(|key| field(one, key)));
+        table.push(&[&one.shard, &one.from, &one.to, &one.reason]);
     }
     text.push_str(&format!("\n\n{} shards should move\n\n{table}", moves.len()));
     if moves.len() > MOVES_SHOWN {
@@ -354,6 +323,12 @@ fn render_plan(plan: &Value, server: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::fixture;
+    use serde_json::Value;
+
+    fn status(cluster: &Value) -> String {
+        render(&fixture(cluster.clone()), "http://h:1")
+    }
 
     fn cluster() -> Value {
         json!({
@@ -369,15 +344,15 @@ mod tests {
         let expected = "as seen by n1 at http://h:1, version 0.1.0, playbook -\n\n\
             node  ready  shards     of  epoch  customers   memory  calls\n\
             n1    no      16384  16384      3      20000  30.0 MB      2";
-        assert_eq!(render(&cluster(), "http://h:1"), expected);
+        assert_eq!(status(&cluster()), expected);
     }
 
     #[test]
     fn rules_that_protect_nobody_are_named() {
         let mut cluster = cluster();
-        assert!(!render(&cluster, "http://h:1").contains("protect"));
+        assert!(!status(&cluster).contains("protect"));
         cluster["misspelt_rules"] = json!(["cap week: c.channel is never 'smss'; did you mean sms?"]);
-        let text = render(&cluster, "http://h:1");
+        let text = status(&cluster);
         assert!(
             text.ends_with("may protect nobody:\n  cap week: c.channel is never 'smss'; did you mean sms?"),
             "{text}"
@@ -391,7 +366,7 @@ mod tests {
             {"channel": "push", "up": true, "down_since": null, "waiting": 2, "last_error": null},
             {"channel": "sms", "up": false, "down_since": "2026-03-01T03:00:00.2Z", "waiting": 12, "last_error": "nobody listens"},
         ]);
-        let text = render(&cluster, "http://h:1");
+        let text = status(&cluster);
         let told = "\n\nthe gateway of sms is down since 2026-03-01 03:00:00Z: nobody listens\n12 messages of this node wait";
         assert!(text.contains(told) && !text.contains("push"), "{text}");
     }
@@ -406,7 +381,7 @@ mod tests {
         let expected = "\n\nsource calls: 2 partitions read here, 0 records behind\n\
             source usage: 3 partitions read here, 120 records behind\n\
             it stands still, with 7 records in hand: topic dead: away";
-        let text = render(&cluster, "http://h:1");
+        let text = status(&cluster);
         assert!(text.ends_with(expected), "{text}");
     }
 
@@ -423,7 +398,7 @@ mod tests {
                  "outgoing_count": 0, "incarnation": 1, "address": "h:7081", "zone": "", "silent_ms": 12},
             ],
         });
-        let text = render(&cluster, "http://h:1");
+        let text = status(&cluster);
         for expected in [
             "cluster 00ab: member here, led by n2, state version 9",
             "frozen",
@@ -444,7 +419,7 @@ mod tests {
         let check = |agreed: Value, expected: &[&str]| {
             let mut cluster = cluster();
             cluster["agreed"] = agreed;
-            let text = render(&cluster, "http://h:1");
+            let text = status(&cluster);
             for expected in expected {
                 assert!(text.contains(expected), "{expected:?} in\n{text}");
             }
@@ -482,7 +457,7 @@ mod tests {
             {"node": "n2", "time_zones": "2026a", "unreached": null},
             {"node": "n3", "time_zones": null, "unreached": "its certificate has expired"},
         ]});
-        let text = render(&cluster, "http://h:1");
+        let text = status(&cluster);
         for expected in [
             "it expires soon (2026-03-09T00:00:00Z)",
             "n1 has no connection to n3: its certificate has expired",
@@ -496,13 +471,13 @@ mod tests {
     fn a_plan_shows_its_moves_with_reasons() {
         let plan = json!({"node": "n1", "state_version": 4, "notes": [], "moves": [
             {"shard": 7, "from": "n1", "to": "n2", "reason": "its owner is draining"}]});
-        let text = render_plan(&plan, "http://h:1");
+        let text = render_plan(&fixture(plan), "http://h:1");
         assert!(
             text.starts_with("as seen by n1 at http://h:1, state version 4\n\n1 shards should move"),
             "{text}"
         );
         assert!(text.contains("    7  n1    n2  its owner is draining"), "{text}");
         let none = json!({"node": "n1", "state_version": 4, "notes": ["frozen"], "moves": []});
-        assert!(render_plan(&none, "http://h:1").ends_with("note: frozen\n\nnothing should move"));
+        assert!(render_plan(&fixture(none), "http://h:1").ends_with("note: frozen\n\nnothing should move"));
     }
 }

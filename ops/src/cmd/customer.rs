@@ -2,7 +2,7 @@
 
 mod summary;
 mod show;
-mod decide;
+pub mod decide;
 mod decision_text;
 mod explain;
 mod history;
@@ -11,9 +11,7 @@ mod duplicates;
 mod overrides;
 pub mod words;
 
-pub use decision_text::find_candidate;
-
-use crate::client::{Client, customer_path};
+use crate::client::{Answer, Client, raw_items};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, print, print_json};
@@ -21,8 +19,14 @@ use actors::base::customer_id::CustomerId;
 use clap::Subcommand;
 use decide::DecideArgs;
 use identity::AliasCommand;
+use node::wire::customer::{CustomerAnswer, ReceiptAnswer};
+use node::wire::explanation::ExplanationAnswer;
+use node::wire::history::{ContactsPage, DecisionsPage, PageQuery};
+use node::wire::look::LookQuestion;
+use node::wire::url::customer_path;
 use overrides::OverrideCommand;
-use serde_json::{Value, json};
+use serde::de::IgnoredAny;
+use serde_json::json;
 
 /// `rapport customer`.
 #[derive(Debug, Subcommand)]
@@ -132,37 +136,36 @@ pub fn run(command: CustomerCommand) -> Result<(), Failure> {
 
 fn show(id: &str, call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = call.open();
-    let view = client.get(&path(id, "")?)?;
-    match shape {
-        Shape::Json => print_json(&view),
-        Shape::Text if view["revision"] == 0 => print(&show::render(&view, &Value::Null)),
-        Shape::Text => print(&show::render(&view, &look_at_desk(id, client)?)),
-    }
+    let view = client.get::<CustomerAnswer>(&path(id, "")?)?;
+    let look = if shape == Shape::Text && view.revision > 0 { look_at_desk(id, client) } else { None };
+    view.print(shape, &show::render(&view, look.as_ref()));
     Ok(())
 }
 
-/// What an agent would offer now; nothing is decided by it. Null where it can't be said: not every playbook has a desk.
-fn look_at_desk(id: &str, client: Client) -> Result<Value, Failure> {
-    let question = json!({"channel": "desk", "limit": 1});
-    Ok(client.for_playbooks().post(&path(id, "/looks")?, &question).unwrap_or_default())
+/// What an agent would offer now; nothing is decided by it. `None` where it can't be said: not every playbook has a desk.
+fn look_at_desk(id: &str, client: Client) -> Option<ExplanationAnswer> {
+    let question = LookQuestion { channel: "desk".into(), limit: Some(1), ..LookQuestion::default() };
+    client.for_playbooks().post(&customer_path(id, "/looks"), &question).ok().map(Answer::into_inner)
 }
 
 fn history(id: &str, limit: u32, call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = call.open();
-    let contacts = client.get(&path(id, &format!("/contacts?limit={limit}"))?)?;
-    let decisions = client.get(&path(id, &format!("/decisions?limit={limit}"))?)?;
+    let query = PageQuery { limit: Some(limit.into()), ..PageQuery::default() };
+    let contacts = client.query::<ContactsPage>(&path(id, "/contacts")?, &query)?;
+    let decisions = client.query::<DecisionsPage>(&path(id, "/decisions")?, &query)?;
     match shape {
         Shape::Json => {
-            print_json(&json!({ "contacts": contacts["contacts"], "decisions": decisions["decisions"] }));
+            let (contacts, decisions) = (raw_items!(contacts.contacts), raw_items!(decisions.decisions));
+            print_json(&json!({ "contacts": contacts, "decisions": decisions }));
         }
-        Shape::Text => print(&history::render(&contacts, &decisions)),
+        Shape::Text => print(&history::render(&contacts.contacts, &decisions.decisions)),
     }
     Ok(())
 }
 
 fn export(id: &str, call: &CallArgs) -> Result<(), Failure> {
     let (client, _) = call.open();
-    print_json(&client.get(&path(id, "/export")?)?);
+    print_json(&client.get::<IgnoredAny>(&path(id, "/export")?)?.json());
     Ok(())
 }
 
@@ -173,11 +176,8 @@ fn erase(id: &str, yes: bool, call: &CallArgs) -> Result<(), Failure> {
         return Err(Failure::Usage(what.to_owned()));
     }
     let (client, shape) = call.open();
-    let receipt = client.delete(&path(id, "")?)?;
-    match shape {
-        Shape::Json => print_json(&receipt),
-        Shape::Text => print(&show::render_receipt(&receipt)),
-    }
+    let receipt = client.delete::<ReceiptAnswer>(&path(id, "")?)?;
+    receipt.print(shape, &show::render_receipt(&receipt));
     Ok(())
 }
 

@@ -3,10 +3,13 @@
 //! One customer who can't be decided ends nothing: the run goes on and names it. Whatever else goes wrong ends the page, which is
 //! asked again as a whole. Leaves out what a decision counts as.
 
-use crate::client::{CallError, Client, Problem, customer_path};
+use crate::client::{Answer, CallError, Client};
 use crate::error::Failure;
 use actors::serving::rate_limiter::RateLimiter;
-use serde_json::{Value, json};
+use node::wire::decision::{DecisionAnswer, DecisionQuestion};
+use node::wire::problem::ProblemAnswer;
+use node::wire::url::customer_path;
+use serde_json::json;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
@@ -23,11 +26,11 @@ const CATCH_UP: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub enum DecideOutcome {
     /// It decided.
-    Decided(Value),
+    Decided(Box<Answer<DecisionAnswer>>),
     /// The question is not for this customer.
-    Refused(Box<Problem>),
+    Refused(Box<ProblemAnswer>),
     /// It could not decide for this customer, and would not next time.
-    Failed(Box<Problem>),
+    Failed(Box<ProblemAnswer>),
 }
 
 impl DecideOutcome {
@@ -45,7 +48,7 @@ pub fn decide_all(
     client: &Client,
     rate_limit: &RateLimit,
     customers: &[String],
-    question: impl Fn(&str) -> Value + Sync,
+    question: impl Fn(&str) -> DecisionQuestion + Sync,
 ) -> Result<Vec<DecideOutcome>, Failure> {
     let left = Mutex::new(customers.iter().enumerate());
     let ask_some = || {
@@ -79,9 +82,9 @@ pub fn decide_all(
     }
 }
 
-fn outcome_of(heard: Result<Value, CallError>) -> Result<DecideOutcome, CallError> {
+fn outcome_of(heard: Result<Answer<DecisionAnswer>, CallError>) -> Result<DecideOutcome, CallError> {
     match heard {
-        Ok(decision) => Ok(DecideOutcome::Decided(decision)),
+        Ok(decision) => Ok(DecideOutcome::Decided(Box::new(decision))),
         Err(CallError::Refused(problem)) if problem.status == 422 => Ok(DecideOutcome::Refused(problem)),
         Err(CallError::Refused(problem)) if problem.status == 500 => Ok(DecideOutcome::Failed(problem)),
         Err(error) => Err(error),
@@ -89,12 +92,12 @@ fn outcome_of(heard: Result<Value, CallError>) -> Result<DecideOutcome, CallErro
 }
 
 /// Why nobody could be decided, if it was so for enough of them.
-fn common_failure(answers: &[DecideOutcome]) -> Option<&Problem> {
+fn common_failure(answers: &[DecideOutcome]) -> Option<&ProblemAnswer> {
     let failed = answers.iter().map_while(|answer| match answer {
         DecideOutcome::Failed(problem) => Some(&**problem),
         DecideOutcome::Decided(_) | DecideOutcome::Refused(_) => None,
     });
-    let failed: Vec<&Problem> = failed.collect();
+    let failed: Vec<&ProblemAnswer> = failed.collect();
     (failed.len() == answers.len() && failed.len() >= HOPELESS).then(|| failed[0])
 }
 
@@ -125,6 +128,7 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::fixture;
     use std::io::{BufRead, BufReader, Read, Write};
     use std::net::TcpListener;
     use std::sync::Arc;
@@ -152,7 +156,7 @@ mod tests {
             }
             let (status, body) = match &*whose {
                 "bad" => (500, r#"{"code":"corrupt","detail":"unreadable"}"#.to_owned()),
-                whose => (200, format!(r#"{{"customer":"{whose}"}}"#)),
+                whose => (200, json!(fixture::<DecisionAnswer>(json!({"customer": whose}))).to_string()),
             };
             let head = format!("HTTP/1.1 {status} So\r\nconnection: close\r\ncontent-length: {}", body.len());
             write!(lines.get_mut(), "{head}\r\n\r\n{body}")?;
@@ -168,9 +172,10 @@ mod tests {
         thread::spawn(move || node(&listener, &heard));
         let client = Client::new(&server).surviving_restarts().expect("somebody is there");
         let customers = ["ann", "bad", "cut", "dee"].map(str::to_owned);
-        let answers = decide_all(&client, &RateLimit::of(1_000), &customers, |_| json!({})).expect("answers");
+        let answers = decide_all(&client, &RateLimit::of(1_000), &customers, |_| DecisionQuestion::default())
+            .expect("answers");
         let told = |answer: &DecideOutcome| match answer {
-            DecideOutcome::Decided(decision) => decision["customer"].as_str().unwrap_or_default().to_owned(),
+            DecideOutcome::Decided(decision) => decision.customer.clone(),
             DecideOutcome::Refused(problem) | DecideOutcome::Failed(problem) => problem.code.clone(),
         };
         assert_eq!(answers.iter().map(told).collect::<Vec<_>>(), ["ann", "corrupt", "cut", "dee"]);
@@ -179,7 +184,8 @@ mod tests {
 
     #[test]
     fn one_who_cannot_be_decided_is_named_and_only_many_in_a_row_mean_something_else() {
-        let problem = |status| Box::new(Problem { status, code: "corrupt".into(), ..Problem::default() });
+        let problem =
+            |status| Box::new(ProblemAnswer { status, code: "corrupt".into(), ..ProblemAnswer::default() });
         let failed =
             |count: usize| (0..count).map(|_| DecideOutcome::Failed(problem(500))).collect::<Vec<_>>();
         let check = |answers: &[DecideOutcome], expected: bool| {
@@ -189,7 +195,7 @@ mod tests {
         check(&failed(HOPELESS - 1), false);
         check(&failed(HOPELESS), true);
         let mut mixed = failed(HOPELESS);
-        mixed.push(DecideOutcome::Decided(json!({})));
+        mixed.push(DecideOutcome::Refused(problem(422)));
         check(&mixed, false);
         let told = outcome_of(Err(CallError::Refused(problem(500)))).expect("of this customer");
         assert_eq!(

@@ -1,11 +1,12 @@
 //! `rapport experiment`: what the arms of an experiment gained.
 
-use crate::client::percent_encoded;
+use crate::client::pages;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Table, field, print, print_json, say};
+use crate::output::{Table, say};
 use clap::Subcommand;
-use serde_json::Value;
+use node::wire::experiment::{ArmReport, ExperimentReport, ReportQuery};
+use node::wire::url::encode;
 
 /// `rapport experiment`.
 #[derive(Debug, Subcommand)]
@@ -27,52 +28,43 @@ pub enum ExperimentCommand {
 pub fn run(command: &ExperimentCommand) -> Result<(), Failure> {
     let ExperimentCommand::Report { id, control, call } = command;
     let (client, shape) = call.open();
-    let mut path = format!("/v1/experiments/{}/report?", percent_encoded(id));
-    if let Some(control) = control {
-        path.push_str(&format!("control={}&", percent_encoded(control)));
-    }
-    let mut report = client.get(path.trim_end_matches(['?', '&']))?;
-    while let Some(cursor) = report["next_cursor"].as_str() {
-        say(&format_args!("{} customers looked at", field(&report, "walked")));
-        report = client.get(&format!("{path}cursor={cursor}"))?;
-    }
-    match shape {
-        Shape::Json => print_json(&report),
-        Shape::Text => print(&render(&report)),
+    let path = format!("/v1/experiments/{}/report", encode(id));
+    for page in pages(|cursor| {
+        client.query::<ExperimentReport>(&path, &ReportQuery { control: control.clone(), cursor })
+    }) {
+        let report = page?;
+        match report.next_cursor {
+            Some(_) => say(&format_args!("{} customers looked at", report.walked)),
+            None => report.print(shape, &render(&report)),
+        }
     }
     Ok(())
 }
 
-fn render(report: &Value) -> String {
+fn render(report: &ExperimentReport) -> String {
     let mut table =
         Table::new(&["arm", "customers>", "shown>", "clicked>", "accepted>", "acceptance>", "gain>", "95 %"]);
-    let percent = |part: &Value| format!("{:+.1} %", part.as_f64().unwrap_or_default() * 100.0);
-    for arm in report["arms"].as_array().into_iter().flatten() {
-        let lift = &arm["lift"];
-        let (gain, range) = match lift.is_null() {
-            true => ("-".to_owned(), "-".to_owned()),
-            false => {
-                (percent(&lift["gain"]), format!("{} to {}", percent(&lift["from"]), percent(&lift["to"])))
-            }
-        };
-        table.row([
-            field(arm, "arm"),
-            field(arm, "customers"),
-            field(arm, "shown"),
-            field(arm, "clicked"),
-            field(arm, "accepted"),
-            format!("{:.2} %", arm["acceptance"].as_f64().unwrap_or_default() * 100.0),
-            gain,
-            range,
+    let percent = |part: f64| format!("{:+.1} %", part * 100.0);
+    for ArmReport { arm, customers, shown, clicked, accepted, acceptance, lift, .. } in &report.arms {
+        let gain = lift.as_ref().map(|lift| percent(lift.gain));
+        let range = lift.as_ref().map(|lift| format!("{} to {}", percent(lift.from), percent(lift.to)));
+        table.push(&[
+            arm,
+            customers,
+            shown,
+            clicked,
+            accepted,
+            &format!("{:.2} %", acceptance * 100.0),
+            &gain,
+            &range,
         ]);
     }
-    let told = report["arms"].as_array().into_iter().flatten().filter_map(|arm| arm["told"].as_str());
-    let told: Vec<&str> = told.collect();
+    let told: Vec<&str> = report.arms.iter().map(|arm| &*arm.told).collect();
     format!(
         "experiment {}, compared with {}; {} customers looked at\n\n{table}\n\n{}",
-        field(report, "experiment"),
-        field(report, "control"),
-        field(report, "walked"),
+        report.experiment,
+        report.control,
+        report.walked,
         told.join("\n")
     )
 }
@@ -80,6 +72,7 @@ fn render(report: &Value) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::fixture;
     use serde_json::json;
 
     #[test]
@@ -94,7 +87,7 @@ mod tests {
                  "told": "list: more"},
             ],
         });
-        let shown = render(&report);
+        let shown = render(&fixture(report));
         let lines: Vec<&str> = shown.lines().collect();
         assert_eq!(lines[0], "experiment x, compared with as-is; 21000 customers looked at");
         assert!(lines[4].contains("12.00 %") && lines[4].contains("+20.0 %"), "{shown}");

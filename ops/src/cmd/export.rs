@@ -4,13 +4,14 @@ mod decisions;
 mod facts;
 mod outcomes;
 
-use crate::client::percent_encoded;
+use crate::client::{pages, raw_items};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{list, print, say};
+use crate::output::{print, say};
 use clap::Subcommand;
 use decisions::{EXPORT_HELP, ExportDecisionsArgs};
 use facts::{ExportFactsArgs, FACTS_HELP};
+use node::wire::scan::{EngagedPage, EngagedQuery};
 
 /// `rapport export`.
 #[derive(Debug, Subcommand)]
@@ -38,23 +39,16 @@ pub fn run(command: &ExportCommand) -> Result<(), Failure> {
         ExportCommand::Outcomes(args) => outcomes::run(args),
         ExportCommand::Engaged { call } => {
             let (client, _) = call.open();
-            let mut cursor: Option<String> = None;
             let (mut engaged, mut walked) = (0, 0);
-            loop {
-                let after =
-                    cursor.map_or_else(String::new, |cursor| format!("&cursor={}", percent_encoded(&cursor)));
-                let page = client.get(&format!("/v1/engaged?limit=1000{after}"))?;
-                for customer in list(&page, "engaged") {
-                    print(customer);
-                    engaged += 1;
-                }
-                walked += page["walked"].as_u64().unwrap_or(0);
-                cursor = page["next_cursor"].as_str().map(str::to_owned);
-                if cursor.is_none() {
-                    say(&format!("{engaged} of {walked} customers are engaged"));
-                    return Ok(());
-                }
+            for page in pages(|cursor| {
+                client.query::<EngagedPage>("/v1/engaged", &EngagedQuery { limit: Some(1_000), cursor })
+            }) {
+                let page = page?;
+                raw_items!(page.engaged).iter().for_each(|customer| print(customer));
+                (engaged, walked) = (engaged + page.engaged.len(), walked + page.walked);
             }
+            say(&format!("{engaged} of {walked} customers are engaged"));
+            Ok(())
         }
     }
 }

@@ -1,11 +1,13 @@
 //! `rapport feed`: who is told what happened, how far each has come, and where it is to go on.
 
-use crate::client::percent_encoded;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Table, field, list, print, print_json};
+use crate::output::{Shape, Table, print, print_json};
 use clap::{ArgGroup, Subcommand};
-use serde_json::{Value, json};
+use node::wire::feed::{FeedAnswer, FeedsAnswer, ReplayBody};
+use node::wire::url::encode;
+use node::wire::words::word_of;
+use serde::de::IgnoredAny;
 
 /// `rapport feed`.
 #[derive(Debug, Subcommand)]
@@ -36,18 +38,15 @@ pub fn run(command: &FeedCommand) -> Result<(), Failure> {
     match command {
         FeedCommand::List { call } => {
             let (client, shape) = call.open();
-            let answer = client.get("/v1/feeds")?;
-            match shape {
-                Shape::Json => print_json(&answer),
-                Shape::Text => print(&render(list(&answer, "feeds"))),
-            }
+            let answer = client.get::<FeedsAnswer>("/v1/feeds")?;
+            answer.print(shape, &render(&answer.feeds));
         }
         FeedCommand::Replay { id, after, from_start: _, call } => {
             let (client, shape) = call.open();
-            let path = format!("/v1/feeds/{}/replay", percent_encoded(id));
-            let answer = client.post(&path, &json!({ "after": after }))?;
+            let path = format!("/v1/feeds/{}/replay", encode(id));
+            let answer = client.post::<IgnoredAny>(&path, &ReplayBody { after: after.clone() })?;
             match (shape, after) {
-                (Shape::Json, _) => print_json(&answer),
+                (Shape::Json, _) => print_json(&answer.json()),
                 (Shape::Text, Some(after)) => print(&format!("feed {id} goes on after {after}")),
                 (Shape::Text, None) => print(&format!("feed {id} begins anew")),
             }
@@ -56,25 +55,19 @@ pub fn run(command: &FeedCommand) -> Result<(), Failure> {
     Ok(())
 }
 
-fn render(feeds: &[Value]) -> String {
+fn render(feeds: &[FeedAnswer]) -> String {
     if feeds.is_empty() {
         return "the playbook has no feeds".to_owned();
     }
     let mut table = Table::new(&["feed", "kind", "node", "behind>", "position", ""]);
     for feed in feeds {
-        let state = match (feed["stopped"] == true, feed["last_error"].as_str()) {
+        let state = match (feed.stopped, feed.last_error.as_deref()) {
             (true, Some(error)) => format!("stopped: {error}"),
             (false, Some(error)) => format!("tries again: {error}"),
             (_, None) => String::new(),
         };
-        table.row([
-            field(feed, "id"),
-            field(feed, "kind"),
-            field(feed, "node"),
-            format!("{:.0} s", feed["behind_seconds"].as_f64().unwrap_or_default()),
-            field(feed, "position"),
-            state,
-        ]);
+        let behind = format!("{:.0} s", feed.behind_seconds);
+        table.push(&[&feed.id, &word_of(feed.kind), &feed.node, &behind, &feed.position, &state]);
     }
     table.to_string()
 }
@@ -82,12 +75,13 @@ fn render(feeds: &[Value]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::fixture;
+    use serde_json::json;
 
     #[test]
     fn a_feed_that_stands_still_says_why() {
         let feed = |error: Option<&str>, stopped: bool| {
-            json!({"id": "dwh", "kind": "webhook", "node": "n1", "behind_seconds": 61.2, "position": null,
-                   "last_error": error, "stopped": stopped})
+            fixture(json!({"id": "dwh", "behind_seconds": 61.2, "last_error": error, "stopped": stopped}))
         };
         let told = render(&[feed(None, false), feed(Some("409"), false), feed(Some("400"), true)]);
         let lines: Vec<&str> = told.lines().collect();

@@ -6,6 +6,7 @@ use crate::output::Shape;
 use actors::base::timestamp::Timestamp;
 use clap::Args;
 use node::gateway::authorities::Authorities;
+use node::wire::time::Time;
 use std::path::Path;
 
 /// Which node a command calls, and how the command prints.
@@ -83,4 +84,9 @@ pub fn parse_time(flag: &str, text: &str) -> Result<Timestamp, Failure> {
     Timestamp::parse(text).ok_or_else(|| {
         Failure::Usage(format!("{flag} {text}: not a time; write it like 2026-03-01T09:00:00Z"))
     })
+}
+
+/// The same for a flag that may be left out.
+pub fn optional_time(flag: &str, text: Option<&str>) -> Result<Option<Time>, Failure> {
+    text.map(|text| parse_time(flag, text).map(Time)).transpose()
 }

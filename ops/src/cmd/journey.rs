@@ -3,13 +3,18 @@
 //! A migration does what the plan shows, customer by customer at a bounded rate. It may be cut off and asked for again: whoever
 //! was led over is in the version in force and stays there. Leaves out what a step does on arrival (the node's).
 
-use crate::client::{Client, customer_path, percent_encoded};
+use crate::client::{Client, pages};
 use crate::cmd::decide_many::RateLimit;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Table, field, format_count, list, print, print_json};
+use crate::output::{Shape, Table, format_count, print, print_json};
+use actors::Name;
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use node::wire::journey::{
+    JourneyMoveBody, JourneyPositionAnswer, JourneyPositionsPage, JourneyPositionsQuery, MoveJourneyAnswer,
+};
+use node::wire::url::customer_path;
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// `rapport journey`.
@@ -84,31 +89,26 @@ impl Destination {
 fn each_page(
     client: &Client,
     journey: &str,
-    mut see: impl FnMut(&Value) -> Result<(), Failure>,
+    mut see: impl FnMut(&JourneyPositionsPage) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
-    let mut cursor: Option<String> = None;
-    loop {
-        let after = cursor.map_or_else(String::new, |cursor| format!("&cursor={}", percent_encoded(&cursor)));
-        let page =
-            client.get(&format!("/v1/journeys?journey={}&limit=1000{after}", percent_encoded(journey)))?;
-        if page["version"].is_null() {
+    let query = |cursor| JourneyPositionsQuery { journey: journey.to_owned(), limit: Some(1_000), cursor };
+    for page in pages(|cursor| client.query::<JourneyPositionsPage>("/v1/journeys", &query(cursor))) {
+        let page = page?;
+        if page.version.is_none() {
             return Err(Failure::Failed(format!("the playbook in force has no journey {journey}")));
         }
         see(&page)?;
-        cursor = page["next_cursor"].as_str().map(str::to_owned);
-        if cursor.is_none() {
-            return Ok(());
-        }
     }
+    Ok(())
 }
 
-fn destination(args: &JourneyArgs, page: &Value, one: &Value) -> Destination {
-    if one["version"] == page["version"] {
+fn destination(args: &JourneyArgs, page: &JourneyPositionsPage, one: &JourneyPositionAnswer) -> Destination {
+    if Some(&one.version) == page.version.as_ref() {
         return Destination::Nowhere;
     }
-    let step = field(one, "step");
+    let step = one.step.to_string();
     let named = args.steps.iter().find(|(from, _)| *from == step).map(|(_, to)| to.clone());
-    let has = |step: &String| list(page, "steps").iter().any(|known| known == step.as_str());
+    let has = |step: &String| page.steps.iter().any(|known| **known == **step);
     named.or_else(|| Some(step).filter(has)).map_or(Destination::Stays, Destination::To)
 }
 
@@ -116,10 +116,10 @@ fn plan(args: &JourneyArgs) -> Result<(), Failure> {
     let (client, shape) = args.call.open();
     let mut places: BTreeMap<Stop, u64> = BTreeMap::new();
     each_page(&client, &args.journey, |page| {
-        for one in list(page, "standing") {
+        for one in &page.standing {
             let place = Stop {
-                version: field(one, "version"),
-                step: field(one, "step"),
+                version: one.version.to_string(),
+                step: one.step.to_string(),
                 to: destination(args, page, one),
             };
             *places.entry(place).or_default() += 1;
@@ -151,17 +151,17 @@ fn migrate(args: &JourneyArgs) -> Result<(), Failure> {
     let rate_limit = RateLimit::of(args.rate);
     each_page(&client, &args.journey, |page| {
         let mut seen = BTreeSet::new();
-        for one in list(page, "standing") {
+        for one in &page.standing {
             match destination(args, page, one) {
                 Destination::Nowhere => {}
                 Destination::Stays => stayed += 1,
-                Destination::To(_) if !seen.insert(field(one, "customer")) => {}
+                Destination::To(_) if !seen.insert(&one.customer) => {}
                 Destination::To(_) => {
                     rate_limit.wait();
-                    let customer = field(one, "customer");
-                    let path = customer_path(&customer, "/journeys");
-                    let body = json!({"journey": args.journey, "steps": steps(args, page)});
-                    moved += client.post(&path, &body)?["moved"].as_u64().unwrap_or(0);
+                    let path = customer_path(&one.customer, "/journeys");
+                    let body =
+                        JourneyMoveBody { journey: args.journey.as_str().into(), steps: steps(args, page) };
+                    moved += client.post::<MoveJourneyAnswer>(&path, &body)?.moved as u64;
                 }
             }
         }
@@ -181,25 +181,25 @@ fn migrate(args: &JourneyArgs) -> Result<(), Failure> {
 }
 
 /// Every step of the version in force by its own name, and those that are named.
-fn steps(args: &JourneyArgs, page: &Value) -> BTreeMap<String, String> {
-    let own =
-        list(page, "steps").iter().filter_map(Value::as_str).map(|step| (step.to_owned(), step.to_owned()));
-    own.chain(args.steps.iter().cloned()).collect()
+fn steps(args: &JourneyArgs, page: &JourneyPositionsPage) -> BTreeMap<Name, Name> {
+    let own = page.steps.iter().map(|step| (step.clone(), step.clone()));
+    own.chain(args.steps.iter().map(|(from, to)| (from.as_str().into(), to.as_str().into()))).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::fixture;
 
     #[test]
     fn a_plan_leads_by_name_unless_told_otherwise() {
         let call = CallArgs { server: String::new(), token_file: None, authority: None, json: false };
         let steps = vec![("s2".to_owned(), "s9".to_owned()), ("s3".to_owned(), "end".to_owned())];
         let args = JourneyArgs { journey: "j".to_owned(), steps, rate: 1, call };
-        let page = json!({"version": "v2", "steps": ["s1", "s2", "s9"]});
+        let page = fixture(json!({"version": "v2", "steps": ["s1", "s2", "s9"]}));
         let check = |version: &str, step: &str, expected: Destination| {
             assert_eq!(
-                destination(&args, &page, &json!({"version": version, "step": step})),
+                destination(&args, &page, &fixture(json!({"version": version, "step": step}))),
                 expected,
                 "{version} {step}"
             );

@@ -7,9 +7,9 @@ mod train;
 
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Table, field, print, print_json};
+use crate::output::{Shape, Show, Table, print, print_json};
 use clap::Subcommand;
-use serde_json::Value;
+use node::wire::learning::{LearnedModelAnswer, LearnedPriorAnswer, LearningAnswer, LearningQuery};
 
 /// `rapport learning`.
 #[derive(Debug, Subcommand)]
@@ -46,86 +46,71 @@ pub fn run(command: &LearningCommand) -> Result<(), Failure> {
 
 fn show(offer: Option<&str>, limit: u16, call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = call.open();
-    let mut path = format!("/v1/learning?limit={limit}");
-    if let Some(offer) = offer {
-        path.push_str(&format!("&offer={}", crate::client::percent_encoded(offer)));
-    }
-    let learned = client.get(&path)?;
+    let query = LearningQuery { offer: offer.map(str::to_owned), channel: None, limit: Some(limit.into()) };
+    let learned = client.query::<LearningAnswer>("/v1/learning", &query)?;
     match shape {
-        Shape::Json => print_json(&learned),
+        Shape::Json => print_json(&learned.json()),
         Shape::Text => {
             print(&render(&learned));
-            print(&cards::render(&client.get("/v1/learning/models")?));
+            print(&cards::render(&*client.get("/v1/learning/models")?));
         }
     }
     Ok(())
 }
 
-fn render(learned: &Value) -> String {
-    let head = match learned["enabled"] == true {
-        true => format!("priors learn, strength {}", field(learned, "strength")),
+fn render(learned: &LearningAnswer) -> String {
+    let head = match learned.enabled {
+        true => format!("priors learn, strength {}", learned.strength.show()),
         false => "priors stay as they are written".to_owned(),
     };
     let mut table =
         Table::new(&["offer", "channel", "shown>", "clicked>", "accepted>", "prior>", "learned>"]);
-    for item in learned["items"].as_array().into_iter().flatten() {
-        table.row([
-            field(item, "offer"),
-            field(item, "channel"),
-            field(item, "shown"),
-            field(item, "clicked"),
-            field(item, "accepted"),
-            percent(&item["prior"]),
-            percent(&item["learned"]),
-        ]);
+    for LearnedPriorAnswer { offer, channel, prior, shown, clicked, accepted, learned } in &learned.items {
+        table.push(&[offer, channel, shown, clicked, accepted, &percent(*prior), &percent(*learned)]);
     }
-    let more =
-        if learned["truncated"] == true { "\n\nThere are more; ask for them with --limit." } else { "" };
-    let model = model(&learned["model"]);
+    let more = if learned.truncated { "\n\nThere are more; ask for them with --limit." } else { "" };
+    let model = model(&learned.model);
     format!(
         "{head}; {} outcomes counted, {} of them not used yet\n{model}\n{table}{more}",
-        field(learned, "counted"),
-        field(learned, "waiting"),
+        learned.counted, learned.waiting,
     )
 }
 
 /// The model in a few sentences.
-fn model(model: &Value) -> String {
-    let who = match model["decides"].as_str() {
-        Some("interactions") => "The learned model decides".to_owned(),
-        Some(rung) if rung != "bayes" => format!("The learned model `{rung}` decides"),
-        _ => "Priors and affinities decide".to_owned(),
+fn model(model: &LearnedModelAnswer) -> String {
+    let who = match &*model.decides {
+        "interactions" => "The learned model decides".to_owned(),
+        "bayes" => "Priors and affinities decide".to_owned(),
+        tier => format!("The learned model `{tier}` decides"),
     };
-    let mut told = format!("{who}: {}\n", field(model, "why"));
-    if model["table"].is_string() {
-        let reads: Vec<&str> =
-            model["reads"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+    let mut told = format!("{who}: {}\n", model.why);
+    if model.table.is_some() {
+        let reads = &model.reads;
         told += &format!(
             "It was learned from {} outcomes at {}, and reads {}\n",
-            field(model, "learned_from"),
-            field(model, "learned_at"),
+            model.learned_from,
+            model.learned_at.map(|at| at.0.to_string()).show(),
             if reads.is_empty() { "no tags".to_owned() } else { reads.join(", ") },
         );
     }
-    if model["best_for_all"].is_string() {
-        let number = |key: &str| model[key].as_f64().unwrap_or_default();
+    if let Some(offer) = &model.best_for_all {
         told += &format!(
-            "A top recommendation brings {:.3} on average; {} for everybody would bring {:.3}\n",
-            number("reward"),
-            field(model, "best_for_all"),
-            number("best_for_all_reward"),
+            "A top recommendation brings {:.3} on average; {offer} for everybody would bring {:.3}\n",
+            model.reward,
+            model.best_for_all_reward.unwrap_or_default(),
         );
     }
     told
 }
 
-fn percent(probability: &Value) -> String {
-    format!("{:.2} %", probability.as_f64().unwrap_or_default() * 100.0)
+fn percent(probability: f64) -> String {
+    format!("{:.2} %", probability * 100.0)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::fixture;
     use serde_json::json;
 
     #[test]
@@ -144,6 +129,6 @@ mod tests {
             A top recommendation brings 0.250 on average; data-xl for everybody would bring 0.200\n\n\
             offer    channel  shown  clicked  accepted   prior  learned\n\
             data-xl  app        100       20        10  3.00 %   5.33 %";
-        assert_eq!(render(&learned), expected);
+        assert_eq!(render(&fixture(learned)), expected);
     }
 }

@@ -3,13 +3,18 @@
 
 mod waiting;
 
-use crate::client::{customer_path, percent_encoded};
+use crate::client::{pages, raw_items};
 use crate::cmd::flags::CallArgs;
 use crate::cmd::hold::{self, HoldArgs};
 use crate::error::Failure;
-use crate::output::{Shape, Table, field, format_time, list, print, print_json, say};
+use crate::output::{Shape, Show, Table, print, print_json, say, show_or};
+use actors::Name;
 use clap::Subcommand;
-use serde_json::{Value, json};
+use node::wire::message_test::{MessageTest, MessageTestAnswer};
+use node::wire::outbound::ResendAnswer;
+use node::wire::scan::{EngagedQuery, UnsentMessage, UnsentPage};
+use node::wire::url::{customer_path, encode};
+use serde_json::json;
 
 /// `rapport message`.
 #[derive(Debug, Subcommand)]
@@ -71,68 +76,61 @@ pub fn run(command: &MessageCommand) -> Result<(), Failure> {
         MessageCommand::Waiting { channel, call } => waiting::run(channel.as_deref(), call)?,
         MessageCommand::Unsent { call } => {
             let (client, shape) = call.open();
-            let mut unsent = Vec::new();
-            let mut path = "/v1/unsent".to_owned();
-            loop {
-                let page = client.get(&path)?;
-                unsent.extend(list(&page, "unsent").iter().cloned());
-                match page["next_cursor"].as_str() {
-                    Some(next) => path = format!("/v1/unsent?cursor={}", percent_encoded(next)),
-                    None => break,
+            let all = pages(|cursor| {
+                client.query::<UnsentPage>("/v1/unsent", &EngagedQuery { limit: None, cursor })
+            });
+            let (mut unsent, mut raw) = (Vec::new(), Vec::new());
+            for page in all {
+                let page = page?;
+                match shape {
+                    Shape::Json => raw.extend(raw_items!(page.unsent)),
+                    Shape::Text => unsent.extend(page.into_inner().unsent),
                 }
             }
             match shape {
-                Shape::Json => print_json(&json!({ "unsent": unsent })),
+                Shape::Json => print_json(&json!({ "unsent": raw })),
                 Shape::Text => print(&render(&unsent)),
             }
         }
         MessageCommand::Test { offer, to, customer, channel, call } => {
             let (client, shape) = call.open();
-            let test = json!({ "offer": offer, "to": to, "channel": channel });
-            let answer = client.post(&customer_path(customer, "/test-messages"), &test)?;
-            match shape {
-                Shape::Json => print_json(&answer),
-                Shape::Text => print(&format_args!("{}", answer["content"])),
-            }
-            if answer["result"] != "sent" {
-                let [result, detail] = ["result", "detail"].map(|key| field(&answer, key));
+            let test = MessageTest {
+                offer: offer.as_str().into(),
+                to: to.clone(),
+                channel: channel.as_deref().map(Name::from),
+            };
+            let answer =
+                client.post::<MessageTestAnswer>(&customer_path(customer, "/test-messages"), &test)?;
+            answer.print(shape, &answer.content);
+            if answer.result != "sent" {
+                let (result, detail) = (&answer.result, answer.detail.show());
                 return Err(Failure::Failed(format!("{}: {detail}", result.replace('_', " "))));
             }
-            say(&format_args!("sent to {to} by {}, marked as a test", field(&answer, "channel")));
+            say(&format_args!("sent to {to} by {}, marked as a test", answer.channel));
         }
         MessageCommand::Retry { id, contact_id, call } => {
             let (client, shape) = call.open();
-            let path = customer_path(id, &format!("/contacts/{}/retry", percent_encoded(contact_id)));
-            let sent = client.post(&path, &json!({}))?;
-            match shape {
-                Shape::Json => print_json(&sent),
-                Shape::Text => print(&match sent["contact_id"].as_str() {
-                    Some(contact) => format!("on its way as contact {contact}"),
-                    None => "not sent: the message waits for the end of quiet hours, or it may not be sent any more"
-                        .to_owned(),
-                }),
-            }
+            let path = customer_path(id, &format!("/contacts/{}/retry", encode(contact_id)));
+            let sent = client.post_empty::<ResendAnswer>(&path)?;
+            let on_its_way =
+                sent.contact_id.as_ref().map(|contact| format!("on its way as contact {contact}"));
+            let not_sent =
+                "not sent: the message waits for the end of quiet hours, or it may not be sent any more";
+            sent.print(shape, &show_or(&on_its_way, not_sent));
         }
     }
     Ok(())
 }
 
-fn render(unsent: &[Value]) -> String {
+fn render(unsent: &[UnsentMessage]) -> String {
     if unsent.is_empty() {
         return "no message was given up".to_owned();
     }
     let mut table = Table::new(&["given up at", "customer", "contact", "channel", "why", "attempts>", ""]);
-    for one in unsent {
-        let doubt = if one["doubtful"] == true { "may have been sent; " } else { "" };
-        table.row([
-            format_time(&one["at"]),
-            field(one, "customer"),
-            field(one, "contact_id"),
-            field(one, "channel"),
-            field(one, "code"),
-            field(one, "attempts"),
-            format!("{doubt}{}", field(one, "detail")),
-        ]);
+    for UnsentMessage { customer, unsent: one } in unsent {
+        let doubt = if one.doubtful { "may have been sent; " } else { "" };
+        let detail = format!("{doubt}{}", one.detail);
+        table.push(&[&one.at, customer, &one.contact_id, &one.channel, &one.code, &one.attempts, &detail]);
     }
     table.to_string()
 }

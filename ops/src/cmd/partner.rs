@@ -1,11 +1,17 @@
 //! `rapport partner`: what partners propose, for them and for who decides on it.
 
-use crate::client::percent_encoded;
+use crate::client::raw_items;
 use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
-use crate::output::{Shape, Table, count_of, field, format_time, list, print, print_json, say};
+use crate::output::{Shape, Show, Table, format_count, print, print_json, say, show_or};
 use clap::Subcommand;
-use serde_json::{Value, json};
+use node::wire::playbook::{MistakeAnswer, PlaybookFile};
+use node::wire::proposal::{
+    AudienceAnswer, AudienceQuery, ProposalAnswer, ProposalBody, ProposalsAnswer, RefusalBody,
+};
+use node::wire::url::encode;
+use node::wire::words::word_of;
+use serde::de::IgnoredAny;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -61,49 +67,57 @@ pub enum PartnerCommand {
 
 /// Runs one verb.
 pub fn run(command: &PartnerCommand) -> Result<(), Failure> {
-    let path = |partner: &str, rest: &str| format!("/v1/proposals/{}{rest}", percent_encoded(partner));
+    let path = |partner: &str, rest: &str| format!("/v1/proposals/{}{rest}", encode(partner));
     match command {
         PartnerCommand::Propose { partner, files, call } => {
             let read = |file: &PathBuf| {
                 let text = fs::read_to_string(file).map_err(|error| file_failure("read", file, &error))?;
-                Ok(json!({"name": file.display().to_string(), "text": text}))
+                Ok(PlaybookFile { name: file.display().to_string(), text })
             };
-            let files = files.iter().map(read).collect::<Result<Vec<Value>, Failure>>()?;
+            let files = files.iter().map(read).collect::<Result<Vec<_>, Failure>>()?;
             let (client, shape) = call.open();
-            let proposal = client.put(&path(partner, ""), &json!({ "files": files }))?;
-            for one in list(&proposal, "warnings") {
-                let [file, line, what, fix] = ["file", "line", "what", "fix"].map(|key| field(one, key));
-                say(&format_args!("{file}:{line}: {what}; {fix}"));
+            let proposal = client.put::<ProposalAnswer>(&path(partner, ""), &ProposalBody { files })?;
+            for MistakeAnswer { file, line, what, fix, .. } in &proposal.warnings {
+                say(&format_args!("{file}:{line}: {}; {}", what.show(), fix.show()));
             }
-            show(&proposal, shape, |proposal| {
-                format!("{} offers are proposed; a publisher decides", list(proposal, "offers").len())
-            });
+            proposal
+                .print(shape, &format!("{} offers are proposed; a publisher decides", proposal.offers.len()));
         }
         PartnerCommand::Proposals { call } => {
             let (client, shape) = call.open();
-            show(&client.get("/v1/proposals")?, shape, table);
+            let answer = client.get::<ProposalsAnswer>("/v1/proposals")?;
+            answer.print(shape, &table(&answer.proposals));
         }
         PartnerCommand::Show { partner, out, call } => {
             let (client, shape) = call.open();
-            let answer = client.get("/v1/proposals")?;
-            let found = list(&answer, "proposals").iter().find(|one| one["partner"] == partner.as_str());
-            let proposal = found.ok_or_else(|| Failure::Failed(format!("{partner} proposes nothing")))?;
-            let texts: Vec<&str> =
-                list(proposal, "files").iter().filter_map(|file| file["text"].as_str()).collect();
-            match out {
-                Some(dir) => write_files(dir, partner, &texts)?,
-                None => show(proposal, shape, |_| texts.join("\n")),
+            let answer = client.get::<ProposalsAnswer>("/v1/proposals")?;
+            let found = answer
+                .proposals
+                .iter()
+                .zip(raw_items!(answer.proposals))
+                .find(|(one, _)| *one.partner == **partner);
+            let (proposal, raw) =
+                found.ok_or_else(|| Failure::Failed(format!("{partner} proposes nothing")))?;
+            let texts: Vec<&str> = proposal.files.iter().map(|file| &*file.text).collect();
+            match (out, shape) {
+                (Some(dir), _) => write_files(dir, partner, &texts)?,
+                (None, Shape::Json) => print_json(&raw),
+                (None, Shape::Text) => print(&texts.join("\n")),
             }
         }
         PartnerCommand::Refuse { partner, reason, call } => {
             let (client, shape) = call.open();
-            let refused = client.post(&path(partner, "/refusal"), &json!({ "reason": reason }))?;
-            show(&refused, shape, |_| format!("{partner} is told why its proposal is not taken"));
+            let body = RefusalBody { reason: reason.as_str().into() };
+            let refused = client.post::<IgnoredAny>(&path(partner, "/refusal"), &body)?;
+            refused.print(shape, &format!("{partner} is told why its proposal is not taken"));
         }
         PartnerCommand::Audience { partner, rule, call } => {
             let (client, shape) = call.open();
-            let query = format!("/audience?match={}", percent_encoded(rule));
-            show(&client.get(&path(partner, &query))?, shape, audience);
+            let answer = client.query::<AudienceAnswer>(
+                &path(partner, "/audience"),
+                &AudienceQuery { matches: rule.clone() },
+            )?;
+            answer.print(shape, &audience(&answer));
         }
     }
     Ok(())
@@ -121,47 +135,39 @@ fn write_files(dir: &Path, partner: &str, texts: &[&str]) -> Result<(), Failure>
     Ok(())
 }
 
-fn show(answer: &Value, shape: Shape, text: impl Fn(&Value) -> String) {
-    match shape {
-        Shape::Json => print_json(answer),
-        Shape::Text => print(&text(answer)),
-    }
-}
-
-fn table(answer: &Value) -> String {
-    let proposals = list(answer, "proposals");
+fn table(proposals: &[ProposalAnswer]) -> String {
     if proposals.is_empty() {
         return "no partner proposes anything".to_owned();
     }
     let mut table = Table::new(&["partner", "proposed", "offers>", "state", ""]);
     for one in proposals {
-        let offers = list(one, "offers").len().to_string();
-        let reason = one["reason"].as_str().map_or_else(String::new, |_| field(one, "reason"));
-        let state = field(one, "state").replace('_', " ");
-        table.row([field(one, "partner"), format_time(&one["at"]), offers, state, reason]);
+        let state = word_of(one.state).replace('_', " ");
+        table.push(&[&one.partner, &one.at, &one.offers.len(), &state, &show_or(&one.reason, "")]);
     }
     table.to_string()
 }
 
-fn audience(answer: &Value) -> String {
-    let seen = answer["looked_at"].as_f64().unwrap_or(1.0);
+fn audience(answer: &AudienceAnswer) -> String {
+    let seen = answer.looked_at;
     let how = if seen < 1.0 { format!(", by {:.0} % of all customers", seen * 100.0) } else { String::new() };
-    match answer["customers"].is_null() {
-        true => {
-            format!("fewer than {} customers{how}: nobody is told how many", count_of(&answer["smallest"]))
+    match answer.customers {
+        None => {
+            format!("fewer than {} customers{how}: nobody is told how many", format_count(answer.smallest))
         }
-        false => format!("about {} customers{how}", count_of(&answer["customers"])),
+        Some(customers) => format!("about {} customers{how}", format_count(customers)),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::fixture;
+    use serde_json::{Value, json};
 
     #[test]
     fn an_audience_is_told_in_words() {
         let told = |customers: Value, seen: f64| {
-            audience(&json!({"customers": customers, "smallest": 500, "looked_at": seen}))
+            audience(&fixture(json!({"customers": customers, "smallest": 500, "looked_at": seen})))
         };
         assert_eq!(told(json!(12_000), 0.25), "about 12,000 customers, by 25 % of all customers");
         assert_eq!(told(Value::Null, 1.0), "fewer than 500 customers: nobody is told how many");

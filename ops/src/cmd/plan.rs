@@ -1,12 +1,20 @@
 //! `rapport plan`: price plans made for customers, as billing and its auditors ask for them.
 
-use crate::client::{Client, customer_path, percent_encoded};
-use crate::cmd::flags::CallArgs;
+use crate::client::{Client, pages, raw_items};
+use crate::cmd::flags::{CallArgs, optional_time};
 use crate::error::Failure;
-use crate::output::{Shape, Table, field, format_time, list, print, print_json, say};
+use crate::output::{Shape, Show, Table, print, say, show_or};
+use actors::Name;
 use actors::playbook::price_plans::currency_decimals;
 use clap::Subcommand;
-use serde_json::{Value, json};
+use node::wire::plan::{
+    CancelAnswer, CancelQuery, IssuedAnswer, LedgerEntryAnswer, LedgerPage, LedgerQuery, PlanAnswer,
+    RateQuery, RatesAnswer,
+};
+use node::wire::playbook::PlaybooksAnswer;
+use node::wire::response::ByWord;
+use node::wire::url::{customer_path, encode, with_query};
+use serde_json::json;
 use std::collections::BTreeSet;
 
 /// `rapport plan`.
@@ -49,40 +57,26 @@ pub fn run(command: &PlanCommand) -> Result<(), Failure> {
     match command {
         PlanCommand::Show { id, at, call } => {
             let (client, shape) = call.open();
-            let rest = match at {
-                Some(at) => {
-                    format!(
-                        "/plans?at={}",
-                        percent_encoded(&crate::cmd::flags::parse_time("--at", at)?.to_string())
-                    )
-                }
-                None => "/plans".to_owned(),
-            };
-            let rates = client.get(&customer_path(id, &rest))?;
-            match shape {
-                Shape::Json => print_json(&rates),
-                Shape::Text => print(&render_rates(&rates)),
-            }
+            let query = RateQuery { at: optional_time("--at", at.as_deref())? };
+            let rates = client.query::<RatesAnswer>(&customer_path(id, "/plans"), &query)?;
+            rates.print(shape, &render_rates(&rates));
             Ok(())
         }
         PlanCommand::Cancel { id, instance, at, reason, call } => {
             let (client, shape) = call.open();
-            let mut rest = format!("/plans/{}?by=agent", percent_encoded(instance));
-            if let Some(at) = at {
-                rest.push_str(&format!(
-                    "&at={}",
-                    percent_encoded(&crate::cmd::flags::parse_time("--at", at)?.to_string())
-                ));
-            }
-            if let Some(reason) = reason {
-                rest.push_str(&format!("&reason={}", percent_encoded(reason)));
-            }
-            let answer = client.delete(&customer_path(id, &rest))?;
-            match (shape, answer["applied"] == true) {
-                (Shape::Json, _) => print_json(&answer),
-                (Shape::Text, true) => print(&format_args!("plan {instance} is cancelled")),
-                (Shape::Text, false) => print(&format_args!("plan {instance} was over already")),
-            }
+            let (at, reason) = (optional_time("--at", at.as_deref())?, reason.as_deref().map(Name::from));
+            let path = customer_path(id, &format!("/plans/{}", encode(instance)));
+            let answer = client.delete::<CancelAnswer>(&with_query(
+                &path,
+                &CancelQuery { at, reason, by: Some(ByWord::Agent) },
+            ))?;
+            answer.print(
+                shape,
+                &format!(
+                    "plan {instance} {}",
+                    if answer.applied { "is cancelled" } else { "was over already" }
+                ),
+            );
             Ok(())
         }
         PlanCommand::List { call } => {
@@ -92,72 +86,48 @@ pub fn run(command: &PlanCommand) -> Result<(), Failure> {
     }
 }
 
-fn render_rates(rates: &Value) -> String {
-    let entries = list(rates, "rates");
+fn render_rates(rates: &RatesAnswer) -> String {
+    let entries = &rates.rates;
     if entries.is_empty() {
         return "no plan was ever issued to this customer".to_owned();
     }
     let mut table = Table::new(&["unit", "line", "volume>", "price>", "until", "plan"]);
     for rate in entries {
-        let plan = &rate["plan"];
-        let line = rate["line"].as_str().unwrap_or("any").to_owned();
-        match plan.is_object() {
-            true => table.row([
-                field(rate, "unit"),
-                line,
-                field(plan, "volume"),
-                price(plan),
-                format_time(&plan["ends_at"]),
-                field(plan, "instance"),
-            ]),
-            false => {
-                let why = format!(
-                    "none: {} {}",
-                    field(rate, "reason").replace('_', " "),
-                    format_time(&rate["since"])
-                );
-                table.row([field(rate, "unit"), line, "-".into(), "-".into(), "-".into(), why]);
+        let line = show_or(&rate.line, "any");
+        match &rate.plan {
+            Some(IssuedAnswer { plan, ends_at, .. }) => {
+                table.push(&[&rate.unit, &line, &plan.volume, &price(plan), ends_at, &plan.instance]);
+            }
+            None => {
+                let why = format!("none: {} {}", rate.reason.show().replace('_', " "), rate.since.show());
+                table.push(&[&rate.unit, &line, &"-", &"-", &"-", &why]);
             }
         }
     }
-    format!("at {}\n\n{table}", format_time(&rates["at"]))
+    format!("at {}\n\n{table}", rates.at.show())
 }
 
-fn price(plan: &Value) -> String {
-    let currency = field(plan, "currency");
-    let decimals = usize::from(currency_decimals(&currency));
-    match plan["price"].as_f64() {
-        Some(price) => format!("{price:.decimals$} {currency}"),
-        None => format!("- {currency}"),
-    }
+fn price(PlanAnswer { price, currency, .. }: &PlanAnswer) -> String {
+    format!("{price:.*} {currency}", usize::from(currency_decimals(currency)))
 }
 
 /// The whole ledger, page by page as it comes: a table's head first, or one JSON document a line. Ends with what does not add up.
 fn ledger(client: &Client, shape: Shape) -> Result<(), Failure> {
-    let known = client.get("/v1/playbooks")?;
-    let known: BTreeSet<&str> =
-        list(&known, "playbooks").iter().filter_map(|playbook| playbook["id"].as_str()).collect();
+    let known = client.get::<PlaybooksAnswer>("/v1/playbooks")?;
+    let known: BTreeSet<&str> = known.playbooks.iter().map(|playbook| &*playbook.id).collect();
     let (mut entries, mut customers, mut missing, mut unreadable, mut unknown) = (0, 0, 0, 0, 0);
-    let mut cursor = String::new();
-    loop {
-        let page = client.get(&format!("/v1/plans{cursor}"))?;
-        for entry in list(&page, "entries") {
-            entries += 1;
-            let formula = entry["plan"]["playbook"].as_str();
-            unknown += u64::from(formula.is_some_and(|id| !known.contains(id)));
-            match shape {
-                Shape::Json => print(&entry.to_string()),
-                Shape::Text => print(&line(entry)),
-            }
+    for page in pages(|cursor| client.query::<LedgerPage>("/v1/plans", &LedgerQuery { cursor })) {
+        let page = page?;
+        match shape {
+            Shape::Json => raw_items!(page.entries).iter().for_each(|entry| print(entry)),
+            Shape::Text => page.entries.iter().for_each(|entry| print(&line(entry))),
         }
-        let count = |key: &str| page[key].as_u64().unwrap_or(0);
-        customers += count("customers");
-        missing += count("missing");
-        unreadable += count("unreadable");
-        match page["next_cursor"].as_str() {
-            Some(next) => cursor = format!("?cursor={next}"),
-            None => break,
-        }
+        let issued = page.entries.iter().filter_map(|entry| entry.plan.as_ref());
+        unknown += issued.filter(|issued| !known.contains(&*issued.plan.playbook)).count() as u64;
+        entries += page.entries.len();
+        customers += page.customers;
+        missing += page.missing;
+        unreadable += page.unreadable;
     }
     say(&format_args!("{entries} entries of {customers} customers"));
     if missing + unreadable + unknown > 0 {
@@ -171,22 +141,16 @@ fn ledger(client: &Client, shape: Shape) -> Result<(), Failure> {
     Ok(())
 }
 
-fn line(entry: &Value) -> String {
-    let head =
-        format!("{}  {:9}  {}", format_time(&entry["at"]), field(entry, "entry"), field(entry, "instance"));
-    match entry["plan"].is_object() {
-        true => {
-            let plan = &entry["plan"];
-            let volume = format!("{} {}", field(plan, "volume"), field(plan, "unit"));
-            format!("{head}  {volume} for {} from {}", price(plan), format_time(&plan["begins_at"]))
-        }
-        false => head,
-    }
+fn line(entry: &LedgerEntryAnswer) -> String {
+    let head = format!("{}  {:9}  {}", entry.at.show(), entry.entry, entry.instance);
+    let Some(IssuedAnswer { plan, begins_at, .. }) = &entry.plan else { return head };
+    format!("{head}  {} {} for {} from {}", plan.volume.show(), plan.unit, price(plan), begins_at.show())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::fixture;
 
     #[test]
     fn rates_are_shown_with_the_plan_or_why_there_is_none() {
@@ -195,10 +159,10 @@ mod tests {
                 "instance": "p-1", "volume": 2.3, "price": 8.8, "currency": "EUR", "ends_at": "2026-12-10T12:00:00Z"}},
             {"unit": "GB", "line": "tablet", "reason": "expired", "since": "2026-11-01T00:00:00Z", "plan": null},
         ]});
-        let shown = render_rates(&rates);
+        let shown = render_rates(&fixture(rates));
         for part in ["2.3", "8.80 EUR", "p-1", "tablet", "none: expired"] {
             assert!(shown.contains(part), "{part} is not in\n{shown}");
         }
-        assert_eq!(render_rates(&json!({"rates": []})), "no plan was ever issued to this customer");
+        assert_eq!(render_rates(&fixture(json!({"rates": []}))), "no plan was ever issued to this customer");
     }
 }

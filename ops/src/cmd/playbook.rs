@@ -4,15 +4,20 @@ pub mod files;
 mod diff;
 mod preflight;
 
-use crate::client::{CallError, Client, Problem, percent_encoded};
+use crate::client::{Answer, CallError, Client, raw_items};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Table, field, format_time, list, print, print_json, say};
+use crate::output::{Shape, Show, Table, print, print_json, say, show_or};
 use actors::playbook::compile::{self, CompiledPlaybook};
 use actors::playbook::{Diagnostic, Dictionary, Severity};
 use clap::Subcommand;
 use diff::Changes;
 use files::Files;
+use node::wire::playbook::{
+    ChangesAnswer, ChangesQuery, MistakeAnswer, PlaybookAnswer, PlaybookFile, PlaybookSummary,
+    PlaybookUpload, PlaybooksAnswer, ScheduledAnswer,
+};
+use node::wire::url::encode;
 use preflight::PreflightArgs;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
@@ -116,7 +121,7 @@ pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
         }
         PlaybookCommand::Preflight(args) => {
             let (client, shape) = open(&args.call);
-            preflight::run(&client, &files_as_json(&files::read(&args.dir)?), &args, shape)
+            preflight::run(&client, &files::read(&args.dir)?, &args, shape)
         }
         PlaybookCommand::Apply { dir, at, began_from, no_preflight, preflight: _, call } => {
             let first = (!no_preflight).then(|| quick_preflight(&dir, &call));
@@ -202,12 +207,12 @@ fn changes_at_node(files: &Files, client: &Client) -> Result<Changes, Failure> {
         Failure::AlreadyPrinted
     })?;
     let ours = diff::source_document(&compiled.canonical)?;
-    let theirs = match client.get("/v1/playbooks/active") {
+    let theirs = match client.get::<PlaybookSummary<Value>>("/v1/playbooks/active") {
         Ok(active) => Some(active),
         Err(CallError::Refused(problem)) if problem.status == 404 => None,
         Err(error) => return Err(error.into()),
     };
-    Ok(diff::changes_from_active(theirs.as_ref(), &compiled.playbook.id, &ours))
+    Ok(diff::changes_from_active(theirs.as_deref(), &compiled.playbook.id, &ours))
 }
 
 /// Compiles as the node does: the files of a playbook that it stores already are taken as they were then.
@@ -217,8 +222,8 @@ fn compile_as_node(
 ) -> Result<Result<CompiledPlaybook, Vec<Diagnostic>>, CallError> {
     let compiled = compile::compile(files, &Dictionary::default());
     let Some(id) = compiled.as_ref().err().and_then(|_| compile::id_of(files)) else { return Ok(compiled) };
-    let stored = client.get("/v1/playbooks")?;
-    let is_stored = list(&stored, "playbooks").iter().any(|playbook| playbook["id"].as_str() == Some(&*id));
+    let stored = client.get::<PlaybooksAnswer>("/v1/playbooks")?;
+    let is_stored = stored.playbooks.iter().any(|playbook| *playbook.id == *id);
     Ok(if is_stored { compile::compile_stored(files, &Dictionary::default()) } else { compiled })
 }
 
@@ -236,34 +241,26 @@ fn apply(
     say(&changes);
     if let Some(first) = first {
         // The findings go to stderr: what is printed on stdout is the outcome of the activation.
-        let ended = preflight::run_at_node(&client, &files_as_json(&files), first)?;
+        let ended = preflight::run_at_node(&client, &files, first)?;
         preflight::say_findings(&ended);
         preflight::check_findings(&ended, first)?;
     }
-    let mut upload = json!({ "files": files_as_json(&files), "activate": true });
-    if let Some(at) = at {
+    let upload = PlaybookUpload {
+        files: request_files(&files),
+        activate: true,
         // People write a blank between date and time.
-        upload["at"] = at.trim().replacen(' ', "T", 1).into();
-    }
-    if let Some(began_from) = began_from {
-        upload["began_from"] = find_stored(&client, began_from)?.into();
-    }
-    let outcome = client.post("/v1/playbooks", &upload).map_err(print_mistakes)?;
-    let state = match &outcome["scheduled_at"] {
-        Value::Null if outcome["active"] == true => "is active".to_owned(),
-        Value::Null => "is stored".to_owned(),
-        at => format!("will be active from {}{}", format_time(at), unless_approved(&outcome)),
+        at: at.map(|at| at.trim().replacen(' ', "T", 1)),
+        began_from: began_from.map(|id| find_stored(&client, id)).transpose()?,
     };
-    print_outcome(&outcome, shape, &state);
+    let outcome = client.post::<PlaybookAnswer>("/v1/playbooks", &upload).map_err(print_mistakes)?;
+    let unless = if outcome.approvals_missing > 0 { ", if somebody else approves it until then" } else { "" };
+    let state = match outcome.scheduled_at {
+        None if outcome.active => "is active".to_owned(),
+        None => "is stored".to_owned(),
+        Some(at) => format!("will be active from {}{unless}", at.show()),
+    };
+    outcome.print(shape, &format!("playbook {} {state}", outcome.id));
     Ok(())
-}
-
-fn unless_approved(playbook: &Value) -> &'static str {
-    if playbook["approvals_missing"].as_u64() > Some(0) {
-        ", if somebody else approves it until then"
-    } else {
-        ""
-    }
 }
 
 /// How a playbook is looked at before it is applied.
@@ -280,39 +277,23 @@ fn quick_preflight(dir: &Path, call: &CallArgs) -> PreflightArgs {
     }
 }
 
-/// The files of a playbook's directory, as requests carry them.
-pub fn read_as_json(dir: &Path) -> Result<Vec<Value>, Failure> {
-    Ok(files_as_json(&files::read(dir)?))
-}
-
-pub fn files_as_json(files: &Files) -> Vec<Value> {
-    files.iter().map(|(name, text)| json!({ "name": name, "text": text })).collect()
+/// The files of a playbook, as requests carry them.
+pub fn request_files(files: &Files) -> Vec<PlaybookFile> {
+    files.iter().cloned().map(|(name, text)| PlaybookFile { name, text }).collect()
 }
 
 /// Prints every mistake that a node found in a playbook.
 pub fn print_mistakes(error: CallError) -> Failure {
     match error {
-        CallError::Refused(problem) if problem.more.contains_key("mistakes") => {
-            mistakes_of(&problem).iter().for_each(|mistake| print(mistake));
+        CallError::Refused(problem) if !problem.mistakes.is_empty() => {
+            for MistakeAnswer { severity, file, line, what, fix } in problem.mistakes.iter().cloned() {
+                let severity = if severity == "warning" { Severity::Warning } else { Severity::Error };
+                print(&Diagnostic { severity, file, line, what, fix });
+            }
             say(&format_args!("{problem}; nothing was activated"));
             Failure::AlreadyPrinted
         }
         other => Failure::Call(other),
-    }
-}
-
-fn mistakes_of(problem: &Problem) -> Vec<Diagnostic> {
-    problem
-        .more
-        .get("mistakes")
-        .and_then(|list| serde_json::from_value(list.clone()).ok())
-        .unwrap_or_default()
-}
-
-fn print_outcome(outcome: &Value, shape: Shape, what: &str) {
-    match shape {
-        Shape::Json => print_json(outcome),
-        Shape::Text => print(&format_args!("playbook {} {what}", field(outcome, "id"))),
     }
 }
 
@@ -321,18 +302,15 @@ fn patch(id: Option<&str>, from: Option<&str>, call: &CallArgs) -> Result<(), Fa
     let (client, shape) = open(call);
     let id = match id {
         Some(id) => find_stored(&client, id)?,
-        None => field(&client.get("/v1/playbooks/active")?, "id"),
+        None => client.get::<PlaybookSummary<Value>>("/v1/playbooks/active")?.into_inner().id,
     };
-    let from = match from {
-        Some(from) => format!("?from={}", percent_encoded(&find_stored(&client, from)?)),
-        None => String::new(),
-    };
-    let changes = client.get(&format!("/v1/playbooks/{}/changes{from}", percent_encoded(&id)))?;
+    let query = ChangesQuery { from: from.map(|from| find_stored(&client, from)).transpose()? };
+    let changes = client.query::<ChangesAnswer>(&format!("/v1/playbooks/{}/changes", encode(&id)), &query)?;
     if let Shape::Json = shape {
-        print_json(&changes);
+        print_json(&changes.json());
         return Ok(());
     }
-    match changes["patch"].as_str() {
+    match changes.patch.as_deref() {
         Some("") => say(&"nothing was changed in drafts"),
         Some(patch) => print(&patch.trim_end_matches('\n')),
         None => return Err(Failure::Failed("of one of the two only the canonical form is kept".to_owned())),
@@ -342,30 +320,26 @@ fn patch(id: Option<&str>, from: Option<&str>, call: &CallArgs) -> Result<(), Fa
 
 fn list_playbooks(call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = open(call);
-    let answer = client.get("/v1/playbooks")?;
-    match shape {
-        Shape::Json => print_json(&answer),
-        Shape::Text => print(&table(&answer)),
-    }
+    let answer = client.get::<PlaybooksAnswer>("/v1/playbooks")?;
+    answer.print(shape, &table(&answer));
     Ok(())
 }
 
-fn table(answer: &Value) -> Table {
+fn table(answer: &PlaybooksAnswer) -> Table {
     let mut table = Table::new(&["playbook", "stored", "state", "handed in by", "approved by"]);
-    for playbook in list(answer, "playbooks").iter().rev() {
-        let state = match playbook["approvals_missing"].as_u64() {
-            _ if playbook["active"] == true => "active",
-            Some(1..) => "to be approved",
+    for playbook in answer.playbooks.iter().rev() {
+        let state = match playbook.approvals_missing {
+            _ if playbook.active => "active",
+            1.. => "to be approved",
             _ => "",
         };
-        let approved: Vec<String> =
-            list(playbook, "approved_by").iter().map(|one| field(one, "who")).collect();
-        table.row([
-            field(playbook, "id"),
-            format_time(&playbook["stored_at"]),
-            state.to_owned(),
-            playbook["handed_in_by"].as_str().unwrap_or_default().to_owned(),
-            approved.join(", "),
+        let approved: Vec<&str> = playbook.approved_by.iter().map(|one| &*one.who).collect();
+        table.push(&[
+            &playbook.id,
+            &playbook.stored_at,
+            &state,
+            &show_or(&playbook.handed_in_by, ""),
+            &approved.join(", "),
         ]);
     }
     table
@@ -377,33 +351,21 @@ fn list_scheduled(call: &CallArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-fn print_scheduled(answer: &Value, shape: Shape) {
-    let scheduled = list(answer, "scheduled");
-    match shape {
-        Shape::Json => print_json(answer),
-        Shape::Text if scheduled.is_empty() => print(&"no playbook is scheduled"),
-        Shape::Text => {
-            let mut table = Table::new(&["playbook", "active from", "why not"]);
-            for one in scheduled {
-                let waits = if one["approvals_missing"].as_u64() > Some(0) {
-                    "to be approved until then"
-                } else {
-                    ""
-                };
-                let why = one["error"].as_str().unwrap_or(waits).to_owned();
-                table.row([field(one, "id"), format_time(&one["at"]), why]);
-            }
-            print(&table);
-        }
+fn print_scheduled(answer: &Answer<ScheduledAnswer>, shape: Shape) {
+    let mut table = Table::new(&["playbook", "active from", "why not"]);
+    for one in &answer.scheduled {
+        let waits = if one.approvals_missing > 0 { "to be approved until then" } else { "" };
+        table.push(&[&one.id, &one.at, &show_or(&one.error, waits)]);
     }
+    answer.print(shape, if table.is_empty() { &"no playbook is scheduled" } else { &table });
 }
 
 fn unschedule(id: &str, call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = open(call);
-    let answer = client.get("/v1/playbooks/scheduled")?;
-    let ids: Vec<&str> = list(&answer, "scheduled").iter().filter_map(|one| one["id"].as_str()).collect();
+    let answer = client.get::<ScheduledAnswer>("/v1/playbooks/scheduled")?;
+    let ids: Vec<&str> = answer.scheduled.iter().map(|one| &*one.id).collect();
     let full = find_by_prefix(&ids, id)?;
-    let left = client.delete(&format!("/v1/playbooks/scheduled/{}", percent_encoded(full)))?;
+    let left = client.delete(&format!("/v1/playbooks/scheduled/{}", encode(full)))?;
     say(&format_args!("playbook {full} will not be activated"));
     print_scheduled(&left, shape);
     Ok(())
@@ -412,30 +374,31 @@ fn unschedule(id: &str, call: &CallArgs) -> Result<(), Failure> {
 fn rollback(id: &str, call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = open(call);
     let full = find_stored(&client, id)?;
-    let outcome = client.post(&format!("/v1/playbooks/{}/activate", percent_encoded(&full)), &json!({}))?;
-    print_outcome(&outcome, shape, "is active again");
+    let outcome =
+        client.post_empty::<PlaybookSummary<Value>>(&format!("/v1/playbooks/{}/activate", encode(&full)))?;
+    outcome.print(shape, &format!("playbook {} is active again", outcome.id));
     Ok(())
 }
 
 fn approve(id: &str, call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = open(call);
     let full = find_stored(&client, id)?;
-    let answer = client.post(&format!("/v1/playbooks/{}/approve", percent_encoded(&full)), &json!({}))?;
-    let playbook = list(&answer, "playbooks").iter().find(|one| one["id"].as_str() == Some(&full));
-    let playbook = playbook.cloned().unwrap_or_default();
-    let state = match playbook["approvals_missing"].as_u64() {
-        Some(missing @ 1..) => format!("is approved, and waits for {missing} more"),
-        _ => "is approved".to_owned(),
-    };
-    print_outcome(&playbook, shape, &state);
+    let answer = client.post_empty::<PlaybooksAnswer>(&format!("/v1/playbooks/{}/approve", encode(&full)))?;
+    let found = answer.playbooks.iter().zip(raw_items!(answer.playbooks)).find(|(one, _)| one.id == full);
+    match (shape, found.map(|(one, raw)| (one.approvals_missing, raw)).unwrap_or_default()) {
+        (Shape::Json, (_, raw)) => print_json(&raw),
+        (Shape::Text, (0, _)) => print(&format!("playbook {full} is approved")),
+        (Shape::Text, (missing, _)) => {
+            print(&format!("playbook {full} is approved, and waits for {missing} more"));
+        }
+    }
     Ok(())
 }
 
 /// The id may be given by its first characters, as `list` is read by people.
 fn find_stored(client: &Client, id: &str) -> Result<String, Failure> {
-    let answer = client.get("/v1/playbooks")?;
-    let ids: Vec<&str> =
-        list(&answer, "playbooks").iter().filter_map(|playbook| playbook["id"].as_str()).collect();
+    let answer = client.get::<PlaybooksAnswer>("/v1/playbooks")?;
+    let ids: Vec<&str> = answer.playbooks.iter().map(|playbook| &*playbook.id).collect();
     find_by_prefix(&ids, id).map(str::to_owned)
 }
 

@@ -6,15 +6,17 @@ mod kpis;
 mod leads;
 mod teams;
 
-use crate::client::percent_encoded;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Table, count_of, field, format_time, list, print, print_json};
+use crate::output::{Shape, Show, Table, format_count, print, print_json};
 use clap::{Args, Subcommand};
 use kpis::KpisArgs;
 use leads::LeadsArgs;
 use node::tables::cells::quoted;
-use serde_json::Value;
+use node::wire::report::{GroupAnswer, MoneyAnswer, OutcomeAnswer, ResultWord, ResultsAnswer, ResultsQuery};
+use node::wire::url::encode;
+use node::wire::words::word_of;
+use serde_json::{Value, json};
 use teams::TeamsArgs;
 
 /// `rapport report`.
@@ -82,53 +84,36 @@ pub fn run(command: &ReportCommand) -> Result<(), Failure> {
         ReportCommand::Leads(args) => return args.run(),
         ReportCommand::Teams(args) => return args.run(),
     };
-    let asked =
-        [("from", &args.from), ("to", &args.to), ("against", &args.against), ("channel", &args.channel)];
-    let path = format!("/v1/reports/{kind}/{}{}", percent_encoded(&args.id), query(&asked));
-    args.print.show(&path, report_table, report_csv)
-}
-
-fn query(asked: &[(&str, &Option<String>)]) -> String {
-    let given = asked.iter().filter_map(|(name, value)| Some((name, value.as_ref()?)));
-    let pairs: Vec<String> =
-        given.map(|(name, value)| format!("{name}={}", percent_encoded(value))).collect();
-    if pairs.is_empty() { String::new() } else { format!("?{}", pairs.join("&")) }
+    let ReportArgs { id, from, to, against, channel, print } = args;
+    let query = ResultsQuery {
+        from: from.clone(),
+        to: to.clone(),
+        against: against.clone(),
+        channel: channel.clone(),
+    };
+    let report =
+        print.call.open().0.query::<ResultsAnswer>(&format!("/v1/reports/{kind}/{}", encode(id)), &query)?;
+    print.print(&report.json(), &report_table(&report), &report_csv(&report));
+    Ok(())
 }
 
 impl PrintArgs {
-    fn show(
-        &self,
-        path: &str,
-        table: impl Fn(&Value) -> String,
-        csv: impl Fn(&Value) -> Vec<Vec<String>>,
-    ) -> Result<(), Failure> {
-        let (client, shape) = self.call.open();
-        self.print(&client.get(path)?, shape, table, csv);
-        Ok(())
-    }
-
-    fn print(
-        &self,
-        answer: &Value,
-        shape: Shape,
-        table: impl Fn(&Value) -> String,
-        csv: impl Fn(&Value) -> Vec<Vec<String>>,
-    ) {
-        match shape {
-            Shape::Json => print_json(answer),
-            Shape::Text if self.csv => csv(answer).iter().for_each(|row| print(&csv_line(row))),
-            Shape::Text => print(&table(answer)),
+    /// Prints a report in the requested format. Each row of `csv` is a JSON array.
+    fn print(&self, json: &Value, table: &str, csv: &[Value]) {
+        match Shape::of(self.call.json) {
+            Shape::Json => print_json(json),
+            Shape::Text if self.csv => csv.iter().for_each(|row| print(&csv_line(row))),
+            Shape::Text => print(&table),
         }
     }
 }
 
 /// What came of a group: everything that a report counts, with its name.
-fn counted(group: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    let parts = ["responses", "outcomes", "goals"].into_iter();
-    parts.filter_map(|part| group[part].as_object()).flatten()
+fn counted(group: &GroupAnswer) -> impl Iterator<Item = (&String, &OutcomeAnswer)> {
+    group.responses.iter().chain(&group.outcomes).chain(&group.goals)
 }
 
-fn report_table(report: &Value) -> String {
+fn report_table(report: &ResultsAnswer) -> String {
     let mut table = Table::new(&[
         "group",
         "customers>",
@@ -141,45 +126,39 @@ fn report_table(report: &Value) -> String {
         "lift>",
         "verdict",
     ]);
-    for group in list(report, "groups") {
-        let (mut name, mut customers) = (field(group, "id"), count_of(&group["customers"]));
+    for group in &report.groups {
+        let (mut name, mut customers) = (group.id.show(), format_count(group.customers));
         for (what, outcome) in counted(group) {
-            let money = &outcome["money"];
-            let verdict = match (outcome["verdict"].as_str(), money["verdict"].as_str()) {
+            let money = outcome.money.as_ref();
+            let verdict = match (outcome.verdict, money.and_then(|money| money.verdict)) {
                 (Some(rate), Some(money)) if rate != money => {
                     format!("{}, money {}", said(rate), said(money))
                 }
-                (Some(verdict), _) | (None, Some(verdict)) => said(verdict).to_owned(),
-                (None, None) => "-".to_owned(),
+                (rate, money) => rate.or(money).map(said).show(),
             };
-            table.row([
-                std::mem::take(&mut name),
-                std::mem::take(&mut customers),
-                crate::output::format_value(&Value::from(what.as_str())),
-                count_of(&outcome["count"]),
-                percent(&outcome["rate"]),
-                points(&outcome["lift"]),
-                range(outcome),
-                amount(&money["mean"]),
-                amount(&money["lift"]),
-                verdict,
+            table.push(&[
+                &std::mem::take(&mut name),
+                &std::mem::take(&mut customers),
+                what,
+                &format_count(outcome.count),
+                &percent(outcome.rate),
+                &points(outcome.lift),
+                &outcome.low.map(|_| format!("{} to {}", points(outcome.low), points(outcome.high))),
+                &money.map(|money| amount(money.mean)),
+                &money.and_then(|money| money.lift).map(amount),
+                &verdict,
             ]);
         }
     }
-    let span = match (report["from"].as_str(), report["to"].as_str()) {
+    let span = match (report.from.as_deref(), report.to.as_deref()) {
         (None, None) => String::new(),
         (from, to) => format!(", {} to {}", from.unwrap_or("the beginning"), to.unwrap_or("today")),
     };
-    let mut head = format!("{} {}{span}", field(report, "kind").replace('_', " "), field(report, "id"));
-    if report["counted_until"].is_string() {
-        head.push_str(&format!("; counted until {}", format_time(&report["counted_until"])));
-    }
-    for (what, key) in [("hypothesis", "hypothesis"), ("decided by", "decided_by")] {
-        if report[key].is_string() {
-            head.push_str(&format!("\n{what}: {}", field(report, key)));
-        }
-    }
-    let told: Vec<String> = list(report, "told").iter().map(crate::output::format_value).collect();
+    let mut head = format!("{} {}{span}", report.kind.replace('_', " "), report.id);
+    head.extend(report.counted_until.map(|at| format!("; counted until {}", at.show())));
+    head.extend(report.hypothesis.iter().map(|text| format!("\nhypothesis: {}", text.show())));
+    head.extend(report.decided_by.iter().map(|text| format!("\ndecided by: {}", text.show())));
+    let told: Vec<String> = report.told.iter().map(Show::show).collect();
     if table.is_empty() {
         return format!("{head}\n\nNobody has come to a decision yet.\n{}", told.join("\n"));
     }
@@ -187,80 +166,77 @@ fn report_table(report: &Value) -> String {
 }
 
 /// The verdict for people.
-fn said(verdict: &str) -> &str {
-    if verdict == "too_early" { "too early to say" } else { verdict }
+fn said(verdict: ResultWord) -> String {
+    if verdict == ResultWord::TooEarly { "too early to say".to_owned() } else { word_of(verdict) }
 }
 
-fn report_csv(report: &Value) -> Vec<Vec<String>> {
-    const OF_OUTCOME: [&str; 12] = [
-        "count",
-        "events",
-        "rate",
-        "rate_low",
-        "rate_high",
-        "amount",
-        "lift",
-        "low",
-        "high",
-        "relative",
-        "visible",
-        "verdict",
-    ];
-    const OF_MONEY: [&str; 7] = ["mean", "error", "lift", "low", "high", "visible", "verdict"];
-    let head = ["group", "customers", "what"].into_iter().chain(OF_OUTCOME).map(str::to_owned);
-    let mut rows = vec![head.chain(OF_MONEY.map(|name| format!("money_{name}"))).collect()];
-    for group in list(report, "groups") {
-        for (what, outcome) in counted(group) {
-            let first = [plain(&group["id"]), plain(&group["customers"]), plain(&Value::from(what.as_str()))];
-            let of_outcome = OF_OUTCOME.map(|name| plain(&outcome[name]));
-            let of_money = OF_MONEY.map(|name| plain(&outcome["money"][name]));
-            rows.push(first.into_iter().chain(of_outcome).chain(of_money).collect());
+fn report_csv(report: &ResultsAnswer) -> Vec<Value> {
+    const HEADER: &str = "group customers what count events rate rate_low rate_high amount lift low high relative visible verdict \
+                          money_mean money_error money_lift money_low money_high money_visible money_verdict";
+    let mut rows = vec![HEADER.split(' ').collect()];
+    for group in &report.groups {
+        for (what, it) in counted(group) {
+            let money = |field: fn(&MoneyAnswer) -> Option<f64>| it.money.as_ref().and_then(field);
+            rows.push(json!([
+                group.id,
+                group.customers,
+                what,
+                it.count,
+                it.events,
+                it.rate,
+                it.rate_low,
+                it.rate_high,
+                it.amount,
+                it.lift,
+                it.low,
+                it.high,
+                it.relative,
+                it.visible,
+                it.verdict,
+                money(|m| Some(m.mean)),
+                money(|m| Some(m.error)),
+                money(|m| m.lift),
+                money(|m| m.low),
+                money(|m| m.high),
+                money(|m| m.visible),
+                it.money.as_ref().map(|money| money.verdict),
+            ]));
         }
     }
     rows
 }
 
-/// A cell as it is. Text that a spreadsheet would take for a formula is made text.
-fn plain(value: &Value) -> String {
-    match value {
+/// One line of CSV. Text that a spreadsheet would take for a formula is made text.
+fn csv_line(row: &Value) -> String {
+    let cell = |value: &Value| match value {
         Value::Null => String::new(),
         Value::String(text) if text.starts_with(['=', '+', '-', '@', '\t', '\r']) => format!("'{text}"),
         Value::String(text) => text.clone(),
         other => other.to_string(),
-    }
+    };
+    Vec::from_iter(row.as_array().into_iter().flatten().map(|value| quoted(&cell(value), ','))).join(",")
 }
 
-fn csv_line(cells: &[String]) -> String {
-    cells.iter().map(|cell| quoted(cell, ',')).collect::<Vec<_>>().join(",")
-}
-
-fn percent(part: &Value) -> String {
-    part.as_f64().map_or_else(|| "-".to_owned(), |part| format!("{:.2} %", part * 100.0))
+fn percent(part: f64) -> String {
+    format!("{:.2} %", part * 100.0)
 }
 
 /// A difference of two rates, in percentage points.
-fn points(part: &Value) -> String {
-    part.as_f64().map_or_else(|| "-".to_owned(), |part| format!("{:+.2}", part * 100.0))
+fn points(part: Option<f64>) -> String {
+    part.map(|part| format!("{:+.2}", part * 100.0)).show()
 }
 
-fn range(outcome: &Value) -> String {
-    match outcome["low"].is_null() {
-        true => "-".to_owned(),
-        false => format!("{} to {}", points(&outcome["low"]), points(&outcome["high"])),
-    }
-}
-
-fn amount(value: &Value) -> String {
-    value.as_f64().map_or_else(|| "-".to_owned(), |amount| format!("{amount:.2}"))
+fn amount(amount: f64) -> String {
+    format!("{amount:.2}")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+    use crate::fixture::fixture;
 
-    fn report() -> Value {
-        json!({
+    fn report() -> ResultsAnswer {
+        fixture(json!({
             "kind": "use_case", "id": "sports", "from": "2026-01-01", "to": null, "against": "control",
             "counted_until": "2026-02-01T10:00:00Z", "told": ["optimised, purchase: better."],
             "groups": [{
@@ -271,7 +247,7 @@ mod tests {
                     "money": {"mean": 2.5, "lift": 0.5, "verdict": "too_early"}
                 }}
             }],
-        })
+        }))
     }
 
     #[test]
@@ -288,9 +264,9 @@ mod tests {
 
     #[test]
     fn words_stay_text_in_a_spreadsheet() {
-        let rows = report_csv(&report());
-        assert_eq!((rows.len(), rows[2][2].as_str(), rows[2][3].as_str()), (3, "'=purchase", "1200"));
-        assert!(rows.iter().all(|row| row.len() == rows[0].len()));
-        assert_eq!(csv_line(&["a,b".into(), "say \"x\"".into(), "c".into()]), "\"a,b\",\"say \"\"x\"\"\",c");
+        let lines: Vec<String> = report_csv(&report()).iter().map(csv_line).collect();
+        assert!(lines.len() == 3 && lines[2].starts_with("optimised,12000,'=purchase,1200,"), "{lines:?}");
+        assert!(lines.iter().all(|line| line.split(',').count() == 22));
+        assert_eq!(csv_line(&json!(["a,b", "say \"x\"", "c"])), "\"a,b\",\"say \"\"x\"\"\",c");
     }
 }

@@ -1,49 +1,13 @@
-//! Walking the stored customers of a segment, with progress that survives a kill: what campaign runs and exports share.
+//! Progress and reject files that survive a kill, shared by campaign runs and exports.
 
-use crate::client::{Client, percent_encoded};
 use crate::error::{Failure, file_failure};
-use crate::output::{list, say};
+use crate::output::say;
 use indicatif::{ProgressBar, ProgressStyle};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
 use std::fs::{self, File, OpenOptions};
 use std::io::{ErrorKind, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
-
-/// Customers looked at for a page: at most as many are asked again after a kill.
-const PAGE_ROWS: usize = 200;
-
-/// A page of a segment.
-pub struct SegmentPage {
-    /// Customers looked at.
-    pub walked: u64,
-    /// Those of the segment.
-    pub customers: Vec<String>,
-    /// Where the next page goes on; `None`: this was the last.
-    pub next: Option<String>,
-}
-
-/// The page after a cursor.
-pub fn read_page(
-    client: &Client,
-    segment: Option<&String>,
-    channel: &str,
-    cursor: Option<&String>,
-) -> Result<SegmentPage, Failure> {
-    let mut path = format!("/v1/customers?limit={PAGE_ROWS}&channel={}", percent_encoded(channel));
-    for (key, value) in [("segment", segment), ("cursor", cursor)] {
-        if let Some(value) = value {
-            path += &format!("&{key}={}", percent_encoded(value));
-        }
-    }
-    let found = client.get(&path)?;
-    Ok(SegmentPage {
-        walked: found["walked"].as_u64().unwrap_or(0),
-        customers: list(&found, "customers").iter().filter_map(Value::as_str).map(str::to_owned).collect(),
-        next: found["next_cursor"].as_str().map(str::to_owned),
-    })
-}
 
 /// A line on a terminal that says how far a run has come.
 pub fn spinner(run: &str) -> ProgressBar {

@@ -1,12 +1,13 @@
 //! `rapport shard`: who owns which shard, and moving one.
 
-use crate::client::{Client, percent_encoded};
+use crate::client::Client;
 use crate::cmd::cluster;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Table, field, list, print, print_json, say};
+use crate::output::{Shape, Table, print, print_json, say};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use node::wire::cluster::{ClusterChangeQuery, ShardsAnswer, ShardsQuery};
+use serde_json::json;
 use std::time::Duration;
 
 /// `rapport shard`.
@@ -55,21 +56,12 @@ pub fn run(command: &ShardCommand) -> Result<(), Failure> {
     match command {
         ShardCommand::List { node, call } => {
             let (client, shape) = call.open();
-            let query =
-                node.as_ref().map_or(String::new(), |node| format!("?node={}", percent_encoded(node)));
-            let shards = client.get(&format!("/v1/cluster/shards{query}"))?;
-            match shape {
-                Shape::Json => print_json(&shards),
-                Shape::Text => {
-                    say(&format_args!(
-                        "as seen by {} at {}, state version {}",
-                        field(&shards, "node"),
-                        client.server(),
-                        field(&shards, "state_version")
-                    ));
-                    print(&render(&shards));
-                }
+            let shards =
+                client.query::<ShardsAnswer>("/v1/cluster/shards", &ShardsQuery { node: node.clone() })?;
+            if shape == Shape::Text {
+                say(&cluster::whose_view(&shards.node, shards.state_version, client.server()));
             }
+            shards.print(shape, &render(&shards));
             Ok(())
         }
         ShardCommand::Move { shard, to, call } => {
@@ -87,18 +79,17 @@ fn change(verb: &ShardChangeArgs, word: &str, told: &str) -> Result<(), Failure>
 }
 
 fn move_shard(client: &Client, shape: Shape, shard: u32, to: &str) -> Result<(), Failure> {
-    let before = client.get("/v1/cluster/shards")?;
-    let owner = |shards: &Value| {
-        let found = list(shards, "shards").iter().find(|one| one["shard"] == shard);
-        found.map_or((String::new(), 0), |one| (field(one, "node"), one["epoch"].as_u64().unwrap_or(0)))
+    let before = client.get::<ShardsAnswer>("/v1/cluster/shards")?;
+    let owner = |shards: &ShardsAnswer| {
+        let found = shards.shards.iter().find(|one| one.shard == shard);
+        found.map_or((String::new(), 0), |one| (one.node.clone(), one.epoch))
     };
     let (from, epoch_before) = owner(&before);
     say(&format_args!("shard {shard} goes from {from} to {to}"));
-    let seen = field(&before, "state_version");
-    let path = format!("/v1/cluster/shards/{shard}/move?to={}&seen={seen}", percent_encoded(to));
-    client.ask_cluster(&path)?;
+    let query = ClusterChangeQuery { seen: Some(before.state_version), to: Some(to.to_owned()) };
+    client.ask_cluster(&format!("/v1/cluster/shards/{shard}/move"), &query)?;
     for _ in 0..LOOKS_MAX {
-        let (node, epoch) = owner(&client.get("/v1/cluster/shards")?);
+        let (node, epoch) = owner(&*client.get("/v1/cluster/shards")?);
         if node == to {
             match shape {
                 Shape::Json => print_json(&json!({"shard": shard, "node": to})),
@@ -119,16 +110,10 @@ fn move_shard(client: &Client, shape: Shape, shard: u32, to: &str) -> Result<(),
     )))
 }
 
-fn render(shards: &Value) -> Table {
+fn render(shards: &ShardsAnswer) -> Table {
     let mut table = Table::new(&["shard>", "node", "epoch>", "to", "paused"]);
-    for one in list(shards, "shards") {
-        table.row([
-            field(one, "shard"),
-            field(one, "node"),
-            field(one, "epoch"),
-            field(one, "to"),
-            if one["paused"] == true { "yes" } else { "no" }.to_owned(),
-        ]);
+    for one in &shards.shards {
+        table.push(&[&one.shard, &one.node, &one.epoch, &one.to, &if one.paused { "yes" } else { "no" }]);
     }
     table
 }
@@ -136,6 +121,7 @@ fn render(shards: &Value) -> Table {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::fixture;
 
     #[test]
     fn a_shard_on_its_way_says_where_to() {
@@ -145,6 +131,6 @@ mod tests {
         ]});
         let expected =
             "shard  node  epoch  to  paused\n    7  n1        3  n2  no\n    8  n1        1  -   yes";
-        assert_eq!(render(&shards).to_string(), expected);
+        assert_eq!(render(&fixture(shards)).to_string(), expected);
     }
 }

@@ -1,18 +1,21 @@
 //! `rapport tags`: how many customers have each tag, fresh, stale or outside its range, how many values it refused, and who
 //! answers for it.
 
-use crate::client::{Client, percent_encoded};
+use crate::client::{Client, pages};
 use crate::cmd::flags::CallArgs;
 use crate::cmd::segment_scan::spinner;
 use crate::error::Failure;
-use crate::output::{Shape, Table, format_count, list, print, print_json, say};
+use crate::output::{Shape, Show, Table, format_count, print, print_json, say};
+use actors::Name;
 use clap::{Args, Subcommand};
-use serde::{Deserialize, Serialize};
+use node::wire::scan::EngagedQuery;
+use node::wire::tag_quality::{TagQualityAnswer, TagQualityPage};
 use serde_json::json;
+
 use std::collections::BTreeMap;
 
 /// Customers of a page: as many as the node reads at once.
-const PAGE_ROWS: usize = 1_000;
+const PAGE_ROWS: i64 = 1_000;
 
 /// `rapport tags`.
 #[derive(Debug, Subcommand)]
@@ -26,10 +29,10 @@ pub enum TagsCommand {
 pub struct QualityArgs {
     /// Only tags of this group
     #[arg(long, value_name = "NAME")]
-    group: Option<String>,
+    group: Option<Name>,
     /// Only tags that this use case needs
     #[arg(long, value_name = "ID")]
-    use_case: Option<String>,
+    use_case: Option<Name>,
     #[command(flatten)]
     call: CallArgs,
 }
@@ -44,34 +47,31 @@ pub fn run(command: &TagsCommand) -> Result<(), Failure> {
     }
     tags.sort_by(|a, b| (a.group.is_none(), &a.group, &a.tag).cmp(&(b.group.is_none(), &b.group, &b.tag)));
     match shape {
-        Shape::Json => print_json(&json!({ "customers": customers, "tags": tags })),
+        Shape::Json => {
+            let with_missing = |tag: &TagQualityAnswer| {
+                let mut row = json!(tag);
+                row["missing"] = missing(tag, customers).into();
+                row
+            };
+            print_json(
+                &json!({ "customers": customers, "tags": Vec::from_iter(tags.iter().map(with_missing)) }),
+            );
+        }
         Shape::Text => {
-            print(&render(&tags));
-            say(&format_args!("{} customers", format_count(customers)));
+            print(&render(&tags, customers));
+            say(&format_args!("{} customers", format_count(customers as u64)));
         }
     }
     Ok(())
 }
 
-/// A tag as the node lists it, and how many customers lack it.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-struct TagCounts {
-    tag: String,
-    group: Option<String>,
-    owner_team: Option<String>,
-    use_cases: Vec<String>,
-    fresh: u64,
-    stale: u64,
-    #[serde(default)]
-    missing: u64,
-    out_of_range: u64,
-    /// Nodes of older versions don't say.
-    #[serde(default)]
-    refused: u64,
+/// Customers who have no value of a tag.
+fn missing(tag: &TagQualityAnswer, customers: usize) -> usize {
+    customers.saturating_sub(tag.fresh + tag.stale)
 }
 
 impl QualityArgs {
-    fn asks_for(&self, tag: &TagCounts) -> bool {
+    fn asks_for(&self, tag: &TagQualityAnswer) -> bool {
         (self.group.is_none() || self.group == tag.group)
             && self.use_case.as_ref().is_none_or(|id| tag.use_cases.contains(id))
     }
@@ -87,20 +87,15 @@ impl QualityArgs {
 }
 
 /// Adds up all pages: the customers, and the tags that were asked for.
-fn count(client: &Client, args: &QualityArgs) -> Result<(u64, Vec<TagCounts>), Failure> {
+fn count(client: &Client, args: &QualityArgs) -> Result<(usize, Vec<TagQualityAnswer>), Failure> {
     let bar = spinner("tags");
     let mut customers = 0;
-    let mut tags: BTreeMap<String, TagCounts> = BTreeMap::new();
-    let mut path = format!("/v1/tags/quality?limit={PAGE_ROWS}");
-    loop {
-        let page = client.get(&path)?;
-        customers += page["walked"].as_u64().unwrap_or(0);
-        for tag in list(&page, "tags") {
-            let found = TagCounts::deserialize(tag)
-                .map_err(|error| Failure::Failed(format!("the node's answer can't be read: {error}")))?;
-            if !args.asks_for(&found) {
-                continue;
-            }
+    let mut tags: BTreeMap<Name, TagQualityAnswer> = BTreeMap::new();
+    let query = |cursor| EngagedQuery { limit: Some(PAGE_ROWS), cursor };
+    for page in pages(|cursor| client.query::<TagQualityPage>("/v1/tags/quality", &query(cursor))) {
+        let page = page?.into_inner();
+        customers += page.walked;
+        for found in page.tags.into_iter().filter(|tag| args.asks_for(tag)) {
             if let Some(sum) = tags.get_mut(&found.tag) {
                 sum.fresh += found.fresh;
                 sum.stale += found.stale;
@@ -109,21 +104,16 @@ fn count(client: &Client, args: &QualityArgs) -> Result<(u64, Vec<TagCounts>), F
                 tags.insert(found.tag.clone(), found);
             }
         }
-        bar.set_message(format!("{} customers", format_count(customers)));
-        match page["next_cursor"].as_str() {
-            Some(next) if !tags.is_empty() => {
-                path = format!("/v1/tags/quality?limit={PAGE_ROWS}&cursor={}", percent_encoded(next));
-            }
-            _ => break,
+        bar.set_message(format!("{} customers", format_count(customers as u64)));
+        if tags.is_empty() {
+            break;
         }
     }
     bar.finish_and_clear();
-    let missing =
-        |tag: TagCounts| TagCounts { missing: customers.saturating_sub(tag.fresh + tag.stale), ..tag };
-    Ok((customers, tags.into_values().map(missing).collect()))
+    Ok((customers, tags.into_values().collect()))
 }
 
-fn render(tags: &[TagCounts]) -> Table {
+fn render(tags: &[TagQualityAnswer], customers: usize) -> Table {
     let mut table = Table::new(&[
         "group",
         "tag",
@@ -135,20 +125,13 @@ fn render(tags: &[TagCounts]) -> Table {
         "out of range>",
         "refused>",
     ]);
-    let name = |name: &Option<String>| name.clone().unwrap_or_else(|| "-".to_owned());
+
     for tag in tags {
         let use_cases = if tag.use_cases.is_empty() { "-".to_owned() } else { tag.use_cases.join(", ") };
-        table.row([
-            name(&tag.group),
-            tag.tag.clone(),
-            name(&tag.owner_team),
-            use_cases,
-            format_count(tag.fresh),
-            format_count(tag.stale),
-            format_count(tag.missing),
-            format_count(tag.out_of_range),
-            format_count(tag.refused),
-        ]);
+        let counts =
+            [tag.fresh, tag.stale, missing(tag, customers), tag.out_of_range].map(|count| count as u64);
+        let names = [tag.group.show(), tag.tag.show(), tag.owner_team.show(), use_cases];
+        table.row(names.into_iter().chain(counts.into_iter().chain([tag.refused]).map(format_count)));
     }
     table
 }

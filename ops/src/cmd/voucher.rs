@@ -3,14 +3,15 @@
 //! A file of codes is read as other tools write it: any usual encoding, quotes, a heading. One with several columns is refused, since
 //! nobody knows which of them holds the codes.
 
-use crate::client::percent_encoded;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Table, field, list, print, print_json, say};
+use crate::output::{Shape, Show, Table, print, print_json, say};
 use clap::Subcommand;
 use node::tables::text_form::TextForm;
 use node::tables::words::{unwrapped, was_taken_for_number};
-use serde_json::{Value, json};
+use node::wire::url::encode;
+use node::wire::voucher::{AddedCodesAnswer, VoucherCodes, VoucherPoolAnswer, VoucherPoolsAnswer};
+use serde_json::json;
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -44,22 +45,21 @@ pub fn run(command: &VoucherCommand) -> Result<(), Failure> {
     match command {
         VoucherCommand::List { call } => {
             let (client, shape) = call.open();
-            let answer = client.get("/v1/vouchers")?;
-            match shape {
-                Shape::Json => print_json(&answer),
-                Shape::Text => print(&render(list(&answer, "pools"))),
-            }
+            let answer = client.get::<VoucherPoolsAnswer>("/v1/vouchers")?;
+            answer.print(shape, &render(&answer.pools));
         }
         VoucherCommand::Add { pool, file, call } => {
             let codes = read_codes(file).map_err(Failure::Failed)?;
             let (client, shape) = call.open();
-            let path = format!("/v1/vouchers/{}/codes", percent_encoded(pool));
-            let (mut added, mut known, mut after) = (0, 0, Value::Null);
+            let path = format!("/v1/vouchers/{}/codes", encode(pool));
+            let (mut added, mut known, mut after) = (0, 0, None);
             for part in codes.chunks(CODES_AT_ONCE) {
-                let answer = client.post(&path, &json!({ "codes": part }))?;
-                added += answer["added"].as_u64().unwrap_or_default();
-                known += answer["known"].as_u64().unwrap_or_default();
-                after = answer["pool"].clone();
+                let answer = client
+                    .post::<AddedCodesAnswer>(&path, &VoucherCodes { codes: part.to_vec() })?
+                    .into_inner();
+                added += answer.added;
+                known += answer.known;
+                after = Some(answer.pool);
                 if codes.len() > CODES_AT_ONCE {
                     say(&format!("{} of {} codes", added + known, codes.len()));
                 }
@@ -67,7 +67,7 @@ pub fn run(command: &VoucherCommand) -> Result<(), Failure> {
             match shape {
                 Shape::Json => print_json(&json!({ "added": added, "known": known, "pool": after })),
                 Shape::Text => {
-                    let left = field(&after, "left");
+                    let left = after.map(|pool| pool.left).show();
                     let before =
                         if known > 0 { format!(", {known} were there already") } else { String::new() };
                     print(&format!("{added} codes added to pool {pool}{before}; {left} can be given"));
@@ -78,19 +78,18 @@ pub fn run(command: &VoucherCommand) -> Result<(), Failure> {
     Ok(())
 }
 
-fn render(pools: &[Value]) -> String {
+fn render(pools: &[VoucherPoolAnswer]) -> String {
     if pools.is_empty() {
         return "the playbook has no pools of vouchers".to_owned();
     }
     let mut table = Table::new(&["pool", "codes>", "given>", "left>", ""]);
     for pool in pools {
-        let state = match (pool["left"] == 0, pool["low"] == true) {
+        let state = match (pool.left == 0, pool.low) {
             (true, _) => "empty: who is promised a code waits for one",
             (_, true) => "few left: add some",
             _ => "",
         };
-        let [id, codes, given, left] = ["id", "codes", "given", "left"].map(|key| field(pool, key));
-        table.row([id, codes, given, left, state.to_owned()]);
+        table.push(&[&pool.id, &pool.codes, &pool.given, &pool.left, &state]);
     }
     table.to_string()
 }
@@ -138,6 +137,7 @@ fn code_of(line: &str) -> Result<Option<&str>, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::fixture;
 
     #[test]
     fn codes_are_read_as_other_tools_write_them() {
@@ -162,7 +162,9 @@ mod tests {
 
     #[test]
     fn a_pool_that_runs_dry_says_so() {
-        let pool = |left: u64, low: bool| json!({"id": "p", "codes": 9, "given": 9 - left, "left": left, "low": low});
+        let pool = |left: u64, low: bool| {
+            fixture(json!({"id": "p", "codes": 9, "given": 9 - left, "left": left, "low": low}))
+        };
         let told = render(&[pool(8, false), pool(1, true), pool(0, true)]);
         let lines: Vec<&str> = told.lines().collect();
         assert!(

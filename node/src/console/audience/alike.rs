@@ -2,18 +2,17 @@
 
 use super::Fields;
 use super::rule::Wish;
-use crate::console::answers::{count, list};
 use crate::console::layout::Place;
 use crate::console::own_api::ApiRefusal;
 use crate::console::sample::Looked;
 use crate::console::telling::{many, percent, sentence};
 use crate::console::visit::Visit;
 use crate::http::page_session::PAGES;
+use crate::wire::alike::{AlikeAnswer, AlikeQuestion};
 use actix_web::HttpResponse;
-use actix_web::http::Method;
+
 use actors::learning::alike::THESE_MIN;
 use maud::html;
-use serde_json::json;
 
 /// `GET /console/audience/alike`
 pub(super) async fn show(visit: Visit, fields: Fields) -> Result<HttpResponse, ApiRefusal> {
@@ -21,23 +20,23 @@ pub(super) async fn show(visit: Visit, fields: Fields) -> Result<HttpResponse, A
     let Some(wish @ Wish { rule: Ok(Some(rule)), .. }) = &wish else {
         return super::show(visit, fields).await;
     };
-    let found = visit.api.send(Method::POST, "/v1/learning/alike", &json!({"segment": rule})).await?;
-    let (looked, these) =
-        (Looked { walked: count(&found, "walked"), share: found["share"].as_f64() }, count(&found, "these"));
+    let question = AlikeQuestion { segment: Some(rule.clone()), customers: None };
+    let found: AlikeAnswer = visit.api.post("/v1/learning/alike", &question).await?;
+    let (looked, these) = (Looked { walked: found.walked, share: found.share }, found.these);
     let audience = |rule: &str| format!("{PAGES}/audience?{}", wish.query(rule));
     let text = html! {
         p { a href=(audience(rule)) { "Back to the audience" } }
         h1 { "People like these" }
         p.quiet { "Your audience: " code dir="ltr" { (rule) } }
         section.card {
-            @if let Some(alike) = found["rule"].as_str() {
+            @if let Some(alike) = found.rule.as_deref() {
                 div.figures {
-                    div { strong { (looked.people(count(&found, "size"))) } span { "are alike" } }
-                    div { strong { (looked.people(count(&found, "others"))) } span { "of them are not in your audience" } }
-                    div { strong { (percent(count(&found, "overlap") as f64 / these as f64)) } span { "of your audience are among them" } }
+                    div { strong { (looked.people(found.size)) } span { "are alike" } }
+                    div { strong { (looked.people(found.others)) } span { "of them are not in your audience" } }
+                    div { strong { (percent(found.overlap as f64 / these as f64)) } span { "of your audience are among them" } }
                 }
                 h2 { "What they have in common" }
-                ul { @for (place, group) in list(&found, "groups").iter().filter_map(|one| one.as_str()).enumerate() {
+                ul { @for (place, group) in found.groups.iter().enumerate() {
                     li { @if place > 0 { "Or " bdi { (group) } } @else { bdi { (sentence(group)) } } }
                 } }
                 p { a.button.main href=(audience(alike)) { "Take them as the audience" } }

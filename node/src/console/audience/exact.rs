@@ -1,17 +1,17 @@
 //! Counting exactly: a walk through all customers, some seconds at a time. Each part names the next, with what was counted so far.
 
-use crate::console::answers::count;
 use crate::console::layout;
-use crate::console::own_api::{ApiRefusal, segment};
+use crate::console::own_api::ApiRefusal;
+use crate::console::sample::scan;
 use crate::console::telling::{grouped, many, percent};
 use crate::console::visit::Visit;
 use crate::http::page_session::PAGES;
-use crate::wire::cursor::read_place;
+use crate::wire::scan::{SegmentPage, SegmentQuery};
+use crate::wire::url::encode;
 use actix_web::{HttpResponse, web};
 use maud::html;
 use serde::Deserialize;
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// How long one part takes.
 const PART: Duration = Duration::from_millis(1_500);
@@ -29,27 +29,23 @@ pub(super) struct ExactQuery {
 
 /// `GET /console/audience/exact`
 pub(super) async fn show(visit: Visit, query: web::Query<ExactQuery>) -> Result<HttpResponse, ApiRefusal> {
-    let ExactQuery { rule, mut cursor, mut found, mut walked } = query.into_inner();
-    let begun = Instant::now();
-    loop {
-        let after =
-            cursor.as_deref().map_or_else(String::new, |cursor| format!("&cursor={}", segment(cursor)));
-        let page =
-            visit.api.get(&format!("/v1/customers?limit=1000&segment={}{after}", segment(&rule))).await?;
-        (found, walked) = (found + count(&page, "count"), walked + count(&page, "walked"));
-        cursor = page["next_cursor"].as_str().map(str::to_owned);
-        if cursor.is_none() || begun.elapsed() > PART {
-            break;
-        }
-    }
+    let ExactQuery { rule, cursor, mut found, walked } = query.into_inner();
+    let (looked, cursor) = scan(PART, cursor, async |cursor| {
+        let query = SegmentQuery { segment: Some(rule.clone()), channel: None, limit: Some(1_000), cursor };
+        let page: SegmentPage = visit.api.query("/v1/customers", &query).await?;
+        found += page.count as u64;
+        Ok((page.walked, page.next_cursor))
+    })
+    .await?;
+    let (walked, share) = (walked + looked.walked, looked.share);
     let next = cursor.as_deref().map(|cursor| {
         format!(
             "{PAGES}/audience/exact?rule={}&cursor={}&found={found}&walked={walked}",
-            segment(&rule),
-            segment(cursor)
+            encode(&rule),
+            encode(cursor)
         )
     });
-    let share = cursor.as_deref().and_then(|cursor| read_place(cursor).ok()?.share());
+
     let text = html! {
         p data-next=[next.as_deref()] role="status" {
             strong { (grouped(found)) } " customers"

@@ -2,26 +2,25 @@
 
 use super::rule::Wish;
 use super::{question, start};
-use crate::console::answers::{count, list, text};
 use crate::console::layout::refusal;
-use crate::console::own_api::{ApiRefusal, segment};
+use crate::console::own_api::ApiRefusal;
+use crate::console::sample::scan;
 use crate::console::telling::{grouped, many, percent, sentence};
 use crate::console::visit::Visit;
 use crate::http::page_session::PAGES;
-use crate::wire::cursor::read_place;
+use crate::wire::campaign::{ReachBody, ReachPage, SegmentExample};
 use crate::wire::plain_words::reason;
-use actix_web::http::Method;
+use crate::wire::url::encode;
+
 use actors::statistics::shares::Share;
 use maud::{Markup, html};
-use serde_json::{Value as Json, json};
-use std::collections::BTreeMap;
+
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// How long the sample may take.
 const LOOK_MAX: Duration = Duration::from_millis(600);
 /// Customers looked at between two looks at the clock.
-const STEP: u64 = 100;
+const STEP: i64 = 100;
 /// Examples that are shown.
 const EXAMPLES_MAX: usize = 10;
 
@@ -29,11 +28,8 @@ const EXAMPLES_MAX: usize = 10;
 #[derive(Default)]
 struct Sample {
     walked: u64,
-    customers: u64,
-    gets_now: u64,
-    not_looked_at: u64,
-    out: BTreeMap<String, u64>,
-    examples: Vec<Json>,
+    /// The sum of all pages.
+    found: ReachPage,
     /// The part of everybody that was looked at; `None`: the store can't tell.
     share: Option<f64>,
 }
@@ -53,32 +49,16 @@ impl Sample {
     }
 }
 
-async fn look(visit: &Visit, question: &Json) -> Result<Sample, ApiRefusal> {
-    let (mut sample, begun, mut cursor) = (Sample::default(), Instant::now(), None::<String>);
-    while begun.elapsed() < LOOK_MAX {
-        let mut body = question.clone();
-        body["limit"] = json!(STEP);
-        if let Some(cursor) = &cursor {
-            body["cursor"] = cursor.as_str().into();
-        }
-        let page = visit.api.send(Method::POST, "/v1/reach", &body).await?;
-        sample.walked += count(&page, "walked");
-        sample.customers += count(&page, "customers");
-        sample.gets_now += count(&page, "gets_now");
-        sample.not_looked_at += count(&page, "not_looked_at");
-        for (code, number) in page["out"].as_object().into_iter().flatten() {
-            *sample.out.entry(code.clone()).or_default() += number.as_u64().unwrap_or_default();
-        }
-        sample.examples.extend(list(&page, "examples").iter().cloned());
-        sample.examples.truncate(EXAMPLES_MAX);
-        let Some(next) = page["next_cursor"].as_str() else {
-            sample.share = Some(1.0);
-            break;
-        };
-        sample.share = read_place(next).ok().and_then(|place| place.share());
-        cursor = Some(next.to_owned());
-    }
-    Ok(sample)
+async fn look(visit: &Visit, question: &ReachBody) -> Result<Sample, ApiRefusal> {
+    let mut found = ReachPage::default();
+    let (looked, _) = scan(LOOK_MAX, None, async |cursor| {
+        let body = ReachBody { limit: Some(STEP), cursor, ..question.clone() };
+        let page: ReachPage = visit.api.post("/v1/reach", &body).await?;
+        found.add(&page, EXAMPLES_MAX);
+        Ok((page.walked, page.next_cursor))
+    })
+    .await?;
+    Ok(Sample { walked: looked.walked, found, share: looked.share })
 }
 
 /// The answer to a rule.
@@ -88,18 +68,18 @@ pub(super) async fn section(visit: &Visit, wish: &Wish, rule: &str) -> Markup {
         Ok(sample) => sample,
         Err(why) => return html! { section.card { h2 { "Whom it means" } (refusal("That", &why)) } },
     };
-    let exact = format!("{PAGES}/audience/exact?rule={}", segment(rule));
+    let exact = format!("{PAGES}/audience/exact?rule={}", encode(rule));
     html! {
         section.card aria-labelledby="how-many" {
             h2 #how-many { "How many they are" }
             div.figures {
-                (about(&sample, sample.customers, "customers"))
-                (about(&sample, sample.gets_now, "would get a message now"))
+                (about(&sample, sample.found.customers, "customers"))
+                (about(&sample, sample.found.gets_now, "would get a message now"))
             }
             p.quiet {
                 @if sample.is_all() { "All " (many(sample.walked, "customer")) " were looked at." }
                 @else { "From a sample of " (many(sample.walked, "customer")) ": the truth lies within the range 95 of 100 times." }
-                @if sample.not_looked_at > 0 { " " (percent(sample.not_looked_at as f64 / sample.walked as f64)) " have not agreed to profiling, so nobody looks at what is known of them." }
+                @if sample.found.not_looked_at > 0 { " " (percent(sample.found.not_looked_at as f64 / sample.walked as f64)) " have not agreed to profiling, so nobody looks at what is known of them." }
             }
             @if !sample.is_all() { div data-then=(exact) { p { a.button href=(exact) { "Count them exactly" } } } }
             p.quiet { "The rule: " code dir="ltr" { (rule) } }
@@ -108,12 +88,12 @@ pub(super) async fn section(visit: &Visit, wish: &Wish, rule: &str) -> Markup {
         div.columns {
             section.card {
                 h2 { "Why the others get nothing now" }
-                @if sample.out.is_empty() { p.quiet { "Nobody is left out." } } @else { (left_out(&sample)) }
+                @if sample.found.out.is_empty() { p.quiet { "Nobody is left out." } } @else { (left_out(&sample)) }
             }
             section.card {
                 h2 { "Some of them" }
-                @if sample.examples.is_empty() { p.quiet { "None was found in the sample." } }
-                ul.plain { @for one in &sample.examples { li { (example(visit, one)) } } }
+                @if sample.found.examples.is_empty() { p.quiet { "None was found in the sample." } }
+                ul.plain { @for one in &sample.found.examples { li { (example(visit, one)) } } }
                 p.quiet { "Names are hidden: each customer has a pseudonym." }
             }
         }
@@ -140,22 +120,22 @@ fn rounded(number: u64) -> u64 {
 }
 
 fn left_out(sample: &Sample) -> Markup {
-    let mut out: Vec<(&String, &u64)> = sample.out.iter().collect();
+    let mut out: Vec<(&String, &u64)> = sample.found.out.iter().collect();
     out.sort_by_key(|(_, number)| std::cmp::Reverse(**number));
     html! {
         ul.plain.bars {
             @for (code, number) in out {
-                @let share = *number as f64 / sample.customers.max(1) as f64;
+                @let share = *number as f64 / sample.found.customers.max(1) as f64;
                 li { span { (sentence(&reason(code))) } meter min="0" max="1" value=(share) aria-label={ (percent(share)) " of them" } {} span { (percent(share)) } }
             }
         }
     }
 }
 
-fn example(visit: &Visit, one: &Json) -> Markup {
+fn example(visit: &Visit, one: &SegmentExample) -> Markup {
     html! {
-        code { (text(one, "pseudonym")) }
-        @for (tag, value) in one["tags"].as_object().into_iter().flatten() { " · " bdi { (visit.teller.tag(tag)) } ": " (visit.teller.value(value)) }
+        code { (one.pseudonym) }
+        @for (tag, value) in &one.tags { " · " bdi { (visit.teller.tag(tag)) } ": " (visit.teller.value(value)) }
     }
 }
 

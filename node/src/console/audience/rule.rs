@@ -2,8 +2,8 @@
 //!
 //! `data used in 30 days (MB)`, `more than`, `10000` becomes `t.usage_mb_30d > 10000`. Who knows the language of rules writes one.
 
-use crate::console::own_api::segment;
 use crate::console::telling::{plain, sentence};
+use crate::wire::url::encode;
 use actors::playbook::{Playbook, Tag, TagKind};
 use maud::{Markup, html};
 use std::collections::BTreeMap;
@@ -44,7 +44,7 @@ struct FilledCondition {
 impl Wish {
     /// The query of a page that asks the same of another rule.
     pub(super) fn query(&self, rule: &str) -> String {
-        format!("rule={}&channel={}&about={}", segment(rule), segment(&self.channel), segment(&self.about))
+        format!("rule={}&channel={}&about={}", encode(rule), encode(&self.channel), encode(&self.about))
     }
 
     /// What a form says.

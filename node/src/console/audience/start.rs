@@ -3,16 +3,16 @@
 use super::question;
 use super::rule::Wish;
 use crate::access::rights::Right;
-use crate::console::answers::{list, text};
 use crate::console::layout::{Place, lead_to};
 use crate::console::own_api::ApiRefusal;
 use crate::console::visit::Visit;
 use crate::http::error::Problem;
 use crate::http::page_session::PAGES;
-use actix_web::http::Method;
+use crate::wire::campaign::{CampaignAnswer, CampaignBody, CampaignQuery};
+use crate::wire::url::with_query;
+
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
-use serde_json::Value as Json;
 
 /// The form for it, for whoever may.
 pub(super) fn form(visit: &Visit, wish: &Wish, rule: &str) -> Markup {
@@ -48,32 +48,27 @@ pub(super) async fn start(visit: Visit, payload: web::Payload) -> Result<HttpRes
     let playbook = visit.teller.playbook().ok_or_else(|| ApiRefusal::ours("no playbook is in force"))?;
     let fields = ["rule", "channel", "about"].map(|name| (name.to_owned(), form.text(name).to_owned()));
     let wish = Wish::read(&fields, playbook);
-    let mut campaign = question(&wish, form.text("rule"));
-    campaign["run"] = form.text("run").into();
-    for moment in ["start", "end"] {
-        if !form.text(moment).is_empty() {
-            campaign[moment] = form.text(moment).into();
-        }
-    }
-    let rate: u32 =
+    let rate =
         form.text("rate").parse().map_err(|_| Problem::bad("bad_campaign", "the rate is no whole number"))?;
-    campaign["rate"] = rate.into();
-    let only_checks = !form.text("dry_run").is_empty();
-    let path = if only_checks { "/v1/campaigns?dry_run=true" } else { "/v1/campaigns" };
-    let begun = visit.api.send(Method::POST, path, &campaign).await?;
-    if !only_checks {
+    let [start, end] =
+        ["start", "end"].map(|name| Some(form.text(name).to_owned()).filter(|at| !at.is_empty()));
+    let campaign = question(&wish, form.text("rule")).into_campaign(form.text("run").to_owned());
+    let campaign = CampaignBody { start, end, rate: Some(rate), ..campaign };
+    let dry_run = !form.text("dry_run").is_empty();
+    let begun = visit.api.post(&with_query("/v1/campaigns", &CampaignQuery { dry_run }), &campaign).await?;
+    if !dry_run {
         return Ok(lead_to(&format!("{PAGES}/tonight?done=started")));
     }
     Ok(visit.page("Check of a campaign", Place::Audience, &checked(&begun)))
 }
 
-fn checked(begun: &Json) -> Markup {
-    let warnings = list(begun, "warnings");
+fn checked(begun: &CampaignAnswer) -> Markup {
+    let warnings = &begun.warnings;
     html! {
         h1 { "It can be started" }
         @if warnings.is_empty() { p { "Nothing is odd about it." } } @else {
             p { "Look at this first:" }
-            ul { @for one in warnings { li { (text(one, "text")) } } }
+            ul { @for one in warnings { li { (one.text) } } }
         }
         p { "Nothing was begun. Go back to start it." }
     }

@@ -4,22 +4,27 @@
 //! is the first one again.
 
 use super::{CustomerQuery, DESK, render};
-use crate::console::answers::{list, text};
 use crate::console::layout::lead_to;
-use crate::console::own_api::{ApiRefusal, segment};
+use crate::console::own_api::ApiRefusal;
 use crate::console::visit::{Form, Visit};
 use crate::http::error::Problem;
 use crate::http::request;
+use crate::wire::consent::{ConsentBody, ConsentWord};
+use crate::wire::decision::{DecisionAnswer, DecisionQuestion};
+use crate::wire::overrides::{ActionWord, OverrideBody, OverrideQuery};
+use crate::wire::response::{ResponseReport, ResponseWord};
+use crate::wire::time::Time;
+use crate::wire::url::{customer_path, encode, with_query};
 use actix_web::http::{Method, StatusCode};
 use actix_web::{HttpResponse, web};
-use jiff::{SignedDuration, Timestamp};
+use actors::Name;
+use actors::base::timestamp::DAY_MS;
 use maud::{Markup, html};
-use serde_json::json;
 
 /// How long an offer rests for somebody who wants to think about it.
-const LATER: SignedDuration = SignedDuration::from_hours(7 * 24);
+const LATER_MS: i64 = 7 * DAY_MS;
 /// How long an offer is put first or kept away.
-const BY_HAND: SignedDuration = SignedDuration::from_hours(30 * 24);
+const BY_HAND_MS: i64 = 30 * DAY_MS;
 
 /// What each click does, and what is said afterwards.
 const SAID: &[(&str, &str)] = &[
@@ -37,7 +42,7 @@ const SAID: &[(&str, &str)] = &[
 pub(super) async fn answer(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
     let form = visit.read_form(payload).await?;
     match act(&visit, &form).await {
-        Ok(()) => Ok(lead_to(&format!("{}?done={}", visit.request.path(), segment(form.text("do"))))),
+        Ok(()) => Ok(lead_to(&format!("{}?done={}", visit.request.path(), encode(form.text("do"))))),
         Err(why) => {
             let status = why.status;
             let mut response = render(&visit, &CustomerQuery::default(), Some(&why)).await?;
@@ -48,64 +53,59 @@ pub(super) async fn answer(visit: Visit, payload: web::Payload) -> Result<HttpRe
 }
 
 async fn act(visit: &Visit, form: &Form) -> Result<(), ApiRefusal> {
-    let id = request::customer_id(&visit.request)?;
-    let path = format!("/v1/customers/{}", segment(id.as_str()));
-    let offer = form.text("offer");
-    let by_hand = |action: &str, reason: &str, span: SignedDuration| {
-        let until =
-            Timestamp::from_millisecond((visit.services.clock)().ms()).unwrap_or(Timestamp::MAX) + span;
-        json!({"offer": offer, "action": action, "reason": reason, "by": visit.caller.name(), "expires_at": until.to_string()})
+    let path = customer_path(request::customer_id(&visit.request)?.as_str(), "");
+    let (offer, overrides, now) =
+        (Name::from(form.text("offer")), format!("{path}/overrides"), (visit.services.clock)());
+    let by_hand = async |action, reason: &str, span_ms| {
+        let (by, expires_at) = (visit.caller.name().into(), Time(now.plus_ms(span_ms)));
+        let body = OverrideBody { offer: offer.clone(), action, reason: reason.into(), by, expires_at };
+        visit.api.send(Method::PUT, &overrides, &body).await
     };
-    let overrides = format!("{path}/overrides");
+    let consent = async |state| {
+        let record = ConsentBody {
+            purpose: form.text("purpose").into(),
+            channel: form.text("channel").into(),
+            state,
+            basis: Some("consent".into()),
+            source: Some(DESK.into()),
+            text_version: None,
+            at: Some(Time(now)),
+            expires_at: None,
+        };
+        visit.api.send(Method::PUT, &format!("{path}/consents"), &vec![record]).await
+    };
     match form.text("do") {
-        said @ ("accepted" | "rejected") => answer_offer(visit, form, &path, said).await?,
-        "later" => {
-            let body = by_hand("block", "the customer wants to decide later", LATER);
-            visit.api.send(Method::PUT, &overrides, &body).await?;
-        }
-        "pin" => {
-            visit
-                .api
-                .send(Method::PUT, &overrides, &by_hand("pin", "asked for at the desk", BY_HAND))
-                .await?;
-        }
-        "block" => {
-            let body = by_hand("block", "not wanted, said at the desk", BY_HAND);
-            visit.api.send(Method::PUT, &overrides, &body).await?;
-        }
+        "accepted" => answer_offer(visit, form, &path, ResponseWord::Accepted).await,
+        "rejected" => answer_offer(visit, form, &path, ResponseWord::Rejected).await,
+        "later" => by_hand(ActionWord::Block, "the customer wants to decide later", LATER_MS).await,
+        "pin" => by_hand(ActionWord::Pin, "asked for at the desk", BY_HAND_MS).await,
+        "block" => by_hand(ActionWord::Block, "not wanted, said at the desk", BY_HAND_MS).await,
         "release" => {
-            let path = format!("{overrides}?offer={}", segment(offer));
-            visit.api.send(Method::DELETE, &path, &json!(null)).await?;
+            let path = with_query(&overrides, &OverrideQuery { offer: Some(offer.clone()) });
+            visit.api.send(Method::DELETE, &path, &()).await
         }
-        state @ ("granted" | "withdrawn") => {
-            let now = (visit.services.clock)().to_string();
-            let note = json!([{"purpose": form.text("purpose"), "channel": form.text("channel"), "state": state,
-                "basis": "consent", "source": "desk", "at": now}]);
-            visit.api.send(Method::PUT, &format!("{path}/consents"), &note).await?;
-        }
-        _ => {
-            return Err(
-                Problem::bad("bad_request", "the form does not say what to do; load the page anew").into()
-            );
-        }
+        "granted" => consent(ConsentWord::Granted).await,
+        "withdrawn" => consent(ConsentWord::Withdrawn).await,
+        _ => Err(Problem::bad("bad_request", "the form does not say what to do; load the page anew").into()),
     }
-    Ok(())
 }
 
 /// The page only looked. So the decision is taken now, and answered.
-async fn answer_offer(visit: &Visit, form: &Form, path: &str, said: &str) -> Result<(), ApiRefusal> {
-    let question = json!({"channel": DESK, "request_id": form.once()});
-    let decision = visit.api.send(Method::POST, &format!("{path}/decisions"), &question).await?;
+async fn answer_offer(visit: &Visit, form: &Form, path: &str, said: ResponseWord) -> Result<(), ApiRefusal> {
+    let question = DecisionQuestion {
+        channel: DESK.into(),
+        request_id: Some(form.once().to_owned()),
+        ..DecisionQuestion::default()
+    };
+    let decision: DecisionAnswer = visit.api.post(&format!("{path}/decisions"), &question).await?;
     let offer = form.text("offer");
-    if !list(&decision, "items").iter().any(|item| text(item, "offer") == offer) {
+    if !decision.items.iter().any(|item| *item.offer == *offer) {
         let detail =
             "something has changed meanwhile: the offer can't be made any more. Below is what fits now";
         return Err(Problem::new(StatusCode::CONFLICT, "wrong_offer", detail).into());
     }
-    let response = json!({"decision_id": text(&decision, "decision_id"), "offer": offer, "response": said,
-        "response_id": form.once()});
-    visit.api.send(Method::POST, &format!("{path}/responses"), &response).await?;
-    Ok(())
+    let response = ResponseReport::for_offer(&decision.decision_id, offer, said, form.once().to_owned());
+    visit.api.send(Method::POST, &format!("{path}/responses"), &response).await
 }
 
 /// What has just been done.

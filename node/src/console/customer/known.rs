@@ -1,30 +1,29 @@
 //! What is known of the customer: products, orders, and the tags by their group.
 
-use crate::console::answers::{list, text};
 use crate::console::telling::{plain, sentence};
 use crate::console::visit::Visit;
+use crate::wire::customer::{CustomerAnswer, TagAnswer};
 use maud::{Markup, html};
-use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
 /// Where tags stand that the playbook puts in no group.
 const UNGROUPED: &str = "everything else";
 
 /// Products, and what other systems were told to do.
-pub(super) fn owned(visit: &Visit, customer: &Json) -> Markup {
-    let (products, orders) = (list(customer, "products"), list(customer, "orders"));
+pub(super) fn owned(visit: &Visit, customer: &CustomerAnswer) -> Markup {
+    let (products, orders) = (&customer.products, &customer.orders);
     html! {
         section.card {
             h2 { "Products and orders" }
             @if products.is_empty() && orders.is_empty() { p.quiet { "None are known." } }
             ul.plain {
-                @for one in products { li { bdi { (visit.teller.offer(&serde_json::json!({"offer": one}))) } } }
+                @for one in products { li { bdi { (visit.teller.offer(one)) } } }
                 @for one in orders {
                     li {
-                        (sentence(&plain(text(one, "order")))) " for " bdi { (visit.teller.offer(one)) } ": " strong { (order_state(text(one, "state"))) }
-                        @if one["code"].is_string() { ", code " code { (text(one, "code")) } }
-                        @if one["reason"].is_string() { ", " bdi { (text(one, "reason")) } }
-                        span.quiet { " · " (visit.teller.moment(&one["ordered_at"])) }
+                        (sentence(&plain(&one.order))) " for " bdi { (visit.teller.offer(one.offer.as_deref().unwrap_or_default())) } ": " strong { (order_state(&one.state)) }
+                        @if let Some(code) = &one.code { ", code " code { (code) } }
+                        @if let Some(reason) = &one.reason { ", " bdi { (reason) } }
+                        span.quiet { " · " (visit.teller.moment(one.ordered_at)) }
                     }
                 }
             }
@@ -41,9 +40,9 @@ fn order_state(state: &str) -> &str {
 }
 
 /// Every tag with its value, under its group.
-pub(super) fn tags(visit: &Visit, customer: &Json) -> Markup {
-    let Some(tags) = customer["tags"].as_object().filter(|tags| !tags.is_empty()) else { return html! {} };
-    let mut groups: BTreeMap<String, Vec<(String, &Json)>> = BTreeMap::new();
+pub(super) fn tags(visit: &Visit, customer: &CustomerAnswer) -> Markup {
+    let Some(tags) = Some(&customer.tags).filter(|tags| !tags.is_empty()) else { return html! {} };
+    let mut groups: BTreeMap<String, Vec<(String, &TagAnswer)>> = BTreeMap::new();
     for (id, tag) in tags {
         let declared = visit.teller.playbook().and_then(|playbook| playbook.tag(id));
         let group = declared.and_then(|tag| tag.governance.as_ref()?.group.as_ref());
@@ -63,13 +62,13 @@ pub(super) fn tags(visit: &Visit, customer: &Json) -> Markup {
     }
 }
 
-fn value(visit: &Visit, tag: &Json) -> Markup {
+fn value(visit: &Visit, tag: &TagAnswer) -> Markup {
     html! {
-        @if tag["hidden"] == true { span.quiet { "only for its team" } } @else { (visit.teller.value(&tag["value"])) }
-        @if tag["stale"] == true { span.quiet { " (too old to count)" } }
+        @if tag.hidden == Some(true) { span.quiet { "only for its team" } } @else { (visit.teller.value(&tag.value)) }
+        @if tag.stale { span.quiet { " (too old to count)" } }
     }
 }
 
-fn from(tag: &Json) -> String {
-    format!("from {}, {}", text(tag, "source"), text(tag, "as_of"))
+fn from(tag: &TagAnswer) -> String {
+    format!("from {}, {}", tag.source, tag.as_of.0)
 }

@@ -3,23 +3,24 @@
 
 use super::answering::offer_button;
 use crate::access::rights::Right;
-use crate::console::answers::{count, list, text};
 use crate::console::telling::{Teller, channel, many, plain, sentence};
 use crate::console::visit::Visit;
-use crate::wire::plain_words::{answer, waiting};
+use crate::wire::consent::ConsentWord;
+use crate::wire::customer::{CustomerAnswer, RefusalAnswer};
+use crate::wire::explanation::ExplanationAnswer;
+use crate::wire::plain_words::answer;
 use actors::playbook::Playbook;
 use actors::playbook::contact_rules::{CalendarUnit, CapWindow};
 use maud::{Markup, html};
-use serde_json::Value as Json;
 
 const DAY_MS: i64 = 86_400_000;
 
 /// Journeys, messages that wait, and what becomes possible.
-pub(super) fn next(visit: &Visit, customer: &Json, look: Option<&Json>) -> Markup {
-    let (teller, outbox) = (&visit.teller, &customer["outbox"]);
-    let journeys = list(customer, "journeys");
-    let (waits, asks) = (list(outbox, "waiting"), list(outbox, "deferred"));
-    let free = look.map(|look| &look["next_free_at"]).filter(|at| at.is_string());
+pub(super) fn next(visit: &Visit, customer: &CustomerAnswer, look: Option<&ExplanationAnswer>) -> Markup {
+    let (teller, outbox) = (&visit.teller, &customer.outbox);
+    let journeys = &customer.journeys;
+    let (waits, asks) = (&outbox.waiting, &outbox.deferred);
+    let free = look.and_then(|look| look.decision.next_free_at);
     html! {
         section.card {
             h2 { "What comes next" }
@@ -29,19 +30,19 @@ pub(super) fn next(visit: &Visit, customer: &Json, look: Option<&Json>) -> Marku
             ul.plain {
                 @for one in journeys {
                     li {
-                        strong { (sentence(&plain(text(one, "journey")))) } " "
-                        @if one["offer"].is_string() { "offers " bdi { (teller.offer(one)) } } @else { "is at “" (plain(text(one, "step"))) "”" }
+                        strong { (sentence(&plain(&one.journey))) } " "
+                        @if let Some(offer) = &one.offer { "offers " bdi { (teller.titled(offer, one.title.as_deref())) } } @else { "is at “" (plain(&one.step)) "”" }
                         span.quiet {
-                            @if one["next_at"].is_string() { " · goes on " (teller.distance(&one["next_at"])) ", " (teller.moment(&one["next_at"])) }
+                            @if let Some(at) = one.next_at { " · goes on " (teller.distance(at)) ", " (teller.moment(at)) }
                             @else { " · goes on when something happens" }
                         }
                     }
                 }
                 @for one in waits {
-                    li { "A message waits" @if one["reason"].is_string() { ": " (waiting(text(one, "reason"))) } ", next try " (teller.moment(&one["next_at"])) }
+                    li { "A message waits, next try " (teller.moment(one.next_at)) }
                 }
                 @for one in asks {
-                    li { (sentence(&channel(text(one, "channel")))) " is asked for an offer " (teller.moment(&one["next_at"])) }
+                    li { (sentence(&channel(&one.channel))) " is asked for an offer " (teller.moment(one.next_at)) }
                 }
                 @if let Some(at) = free { li { "More offers become possible " (teller.distance(at)) } }
             }
@@ -50,9 +51,9 @@ pub(super) fn next(visit: &Visit, customer: &Json, look: Option<&Json>) -> Marku
 }
 
 /// What the customer agreed to, and the way to change it.
-pub(super) fn consents(visit: &Visit, customer: &Json) -> Markup {
-    let consents = list(customer, "consents");
-    let all = consents.iter().find(|one| one["purpose"] == "marketing" && one["channel"] == "any");
+pub(super) fn consents(visit: &Visit, customer: &CustomerAnswer) -> Markup {
+    let consents = &customer.consents;
+    let all = consents.iter().find(|one| *one.purpose == *"marketing" && *one.channel == *"any");
     html! {
         section.card {
             h2 { "What the customer agreed to" }
@@ -61,34 +62,33 @@ pub(super) fn consents(visit: &Visit, customer: &Json) -> Markup {
                 @for one in consents {
                     li.row {
                         span {
-                            (sentence(&plain(text(one, "purpose")))) @if one["channel"] != "any" { " by " (channel(text(one, "channel"))) } ": "
-                            strong { (state(text(one, "state"))) }
-                            span.quiet { " since " (visit.teller.moment(&one["at"])) }
+                            (sentence(&plain(&one.purpose))) @if *one.channel != *"any" { " by " (channel(&one.channel)) } ": "
+                            strong { (state(one.state)) }
+                            span.quiet { " since " (visit.teller.moment(one.at)) }
                         }
-                        (change(visit, one))
+                        (change(visit, &one.purpose, &one.channel, one.state))
                     }
                 }
             }
-            @if all.is_none() { (change(visit, &serde_json::json!({"purpose": "marketing", "channel": "any", "state": "unknown"}))) }
+            @if all.is_none() { (change(visit, "marketing", "any", ConsentWord::Unknown)) }
         }
     }
 }
 
-fn state(state: &str) -> &str {
+fn state(state: ConsentWord) -> &'static str {
     match state {
-        "granted" => "yes",
-        "denied" | "withdrawn" => "no",
-        _ => "not asked",
+        ConsentWord::Granted => "yes",
+        ConsentWord::Denied | ConsentWord::Withdrawn => "no",
+        ConsentWord::Unknown => "not asked",
     }
 }
 
-fn change(visit: &Visit, one: &Json) -> Markup {
+fn change(visit: &Visit, purpose: &str, by: &str, state: ConsentWord) -> Markup {
     if !visit.may(Right::Consents) {
         return html! {};
     }
-    let (purpose, by) = (text(one, "purpose"), text(one, "channel"));
-    let (what, label) = match text(one, "state") {
-        "granted" => ("withdrawn", format!("Stop {}", plain(purpose))),
+    let (what, label) = match state {
+        ConsentWord::Granted => ("withdrawn", format!("Stop {}", plain(purpose))),
         _ => ("granted", format!("Agrees to {}", plain(purpose))),
     };
     html! {
@@ -102,9 +102,8 @@ fn change(visit: &Visit, one: &Json) -> Markup {
 }
 
 /// What people decided for this customer, and what rests after the customer's answers.
-pub(super) fn by_hand(visit: &Visit, customer: &Json) -> Markup {
-    let (teller, overrides, refusals) =
-        (&visit.teller, list(customer, "overrides"), list(customer, "refusals"));
+pub(super) fn by_hand(visit: &Visit, customer: &CustomerAnswer) -> Markup {
+    let (teller, overrides, refusals) = (&visit.teller, &customer.overrides, &customer.refusals);
     if overrides.is_empty() && refusals.is_empty() {
         return html! {};
     }
@@ -115,19 +114,19 @@ pub(super) fn by_hand(visit: &Visit, customer: &Json) -> Markup {
                 @for one in overrides {
                     li.row {
                         span {
-                            bdi { (teller.offer(one)) } ": "
-                            strong { (if one["action"] == "pin" { "first" } else { "kept away" }) }
-                            span.quiet { " until " (teller.moment(&one["expires_at"])) ", " bdi { (text(one, "reason")) } " (" bdi { (text(one, "by")) } ")" }
+                            bdi { (teller.offer(&one.offer)) } ": "
+                            strong { (if one.action == "pin" { "first" } else { "kept away" }) }
+                            span.quiet { " until " (teller.moment(one.expires_at)) ", " bdi { (one.reason) } " (" bdi { (one.by) } ")" }
                         }
-                        @if visit.may(Right::Override) { (offer_button(visit, text(one, "offer"), "release", "End this", "quiet")) }
+                        @if visit.may(Right::Override) { (offer_button(visit, &one.offer, "release", "End this", "quiet")) }
                     }
                 }
                 @for one in refusals {
                     li {
                         bdi { (rests(teller, one)) } ": " strong { "rests" }
                         span.quiet {
-                            @if one["until"].is_string() { " until " (teller.moment(&one["until"])) } @else { " for good" }
-                            @if one["after"].is_string() { ", the customer " (answer(text(one, "after"))) }
+                            @if one.until.is_some() { " until " (teller.moment(one.until)) } @else { " for good" }
+                            @if let Some(after) = &one.after { ", the customer " (answer(after)) }
                         }
                     }
                 }
@@ -136,11 +135,10 @@ pub(super) fn by_hand(visit: &Visit, customer: &Json) -> Markup {
     }
 }
 
-fn rests(teller: &Teller, one: &Json) -> String {
-    let id = plain(text(one, "id"));
-    match text(one, "scope") {
-        "offer" if one["title"].is_string() => text(one, "title").to_owned(),
-        "offer" => teller.offer(&serde_json::json!({"offer": one["id"]})),
+fn rests(teller: &Teller, one: &RefusalAnswer) -> String {
+    let id = plain(&one.id);
+    match &*one.scope {
+        "offer" => teller.titled(&one.id, one.title.as_deref()),
         "family" => format!("Everything like “{id}”"),
         "group" => format!("All of “{id}”"),
         "partner" => format!("Everything of the partner “{id}”"),
@@ -149,20 +147,20 @@ fn rests(teller: &Teller, one: &Json) -> String {
 }
 
 /// How often the customer may still be contacted.
-pub(super) fn caps(teller: &Teller, customer: &Json) -> Markup {
-    let caps = list(customer, "caps");
+pub(super) fn caps(teller: &Teller, customer: &CustomerAnswer) -> Markup {
+    let caps = &customer.caps;
     html! {
         section.card {
             h2 { "Contacts that are left" }
             @if caps.is_empty() { p.quiet { "No rule limits how often this customer is contacted." } }
             ul.plain.caps {
                 @for cap in caps {
-                    @let (used, limit) = (count(cap, "used"), count(cap, "limit"));
+                    @let (used, limit) = (cap.used, cap.limit);
                     li {
-                        span { (sentence(&plain(text(cap, "id")))) span.quiet { (window(teller.playbook(), text(cap, "id"))) } }
+                        span { (sentence(&plain(&cap.id))) span.quiet { (window(teller.playbook(), &cap.id)) } }
                         meter min="0" max=(limit) value=(used) high=(limit.saturating_sub(1)) aria-label={ (used) " of " (limit) " used" } {}
                         span { (used) " of " (limit) }
-                        @if cap["next_free_at"].is_string() { span.quiet { "free " (teller.distance(&cap["next_free_at"])) } }
+                        @if let Some(at) = cap.next_free_at { span.quiet { "free " (teller.distance(at)) } }
                     }
                 }
             }

@@ -2,13 +2,12 @@
 
 use super::answering::offer_button;
 use crate::access::rights::Right;
-use crate::console::answers::{count, list, text};
 use crate::console::telling::sentence;
 use crate::console::visit::Visit;
+use crate::wire::explanation::ExplanationAnswer;
 use crate::wire::plain_words::reason;
 use actors::playbook::Playbook;
 use maud::{Markup, html};
-use serde_json::Value as Json;
 
 /// Of more offers than these the names are not sent along with the page.
 const LISTED_MAX: usize = 500;
@@ -47,7 +46,7 @@ fn find(playbook: &Playbook, words: &str) -> Option<String> {
 }
 
 /// The question and its answer.
-pub(super) fn section(visit: &Visit, asked: &ExplainedOffer, look: &Json) -> Markup {
+pub(super) fn section(visit: &Visit, asked: &ExplainedOffer, look: &ExplanationAnswer) -> Markup {
     let offers = visit.teller.playbook().map_or(&[][..], |playbook| &playbook.offers);
     html! {
         section.card #why-not aria-labelledby="why-not-title" {
@@ -67,26 +66,26 @@ pub(super) fn section(visit: &Visit, asked: &ExplainedOffer, look: &Json) -> Mar
     }
 }
 
-fn answer(visit: &Visit, asked: &ExplainedOffer, look: &Json) -> Markup {
-    let fate = list(look, "candidates").iter().find(|one| one["offer"].as_str() == asked.offer.as_deref());
-    let Some(fate) = fate.filter(|_| asked.offer.is_some()) else {
+fn answer(visit: &Visit, asked: &ExplainedOffer, look: &ExplanationAnswer) -> Markup {
+    let fate = look.candidates.iter().find(|one| Some(&*one.offer) == asked.offer.as_deref());
+    let Some(fate) = fate else {
         return html! { p role="status" { "No offer is called “" bdi { (asked.words) } "”." } };
     };
-    let (needed, cap) = (text(fate, "needed"), &fate["cap"]);
+
     html! {
         div role="status" {
-            p { strong { bdi { (text(fate, "title")) } } ": " (reason(text(fate, "code"))) "." }
-            @if cap.is_object() {
-                p { (count(cap, "used")) " of " (count(cap, "limit")) " contacts are used." }
+            p { strong { bdi { (fate.title) } } ": " (reason(&fate.code)) "." }
+            @if let Some(cap) = &fate.cap {
+                p { (cap.used) " of " (cap.limit) " contacts are used." }
             }
-            @if !needed.is_empty() {
-                p.quiet { "The rule asks for " code dir="ltr" { (needed) } @if fate["actual"].is_string() { ", but " bdi { (text(fate, "actual")) } } "." }
+            @if let Some(needed) = fate.needed.as_ref().filter(|needed| !needed.is_empty()) {
+                p.quiet { "The rule asks for " code dir="ltr" { (needed) } @if let Some(actual) = &fate.actual { ", but " bdi { (actual) } } "." }
             }
-            @if fate["next_free_at"].is_string() {
-                p { (sentence(&visit.teller.distance(&fate["next_free_at"]))) " it becomes possible by itself: " (visit.teller.moment(&fate["next_free_at"])) "." }
+            @if let Some(at) = fate.next_free_at {
+                p { (sentence(&visit.teller.distance(at))) " it becomes possible by itself: " (visit.teller.moment(at)) "." }
             }
-            @if visit.may(Right::Override) && text(fate, "stage") != "shown" {
-                div.actions { (offer_button(visit, text(fate, "offer"), "pin", "Put it first as soon as it may be shown", "quiet")) }
+            @if visit.may(Right::Override) && fate.stage != "shown" {
+                div.actions { (offer_button(visit, &fate.offer, "pin", "Put it first as soon as it may be shown", "quiet")) }
             }
         }
     }

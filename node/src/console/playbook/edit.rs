@@ -6,19 +6,22 @@ use super::leaves::{Leaf, LeafKind, leaves, write};
 use super::offers::language_name;
 use super::{impact, version};
 use crate::access::rights::Right;
-use crate::console::answers::{list, text};
 use crate::console::layout::{Place, lead_to};
-use crate::console::own_api::{ApiRefusal, segment};
+use crate::console::own_api::ApiRefusal;
 use crate::console::telling::{channel, plain, sentence};
 use crate::console::visit::{Form, Visit};
 use crate::http::error::Problem;
 use crate::http::page_session::PAGES;
 use crate::playbooks::patch::patch;
-use actix_web::http::{Method, StatusCode};
+use crate::wire::impact::ImpactAnswer;
+use crate::wire::playbook::{
+    MistakeAnswer, PlaybookAnswer, PlaybookFile, PlaybookFilesAnswer, PlaybookUpload, UploadQuery,
+};
+use crate::wire::url::{encode, with_query};
+use actix_web::http::StatusCode;
 use actix_web::{HttpResponse, web};
 use futures_util::future::join;
 use maud::{Markup, html};
-use serde_json::{Value as Json, json};
 
 /// Lists whose items can be changed here, each with what people call one.
 const LISTS: [(&str, &str); 6] = [
@@ -51,22 +54,20 @@ enum Answer {
 /// What became of a change.
 enum Outcome {
     /// It is valid; `warnings` say what may not be meant.
-    Checked { warnings: Vec<Json>, patch: String, impact: Result<Json, ApiRefusal> },
+    Checked { warnings: Vec<MistakeAnswer>, patch: String, impact: Result<ImpactAnswer, ApiRefusal> },
     /// It is not.
-    Wrong { what: String, mistakes: Vec<Json> },
+    Wrong { what: String, mistakes: Vec<MistakeAnswer> },
 }
 
 /// The way to the form, where there is one.
 pub(super) fn link(visit: &Visit, list: &str, id: &str) -> Markup {
-    html! { @if visit.may(Right::Draft) { a.button href={ (PAGES) "/playbook/edit/" (list) "/" (segment(id)) } { "Change it" } } }
+    html! { @if visit.may(Right::Draft) { a.button href={ (PAGES) "/playbook/edit/" (list) "/" (encode(id)) } { "Change it" } } }
 }
 
 async fn find(visit: &Visit, playbook: &str, list_name: &str, id: &str) -> Result<Found, ApiRefusal> {
-    let answer = visit.api.get(&format!("/v1/playbooks/{}/files", segment(playbook))).await?;
-    let files: Vec<(String, String)> = list(&answer, "files")
-        .iter()
-        .map(|file| (text(file, "name").to_owned(), text(file, "text").to_owned()))
-        .collect();
+    let answer: PlaybookFilesAnswer =
+        visit.api.get(&format!("/v1/playbooks/{}/files", encode(playbook))).await?;
+    let files: Vec<(String, String)> = answer.files.into_iter().map(|file| (file.name, file.text)).collect();
     let found = files.iter().enumerate().find_map(|(at, (_, file))| Some((at, leaves(file, list_name, id)?)));
     let Some((at, leaves)) = found else {
         let detail = "none of the playbook's files has this under its own id; change it where it is written";
@@ -108,7 +109,7 @@ pub(super) async fn change(
         Ok(Answer::Other(answer)) => return Ok(answer),
         Ok(Answer::Told(outcome)) => outcome,
         Err(why) if why.status.is_client_error() => {
-            Outcome::Wrong { what: why.detail().to_owned(), mistakes: list(&why.answer, "mistakes").to_vec() }
+            Outcome::Wrong { what: why.detail().to_owned(), mistakes: why.answer.mistakes }
         }
         Err(why) => return Err(why),
     };
@@ -138,30 +139,30 @@ async fn hand_in(
         return Err(Problem::bad("bad_request", "nothing is changed yet").into());
     }
     let patch = || patch(&vec![(name.clone(), before.clone())], &vec![(name.clone(), after.clone())]);
-    let files = found.files.iter().enumerate();
-    let files: Vec<Json> = files
-        .map(|(at, (name, text))| json!({"name": name, "text": if at == found.at { &after } else { text }}))
-        .collect();
-    let mut upload = json!({"files": files, "began_from": found.playbook});
+    let mut files =
+        Vec::from_iter(found.files.iter().cloned().map(|(name, text)| PlaybookFile { name, text }));
+    files[found.at].text.clone_from(&after);
+    let mut upload =
+        PlaybookUpload { files, began_from: Some(found.playbook.clone()), ..PlaybookUpload::default() };
     match form.text("do") {
         "patch" => return Ok(Answer::Other(version::file("playbook-change", &patch()))),
         "draft" => {}
-        "activate" => upload["activate"] = true.into(),
+        "activate" => upload.activate = true,
         _ => {
-            let question = json!({"files": files});
+            let dry_run = with_query("/v1/playbooks", &UploadQuery { dry_run: true, activate: false });
             let (checked, impact) = join(
-                visit.api.send(Method::POST, "/v1/playbooks?dry_run=true", &upload),
-                visit.api.send(Method::POST, "/v1/playbooks/impact", &question),
+                visit.api.post::<PlaybookAnswer>(&dry_run, &upload),
+                impact::of(visit, upload.files.clone()),
             )
             .await;
-            let warnings = list(&checked?, "warnings").to_vec();
+            let warnings = checked?.warnings;
             return Ok(Answer::Told(Outcome::Checked { warnings, patch: patch(), impact }));
         }
     }
-    let stored = visit.api.send(Method::POST, "/v1/playbooks", &upload).await?;
-    Ok(Answer::Other(lead_to(&match stored["active"] == true {
+    let stored: PlaybookAnswer = visit.api.post("/v1/playbooks", &upload).await?;
+    Ok(Answer::Other(lead_to(&match stored.active {
         true => format!("{PAGES}/playbook"),
-        false => format!("{PAGES}/playbook/versions/{}", segment(text(&stored, "id"))),
+        false => format!("{PAGES}/playbook/versions/{}", encode(&stored.id)),
     })))
 }
 
@@ -274,10 +275,10 @@ fn told(visit: &Visit, outcome: &Outcome) -> Markup {
     }
 }
 
-fn findings(findings: &[Json]) -> Markup {
+fn findings(findings: &[MistakeAnswer]) -> Markup {
     html! {
         @if !findings.is_empty() {
-            ul { @for one in findings { li { (text(one, "what")) ": " (text(one, "fix")) span.quiet { " (" (text(one, "file")) ", line " (one["line"].to_string()) ")" } } } }
+            ul { @for one in findings { li { (one.what) ": " (one.fix) span.quiet { " (" (one.file) ", line " (one.line) ")" } } } }
         }
     }
 }

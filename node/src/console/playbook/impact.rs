@@ -1,17 +1,22 @@
 //! Whom a change of the playbook touches, in words.
 
 use super::flow::Flow;
-use crate::console::answers::{count, list, text};
 use crate::console::layout::refusal;
 use crate::console::own_api::ApiRefusal;
 use crate::console::sample::Looked;
 use crate::console::telling::{many, plain, sentence};
 use crate::console::visit::Visit;
+use crate::wire::impact::{ImpactAnswer, ImpactQuestion, StepImpactAnswer};
+use crate::wire::playbook::PlaybookFile;
 use maud::{Markup, html};
-use serde_json::Value as Json;
+
+/// Asks whom these files would affect.
+pub(super) async fn of(visit: &Visit, files: Vec<PlaybookFile>) -> Result<ImpactAnswer, ApiRefusal> {
+    visit.api.post("/v1/playbooks/impact", &ImpactQuestion { files }).await
+}
 
 /// What the API found, for a playbook that is not in force.
-pub(super) fn section(visit: &Visit, impact: &Result<Json, ApiRefusal>) -> Markup {
+pub(super) fn section(visit: &Visit, impact: &Result<ImpactAnswer, ApiRefusal>) -> Markup {
     html! {
         section.card {
             h2 { "Whom it touches" }
@@ -20,18 +25,18 @@ pub(super) fn section(visit: &Visit, impact: &Result<Json, ApiRefusal>) -> Marku
     }
 }
 
-fn told(visit: &Visit, impact: &Json) -> Markup {
-    let looked = Looked { walked: count(impact, "walked"), share: impact["share"].as_f64() };
-    let (offers, steps) = (list(impact, "offers"), list(impact, "steps"));
-    let stand: u64 = steps.iter().map(|step| count(step, "people")).sum();
+fn told(visit: &Visit, impact: &ImpactAnswer) -> Markup {
+    let looked = Looked { walked: impact.walked, share: impact.share };
+    let (offers, steps) = (&impact.offers, &impact.steps);
+    let stand: u64 = steps.iter().map(|step| step.people).sum();
     html! {
         @if offers.is_empty() && steps.is_empty() { p.quiet { "It changes no offer, and no step of a journey." } }
         ul.plain {
             @for one in offers {
-                li { strong { bdi { (visit.teller.offer(one)) } } ": " (who_may_have_it(count(one, "gains"), count(one, "loses"), looked)) }
+                li { strong { bdi { (visit.teller.offer(&one.offer)) } } ": " (who_may_have_it(one.gains, one.loses, looked)) }
             }
             @for one in steps {
-                li { strong { (looked.people(count(one, "people"))) } " in the journey " (plain(text(one, "journey"))) ", at the step: " (step(visit, one)) }
+                li { strong { (looked.people(one.people)) } " in the journey " (plain(&one.journey)) ", at the step: " (step(visit, one)) }
             }
         }
         @if stand > 0 { p { "They go on as they began, and read changed texts at once. An operator can lead them to the new version." } }
@@ -51,10 +56,10 @@ fn who_may_have_it(gains: u64, loses: u64, looked: Looked) -> String {
 }
 
 /// What happens at a step, as far as the playbook in force has it.
-fn step(visit: &Visit, one: &Json) -> String {
+fn step(visit: &Visit, one: &StepImpactAnswer) -> String {
     let playbook = visit.teller.playbook();
-    let journey = playbook.and_then(|playbook| playbook.journeys.get(text(one, "journey")));
+    let journey = playbook.and_then(|playbook| playbook.journeys.get(&one.journey));
     let steps = journey.map_or_else(Vec::new, |journey| Flow::of(journey, playbook).steps);
-    let step = steps.into_iter().find(|step| step.id == text(one, "step"));
-    step.map_or_else(|| sentence(&plain(text(one, "step"))), |step| step.told)
+    let step = steps.into_iter().find(|step| *step.id == *one.step);
+    step.map_or_else(|| sentence(&plain(&one.step)), |step| step.told)
 }

@@ -3,14 +3,15 @@
 use super::flow::{self, Flow};
 use super::{back, edit};
 use crate::access::rights::Right;
-use crate::console::answers::{list, text};
 use crate::console::layout::{self, Place, refusal};
-use crate::console::own_api::{ApiRefusal, segment};
-use crate::console::sample::look_through;
+use crate::console::own_api::ApiRefusal;
+use crate::console::sample::scan;
 use crate::console::telling::{many, plain, sentence};
 use crate::console::visit::Visit;
 use crate::http::error::Problem;
 use crate::http::page_session::PAGES;
+use crate::wire::journey::{JourneyPositionsPage, JourneyPositionsQuery};
+use crate::wire::url::encode;
 use actix_web::{HttpResponse, web};
 use actors::playbook::Journey;
 use maud::{Markup, html};
@@ -33,11 +34,11 @@ fn find(visit: &Visit, id: &str) -> Result<Arc<Journey>, ApiRefusal> {
 pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
     let journey = find(&visit, &id)?;
     let title = sentence(&plain(&journey.id));
-    let people = format!("{PAGES}/playbook/journeys/{}/people", segment(&id));
+    let people = format!("{PAGES}/playbook/journeys/{}/people", encode(&id));
     let text = html! {
         (back())
         h1 { (title) }
-        p { (entry(&journey)) " " a href={ (PAGES) "/results/journey/" (segment(&id)) } { "What it brought" } " " (edit::link(&visit, "journeys", &id)) }
+        p { (entry(&journey)) " " a href={ (PAGES) "/results/journey/" (encode(&id)) } { "What it brought" } " " (edit::link(&visit, "journeys", &id)) }
         section.card {
             div data-load=(people) aria-busy="true" {
                 (drawn(&visit, &journey, &BTreeMap::new()))
@@ -76,17 +77,19 @@ fn drawn(visit: &Visit, journey: &Journey, people: &BTreeMap<String, String>) ->
 pub(super) async fn show_people(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
     let journey = find(&visit, &id)?;
     let mut steps: BTreeMap<String, u64> = BTreeMap::new();
-    let path = format!("/v1/journeys?limit=500&journey={}", segment(&id));
-    let looked = look_through(&visit, &path, LOOK_MAX, |page| {
-        for one in list(page, "standing") {
-            *steps.entry(text(one, "step").to_owned()).or_default() += 1;
+    let looked = scan(LOOK_MAX, None, async |cursor| {
+        let query = JourneyPositionsQuery { journey: id.to_string(), limit: Some(500), cursor };
+        let page: JourneyPositionsPage = visit.api.query("/v1/journeys", &query).await?;
+        for one in &page.standing {
+            *steps.entry(one.step.to_string()).or_default() += 1;
         }
+        Ok((page.walked, page.next_cursor))
     });
     let text = match looked.await {
         Err(why) => {
             html! { (drawn(&visit, &journey, &BTreeMap::new())) (refusal("How many people are at each step", &why)) }
         }
-        Ok(looked) => {
+        Ok((looked, _)) => {
             let people = steps.into_iter().map(|(step, seen)| (step, looked.people(seen))).collect();
             html! {
                 (drawn(&visit, &journey, &people))

@@ -2,21 +2,23 @@
 
 use super::{back, edit};
 use crate::access::rights::Right;
-use crate::console::answers::{list, number, text};
 use crate::console::layout::Place;
-use crate::console::own_api::{ApiRefusal, segment};
+use crate::console::own_api::ApiRefusal;
 use crate::console::telling::{Teller, channel, many, percent, plain, sentence};
 use crate::console::visit::Visit;
 use crate::http::error::Problem;
 use crate::http::page_session::PAGES;
+use crate::wire::time::Time;
+use crate::wire::url::encode;
 use crate::wire::value::to_json;
 use actix_web::{HttpResponse, web};
-use actors::playbook::Rule;
 use actors::playbook::contents::Contents;
+use actors::playbook::extras::Variant;
 use actors::playbook::offer::Offer;
 use maud::{Markup, html};
 use serde::Deserialize;
-use serde_json::{Map, Value as Json, json};
+use serde_json::{Map, Value as Json};
+use std::collections::BTreeMap;
 
 /// Offers on one page.
 const LISTED_MAX: usize = 300;
@@ -62,7 +64,7 @@ pub(super) async fn list_offers(
                 ul.offers {
                     @for one in all {
                         li {
-                            a href={ (PAGES) "/playbook/offers/" (segment(&one.id)) } { bdi { (one.title) } }
+                            a href={ (PAGES) "/playbook/offers/" (encode(&one.id)) } { bdi { (one.title) } }
                             @if let Some(price) = one.price.filter(|price| *price != 0.0) { span.price { (visit.teller.money(price)) } }
                         }
                     }
@@ -79,48 +81,26 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
     let Some(offer) = visit.teller.playbook().and_then(|playbook| playbook.offer(&id)) else {
         return Err(Problem::missing("unknown_offer", "the playbook in force has no such offer").into());
     };
-    let offer = &written(offer);
-    let title = text(offer, "title");
+    let title = &offer.title;
     let text = html! {
         p { a href={ (PAGES) "/playbook/offers" } { "All offers" } }
-        h1 { bdi { (title) } @if number(offer, "price") != 0.0 { span.price { (visit.teller.money(number(offer, "price"))) } } }
-        p { a href={ (PAGES) "/results/offer/" (segment(&id)) } { "What it brought" } " " (edit::link(&visit, "offers", &id)) }
-        (contents("As customers see it", &offer["content"], &visit.teller))
-        @for variant in list(&offer["extras"], "variants") {
-            (contents(&variant_title(variant), &variant["content"], &visit.teller))
+        h1 { bdi { (title) } @if let Some(price) = offer.price.filter(|price| *price != 0.0) { span.price { (visit.teller.money(price)) } } }
+        p { a href={ (PAGES) "/results/offer/" (encode(&id)) } { "What it brought" } " " (edit::link(&visit, "offers", &id)) }
+        (contents("As customers see it", &offer.content, &visit.teller))
+        @for variant in offer.extras.iter().flat_map(|extras| &extras.variants) {
+            (contents(&variant_title(variant), &variant.content, &visit.teller))
         }
         (who(&visit, offer))
     };
     Ok(visit.page(title, Place::Playbook, &text))
 }
 
-/// An offer as its author wrote it. The whole playbook as JSON would take a second where there are thousands of offers.
-fn written(offer: &Offer) -> Json {
-    let contents = |contents: &Contents| {
-        let content = |by: &str| Some((by.to_owned(), to_json(&contents.get(by)?.value())));
-        contents.keys().filter_map(content).collect::<Map<_, _>>()
-    };
-    let variants = offer.extras.iter().flat_map(|extras| &extras.variants);
-    let variants = variants
-        .map(|one| json!({"language": one.language, "tone": one.tone, "content": contents(&one.content)}));
-    let priors = offer.prior.iter().map(|(by, share)| (by.to_string(), json!(share)));
-    let rule = |rule: &Option<Rule>| rule.as_ref().map(|rule| rule.public_text().to_string());
-    json!({
-        "title": offer.title, "price": offer.price, "purpose": offer.purpose, "family": offer.family, "owner": offer.owner,
-        "valid_from": offer.valid.from().map(|at| at.to_string()), "valid_to": offer.valid.to().map(|at| at.to_string()),
-        "eligible": rule(&offer.eligible), "applicable": rule(&offer.applicable), "suitable": rule(&offer.suitable),
-        "content": contents(&offer.content), "extras": {"variants": variants.collect::<Vec<_>>()},
-        "prior": priors.chain([("default".to_owned(), json!(offer.prior_default))]).collect::<Map<_, _>>(),
-    })
-}
-
-fn variant_title(variant: &Json) -> String {
-    let language = text(variant, "language");
-    let language = match language {
+fn variant_title(variant: &Variant) -> String {
+    let language = match variant.language.as_deref().unwrap_or_default() {
         "" => "Every language".to_owned(),
         language => format!("In {}", language_name(language)),
     };
-    match text(variant, "tone") {
+    match variant.tone.as_deref().unwrap_or_default() {
         "" => language,
         tone => format!("{language}, {} in tone", plain(tone)),
     }
@@ -145,14 +125,16 @@ pub(super) fn language_name(language: &str) -> &str {
     }
 }
 
-fn contents(title: &str, contents: &Json, teller: &Teller) -> Markup {
-    let Some(contents) = contents.as_object().filter(|contents| !contents.is_empty()) else {
+fn contents(title: &str, contents: &Contents, teller: &Teller) -> Markup {
+    let contents: BTreeMap<&str, Json> =
+        contents.keys().filter_map(|by| Some((by, to_json(&contents.get(by)?.value())))).collect();
+    if contents.is_empty() {
         return html! {};
-    };
+    }
     html! {
         section {
             h2 { (title) }
-            div.previews { @for (by, content) in contents { (preview(by, content, teller)) } }
+            div.previews { @for (by, content) in &contents { (preview(by, content, teller)) } }
         }
     }
 }
@@ -200,36 +182,30 @@ fn placeholder(name: &str, teller: &Teller) -> String {
 }
 
 /// For whom it is, and how it is weighed.
-fn who(visit: &Visit, offer: &Json) -> Markup {
-    let rules = [("May have it", "eligible"), ("Makes sense", "applicable"), ("Is right", "suitable")];
-    let priors = offer["prior"].as_object();
+fn who(visit: &Visit, offer: &Offer) -> Markup {
+    let rules =
+        [("May have it", &offer.eligible), ("Makes sense", &offer.applicable), ("Is right", &offer.suitable)];
+    let mut priors: BTreeMap<&str, f64> = offer.prior.iter().map(|(by, share)| (&**by, *share)).collect();
+    priors.insert("default", offer.prior_default);
     html! {
         section.card {
             h2 { "For whom" }
             dl {
-                div { dt { "From" } dd { (day(visit, &offer["valid_from"], "always")) } }
-                div { dt { "Until" } dd { (day(visit, &offer["valid_to"], "further notice")) } }
-                div { dt { "Purpose" } dd { (plain(text(offer, "purpose"))) } }
-                div { dt { "Like" } dd { (plain(text(offer, "family"))) } }
-                div { dt { "Offered by" } dd { bdi { (plain(text(offer, "owner"))) } } }
+                div { dt { "From" } dd { @if let Some(at) = offer.valid.from() { (visit.teller.moment(Time(at))) } @else { "always" } } }
+                div { dt { "Until" } dd { @if let Some(at) = offer.valid.to() { (visit.teller.moment(Time(at))) } @else { "further notice" } } }
+                div { dt { "Purpose" } dd { (plain(&offer.purpose)) } }
+                div { dt { "Like" } dd { (plain(&offer.family)) } }
+                div { dt { "Offered by" } dd { bdi { (plain(&offer.owner)) } } }
             }
             @for (label, rule) in rules {
-                @if let Some(rule) = offer[rule].as_str().filter(|rule| !rule.is_empty()) { p { (label) ", if: " code dir="ltr" { (rule) } } }
+                @if let Some(rule) = rule.as_ref().map(|rule| rule.public_text()).filter(|rule| !rule.is_empty()) { p { (label) ", if: " code dir="ltr" { (rule) } } }
             }
-            @if let Some(priors) = priors {
-                p { "Its author expects a yes from "
-                    @for (at, (by, share)) in priors.iter().filter(|(by, _)| priors.len() == 1 || *by != "default").enumerate() {
-                        @if at > 0 { ", " } (percent(share.as_f64().unwrap_or_default())) @if by != "default" { " by " (channel(by)) }
-                    }
-                    "."
+            p { "Its author expects a yes from "
+                @for (at, (by, share)) in priors.iter().filter(|(by, _)| priors.len() == 1 || **by != "default").enumerate() {
+                    @if at > 0 { ", " } (percent(*share)) @if *by != "default" { " by " (channel(by)) }
                 }
+                "."
             }
         }
     }
-}
-
-/// A day as the playbook has it, or a moment.
-fn day(visit: &Visit, at: &Json, otherwise: &str) -> Markup {
-    let told = visit.teller.moment(at);
-    html! { @if told.0.is_empty() { (at.as_str().unwrap_or(otherwise)) } @else { (told) } }
 }

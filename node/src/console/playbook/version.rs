@@ -2,39 +2,39 @@
 
 use super::{back, impact, versions};
 use crate::access::rights::Right;
-use crate::console::answers::{list, text};
 use crate::console::layout::{Place, refusal};
-use crate::console::own_api::{ApiRefusal, segment};
+use crate::console::own_api::ApiRefusal;
 use crate::console::telling::{plain, sentence};
 use crate::console::visit::Visit;
 use crate::http::error::Problem;
-use actix_web::http::Method;
+use crate::wire::impact::ImpactAnswer;
+use crate::wire::playbook::{
+    ChangesAnswer, ChangesQuery, PlaybookFile, PlaybookFilesAnswer, PlaybooksAnswer,
+};
+use crate::wire::url::{encode, with_query};
+
 use actix_web::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
-use serde_json::{Value as Json, json};
 
 /// A longer patch is downloaded: nobody reads it on a page.
 const SHOWN_BYTES_MAX: usize = 100_000;
 
 /// `GET /console/playbook/versions/{id}`
 pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
-    let stored = visit.api.get("/v1/playbooks").await?;
-    let Some(version) = list(&stored, "playbooks").iter().find(|one| one["id"] == **id) else {
+    let stored: PlaybooksAnswer = visit.api.get("/v1/playbooks").await?;
+    let Some(version) = stored.playbooks.iter().find(|one| one.id == *id) else {
         return Err(Problem::missing("unknown_playbook", "the node has no such version").into());
     };
-    let is_active = version["active"] == true;
+    let is_active = version.active;
     // Of the version in force it is told what drafts changed since its files came from elsewhere.
-    let from = match stored["active"].as_str() {
-        Some(active) if !is_active => format!("?from={}", segment(active)),
-        _ => String::new(),
-    };
-    let changes = visit.api.get(&format!("/v1/playbooks/{}/changes{from}", segment(&id))).await;
+    let from = with_query("", &ChangesQuery { from: stored.active.clone().filter(|_| !is_active) });
+    let changes = visit.api.get(&format!("/v1/playbooks/{}/changes{from}", encode(&id))).await;
     let touched = match is_active || !visit.may(Right::Draft) {
         true => None,
         false => Some(touched(&visit, &id).await),
     };
-    let title = format!("Version {}", versions::short(&version["id"]));
+    let title = format!("Version {}", versions::short(&version.id));
     let text = html! {
         (back())
         h1 { (title) }
@@ -48,17 +48,17 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
     Ok(visit.page(&title, Place::Playbook, &text))
 }
 
-async fn touched(visit: &Visit, id: &str) -> Result<Json, ApiRefusal> {
-    let files = visit.api.get(&format!("/v1/playbooks/{}/files", segment(id))).await?;
-    visit.api.send(Method::POST, "/v1/playbooks/impact", &json!({"files": files["files"]})).await
+async fn touched(visit: &Visit, id: &str) -> Result<ImpactAnswer, ApiRefusal> {
+    let sent: PlaybookFilesAnswer = visit.api.get(&format!("/v1/playbooks/{}/files", encode(id))).await?;
+    impact::of(visit, sent.files.into_iter().map(PlaybookFile::from).collect()).await
 }
 
-fn changed(visit: &Visit, changes: &Json, from: &str) -> Markup {
-    let patch = changes["patch"].as_str();
+fn changed(visit: &Visit, changes: &ChangesAnswer, from: &str) -> Markup {
+    let patch = changes.patch.as_deref();
     let path = visit.request.path();
     html! {
-        ul.plain { @for part in list(changes, "changed") { li { (part_told(part.as_str().unwrap_or_default())) } } }
-        @if list(changes, "changed").is_empty() { p.quiet { "Nothing." } }
+        ul.plain { @for part in &changes.changed { li { (part_told(part)) } } }
+        @if changes.changed.is_empty() { p.quiet { "Nothing." } }
         @match patch {
             Some("") => {}
             Some(patch) => {
@@ -79,8 +79,12 @@ fn part_told(part: &str) -> Markup {
 /// `GET /console/playbook/versions/{id}/patch`
 pub(super) async fn download(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
     let query = visit.request.query_string();
-    let changes = visit.api.get(&format!("/v1/playbooks/{}/changes?{query}", segment(&id))).await?;
-    Ok(file(&format!("playbook-{}", versions::short(&changes["id"])), text(&changes, "patch")))
+    let changes: ChangesAnswer =
+        visit.api.get(&format!("/v1/playbooks/{}/changes?{query}", encode(&id))).await?;
+    Ok(file(
+        &format!("playbook-{}", versions::short(&changes.id)),
+        changes.patch.as_deref().unwrap_or_default(),
+    ))
 }
 
 /// A patch as a file of its own. `name` is made of letters, digits and dashes.

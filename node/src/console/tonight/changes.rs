@@ -1,10 +1,9 @@
 //! What people changed last. Looks at customers are left out: nothing changed by them.
 
-use crate::console::answers::{list, text};
 use crate::console::visit::Visit;
 use crate::http::routes::{Method, ROUTES, Route};
+use crate::wire::audit::{AuditEntry, AuditPage};
 use maud::{Markup, html};
-use serde_json::Value as Json;
 
 /// Changes that are shown.
 const SHOWN_MAX: usize = 12;
@@ -26,8 +25,8 @@ const DONE: [(&str, &str); 10] = [
 ];
 
 /// The last changes, the newest first.
-pub(super) fn section(visit: &Visit, audit: &Json) -> Markup {
-    let entries = list(audit, "entries").iter().filter_map(|entry| Some((entry, change(entry)?)));
+pub(super) fn section(visit: &Visit, audit: &AuditPage) -> Markup {
+    let entries = audit.entries.iter().filter_map(|entry| Some((entry, change(entry)?)));
     let entries: Vec<_> = entries.take(SHOWN_MAX).collect();
     html! {
         section.card {
@@ -36,9 +35,9 @@ pub(super) fn section(visit: &Visit, audit: &Json) -> Markup {
             ul.plain {
                 @for (entry, route) in entries {
                     li {
-                        span.when { (visit.teller.moment(&entry["at"])) } " " strong { bdi { (text(entry, "who")) } } ": " (said(route))
-                        @if entry["about"].is_string() { " (" bdi { (short(text(entry, "about"))) } ")" }
-                        @if entry["code"].is_string() { span.bad { " was refused" } }
+                        span.when { (visit.teller.moment(entry.at)) } " " strong { bdi { (entry.who) } } ": " (said(route))
+                        @if let Some(about) = &entry.about { " (" bdi { (short(about)) } ")" }
+                        @if entry.code.is_some() { span.bad { " was refused" } }
                     }
                 }
             }
@@ -46,8 +45,8 @@ pub(super) fn section(visit: &Visit, audit: &Json) -> Markup {
     }
 }
 
-fn change(entry: &Json) -> Option<&'static Route> {
-    let what = text(entry, "what");
+fn change(entry: &AuditEntry) -> Option<&'static Route> {
+    let what = &*entry.what;
     let is_its = |route: &&Route| route.operation == what && !matches!(route.method, Method::Get);
     ROUTES.iter().find(is_its).filter(|route| !ONLY_LOOKS.contains(&route.operation))
 }

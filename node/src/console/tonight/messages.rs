@@ -1,30 +1,32 @@
 //! Messages that wait and why, and the campaigns that send them.
 
-use crate::console::answers::{count, list, text};
 use crate::console::layout::{self, refusal};
-use crate::console::own_api::{ApiRefusal, segment};
+use crate::console::own_api::ApiRefusal;
+use crate::console::sample::scan;
 use crate::console::telling::{channel, grouped, many, percent, plain, sentence};
 use crate::console::visit::Visit;
 use crate::http::page_session::PAGES;
+use crate::wire::campaign::CampaignsAnswer;
 use crate::wire::plain_words::waiting;
+use crate::wire::url::encode;
+use crate::wire::waiting::{WaitingDispatch, WaitingPage, WaitingQuery};
+use crate::wire::words::Word;
 use actix_web::HttpResponse;
+use actors::Name;
 use maud::{Markup, html};
-use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// How long the customers are looked through for one view.
 const LOOK_MAX: Duration = Duration::from_millis(1_500);
 /// Customers looked through at once.
-const PAGE: &str = "/v1/messages/waiting?limit=1000";
+const PAGE_ROWS: i64 = 1_000;
 /// Messages named for each reason.
 const NAMED_MAX: usize = 3;
 
 /// Messages that wait, by their reason and channel.
-#[derive(Default)]
 struct Waiting {
-    reasons: BTreeMap<(String, String), Vec<Json>>,
+    reasons: BTreeMap<(Word, Name), Vec<WaitingDispatch>>,
     walked: u64,
     is_all: bool,
 }
@@ -39,24 +41,17 @@ pub(super) async fn show(visit: Visit) -> HttpResponse {
 }
 
 async fn look(visit: &Visit) -> Result<Waiting, ApiRefusal> {
-    let (mut found, begun) = (Waiting::default(), Instant::now());
-    let mut path = PAGE.to_owned();
-    while begun.elapsed() < LOOK_MAX {
-        let page = visit.api.get(&path).await?;
-        found.walked += count(&page, "walked");
-        for one in list(&page, "waiting") {
-            let kind = (text(one, "reason").to_owned(), text(one, "channel").to_owned());
-            found.reasons.entry(kind).or_default().push(one.clone());
+    let mut reasons: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    let (looked, rest) = scan(LOOK_MAX, None, async |cursor| {
+        let query = WaitingQuery { channel: None, limit: Some(PAGE_ROWS), cursor };
+        let page: WaitingPage = visit.api.query("/v1/messages/waiting", &query).await?;
+        for one in page.waiting {
+            reasons.entry((one.reason.clone(), one.channel.clone())).or_default().push(one);
         }
-        match page["next_cursor"].as_str() {
-            Some(cursor) => path = format!("{PAGE}&cursor={}", segment(cursor)),
-            None => {
-                found.is_all = true;
-                break;
-            }
-        }
-    }
-    Ok(found)
+        Ok((page.walked, page.next_cursor))
+    })
+    .await?;
+    Ok(Waiting { reasons, walked: looked.walked, is_all: rest.is_none() })
 }
 
 fn found_messages(visit: &Visit, found: &Waiting) -> Markup {
@@ -70,8 +65,8 @@ fn found_messages(visit: &Visit, found: &Waiting) -> Markup {
                         "Next: "
                         @for (at, one) in all.iter().take(NAMED_MAX).enumerate() {
                             @if at > 0 { ", " }
-                            a href={ (PAGES) "/customers/" (segment(text(one, "customer"))) } { bdi { (text(one, "customer")) } }
-                            " " (visit.teller.moment(&one["next_at"]))
+                            a href={ (PAGES) "/customers/" (encode(&one.customer)) } { bdi { (one.customer) } }
+                            " " (visit.teller.moment(one.next_at))
                         }
                     }
                 }
@@ -85,8 +80,8 @@ fn found_messages(visit: &Visit, found: &Waiting) -> Markup {
 }
 
 /// Campaigns that run by themselves.
-pub(super) fn campaigns(visit: &Visit, campaigns: &Json) -> Markup {
-    let all = list(campaigns, "campaigns").iter().filter(|one| one["state"] != "ended").collect::<Vec<_>>();
+pub(super) fn campaigns(visit: &Visit, campaigns: &CampaignsAnswer) -> Markup {
+    let all = campaigns.campaigns.iter().filter(|one| one.state != "ended").collect::<Vec<_>>();
     html! {
         section.card {
             h2 { "Campaigns" }
@@ -94,15 +89,15 @@ pub(super) fn campaigns(visit: &Visit, campaigns: &Json) -> Markup {
             ul.plain {
                 @for one in all {
                     li {
-                        strong { bdi { (text(one, "run")) } } ": " (plain(text(one, "state"))) " by " (channel(text(one, "channel")))
-                        @if let Some(part) = one["progress"].as_f64() {
+                        strong { bdi { (one.run) } } ": " (plain(&one.state)) " by " (channel(&one.channel))
+                        @if let Some(part) = one.progress {
                             progress max="1" value=(part) aria-label={ (percent(part)) " done" } {}
                         }
                         div.quiet {
-                            (grouped(count(&one["counts"], "asked"))) " asked, " (grouped(count(&one["counts"], "delivered"))) " messages on their way"
-                            @if one["end"].is_string() { ", ends " (visit.teller.moment(&one["end"])) }
+                            (grouped(one.counts.asked)) " asked, " (grouped(one.counts.delivered)) " messages on their way"
+                            @if one.end.is_some() { ", ends " (visit.teller.moment(one.end)) }
                         }
-                        @if one["trouble"].is_object() { div.bad { (sentence(text(&one["trouble"], "why"))) } }
+                        @if let Some(trouble) = &one.trouble { div.bad { (sentence(&trouble.why)) } }
                     }
                 }
             }

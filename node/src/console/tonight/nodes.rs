@@ -1,14 +1,13 @@
 //! Nodes with their shards, and gateways with their last answer.
 
-use crate::console::answers::{count, list, text};
 use crate::console::telling::{channel, grouped, plain, sentence};
 use crate::console::visit::Visit;
+use crate::wire::node_status::ClusterAnswer;
 use maud::{Markup, html};
-use serde_json::Value as Json;
 
 /// Every gateway that this node sends to.
-pub(super) fn gateways(visit: &Visit, cluster: &Json) -> Markup {
-    let all = list(cluster, "gateways");
+pub(super) fn gateways(visit: &Visit, cluster: &ClusterAnswer) -> Markup {
+    let all = &cluster.gateways;
     html! {
         section.card {
             h2 { "Gateways" }
@@ -19,15 +18,15 @@ pub(super) fn gateways(visit: &Visit, cluster: &Json) -> Markup {
                         tbody {
                             @for one in all {
                                 tr {
-                                    td { (sentence(&channel(text(one, "channel")))) }
+                                    td { (sentence(&channel(&one.channel))) }
                                     td {
-                                        @if one["up"] == true && one["answered_at"].is_null() { span.quiet { "not asked yet" } }
-                                        @else if one["up"] == true { span.good { "answers" } }
-                                        @else { strong.bad { "down" } " since " (visit.teller.moment(&one["down_since"])) }
-                                        @if one["last_error"].is_string() { div.quiet { bdi { (text(one, "last_error")) } } }
+                                        @if one.up && one.answered_at.is_none() { span.quiet { "not asked yet" } }
+                                        @else if one.up { span.good { "answers" } }
+                                        @else { strong.bad { "down" } " since " (visit.teller.moment(one.down_since)) }
+                                        @if let Some(last_error) = &one.last_error { div.quiet { bdi { (last_error) } } }
                                     }
-                                    td { @if one["answered_at"].is_string() { (visit.teller.moment(&one["answered_at"])) } }
-                                    td.number { (grouped(count(one, "waiting"))) }
+                                    td { @if one.answered_at.is_some() { (visit.teller.moment(one.answered_at)) } }
+                                    td.number { (grouped(one.waiting as u64)) }
                                 }
                             }
                         }
@@ -39,9 +38,9 @@ pub(super) fn gateways(visit: &Visit, cluster: &Json) -> Markup {
 }
 
 /// Every node of the cluster.
-pub(super) fn nodes(visit: &Visit, cluster: &Json) -> Markup {
-    let agreed = &cluster["agreed"];
-    let held = count(&cluster["residency"], "customers");
+pub(super) fn nodes(visit: &Visit, cluster: &ClusterAnswer) -> Markup {
+    let agreed = &cluster.agreed;
+    let held = cluster.residency.customers;
     html! {
         section.card {
             h2 { "Nodes" }
@@ -49,21 +48,21 @@ pub(super) fn nodes(visit: &Visit, cluster: &Json) -> Markup {
                 table {
                     thead { tr { th { "Node" } th { "Now" } th.number { "Shards" } th.number { "Moving" } } }
                     tbody {
-                        @for one in list(agreed, "members") {
+                        @for one in &agreed.members {
                             tr {
-                                td { bdi { (text(one, "node")) } @if one["node"] == agreed["leader"] { span.quiet { " leads" } } }
+                                td { bdi { (one.node) } @if agreed.leader.as_ref() == Some(&one.node) { span.quiet { " leads" } } }
                                 td {
-                                    @if one["down"] == true { strong.bad { "down" } " since " (visit.teller.moment(&one["down_since"])) }
-                                    @else { (plain(text(one, "phase"))) @if one["cordoned"] == true { ", takes no more shards" } }
+                                    @if one.down { strong.bad { "down" } " since " (visit.teller.moment(one.down_since)) }
+                                    @else { (plain(&one.phase)) @if one.cordoned { ", takes no more shards" } }
                                 }
-                                td.number { (grouped(count(one, "owned_count"))) }
-                                td.number { (grouped(count(one, "incoming_count") + count(one, "outgoing_count"))) }
+                                td.number { (grouped(one.owned_count as u64)) }
+                                td.number { (grouped((one.incoming_count + one.outgoing_count) as u64)) }
                             }
                         }
                     }
                 }
             }
-            p.quiet { "This page comes from " bdi { (text(cluster, "node")) } ", version " (text(cluster, "version")) ", with " (grouped(held)) " customers in memory." }
+            p.quiet { "This page comes from " bdi { (cluster.node) } ", version " (cluster.version) ", with " (grouped(held)) " customers in memory." }
         }
     }
 }

@@ -1,12 +1,11 @@
 //! The switch that stops sending, and what is stopped.
 
 use crate::access::rights::Right;
-use crate::console::answers::{list, text};
 use crate::console::telling::{channel, plain};
 use crate::console::visit::Visit;
 use crate::http::page_session::PAGES;
+use crate::wire::hold::{HoldAnswer, HoldsAnswer};
 use maud::{Markup, html};
-use serde_json::Value as Json;
 
 /// Stops everything, or a part of it.
 pub(super) fn form(visit: &Visit) -> Markup {
@@ -38,18 +37,18 @@ pub(super) fn form(visit: &Visit) -> Markup {
 }
 
 /// Everything that is stopped, each with the way to let it go on.
-pub(super) fn held(visit: &Visit, holds: &Json) -> Markup {
+pub(super) fn held(visit: &Visit, holds: &HoldsAnswer) -> Markup {
     html! {
-        @for hold in list(holds, "holds") {
+        @for hold in &holds.holds {
             div.notice.warn.row role="status" {
                 span {
-                    strong { (what(hold)) " is stopped" } " since " (visit.teller.moment(&hold["at"]))
-                    " by " bdi { (text(hold, "by")) } ": " bdi { (text(hold, "reason")) }
+                    strong { (what(hold)) " is stopped" } " since " (visit.teller.moment(hold.at))
+                    " by " bdi { (hold.by) } ": " bdi { (hold.reason) }
                 }
                 @if visit.may(Right::Release) {
                     form method="post" action={ (PAGES) "/tonight/release" } {
                         (visit.form_fields())
-                        input type="hidden" name="hold" value=(text(hold, "hold"));
+                        input type="hidden" name="hold" value=(hold.hold);
                         button { "Let it go on" }
                     }
                 }
@@ -58,9 +57,9 @@ pub(super) fn held(visit: &Visit, holds: &Json) -> Markup {
     }
 }
 
-fn what(hold: &Json) -> String {
-    let id = text(hold, "id");
-    match text(hold, "scope") {
+fn what(hold: &HoldAnswer) -> String {
+    let id = hold.id.as_deref().unwrap_or_default();
+    match &*hold.scope {
         "all" => "All sending".to_owned(),
         "marketing" => "What needs a consent".to_owned(),
         "channel" => format!("Sending by {}", channel(id)),

@@ -87,8 +87,8 @@ fn learned(active: &Active, table: &InteractionTable) -> [Option<ModelCard>; 4] 
         gate: Some(gate),
         ..rung(active, which, does)
     };
-    let gate = |against, (judged, gain): (f64, f64), passed| ModelGate {
-        against,
+    let gate = |against: &'static str, (judged, gain): (f64, f64), passed| ModelGate {
+        against: against.into(),
         judged: judged as u64,
         gain,
         passed,

@@ -63,7 +63,7 @@ async fn showing(
         at: Time(decision.at),
         ripe_at: Time(ripe_at(offer, &decision.channel, decision.direction, decision.at)),
         channel: decision.channel.clone(),
-        direction: decision.direction.word(),
+        direction: decision.direction.word().into(),
         offer: item.offer.clone(),
         propensity: item.propensity,
         shown_probability: item.shown_probability,

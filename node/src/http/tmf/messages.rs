@@ -254,7 +254,7 @@ async fn of_customer(
         match kept.iter().find(of_contact) {
             Some(kept) if kept.body.is_null() => {}
             Some(kept) => messages.push(kept.body.clone()),
-            None if contact.direction == Some("inbound") => {}
+            None if contact.is_inbound() => {}
             None => messages.push(of_contact_alone(request, customer, &contact)),
         }
     }
@@ -269,13 +269,13 @@ fn of_contact_alone(request: &HttpRequest, customer: &CustomerId, contact: &Cont
         json!({"name": "productOfferingId", "value": contact.offer}),
         json!({"name": "purpose", "value": contact.purpose}),
     ];
-    characteristics.extend(contact.answer.map(|answer| json!({"name": "answer", "value": answer})));
+    characteristics.extend(contact.answer.iter().map(|answer| json!({"name": "answer", "value": answer})));
     json!({
         "id": id,
         "href": ids::href(request, COLLECTION, &id),
         "content": content,
         "messageType": contact.channel,
-        "state": message_state(contact.state),
+        "state": message_state(&contact.state),
         "sendTime": contact.sent_at.unwrap_or(contact.at),
         "sender": {"id": if is_ours { "rapport" } else { "other" }},
         "receiver": [{"id": customer.as_str(), "party": ids::reference(customer)}],

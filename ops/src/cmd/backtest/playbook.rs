@@ -1,12 +1,14 @@
 //! `rapport backtest DIR`: the node takes its logged decisions again under another playbook; here its progress and what it found.
 
 use super::{BacktestArgs, short};
-use crate::cmd::flags::parse_time;
-use crate::cmd::playbook::{files, files_as_json, print_mistakes};
+use crate::cmd::flags::optional_time;
+use crate::cmd::playbook::{files, print_mistakes, request_files};
 use crate::error::Failure;
-use crate::output::{Shape, Table, count_of, field, format_number, list, print, print_json};
+use crate::output::{Show, Table, format_count, show_or};
 use indicatif::ProgressBar;
-use serde_json::{Value, json};
+use node::wire::backtest::{
+    BacktestAnswer, BacktestQuestion, BacktestReport, BacktestState, EstimateAnswer, PolicyAnswer,
+};
 use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;
@@ -19,77 +21,67 @@ const OFFERS_MAX: usize = 20;
 /// Tries the playbook and prints what was found.
 pub fn run(dir: &Path, args: &BacktestArgs) -> Result<(), Failure> {
     let (client, shape) = args.call.open();
-    let time = |flag: &str, text: &Option<String>| -> Result<Option<String>, Failure> {
-        text.as_ref().map(|text| parse_time(flag, text).map(|at| at.to_string())).transpose()
+    let question = BacktestQuestion {
+        files: request_files(&files::read(dir)?),
+        from: optional_time("--from", args.from.as_deref())?,
+        to: optional_time("--to", args.to.as_deref())?,
+        decisions_max: args.decisions_max,
     };
-    let question = json!({
-        "files": files_as_json(&files::read(dir)?),
-        "from": time("--from", &args.from)?,
-        "to": time("--to", &args.to)?,
-        "decisions_max": args.decisions_max,
-    });
-    let begun = client.post("/v1/backtests", &question).map_err(print_mistakes)?;
-    let path = format!("/v1/backtests/{}", field(&begun, "backtest"));
+    let begun = client.post::<BacktestAnswer>("/v1/backtests", &question).map_err(print_mistakes)?;
+    let path = format!("/v1/backtests/{}", begun.backtest);
     let bar = ProgressBar::new_spinner().with_prefix("taking decisions again");
     let ended = loop {
-        let answer = client.get(&path)?;
-        if answer["state"] != "running" {
+        let answer = client.get::<BacktestAnswer>(&path)?;
+        if answer.state != BacktestState::Running {
             break answer;
         }
-        bar.set_message(field(&answer, "decisions"));
+        bar.set_message(answer.decisions.show());
         bar.tick();
         sleep(ASK_EVERY);
     };
     bar.finish_and_clear();
-    if ended["state"] != "done" {
+    let Some(report) = &ended.report else {
         return Err(Failure::Failed(format!(
             "the backtest did not come to its end: {}",
-            field(&ended, "detail")
+            ended.detail.show()
         )));
-    }
-    match shape {
-        Shape::Json => print_json(&ended),
-        Shape::Text => print(&render(&ended["report"])),
-    }
+    };
+    ended.print(shape, &render(report));
     Ok(())
 }
 
-fn render(report: &Value) -> String {
+fn render(report: &BacktestReport) -> String {
     let mut offers = Table::new(&["leads", "as decided>", "under this playbook>"]);
-    let name = |offer: &Value| match offer.is_null() {
-        true => "(nothing)".to_owned(),
-        false => crate::output::format_value(offer),
-    };
-    for offer in list(report, "offers").iter().take(OFFERS_MAX) {
-        offers.row([name(&offer["offer"]), count_of(&offer["before"]), count_of(&offer["after"])]);
+    for offer in report.offers.iter().take(OFFERS_MAX) {
+        offers.row([
+            show_or(&offer.offer, "(nothing)"),
+            format_count(offer.before),
+            format_count(offer.after),
+        ]);
     }
+    let [decisions, logged, changed] = [report.decisions, report.logged, report.changed].map(format_count);
     let head = format!(
-        "{} of {} decisions taken again, {} of them with another top recommendation",
-        count_of(&report["decisions"]),
-        count_of(&report["logged"]),
-        count_of(&report["changed"]),
+        "{decisions} of {logged} decisions taken again, {changed} of them with another top recommendation"
     );
-    let [acceptance, value] = ["acceptance", "value"].map(|what| judged(what, &report[what]));
+    let (acceptance, value) =
+        (judged("acceptance", report.acceptance.as_ref()), judged("value", report.value.as_ref()));
     format!("{head}\n\n{offers}\n\n{acceptance}\n{value}")
 }
 
-fn judged(what: &str, policy: &Value) -> String {
-    if policy["enough"] != true {
+fn judged(what: &str, policy: Option<&PolicyAnswer>) -> String {
+    let Some(policy) = policy.filter(|policy| policy.enough) else {
         return format!(
             "{what}: the log can't say; too few decisions offered by chance what this playbook would"
         );
-    }
-    let number = |estimate: &Value| {
-        let [value, low, high] =
-            ["value", "low", "high"].map(|end| estimate[end].as_f64().unwrap_or_default());
-        format!("{} ({} to {})", short(value), short(low), short(high))
     };
+    let number =
+        |one: EstimateAnswer| format!("{} ({} to {})", short(one.value), short(one.low), short(one.high));
     format!(
         "{what} a decision: {} as decided, {} under this playbook, a gain of {}; worth {} decisions of its own, largest weight {}",
-        number(&policy["logged"]),
-        number(&policy["dr"]),
-        number(&policy["gain"]),
-        format_number(policy["effective_sample_size"].as_f64().unwrap_or_default()),
-        format_number(policy["largest_weight"].as_f64().unwrap_or_default()),
+        number(policy.logged),
+        number(policy.dr),
+        number(policy.gain),
+        policy.effective_sample_size.show(),
+        policy.largest_weight.show(),
     )
 }

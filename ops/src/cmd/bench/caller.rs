@@ -4,8 +4,15 @@ use super::mix::Operation;
 use super::population::customer_id;
 use super::zipf::Zipf;
 use crate::chance::Chance;
-use crate::client::{CallError, Client, customer_path};
+use crate::client::{CallError, Client};
 use crate::clock::now;
+use actors::Name;
+use node::wire::decision::{DecisionAnswer, DecisionQuestion, DirectionWord};
+use node::wire::event::EventsAnswer;
+use node::wire::response::{ResponseReport, ResponseWord};
+use node::wire::time::Time;
+use node::wire::url::customer_path;
+use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use std::fmt::Write;
 
@@ -27,7 +34,7 @@ pub struct Caller<'a> {
 struct PastDecision {
     customer: String,
     decision_id: String,
-    offer: String,
+    offer: Name,
 }
 
 /// A call that was made: what it turned out to be, and how it ended.
@@ -60,8 +67,8 @@ impl<'a> Caller<'a> {
         let ended = match operation {
             Operation::Event => self.event(),
             Operation::Bulk => self.bulk(),
-            Operation::Inbound => self.decide("app", "inbound"),
-            Operation::Outbound => self.decide("sms", "outbound"),
+            Operation::Inbound => self.decide("app", DirectionWord::Inbound),
+            Operation::Outbound => self.decide("sms", DirectionWord::Outbound),
             Operation::Response => self.respond(),
             Operation::View => self.view(),
         };
@@ -94,54 +101,55 @@ impl<'a> Caller<'a> {
         for number in 0..self.bulk {
             let _ = writeln!(lines, "{}", self.one_event(number.into()));
         }
-        let answer =
-            self.client.post_lines("/v1/events", lines.as_bytes()).map_err(|error| failure_code(&error))?;
+        let answer = self
+            .client
+            .post_lines::<EventsAnswer>("/v1/events", lines.as_bytes())
+            .map_err(|error| failure_code(&error))?;
         all_taken(&answer, self.bulk.into())
     }
 
-    fn decide(&mut self, channel: &str, direction: &str) -> Result<(), String> {
+    fn decide(&mut self, channel: &str, direction: DirectionWord) -> Result<(), String> {
         let customer = self.customer();
-        let question = json!({ "channel": channel, "direction": direction, "limit": 13 });
-        let path = customer_path(&customer, "/decisions");
-        let answer = self.client.post(&path, &question).map_err(|error| failure_code(&error))?;
-        let (Some(decision_id), Some(items)) = (answer["decision_id"].as_str(), answer["items"].as_array())
-        else {
-            return Err("not_a_decision".to_owned());
+        let question = DecisionQuestion {
+            channel: channel.into(),
+            direction: Some(direction),
+            limit: Some(13),
+            ..DecisionQuestion::default()
         };
-        if let Some(offer) = items.first().and_then(|item| item["offer"].as_str()) {
+        let answer = self.client.post::<DecisionAnswer>(&customer_path(&customer, "/decisions"), &question);
+        let DecisionAnswer { decision_id, items, .. } =
+            answer.map_err(|error| failure_code(&error))?.into_inner();
+        if let Some(first) = items.into_iter().next() {
             if self.decisions.len() == DECISIONS_MAX {
                 self.decisions.remove(0);
             }
-            let (decision_id, offer) = (decision_id.to_owned(), offer.to_owned());
-            self.decisions.push(PastDecision { customer, decision_id, offer });
+            self.decisions.push(PastDecision { customer, decision_id, offer: first.offer });
         }
         Ok(())
     }
 
     fn respond(&mut self) -> Result<(), String> {
         let Some(decided) = self.decisions.pop() else { return Ok(()) };
-        let said = json!({
-            "decision_id": decided.decision_id, "offer": decided.offer, "response": "clicked",
-            "at": now().to_string(), "response_id": format!("{}-{}", self.name, self.sent),
-        });
+        let id = format!("{}-{}", self.name, self.sent);
+        let mut report =
+            ResponseReport::for_offer(&decided.decision_id, &decided.offer, ResponseWord::Clicked, id);
+        report.at = Some(Time(now()));
         let path = customer_path(&decided.customer, "/responses");
-        self.client.post(&path, &said).map(|_| ()).map_err(|error| failure_code(&error))
+        self.client.post::<IgnoredAny>(&path, &report).map(|_| ()).map_err(|error| failure_code(&error))
     }
 
     fn view(&mut self) -> Result<(), String> {
         let path = customer_path(&self.customer(), "");
-        self.client.get(&path).map(|_| ()).map_err(|error| failure_code(&error))
+        self.client.get::<IgnoredAny>(&path).map(|_| ()).map_err(|error| failure_code(&error))
     }
 }
 
 /// Events that were heard before count as taken: a call that was repeated on the way.
-fn all_taken(answer: &Value, sent: u64) -> Result<(), String> {
-    let count = |key: &str| answer[key].as_u64().unwrap_or(0);
-    if count("accepted") + count("duplicate") == sent {
+fn all_taken(answer: &EventsAnswer, sent: u64) -> Result<(), String> {
+    if answer.accepted + answer.duplicate == sent {
         return Ok(());
     }
-    let code = answer["rejected"][0]["code"].as_str();
-    Err(code.unwrap_or("not_all_events_taken").to_owned())
+    Err(answer.rejected.first().map_or("not_all_events_taken", |event| &event.code).to_owned())
 }
 
 /// One word for a failure, to count by.

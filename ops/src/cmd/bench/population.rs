@@ -2,12 +2,17 @@
 
 use super::zipf::Zipf;
 use crate::chance::Chance;
-use crate::client::{CallError, Client, customer_path};
+use crate::client::{CallError, Client};
 use crate::clock::{Stopwatch, now};
 use crate::error::Failure;
 use crate::interrupt::Interrupt;
 use crate::output::{bar, format_count};
 use clap::Args;
+use node::wire::consent::{ConsentBody, ConsentWord};
+use node::wire::import::ImportAnswer;
+use node::wire::time::Time;
+use node::wire::url::customer_path;
+use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fmt::{self, Write};
@@ -98,20 +103,24 @@ impl Population {
         interrupt: &Interrupt,
     ) -> Result<FillReport, Failure> {
         let consenting = consenting.min(self.customers);
-        let as_of = now().to_string();
+        let began = now();
+        let as_of = began.to_string();
         let block = (BLOCK_TAGS / self.tags).clamp(1, BLOCK_CUSTOMERS_MAX);
         let tag = |from: u32, to: u32| {
             let mut lines = String::new();
             for number in from..to {
                 let _ = writeln!(lines, "{}", self.tag_line(number.into(), &as_of));
             }
-            let answer = client.post_lines("/v1/imports/tags", lines.as_bytes())?;
-            Ok(answer["applied"].as_u64().unwrap_or(0) + answer["unchanged"].as_u64().unwrap_or(0))
+            let answer = client.post_lines::<ImportAnswer>("/v1/imports/tags", lines.as_bytes())?;
+            Ok(answer.applied + answer.unchanged)
         };
         let (tagged, tagging) = for_each_block(from..self.customers, block, "tags", interrupt, &tag)?;
         let consent = |from: u32, to: u32| {
             for number in from..to {
-                client.put(&customer_path(&customer_id(number.into()), "/consents"), &consents(&as_of))?;
+                client.put::<IgnoredAny>(
+                    &customer_path(&customer_id(number.into()), "/consents"),
+                    &consents(Time(began)),
+                )?;
             }
             Ok(u64::from(to - from))
         };
@@ -147,9 +156,18 @@ impl Population {
     }
 }
 
-fn consents(at: &str) -> Value {
-    let granted = |purpose: &str| json!({ "purpose": purpose, "channel": "any", "state": "granted", "basis": "consent", "source": "bench", "at": at });
-    json!([granted("marketing"), granted("profiling")])
+fn consents(at: Time) -> Vec<ConsentBody> {
+    let granted = |purpose: &str| ConsentBody {
+        purpose: purpose.into(),
+        channel: "any".into(),
+        state: ConsentWord::Granted,
+        basis: Some("consent".into()),
+        source: Some("bench".into()),
+        text_version: None,
+        at: Some(at),
+        expires_at: None,
+    };
+    vec![granted("marketing"), granted("profiling")]
 }
 
 /// Works through customers, a block a call, over several connections.

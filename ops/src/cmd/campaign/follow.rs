@@ -4,14 +4,17 @@
 //! node refused. A progress file of a release whose command asked every customer itself is gone on with: the node begins behind the
 //! last page that stands there.
 
-use super::told::{headline, summary};
+use super::told::{headline, hidden};
 use super::{CampaignRunArgs, path_of};
-use crate::client::{CallError, Client};
+use crate::client::{CallError, Client, raw_items};
 use crate::cmd::segment_scan::{self, RejectedCustomers};
 use crate::error::Failure;
-use crate::output::{Shape, format_value, list, print, print_json, say};
+use crate::output::{Shape, Show, format_count, print, print_json, say};
+use node::wire::campaign::{CampaignAnswer, CampaignCounts, CampaignQuery, CampaignRejects};
+use node::wire::url::with_query;
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::io::{IsTerminal, stdin};
 use std::path::Path;
 use std::thread::sleep;
@@ -30,19 +33,19 @@ struct CampaignProgress {
     /// Where the next page begins, while this command asked every customer itself.
     cursor: Option<String>,
     done: bool,
-    counts: CampaignCounts,
+    counts: RunCounts,
     /// The length of the file of rejects.
     #[serde(default)]
     reject_bytes: u64,
     /// What this command had counted itself before the node took over.
     #[serde(default)]
-    before: CampaignCounts,
+    before: RunCounts,
 }
 
 /// What became of the customers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-struct CampaignCounts {
+pub(super) struct RunCounts {
     walked: u64,
     not_looked_at: u64,
     asked: u64,
@@ -55,21 +58,32 @@ struct CampaignCounts {
     parts: u64,
 }
 
-impl CampaignCounts {
-    fn plus(&self, node: &Value) -> CampaignCounts {
-        let count = |key: &str| node[key].as_u64().unwrap_or(0);
-        CampaignCounts {
-            walked: self.walked + count("walked"),
-            not_looked_at: self.not_looked_at + count("not_looked_at"),
-            asked: self.asked + count("asked"),
+impl RunCounts {
+    pub(super) fn plus(&self, node: &CampaignCounts) -> RunCounts {
+        RunCounts {
+            walked: self.walked + node.walked,
+            not_looked_at: self.not_looked_at + node.not_looked_at,
+            asked: self.asked + node.asked,
             would_be_asked: self.would_be_asked,
-            delivered: self.delivered + count("delivered"),
-            deferred: self.deferred + count("deferred"),
-            nothing: self.nothing + count("nothing"),
-            refused: self.refused + count("refused"),
-            failed: self.failed + count("failed"),
-            parts: self.parts + count("parts"),
+            delivered: self.delivered + node.delivered,
+            deferred: self.deferred + node.deferred,
+            nothing: self.nothing + node.nothing,
+            refused: self.refused + node.refused,
+            failed: self.failed + node.failed,
+            parts: self.parts + node.parts,
         }
+    }
+
+    /// What became of the customers, in one line.
+    pub(super) fn summary(&self) -> String {
+        let [walked, asked, delivered, deferred, nothing, refused, failed] =
+            [self.walked, self.asked, self.delivered, self.deferred, self.nothing, self.refused, self.failed]
+                .map(format_count);
+        format!(
+            "{walked} customers looked at, {asked} asked: {delivered} on their way, {deferred} held back by quiet hours, \
+             {nothing} without an offer, {refused} refused, {failed} failed{}",
+            hidden(self.not_looked_at),
+        )
     }
 }
 
@@ -80,28 +94,25 @@ pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
     let mut progress = open_progress(args, &file)?;
     if !progress.done {
         let client = client.surviving_restarts()?;
-        let known = known_run(&client, &args.run)?;
-        let after = progress.cursor.take().filter(|_| known.is_none());
+        let is_new = !is_known(&client, &args.run)?;
+        let after = progress.cursor.take().filter(|_| is_new);
         if after.is_some() {
             progress.before = progress.counts.clone();
         }
-        if known.is_none() {
+        if is_new {
             check_warnings(&client, args)?;
         }
-        let begun = client.post("/v1/campaigns", &args.body(after.as_deref()))?;
+        let begun = client.post::<CampaignAnswer>("/v1/campaigns", &args.body(after))?;
         if args.detach {
-            match shape {
-                Shape::Json => print_json(&begun),
-                Shape::Text => print(&headline(&begun)),
-            }
+            begun.print(shape, &headline(&begun));
             return Ok(());
         }
-        follow(&client, args, &file, &mut progress, begun)?;
+        follow(&client, args, &file, &mut progress, begun.into_inner())?;
     }
-    let counts = json!(progress.counts);
+    let counts = &progress.counts;
     match shape {
         Shape::Json => print_json(&json!({ "run": progress.run, "dry_run": false, "counts": counts })),
-        Shape::Text => print(&summary(&counts)),
+        Shape::Text => print(&counts.summary()),
     }
     Ok(())
 }
@@ -125,27 +136,27 @@ fn open_progress(args: &CampaignRunArgs, file: &Path) -> Result<CampaignProgress
             "{name} is the progress of another run or question; give the run another --run"
         )));
     }
-    say(&format!("goes on after {}", summary(&json!(known.counts))));
+    say(&format!("goes on after {}", known.counts.summary()));
     Ok(known)
 }
 
-/// The run as the node knows it, if it does.
-fn known_run(client: &Client, run: &str) -> Result<Option<Value>, Failure> {
-    match client.get(&path_of(run)) {
-        Ok(known) => Ok(Some(known)),
-        Err(CallError::Refused(problem)) if problem.code == "unknown_run" => Ok(None),
+/// Whether the node has a run of this name.
+fn is_known(client: &Client, run: &str) -> Result<bool, Failure> {
+    match client.get::<IgnoredAny>(&path_of(run)) {
+        Ok(_) => Ok(true),
+        Err(CallError::Refused(problem)) if problem.code == "unknown_run" => Ok(false),
         Err(error) => Err(error.into()),
     }
 }
 
 /// Tells what is odd about a run before it begins. Without a control group somebody at a terminal is asked back.
 fn check_warnings(client: &Client, args: &CampaignRunArgs) -> Result<(), Failure> {
-    let looked = client.post("/v1/campaigns?dry_run=true", &args.body(None))?;
-    let warnings = list(&looked, "warnings");
+    let path = with_query("/v1/campaigns", &CampaignQuery { dry_run: true });
+    let warnings = &client.post::<CampaignAnswer>(&path, &args.body(None))?.warnings;
     for warning in warnings {
-        say(&format!("warning: {}", format_value(&warning["text"])));
+        say(&format!("warning: {}", warning.text.show()));
     }
-    let is_unmeasured = warnings.iter().any(|warning| warning["code"] == "no_control_group");
+    let is_unmeasured = warnings.iter().any(|warning| warning.code == "no_control_group");
     if !is_unmeasured || args.yes || !stdin().is_terminal() {
         return Ok(());
     }
@@ -164,24 +175,24 @@ fn follow(
     args: &CampaignRunArgs,
     file: &Path,
     progress: &mut CampaignProgress,
-    mut run: Value,
+    mut run: CampaignAnswer,
 ) -> Result<(), Failure> {
     say(&format!(
         "{0} goes on by itself from now on; Ctrl-C only ends this command, `rapport campaign pause {0}` stops the run",
         args.run
     ));
-    if run["state"] == "paused" {
+    if run.state == "paused" {
         say(&format!("{0} is paused: `rapport campaign resume {0}` lets it go on", args.run));
     }
     let named =
         args.rejects.clone().unwrap_or_else(|| format!("{}.campaign.rejects.ndjson", args.run).into());
     let rejects = RejectedCustomers::of(named);
     let bar = segment_scan::spinner(&args.run);
-    let mut trouble = Value::Null;
+    let mut trouble = None;
     loop {
         let before = progress.clone();
-        progress.counts = progress.before.plus(&run["counts"]);
-        progress.done = run["state"] == "ended";
+        progress.counts = progress.before.plus(&run.counts);
+        progress.done = run.state == "ended";
         if (progress.counts.refused, progress.counts.failed) != (before.counts.refused, before.counts.failed)
         {
             progress.reject_bytes = write_rejects(client, args, &rejects)?;
@@ -189,9 +200,10 @@ fn follow(
         if *progress != before {
             segment_scan::write_progress(file, progress)?;
         }
-        if run["trouble"]["why"] != trouble {
-            trouble = run["trouble"]["why"].clone();
-            if let Some(why) = trouble.as_str() {
+        let why = run.trouble.as_ref().map(|trouble| trouble.why.clone());
+        if why != trouble {
+            trouble = why;
+            if let Some(why) = &trouble {
                 bar.suspend(|| say(&format!("it does not go on: {why}")));
             }
         }
@@ -203,14 +215,14 @@ fn follow(
             return Ok(());
         }
         sleep(ASK_EVERY);
-        run = client.get(&path_of(&args.run))?;
+        run = client.get::<CampaignAnswer>(&path_of(&args.run))?.into_inner();
     }
 }
 
 /// Writes down for whom nothing was decided; how long the file is.
 fn write_rejects(client: &Client, args: &CampaignRunArgs, file: &RejectedCustomers) -> Result<u64, Failure> {
-    let answer = client.get(&format!("{}/rejects", path_of(&args.run)))?;
-    let lines: String = list(&answer, "rejects").iter().map(|reject| format!("{reject}\n")).collect();
+    let answer = client.get::<CampaignRejects>(&format!("{}/rejects", path_of(&args.run)))?;
+    let lines: String = raw_items!(answer.rejects).iter().map(|reject| format!("{reject}\n")).collect();
     file.cut(0)?;
     file.add(0, lines.as_bytes())
 }
@@ -218,6 +230,7 @@ fn write_rejects(client: &Client, args: &CampaignRunArgs, file: &RejectedCustome
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::fixture;
 
     #[test]
     fn a_progress_file_of_an_earlier_release_is_read_and_its_counts_are_added_to() {
@@ -225,7 +238,8 @@ mod tests {
             "counts": {"walked": 200, "not_looked_at": 0, "asked": 180, "would_be_asked": 0, "delivered": 170, "deferred": 0,
                        "nothing": 10, "refused": 0, "failed": 0}, "reject_bytes": 0}"#;
         let known: CampaignProgress = serde_json::from_str(text).expect("readable");
-        let after = known.counts.plus(&json!({"walked": 60, "asked": 60, "delivered": 60, "parts": 60}));
+        let after =
+            known.counts.plus(&fixture(json!({"walked": 60, "asked": 60, "delivered": 60, "parts": 60})));
         assert_eq!((after.walked, after.asked, after.delivered, after.nothing), (260, 240, 230, 10));
     }
 }

@@ -1,117 +1,94 @@
 //! A run in words and numbers, for people.
 
+use super::follow::RunCounts;
 use crate::cmd::customer::words;
-use crate::output::{Table, field, format_count, format_time, list};
-use serde_json::Value;
+use crate::output::{Show, Table, format_count};
+use node::wire::campaign::{CampaignAnswer, CampaignTrouble};
+use std::collections::BTreeMap;
 
 /// Reasons told in one line.
 const REASONS_MAX: usize = 8;
 
 /// One line a run.
-pub fn as_table(runs: &[Value]) -> Table {
+pub fn as_table(runs: &[CampaignAnswer]) -> Table {
     let mut table =
         Table::new(&["run", "state", "done>", "asked>", "on their way>", "paid parts>", "a minute>"]);
     for run in runs {
-        let counts = &run["counts"];
-        let count = |key: &str| format_count(counts[key].as_u64().unwrap_or(0));
-        table.row([
-            field(run, "run"),
-            state(run),
-            percent(run),
-            count("asked"),
-            count("delivered"),
-            count("parts"),
-            format_count(run["asked_per_minute"].as_u64().unwrap_or(0)),
-        ]);
+        let counts = [run.counts.asked, run.counts.delivered, run.counts.parts, run.asked_per_minute];
+        table.row([run.run.show(), state(run), percent(run)].into_iter().chain(counts.map(format_count)));
     }
     table
 }
 
 /// Everything about one run.
-pub fn in_full(run: &Value) -> String {
+pub fn in_full(run: &CampaignAnswer) -> String {
     let mut lines = vec![headline(run)];
     let rule =
-        run["segment"].as_str().map_or("all customers".to_owned(), |rule| format!("customers with {rule}"));
-    let offers: Vec<&str> = list(run, "offers").iter().filter_map(Value::as_str).collect();
-    let about = match (offers.is_empty(), run["use_case"].as_str()) {
+        run.segment.as_deref().map_or("all customers".to_owned(), |rule| format!("customers with {rule}"));
+    let offers: Vec<&str> = run.offers.iter().flatten().map(|offer| &**offer).collect();
+    let about = match (offers.is_empty(), run.use_case.as_deref()) {
         (false, _) => format!(", for {}", offers.join(", ")),
         (_, Some(use_case)) => format!(", for use case {use_case}"),
         _ => String::new(),
     };
-    let [channel, purpose, rate] = ["channel", "purpose", "rate"].map(|key| field(run, key));
+    let CampaignAnswer { channel, purpose, rate, .. } = run;
     lines.push(format!("  {rule} by {channel}, {purpose}{about}; {rate} a second at most"));
-    if let Some(why) = run["trouble"]["why"].as_str() {
-        lines.push(format!("  IT DOES NOT GO ON since {}: {why}", format_time(&run["trouble"]["since"])));
+    if let Some(CampaignTrouble { why, since }) = &run.trouble {
+        lines.push(format!("  IT DOES NOT GO ON since {}: {why}", since.show()));
     }
-    lines.push(format!("  {}", summary(&run["counts"])));
-    lines.extend(reasons(&run["counts"]["reasons"]).map(|told| format!("  why not: {told}")));
-    let parts = run["counts"]["parts"].as_u64().unwrap_or(0);
-    let of_budget =
-        run["budget"].as_u64().map_or(String::new(), |budget| format!(" of {}", format_count(budget)));
-    lines.push(format!("  {}{of_budget} parts of messages to pay for", format_count(parts)));
-    if let Some(waiting) = run["waiting"].as_u64().filter(|waiting| *waiting > 0) {
-        lines.push(format!("  {} messages wait for the gateway of {channel}", format_count(waiting)));
+    lines.push(format!("  {}", RunCounts::default().plus(&run.counts).summary()));
+    lines.extend(reasons(&run.counts.reasons).map(|told| format!("  why not: {told}")));
+
+    let of_budget = run.budget.map_or(String::new(), |budget| format!(" of {}", format_count(budget)));
+    lines.push(format!("  {}{of_budget} parts of messages to pay for", format_count(run.counts.parts)));
+    if run.waiting > 0 {
+        lines.push(format!(
+            "  {} messages wait for the gateway of {channel}",
+            format_count(run.waiting as u64)
+        ));
     }
     lines.join("\n")
 }
 
 /// How far a run is, in one line.
-pub fn headline(run: &Value) -> String {
-    let of = run["customers_total"].as_u64().map_or(String::new(), |total| {
+pub fn headline(run: &CampaignAnswer) -> String {
+    let of = run.customers_total.map_or(String::new(), |total| {
         format!(", {} of about {} customers", percent(run), format_count(total))
     });
-    let round =
-        run["round"].as_u64().filter(|round| *round > 1).map_or(String::new(), |it| format!(", round {it}"));
-    let rate = run["asked_per_minute"].as_u64().filter(|rate| *rate > 0 && run["state"] == "running");
+    let round = if run.round > 1 { format!(", round {}", run.round) } else { String::new() };
+    let rate = Some(run.asked_per_minute).filter(|rate| *rate > 0 && run.state == "running");
     let rate = rate.map_or(String::new(), |rate| format!(", {} asked a minute", format_count(rate)));
-    format!("{}: {}{of}{round}{rate}", field(run, "run"), state(run))
+    format!("{}: {}{of}{round}{rate}", run.run, state(run))
 }
 
-fn state(run: &Value) -> String {
-    let why = match run["ended_by"].as_str() {
+fn state(run: &CampaignAnswer) -> String {
+    let why = match run.ended_by.as_deref() {
         Some("done") => ", everybody was asked",
         Some("time") => ", its time is over",
         Some("budget") => ", its budget is used up",
         Some("stopped") => " by hand",
         _ => "",
     };
-    format!("{}{why}", field(run, "state"))
+    format!("{}{why}", run.state)
 }
 
-fn percent(run: &Value) -> String {
-    run["progress"].as_f64().map_or("-".to_owned(), |share| format!("{:.0}%", share * 100.0))
-}
-
-/// What became of the customers.
-pub fn summary(counts: &Value) -> String {
-    let count = |key: &str| format_count(counts[key].as_u64().unwrap_or(0));
-    format!(
-        "{} customers looked at, {} asked: {} on their way, {} held back by quiet hours, {} without an offer, {} refused, {} failed{}",
-        count("walked"),
-        count("asked"),
-        count("delivered"),
-        count("deferred"),
-        count("nothing"),
-        count("refused"),
-        count("failed"),
-        hidden(counts),
-    )
+fn percent(run: &CampaignAnswer) -> String {
+    run.progress.map_or("-".to_owned(), |share| format!("{:.0}%", share * 100.0))
 }
 
 /// Customers of whom a segment can't tell.
-pub fn hidden(counts: &Value) -> String {
-    match counts["not_looked_at"].as_u64() {
-        None | Some(0) => String::new(),
-        Some(count) => {
+pub fn hidden(not_looked_at: u64) -> String {
+    match not_looked_at {
+        0 => String::new(),
+        count => {
             format!("; {} have not consented to profiling, so the segment can't tell", format_count(count))
         }
     }
 }
 
 /// Why customers got nothing, the most frequent reason first; `None`: there is none.
-pub fn reasons(counts: &Value) -> Option<String> {
-    let mut reasons: Vec<(u64, &String)> =
-        counts.as_object()?.iter().filter_map(|(code, count)| Some((count.as_u64()?, code))).collect();
+pub fn reasons(counts: &BTreeMap<String, u64>) -> Option<String> {
+    let mut reasons: Vec<(u64, &String)> = counts.iter().map(|(code, count)| (*count, code)).collect();
     reasons.sort_by(|a, b| b.cmp(a));
     let told = reasons.iter().take(REASONS_MAX);
     let told: Vec<String> =
@@ -122,17 +99,18 @@ pub fn reasons(counts: &Value) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::fixture;
     use serde_json::json;
 
     #[test]
     fn a_run_is_told_with_its_total_its_reasons_and_its_trouble() {
-        let run = json!({
+        let run = fixture(json!({
             "run": "spring", "state": "running", "progress": 0.25, "customers_total": 4000, "round": 1, "asked_per_minute": 600,
             "segment": "t.age < 30", "channel": "sms", "purpose": "marketing", "offers": ["data-xl"], "rate": 10, "budget": 5000,
             "trouble": {"why": "the store is gone", "since": "2026-03-01T09:00:00Z"}, "waiting": 7,
             "counts": {"walked": 1000, "asked": 900, "delivered": 700, "nothing": 200, "parts": 710, "not_looked_at": 3,
                        "reasons": {"consent": 50, "cap": 150}}
-        });
+        }));
         let told = in_full(&run);
         for expected in [
             "spring: running, 25% of about 4,000 customers, 600 asked a minute",

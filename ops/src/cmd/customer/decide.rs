@@ -2,14 +2,21 @@
 //! active playbook, or by a draft.
 
 use super::{decision_text, path, summary};
-use crate::client::{Client, percent_encoded};
+use crate::client::{Answer, CallError, Client};
 use crate::clock;
 use crate::cmd::flags::CallArgs;
 use crate::cmd::playbook;
 use crate::error::Failure;
-use crate::output::{Shape, field, print, print_json, say};
+use crate::output::{Shape, print, print_json, say};
+use actors::Name;
 use clap::{Args, ValueEnum};
-use serde_json::{Map, Value, json};
+use node::wire::decision::{DecisionAnswer, DecisionQuestion, DirectionWord};
+use node::wire::explanation::ExplanationAnswer;
+use node::wire::history::OfferQuery;
+use node::wire::look::LookQuestion;
+use node::wire::url::{customer_path, encode};
+use serde::de::IgnoredAny;
+use serde_json::json;
 use std::path::PathBuf;
 
 /// `rapport customer decide`.
@@ -25,10 +32,10 @@ pub struct DecideArgs {
     pub direction: Direction,
     /// The place in the channel, such as home_banner
     #[arg(long)]
-    pub placement: Option<String>,
+    pub placement: Option<Name>,
     /// Only offers of this purpose, such as marketing
     #[arg(long)]
-    pub purpose: Option<String>,
+    pub purpose: Option<Name>,
     /// When no decision can be taken in time, show what was told last or service only; reserves nothing
     #[arg(long, conflicts_with_all = ["look", "playbook"])]
     pub fallback: bool,
@@ -64,92 +71,91 @@ pub fn run(args: &DecideArgs) -> Result<(), Failure> {
     if args.look || args.playbook.is_some() {
         return look(args, &client, shape);
     }
-    let request_id = format!("cli-{}-{:x}", std::process::id(), clock::now().ms());
-    let decision = client.post(&path(&args.id, "/decisions")?, &question(args, &request_id))?;
+    // The request id lets the node answer a repeated call once: an outbound decision reserves a contact. One that comes too
+    // late, after a fallback, is given back where nobody can ask for it again.
+    let request_id = (!args.fallback).then(|| format!("cli-{}-{:x}", std::process::id(), clock::now().ms()));
+    let question = DecisionQuestion { request_id, fallback: args.fallback.then_some(true), ..question(args) };
+    let decision = client.post::<DecisionAnswer>(&path(&args.id, "/decisions")?, &question)?;
+    let explain = |offer: &str| explain(&client, &decision, &args.id, offer);
     // Of a fallback nothing is kept that could be explained.
-    let explain = |offer: &str| explain(&client, &args.id, &decision, offer);
-    let why_not = args.why_not.as_ref().filter(|_| decision["basis"] != "fallback");
-    let explanation = why_not.map(|offer| explain(offer)).transpose()?;
-    match (shape, explanation) {
-        (Shape::Json, None) => print_json(&decision),
+    let why_not = args.why_not.as_deref().filter(|_| decision.basis != "fallback");
+    match (shape, why_not.map(explain).transpose()?) {
+        (Shape::Json, None) => print_json(&decision.json()),
         (Shape::Json, Some(explanation)) => {
-            print_json(&json!({ "decision": decision, "explanation": explanation }));
+            print_json(&json!({ "decision": decision.json(), "explanation": explanation.json() }));
         }
         (Shape::Text, explanation) => {
-            // The decision is taken, and told whether it can be explained or not.
-            let first = decision["items"][0]["offer"].as_str();
-            let explained = explanation.or_else(|| first.and_then(|offer| explain(offer).ok()));
-            print_page(args, &client, explained.as_ref().unwrap_or(&decision))?;
+            // The decision is taken, and shown whether it can be explained or not.
+            let explanation = explanation.or_else(|| explain(&decision.items.first()?.offer).ok());
+            let explanation = explanation.as_deref();
+            print_page(args, &client, explanation.map_or(&*decision, |it| &it.decision), explanation);
         }
     }
     Ok(())
 }
 
 /// What an agent needs first, then the decision, then the offer in question.
-fn print_page(args: &DecideArgs, client: &Client, decision: &Value) -> Result<(), Failure> {
-    let view = client.get(&path(&args.id, "")?).unwrap_or_default();
-    print(&format_args!("{}\n\n{}", summary::render(decision, &view), decision_text::render(decision)));
-    if let Some(offer) = args.why_not.as_ref().filter(|_| decision["candidates"].is_array()) {
-        print(&decision_text::render_why(decision, offer));
+fn print_page(
+    args: &DecideArgs,
+    client: &Client,
+    decision: &DecisionAnswer,
+    explanation: Option<&ExplanationAnswer>,
+) {
+    let view = client.get(&customer_path(&args.id, "")).map(Answer::into_inner).unwrap_or_default();
+    let summary = summary::render(Some(decision), explanation, &view);
+    print(&format_args!("{summary}\n\n{}", decision_text::render(decision, explanation)));
+    if let (Some(offer), Some(explanation)) = (&args.why_not, explanation) {
+        print(&decision_text::render_why(explanation, offer));
     }
-    Ok(())
 }
 
 /// Shows what would be decided. Nothing of it is kept that could be explained later, so the explanation comes along.
 fn look(args: &DecideArgs, client: &Client, shape: Shape) -> Result<(), Failure> {
-    let mut question = plain_question(args);
-    let answer = if shape == Shape::Json && args.playbook.is_none() && args.why_not.is_none() {
-        question.insert("look".to_owned(), true.into());
-        client.post(&path(&args.id, "/decisions")?, &question.into())?
+    if shape == Shape::Json && args.playbook.is_none() && args.why_not.is_none() {
+        let question = DecisionQuestion { look: Some(true), ..question(args) };
+        print_json(&client.post::<IgnoredAny>(&path(&args.id, "/decisions")?, &question)?.json());
     } else {
-        if let Some(dir) = &args.playbook {
-            question.insert("files".to_owned(), playbook::read_as_json(dir)?.into());
+        let DecisionQuestion { channel, direction, placement, purpose, .. } = question(args);
+        let files = args.playbook.as_deref().map(playbook::files::read).transpose()?;
+        let (files, offer) =
+            (files.as_ref().map(playbook::request_files), args.why_not.as_deref().map(Name::from));
+        let question =
+            LookQuestion { channel, direction, placement, purpose, files, offer, ..LookQuestion::default() };
+        let answer = client.clone().for_playbooks().post(&path(&args.id, "/looks")?, &question);
+        let answer: Answer<ExplanationAnswer> = answer.map_err(playbook::print_mistakes)?;
+        match (shape, &args.why_not) {
+            (Shape::Json, None) => print_json(&answer.json()),
+            (Shape::Json, Some(_)) => {
+                print_json(&json!({ "decision": answer.json(), "explanation": answer.json() }));
+            }
+            (Shape::Text, _) => print_page(args, client, &answer.decision, Some(&answer)),
         }
-        if let Some(offer) = &args.why_not {
-            question.insert("offer".to_owned(), offer.as_str().into());
-        }
-        let answer = client.clone().for_playbooks().post(&path(&args.id, "/looks")?, &question.into());
-        answer.map_err(playbook::print_mistakes)?
-    };
-    match (shape, &args.why_not) {
-        (Shape::Json, None) => print_json(&answer),
-        (Shape::Json, Some(_)) => print_json(&json!({ "decision": answer, "explanation": answer })),
-        (Shape::Text, _) => print_page(args, client, &answer)?,
     }
     say(&"only a look: nothing was reserved, sent or remembered");
     Ok(())
 }
 
-/// The request id lets the node answer a repeated call once: an outbound decision reserves a contact. One that comes too late,
-/// after a fallback, is given back where nobody can ask for it again.
-fn question(args: &DecideArgs, request_id: &str) -> Value {
-    let mut question = plain_question(args);
-    match args.fallback {
-        true => question.insert("fallback".to_owned(), true.into()),
-        false => question.insert("request_id".to_owned(), request_id.into()),
-    };
-    question.into()
-}
-
-fn plain_question(args: &DecideArgs) -> Map<String, Value> {
-    let direction = match args.direction {
-        Direction::Inbound => "inbound",
-        Direction::Outbound => "outbound",
-    };
-    let mut question = Map::new();
-    question.insert("channel".to_owned(), args.channel.as_deref().unwrap_or(LOOKED_AT).into());
-    question.insert("direction".to_owned(), direction.into());
-    for (key, value) in [("placement", &args.placement), ("purpose", &args.purpose)] {
-        if let Some(value) = value {
-            question.insert(key.to_owned(), value.as_str().into());
-        }
+/// The fields that decisions and previews share.
+fn question(args: &DecideArgs) -> DecisionQuestion {
+    DecisionQuestion {
+        channel: args.channel.as_deref().unwrap_or(LOOKED_AT).into(),
+        direction: Some(match args.direction {
+            Direction::Inbound => DirectionWord::Inbound,
+            Direction::Outbound => DirectionWord::Outbound,
+        }),
+        placement: args.placement.clone(),
+        purpose: args.purpose.clone(),
+        ..DecisionQuestion::default()
     }
-    question
 }
 
 /// Why an offer was chosen in a decision, or why not.
-fn explain(client: &Client, id: &str, decision: &Value, offer: &str) -> Result<Value, Failure> {
-    let decision_id = percent_encoded(&field(decision, "decision_id"));
-    let offer = percent_encoded(offer);
-    Ok(client.get(&path(id, &format!("/decisions/{decision_id}?offer={offer}"))?)?)
+pub fn explain(
+    client: &Client,
+    decision: &DecisionAnswer,
+    customer: &str,
+    offer: &str,
+) -> Result<Answer<ExplanationAnswer>, CallError> {
+    let path = customer_path(customer, &format!("/decisions/{}", encode(&decision.decision_id)));
+    client.query(&path, &OfferQuery { offer: Some(offer.to_owned()) })
 }

@@ -3,13 +3,14 @@
 //! Two who share one may stand on pages far apart. What the pages say is put on disk, in parts by the hash of the spelling, and
 //! part after part is read back and sorted. So memory holds one part, and nobody is compared with everybody. Merges nobody.
 
-use crate::client::{Client, percent_encoded};
+use crate::client::{Client, pages};
 use crate::cmd::flags::CallArgs;
 use crate::cmd::segment_scan::spinner;
 use crate::error::Failure;
-use crate::output::{Shape, list, print, say};
+use crate::output::{Shape, print, say};
 use actors::base::customer_id::CustomerId;
-use serde_json::{Value, json};
+use node::wire::scan::{CustomerSpellings, EngagedQuery, SpellingsPage};
+use serde_json::json;
 use std::fs::File;
 use std::io::{self, BufWriter, Read, Seek, Write};
 
@@ -49,21 +50,19 @@ pub fn run(call: &CallArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-fn read_pages(client: &Client, parts: &mut Parts) -> Result<u64, Failure> {
+fn read_pages(client: &Client, parts: &mut Parts) -> Result<usize, Failure> {
     let bar = spinner("duplicates");
-    let (mut walked, mut after) = (0, String::new());
-    loop {
-        let page = client.get(&format!("/v1/customers/duplicates?limit=1000{after}"))?;
-        for customer in list(&page, "customers") {
+    let mut walked = 0;
+    let query = |cursor| EngagedQuery { limit: Some(1_000), cursor };
+    for page in pages(|cursor| client.query::<SpellingsPage>("/v1/customers/duplicates", &query(cursor))) {
+        let page = page?;
+        for customer in &page.customers {
             parts.add(customer).map_err(|error| no_room(&error))?;
         }
-        walked += page["walked"].as_u64().unwrap_or(0);
+        walked += page.walked;
         bar.set_message(format!("{walked} customers"));
-        match page["next_cursor"].as_str() {
-            Some(cursor) => after = format!("&cursor={}", percent_encoded(cursor)),
-            None => return Ok(walked),
-        }
     }
+    Ok(walked)
 }
 
 fn no_room(error: &io::Error) -> Failure {
@@ -80,10 +79,8 @@ impl Parts {
     }
 
     /// Adds a customer of a page. No id has control characters, so a tab ends each.
-    fn add(&mut self, customer: &Value) -> io::Result<()> {
-        let id = customer["customer"].as_str().unwrap_or_default();
-        let Some(spellings) = customer["spellings"].as_object() else { return Ok(()) };
-        for spelling in spellings.values().filter_map(Value::as_str) {
+    fn add(&mut self, CustomerSpellings { customer: id, spellings }: &CustomerSpellings) -> io::Result<()> {
+        for spelling in spellings.values() {
             // The first of a group stays: best an id that is no address or number, since those get new owners.
             let rank = match spellings.contains_key(id) {
                 false => 0,
@@ -146,12 +143,14 @@ fn quoted(word: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::fixture;
+    use serde_json::Value;
 
     #[test]
     fn customers_who_share_a_spelling_are_found_on_any_page() {
         let mut parts = Parts::new().expect("files");
         let mut add = |customer: &str, spellings: Value| {
-            parts.add(&json!({ "customer": customer, "spellings": spellings })).expect("written");
+            parts.add(&fixture(json!({ "customer": customer, "spellings": spellings }))).expect("written");
         };
         add("Ann@x.com", json!({"Ann@x.com": "ann@x.com"}));
         add("bob@x.com", json!({"bob@x.com": "bob@x.com"}));

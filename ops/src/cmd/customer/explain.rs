@@ -3,81 +3,72 @@
 //! The answer comes first, in plain words; then what happened when; then the decision with its reasons.
 
 use super::{decision_text, path, words};
-use crate::client::percent_encoded;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Table, field, format_time, format_value, list, print, print_json};
-use serde_json::Value;
+use crate::output::{Show, Table, show_or};
+use node::wire::explanation::ExplanationAnswer;
+use node::wire::history::OfferQuery;
+use node::wire::trace::{TraceAnswer, TracedMessage};
+use node::wire::url::encode;
 
 /// Asks the node, and tells.
 pub fn run(id: &str, what: &str, offer: Option<&str>, call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = call.open();
-    let offer_query = offer.map_or_else(String::new, |offer| format!("?offer={}", percent_encoded(offer)));
-    let answer = client.get(&path(id, &format!("/explain/{}{offer_query}", percent_encoded(what)))?)?;
-    match shape {
-        Shape::Json => print_json(&answer),
-        Shape::Text => print(&render(&answer, offer)),
-    }
+    let query = OfferQuery { offer: offer.map(str::to_owned) };
+    let answer = client.query::<TraceAnswer>(&path(id, &format!("/explain/{}", encode(what)))?, &query)?;
+    answer.print(shape, &render(&answer, offer));
     Ok(())
 }
 
-fn render(answer: &Value, offer: Option<&str>) -> String {
-    let mut page = match &answer["message"] {
-        Value::Null => of_decision(answer),
-        message => of_message(answer, message),
+fn render(answer: &TraceAnswer, offer: Option<&str>) -> String {
+    let mut page = match &answer.message {
+        None => of_decision(answer),
+        Some(message) => of_message(answer, message),
     };
     let happened = happened(answer);
     if !happened.is_empty() {
         page.push_str(&format!("\n\nWhat happened\n{happened}"));
     }
-    if let Some(why) = answer["unexplained"].as_str() {
+    if let Some(why) = &answer.unexplained {
         page.push_str(&format!("\n\nno decision to explain: {why}"));
     }
-    if answer["decision"].is_object() {
-        page.push_str(&format!("\n\n{}", decision_text::render(&answer["decision"])));
-        let words = decision_text::render_words(&answer["decision"]);
+    if let Some(explanation) = &answer.decision {
+        page.push_str(&format!("\n\n{}", decision_text::render(&explanation.decision, Some(explanation))));
+        let words = decision_text::render_words(&explanation.decision);
         if !words.is_empty() {
             page.push_str(&format!("\n\n{words}"));
         }
         if let Some(offer) = offer {
-            page.push_str(&format!("\n{}", decision_text::render_why(&answer["decision"], offer)));
+            page.push_str(&format!("\n{}", decision_text::render_why(explanation, offer)));
         }
     }
     page
 }
 
 /// One sentence about a message, or two.
-fn of_message(answer: &Value, message: &Value) -> String {
-    let [customer, channel, state] =
-        [&answer["customer"], &message["channel"], &message["state"]].map(format_value);
-    let about = match (message["offer"].as_str(), message["journey"].as_str(), message["step"].as_str()) {
-        (Some(_), ..) => {
-            let chosen =
-                list(&answer["decision"], "items").iter().find(|one| one["offer"] == message["offer"]);
-            words::title(chosen.unwrap_or(message))
-        }
-        (None, Some(_), Some(_)) => {
-            format!("the text of step {} of journey {}", field(message, "step"), field(message, "journey"))
-        }
-        _ => format!("the text of journey {}", field(message, "journey")),
+fn of_message(answer: &TraceAnswer, message: &TracedMessage) -> String {
+    let (customer, channel, state) = (&answer.customer, &message.channel, &*message.state);
+    let items = answer.decision.as_ref().map_or(&[][..], |explanation| &explanation.decision.items);
+    let about = match (&message.offer, &message.journey, &message.step) {
+        (Some(offer), ..) => words::title_in(items, offer),
+        (None, Some(journey), Some(step)) => format!("the text of step {step} of journey {journey}"),
+        (None, journey, _) => format!("the text of journey {}", journey.show()),
     };
-    let sent = match message["sent_at"].as_str() {
-        Some(_) => format!("{customer} got {about} by {channel}, sent {}", format_time(&message["sent_at"])),
+    let sent = match message.sent_at {
+        Some(at) => format!("{customer} got {about} by {channel}, sent {}", at.show()),
         None => format!("{customer} got {about} by {channel}"),
     };
-    if message["from"] == "external" {
+    if message.from == "external" {
         return format!("Another tool contacted {customer} by {channel} about {about}.");
     }
-    let waiting = &message["waiting"];
-    if waiting.is_object() {
-        let error = waiting["last_error"].as_str().map_or_else(String::new, |error| format!(" ({error})"));
+    if let Some(waiting) = &message.waiting {
+        let error = waiting.last_error.as_ref().map_or_else(String::new, |error| format!(" ({error})"));
+        let (why, next) = (words::waiting(&waiting.reason), waiting.next_at.show());
         return format!(
-            "{about} has not been sent to {customer} yet: {}{error}. Next try by {channel}: {}.",
-            words::waiting(&field(waiting, "reason")),
-            format_time(&waiting["next_at"])
+            "{about} has not been sent to {customer} yet: {why}{error}. Next try by {channel}: {next}."
         );
     }
-    match (message["answer"].as_str(), &*state) {
+    match (message.answer.as_deref(), state) {
         (Some("accepted"), _) => format!("{sent}, and accepted."),
         (Some("accepted_late"), _) => format!("{sent}, and accepted when the time to answer was over."),
         (Some("rejected"), _) => format!("{sent}, and said no."),
@@ -88,59 +79,52 @@ fn of_message(answer: &Value, message: &Value) -> String {
             format!("{about} is reserved for {customer} by {channel}; nobody has reported that it was sent.")
         }
         _ => {
-            let why = &message["given_up"]["detail"];
-            let why = why.as_str().map_or_else(|| format!("it is {state}"), str::to_owned);
+            let why =
+                message.given_up.as_ref().map_or_else(|| format!("it is {state}"), |it| it.detail.clone());
             format!("{customer} did not get {about} by {channel}: {why}.")
         }
     }
 }
 
 /// One sentence about a decision that reserved no contact.
-fn of_decision(answer: &Value) -> String {
-    let decision = &answer["decision"];
-    let (customer, channel, at) =
-        (field(answer, "customer"), field(decision, "channel"), format_time(&decision["at"]));
-    match list(decision, "items").first() {
-        Some(first) => {
-            let (offer, title) = (field(first, "offer"), words::title(first));
-            let said = list(answer, "steps")
-                .iter()
-                .rev()
-                .find(|step| ["accepted", "rejected", "clicked"].iter().any(|word| step["event"] == *word));
-            let said = said.map_or_else(
-                || "no answer is known".to_owned(),
-                |step| {
-                    let about = step["detail"].as_str().filter(|detail| *detail != offer);
-                    let about = about.map_or_else(String::new, |detail| format!(" {detail}"));
-                    format!("{customer} {}{about} {}", field(step, "event"), format_time(&step["at"]))
-                },
-            );
-            format!("{customer} was offered {title} first, by {channel} {at}; {said}.")
-        }
-        None => {
-            let most = list(decision, "withheld").iter().max_by_key(|one| one["offers"].as_u64());
-            let why =
-                most.map_or_else(String::new, |one| format!(": {}", words::reason(&field(one, "code"))));
-            format!("{customer} was offered nothing by {channel} {at}{why}.")
-        }
-    }
+fn of_decision(answer: &TraceAnswer) -> String {
+    let customer = &answer.customer;
+    let Some(ExplanationAnswer { decision, .. }) = &answer.decision else {
+        return format!("No offer to {customer} is on record.");
+    };
+    let (channel, at) = (&decision.channel, decision.at.show());
+    let Some(first) = decision.items.first() else {
+        return format!(
+            "{customer} was offered nothing by {channel} {at}{}.",
+            words::main_obstacle(decision)
+        );
+    };
+    let said =
+        match answer.steps.iter().rfind(|step| matches!(&*step.event, "accepted" | "rejected" | "clicked")) {
+            Some(step) => {
+                let about = step.detail.as_ref().filter(|detail| **detail != first.offer);
+                let about = about.map_or_else(String::new, |detail| format!(" {detail}"));
+                format!("{customer} {}{about} {}", step.event, step.at.show())
+            }
+            None => "no answer is known".to_owned(),
+        };
+    let title = words::title(&first.offer, &first.title);
+    format!("{customer} was offered {title} first, by {channel} {at}; {said}.")
 }
 
-fn happened(answer: &Value) -> Table {
+fn happened(answer: &TraceAnswer) -> Table {
     let mut table = Table::new(&["at", "what", ""]).indented(2);
-    if answer["message"].is_object() {
-        let decided = if answer["message"]["from"] == "external" { "reported" } else { "decided" };
-        let at = format_time(&answer["message"]["decided_at"]);
-        table.row([at, decided.to_owned(), format!("contact {}", field(&answer["message"], "contact_id"))]);
+    if let Some(message) = &answer.message {
+        let decided = if message.from == "external" { "reported" } else { "decided" };
+        table.push(&[&message.decided_at, &decided, &format!("contact {}", message.contact_id)]);
     }
-    for step in list(answer, "steps") {
-        let times = match step["times"].as_u64() {
-            Some(times) if times > 1 => format!(", {times} times"),
-            _ => String::new(),
-        };
-        let at = if step["at"].is_null() { "time not known".to_owned() } else { format_time(&step["at"]) };
-        let detail = step["detail"].as_str().map_or_else(String::new, |_| field(step, "detail"));
-        table.row([at, format!("{}{times}", words::step(&field(step, "event"))), detail]);
+    for step in &answer.steps {
+        let times = if step.times > 1 { format!(", {} times", step.times) } else { String::new() };
+        table.row([
+            show_or(&step.at, "time not known"),
+            words::step(&step.event) + &times,
+            show_or(&step.detail, ""),
+        ]);
     }
     table
 }
@@ -148,16 +132,14 @@ fn happened(answer: &Value) -> Table {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+    use crate::fixture::fixture;
+    use serde_json::{Value, json};
 
     fn told(message: &Value, steps: &Value) -> String {
         let mut whole = json!({"from": "decision", "offer": "data-m", "journey": null, "step": null, "channel": "sms",
             "contact_id": "c-1", "decided_at": "2026-03-01T09:00:00Z", "sent_at": null, "answer": null, "waiting": null, "given_up": null});
         whole.as_object_mut().unwrap().extend(message.as_object().unwrap().clone());
-        render(
-            &json!({"customer": "ann", "message": whole, "steps": steps, "decision": null, "unexplained": null}),
-            None,
-        )
+        render(&fixture(json!({"customer": "ann", "message": whole, "steps": steps})), None)
     }
 
     #[test]
@@ -213,7 +195,7 @@ mod tests {
             let decision = json!({"channel": "app", "at": "2026-03-01T09:00:00Z", "items": items,
                 "withheld": [{"code": "cap", "offers": 1}, {"code": "consent", "offers": 9}]});
             let answer = json!({"customer": "ann", "message": null, "steps": steps, "decision": decision, "unexplained": null});
-            assert_eq!(render(&answer, None).lines().next(), Some(expected));
+            assert_eq!(render(&fixture(answer), None).lines().next(), Some(expected));
         };
         check(
             json!([{"offer": "data-m", "rank": 1}]),

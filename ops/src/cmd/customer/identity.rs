@@ -1,12 +1,13 @@
 //! `rapport customer alias|merge|unmerge`: which ids are one customer.
 
 use super::path;
-use crate::client::percent_encoded;
+use crate::client::Answer;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, field, print, print_json};
+use crate::output::Shape;
 use clap::Subcommand;
-use serde_json::{Value, json};
+use node::wire::identity::{AliasAnswer, AliasBody, MergeAnswer, MergeBody, UnmergeBody};
+use node::wire::url::encode;
 
 /// `rapport customer alias`.
 #[derive(Debug, Subcommand)]
@@ -45,61 +46,48 @@ pub enum AliasCommand {
 
 /// Adds or removes an alias.
 pub fn alias(command: AliasCommand) -> Result<(), Failure> {
-    let (answer, shape, done) = match command {
+    let (answer, shape, done): (Answer<AliasAnswer>, _, _) = match command {
         AliasCommand::Retire { id, alias, call } => {
             let (client, shape) = call.open();
             let path = format!("{}/retire", alias_path(&id, &alias)?);
-            (client.post(&path, &json!({}))?, shape, "is free for its next owner and no longer")
+            (client.post_empty(&path)?, shape, "is free for its next owner and no longer")
         }
         AliasCommand::Add { id, alias, line, call } => {
             let (client, shape) = call.open();
-            (client.put(&alias_path(&id, &alias)?, &json!({ "line": line }))?, shape, "is")
+            (client.put(&alias_path(&id, &alias)?, &AliasBody { line })?, shape, "is")
         }
         AliasCommand::Remove { id, alias, call } => {
             let (client, shape) = call.open();
             (client.delete(&alias_path(&id, &alias)?)?, shape, "is no longer")
         }
     };
-    match shape {
-        Shape::Json => print_json(&answer),
-        Shape::Text => print(&words(&answer, done)),
-    }
+    let done = if answer.applied { done } else { "was not" };
+    answer.print(shape, &format!("{} {done} an id of customer {}", answer.alias, answer.customer));
     Ok(())
 }
 
 /// Takes another customer in.
 pub fn merge(id: &str, from: &str, merge_id: &str, call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = call.open();
-    let answer = client.post(&path(id, "/merge")?, &json!({ "from": from, "merge_id": merge_id }))?;
-    match shape {
-        Shape::Json => print_json(&answer),
-        Shape::Text => print(&merge_words(&answer, "is merged into")),
-    }
+    let body = MergeBody { from: from.to_owned(), merge_id: merge_id.to_owned() };
+    print_merge(&client.post(&path(id, "/merge")?, &body)?, shape, "is merged into");
     Ok(())
 }
 
 /// Undoes a merge.
 pub fn unmerge(id: &str, merge_id: &str, call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = call.open();
-    let answer = client.post(&path(id, "/unmerge")?, &json!({ "merge_id": merge_id }))?;
-    match shape {
-        Shape::Json => print_json(&answer),
-        Shape::Text => print(&merge_words(&answer, "is no longer merged into")),
-    }
+    let body = UnmergeBody { merge_id: merge_id.to_owned() };
+    print_merge(&client.post(&path(id, "/unmerge")?, &body)?, shape, "is no longer merged into");
     Ok(())
 }
 
-fn merge_words(answer: &Value, done: &str) -> String {
-    let before = if answer["applied"] == false { ", as before" } else { "" };
-    let [from, customer, merge_id] = ["from", "customer", "merge_id"].map(|key| field(answer, key));
-    format!("merge {merge_id}: customer {from} {done} customer {customer}{before}")
-}
-
-fn words(answer: &Value, done: &str) -> String {
-    let done = if answer["applied"] == false { "was not" } else { done };
-    format!("{} {done} an id of customer {}", field(answer, "alias"), field(answer, "customer"))
+fn print_merge(answer: &Answer<MergeAnswer>, shape: Shape, done: &str) {
+    let MergeAnswer { from, customer, merge_id, applied } = &**answer;
+    let before = if *applied { "" } else { ", as before" };
+    answer.print(shape, &format!("merge {merge_id}: customer {from} {done} customer {customer}{before}"));
 }
 
 fn alias_path(id: &str, alias: &str) -> Result<String, Failure> {
-    path(id, &format!("/aliases/{}", percent_encoded(alias)))
+    path(id, &format!("/aliases/{}", encode(alias)))
 }

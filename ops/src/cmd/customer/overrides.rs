@@ -1,12 +1,15 @@
 //! `rapport customer override`: an offer put first or kept away by hand, for a reason and a time.
 
 use super::path;
-use crate::client::percent_encoded;
+use crate::client::Answer;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, print, print_json};
+use crate::output::Shape;
+use actors::Name;
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use node::wire::overrides::{ActionWord, OverrideBody, OverrideChangeAnswer, OverrideQuery};
+use node::wire::time::Time;
+use node::wire::url::with_query;
 
 /// `rapport customer override`.
 #[derive(Debug, Subcommand)]
@@ -32,13 +35,13 @@ pub struct OverrideArgs {
     /// The customer's id
     pub id: String,
     /// The offer
-    pub offer: String,
+    pub offer: Name,
     /// Why it is needed
     #[arg(long)]
-    pub reason: String,
+    pub reason: Name,
     /// Who decided it
     #[arg(long, value_name = "NAME")]
-    pub by: String,
+    pub by: Name,
     /// When the override ends (RFC 3339); at most 90 days from now
     #[arg(long, value_name = "TIME")]
     pub until: String,
@@ -49,34 +52,33 @@ pub struct OverrideArgs {
 /// Runs one verb.
 pub fn run(command: &OverrideCommand) -> Result<(), Failure> {
     match command {
-        OverrideCommand::Pin(args) => put("pin", args),
-        OverrideCommand::Block(args) => put("block", args),
+        OverrideCommand::Pin(args) => put(ActionWord::Pin, "comes first", args),
+        OverrideCommand::Block(args) => put(ActionWord::Block, "is kept away", args),
         OverrideCommand::Remove { id, offer, call } => {
             let (client, _) = call.open();
-            let answer =
-                client.delete(&path(id, &format!("/overrides?offer={}", percent_encoded(offer)))?)?;
+            let query = OverrideQuery { offer: Some(offer.as_str().into()) };
+            let answer = client.delete(&with_query(&path(id, "/overrides")?, &query))?;
             print_outcome(&answer, call, &format!("{offer} has no override any more"))
         }
     }
 }
 
-fn put(action: &str, args: &OverrideArgs) -> Result<(), Failure> {
+fn put(action: ActionWord, done: &str, args: &OverrideArgs) -> Result<(), Failure> {
     let until = crate::cmd::flags::parse_time("--until", &args.until)?;
-    let body = json!({
-        "offer": args.offer, "action": action, "reason": args.reason, "by": args.by,
-        "expires_at": until.to_string(),
-    });
+    let body = OverrideBody {
+        offer: args.offer.clone(),
+        action,
+        reason: args.reason.clone(),
+        by: args.by.clone(),
+        expires_at: Time(until),
+    };
     let (client, _) = args.call.open();
     let answer = client.put(&path(&args.id, "/overrides")?, &body)?;
-    let done = if action == "pin" { "comes first" } else { "is kept away" };
+
     print_outcome(&answer, &args.call, &format!("{} {done} until {until}", args.offer))
 }
 
-fn print_outcome(answer: &Value, call: &CallArgs, done: &str) -> Result<(), Failure> {
-    match (Shape::of(call.json), answer["applied"] == true) {
-        (Shape::Json, _) => print_json(answer),
-        (Shape::Text, true) => print(&done),
-        (Shape::Text, false) => print(&"there was no override"),
-    }
+fn print_outcome(answer: &Answer<OverrideChangeAnswer>, call: &CallArgs, done: &str) -> Result<(), Failure> {
+    answer.print(Shape::of(call.json), &if answer.applied { done } else { "there was no override" });
     Ok(())
 }

@@ -1,22 +1,29 @@
 //! The 360-degree view as a page of text: first what an agent needs for the call, then everything that is known.
 
 use super::{summary, words};
-use crate::output::{Table, field, format_count, format_time, format_value, list};
+use crate::output::{Show, Table, format_count, show_or};
+use actors::Timestamp;
+use node::wire::customer::{ContactAnswer, CustomerAnswer, GivenAnswer, ReceiptAnswer, RemovedRows};
+use node::wire::explanation::ExplanationAnswer;
+use node::wire::time::Time;
+use node::wire::words::word_of;
 use serde_json::Value;
 
 /// Characters of a message in a table.
 const TEXT_MAX: usize = 50;
 
 /// All sections that have something in them. `look` is what would be offered at the help desk now.
-pub fn render(view: &Value, look: &Value) -> String {
-    let mut page = format!("customer {}, revision {}", field(view, "customer"), field(view, "revision"));
-    match view["revision"] == 0 {
+pub fn render(view: &CustomerAnswer, look: Option<&ExplanationAnswer>) -> String {
+    let mut page = format!("customer {}, revision {}", view.customer, view.revision);
+    match view.revision == 0 {
         true => page.push_str("\nnothing is known; the first event, tag or consent makes the customer"),
-        false => page.push_str(&format!("\n{}", summary::render(look, view))),
+        false => {
+            page.push_str(&format!("\n{}", summary::render(look.map(|look| &look.decision), look, view)));
+        }
     }
     for (title, table) in [
         ("Journeys", journeys(view)),
-        ("Contacts", contacts(list(view, "contacts"), list(view, "answers"))),
+        ("Contacts", contacts(&view.contacts, &view.answers)),
         ("Answers", answers(view)),
         ("Orders", orders(view)),
         ("Waiting to be sent", waiting(view)),
@@ -38,209 +45,179 @@ pub fn render(view: &Value, look: &Value) -> String {
     page
 }
 
-fn journeys(view: &Value) -> Table {
+fn journeys(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["journey", "step", "offers", "since", "goes on"]).indented(2);
-    for one in list(view, "journeys") {
-        let offers = if one["offer"].is_string() { words::title_and_id(one) } else { String::new() };
-        let [journey, step] = ["journey", "step"].map(|key| field(one, key));
-        let on =
-            if one["next_at"].is_string() { format_time(&one["next_at"]) } else { "by an event".to_owned() };
-        table.row([journey, step, offers, format_time(&one["since"]), on]);
+    for one in &view.journeys {
+        let offers =
+            one.offer.as_ref().map_or_else(String::new, |offer| words::title_and_id(offer, &one.title));
+        table.push(&[&one.journey, &one.step, &offers, &one.since, &show_or(&one.next_at, "by an event")]);
     }
-    let missed = &view["journey_turned_away"];
-    if missed.is_object() {
-        let why = "not entered: in too many others".to_owned();
-        table.row([field(missed, "journey"), why, String::new(), format_time(&missed["at"]), String::new()]);
+    if let Some(missed) = &view.journey_turned_away {
+        table.push(&[&missed.journey, &"not entered: in too many others", &"", &missed.at, &""]);
     }
     table
 }
 
-fn links(view: &Value) -> Table {
+fn links(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["id", "line", "since", "state"]).indented(2);
-    for link in list(view, "links") {
-        let [alias, line, state] = ["alias", "line", "state"].map(|key| field(link, key));
-        table.row([alias, line, format_time(&link["since"]), state]);
+    for link in &view.links {
+        table.push(&[&link.alias, &link.line, &link.since, &link.state]);
     }
     table
 }
 
-fn tags(view: &Value) -> Table {
+fn tags(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["tag", "value", "as of", "source", ""]).indented(2);
-    for (id, tag) in view["tags"].as_object().into_iter().flatten() {
-        let stale = if tag["stale"] == true { "stale" } else { "" };
-        table.row([
-            id.clone(),
-            value_of(tag),
-            format_time(&tag["as_of"]),
-            field(tag, "source"),
-            stale.to_owned(),
+    for (id, tag) in &view.tags {
+        table.push(&[
+            id,
+            &value_of(&tag.value),
+            &tag.as_of,
+            &tag.source,
+            &if tag.stale { "stale" } else { "" },
         ]);
     }
     table
 }
 
 /// A time among the values reads like the other times.
-fn value_of(tag: &Value) -> String {
-    match &tag["value"] {
-        text @ Value::String(_) => format_time(text),
+fn value_of(value: &Value) -> String {
+    match value {
+        Value::String(text) => show_or(&Timestamp::parse(text).map(Time), &text.show()),
         Value::Number(number) if number.is_f64() => {
             let text = format!("{:.3}", number.as_f64().unwrap_or_default());
             text.trim_end_matches('0').trim_end_matches('.').to_owned()
         }
-        other => format_value(other),
+        other => other.show(),
     }
 }
 
-fn consents(view: &Value) -> Table {
+fn consents(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["purpose", "channel", "state", "since", "until", "source"]).indented(2);
-    for consent in list(view, "consents") {
-        let [purpose, channel, state, source] =
-            ["purpose", "channel", "state", "source"].map(|key| field(consent, key));
-        table.row([
-            purpose,
-            channel,
-            state,
-            format_time(&consent["at"]),
-            format_time(&consent["expires_at"]),
-            source,
-        ]);
+    for one in &view.consents {
+        table.push(&[&one.purpose, &one.channel, &word_of(one.state), &one.at, &one.expires_at, &one.source]);
     }
     table
 }
 
-fn products(view: &Value) -> Table {
+fn products(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["owns"]).indented(2);
-    for product in list(view, "products") {
-        table.row([format_value(product)]);
-    }
+    view.products.iter().for_each(|product| table.push(&[product]));
     table
 }
 
 /// Also used for the history.
-pub fn contacts(contacts: &[Value], answers: &[Value]) -> Table {
+pub fn contacts(contacts: &[ContactAnswer], answers: &[GivenAnswer]) -> Table {
     let mut table = Table::new(&["at", "about", "channel", "purpose", "became", "contact"]).indented(2);
-    for contact in contacts {
-        let [channel, purpose, id] = ["channel", "purpose", "contact_id"].map(|key| field(contact, key));
-        let about = match contact["journey"].is_string() {
-            true => words::subject(contact, TEXT_MAX),
-            false => words::title_and_id(contact),
+    for one in contacts {
+        let about = match one.journey {
+            Some(_) => words::subject(one, TEXT_MAX),
+            None => words::title_and_id(&one.offer, &one.title),
         };
-        let at = if contact["sent_at"].is_string() { &contact["sent_at"] } else { &contact["at"] };
-        table.row([format_time(at), about, channel, purpose, words::outcome(contact, answers), id]);
+        let (at, became) = (one.sent_at.unwrap_or(one.at), words::outcome(one, answers));
+        table.push(&[&at, &about, &one.channel, &one.purpose, &became, &one.contact_id]);
     }
     table
 }
 
 /// Answers to what was shown when the customer came to us: those to messages stand there.
-fn answers(view: &Value) -> Table {
+fn answers(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["at", "offer", "channel", "answer"]).indented(2);
-    for one in list(view, "answers").iter().filter(|one| one["contact_id"].is_null()) {
-        let said = words::answer(&field(one, "answer"));
-        table.row([format_time(&one["at"]), words::title_and_id(one), field(one, "channel"), said]);
+    for one in view.answers.iter().filter(|one| one.contact_id.is_none()) {
+        let offer = words::title_and_id(&one.offer, &one.title);
+        table.push(&[&one.at, &offer, &one.channel, &words::answer(&one.answer)]);
     }
     table
 }
 
 /// What was promised, and whether the system that does it has done it.
-fn orders(view: &Value) -> Table {
+fn orders(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["ordered", "what", "by", "for", "became", "id"]).indented(2);
-    for one in list(view, "orders") {
-        let reason = if one["offer"].is_string() { "offer" } else { "journey" };
-        let [what, to, id] = ["order", "to", "order_id"].map(|key| field(one, key));
-        let reason = format!("{reason} {}", field(one, reason));
-        table.row([format_time(&one["ordered_at"]), what, to, reason, words::order(one), id]);
+    for one in &view.orders {
+        let reason = match &one.offer {
+            Some(offer) => format!("offer {offer}"),
+            None => format!("journey {}", one.journey.show()),
+        };
+        table.push(&[&one.ordered_at, &one.order, &one.to, &reason, &words::order(one), &one.order_id]);
     }
     table
 }
 
-fn waiting(view: &Value) -> Table {
+fn waiting(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["what", "next try", "given up", "tries>", "last error"]).indented(2);
-    for one in list(&view["outbox"], "waiting") {
-        let about = list(view, "contacts").iter().find(|contact| contact["contact_id"] == one["contact_id"]);
+    for one in &view.outbox.waiting {
+        let contact = view.contacts.iter().find(|contact| contact.contact_id == one.contact_id);
         let about =
-            about.map_or_else(|| field(one, "contact_id"), |contact| words::subject(contact, TEXT_MAX));
-        let error = one["last_error"].as_str().map_or_else(String::new, |_| field(one, "last_error"));
-        let [next, end] = ["next_at", "give_up_at"].map(|key| format_time(&one[key]));
-        table.row([about, next, end, field(one, "attempts"), error]);
+            contact.map_or_else(|| one.contact_id.clone(), |contact| words::subject(contact, TEXT_MAX));
+        table.push(&[&about, &one.next_at, &one.give_up_at, &one.attempts, &show_or(&one.last_error, "")]);
     }
-    for one in list(&view["outbox"], "deferred") {
-        let what = format!("the best offer by {}", field(one, "channel"));
-        let [next, end] = ["next_at", "give_up_at"].map(|key| format_time(&one[key]));
-        table.row([what, next, end, "0".to_owned(), String::new()]);
+    for one in &view.outbox.deferred {
+        table.push(&[
+            &format!("the best offer by {}", one.channel),
+            &one.next_at,
+            &one.give_up_at,
+            &"0",
+            &"",
+        ]);
     }
     table
 }
 
-fn unsent(view: &Value) -> Table {
+fn unsent(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["at", "channel", "why", "contact"]).indented(2);
-    for one in list(&view["outbox"], "unsent") {
-        let [channel, detail, contact] = ["channel", "detail", "contact_id"].map(|key| field(one, key));
-        table.row([format_time(&one["at"]), channel, detail, contact]);
+    for one in &view.outbox.unsent {
+        table.push(&[&one.at, &one.channel, &one.detail, &one.contact_id]);
     }
     table
 }
 
-fn merges(view: &Value) -> Table {
+fn merges(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["customer", "since", "merge"]).indented(2);
-    for one in list(view, "merges") {
-        table.row([field(one, "from"), format_time(&one["at"]), field(one, "merge_id")]);
-    }
+    view.merges.iter().for_each(|one| table.push(&[&one.from, &one.at, &one.merge_id]));
     table
 }
 
-fn caps(view: &Value) -> Table {
+fn caps(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["cap", "used>", "limit>", "next"]).indented(2);
-    for cap in list(view, "caps") {
-        let next = match &cap["next_free_at"] {
-            Value::Null => "now".to_owned(),
-            at => format_time(at),
-        };
-        table.row([field(cap, "id"), field(cap, "used"), field(cap, "limit"), next]);
+    for cap in &view.caps {
+        table.push(&[&cap.id, &cap.used, &cap.limit, &show_or(&cap.next_free_at, "now")]);
     }
     table
 }
 
-fn refusals(view: &Value) -> Table {
+fn refusals(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["scope", "what", "why", "since", "until"]).indented(2);
-    for refusal in list(view, "refusals") {
-        let until = match &refusal["until"] {
-            Value::Null => "for ever".to_owned(),
-            at => format_time(at),
-        };
-        let (id, title) = (field(refusal, "id"), refusal["title"].as_str().map(|_| field(refusal, "title")));
-        let what = title.filter(|title| *title != id).map_or(id.clone(), |title| format!("{title} ({id})"));
-        let why = refusal["after"].as_str().map_or_else(|| "answered before".to_owned(), words::answer);
-        table.row([field(refusal, "scope"), what, why, format_time(&refusal["at"]), until]);
+    for one in &view.refusals {
+        let why = one.after.as_deref().map_or_else(|| "answered before".to_owned(), words::answer);
+        let what = words::title_and_id(&one.id, &one.title);
+        table.push(&[&one.scope, &what, &why, &one.at, &show_or(&one.until, "for ever")]);
     }
     table
 }
 
-fn overrides(view: &Value) -> Table {
+fn overrides(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["offer", "what", "until", "by", "why"]).indented(2);
-    for one in list(view, "overrides") {
-        let [offer, action, by, reason] = ["offer", "action", "by", "reason"].map(|key| field(one, key));
-        table.row([offer, action, format_time(&one["expires_at"]), by, reason]);
+    for one in &view.overrides {
+        table.push(&[&one.offer, &one.action, &one.expires_at, &one.by, &one.reason]);
     }
     table
 }
 
-fn open_decisions(view: &Value) -> Table {
+fn open_decisions(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["decision", "offer", "channel", "stands until"]).indented(2);
-    for open in list(view, "open_decisions") {
-        let [id, channel] = ["decision_id", "channel"].map(|key| field(open, key));
-        table.row([id, words::title_and_id(open), channel, format_time(&open["expires_at"])]);
+    for one in &view.open_decisions {
+        let offer = words::title_and_id(&one.offer, &one.title);
+        table.push(&[&one.decision_id, &offer, &one.channel, &one.expires_at]);
     }
     table
 }
 
 /// What was removed, and the number to prove it by.
-pub fn render_receipt(receipt: &Value) -> String {
-    let mut text =
-        format!("erased at {}, receipt {}", format_time(&receipt["at"]), field(receipt, "receipt_id"));
-    for (what, count) in receipt["removed"].as_object().into_iter().flatten() {
-        if let Some(count) = count.as_u64() {
-            text.push_str(&format!("\n  {} {}", format_count(count), what.replace('_', " ")));
-        }
-    }
-    text
+pub fn render_receipt(receipt: &ReceiptAnswer) -> String {
+    let RemovedRows { contacts, decisions, plans, snapshots } = receipt.removed;
+    let [contacts, decisions, plans, snapshots] = [contacts, decisions, plans, snapshots].map(format_count);
+    let head = format!("erased at {}, receipt {}", receipt.at.show(), receipt.receipt_id);
+    format!(
+        "{head}\n  {contacts} contacts\n  {decisions} decisions\n  {plans} plans\n  {snapshots} snapshots"
+    )
 }

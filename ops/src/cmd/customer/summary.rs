@@ -3,10 +3,14 @@
 //! Twelve lines at most, whatever is known of the customer. Leaves out ids and numbers, which stand below.
 
 use super::words;
-use crate::output::{field, format_time, format_value, list};
+use crate::output::Show;
+use actors::Name;
 use actors::customer::trace::words_of;
+use node::wire::customer::{ContactAnswer, CustomerAnswer};
+use node::wire::decision::{DecisionAnswer, ItemAnswer, LineageAnswer};
+use node::wire::explanation::ExplanationAnswer;
 use node::wire::strict::value;
-use serde_json::Value;
+use node::wire::time::Time;
 
 /// Earlier messages and answers that are told.
 const EARLIER_MAX: usize = 3;
@@ -16,15 +20,22 @@ const NEXT_MAX: usize = 3;
 const TEXT_MAX: usize = 90;
 
 /// The first offer of a decision or a look for the customer of this view.
-pub fn render(decision: &Value, view: &Value) -> String {
-    let first = &decision["items"][0];
+pub fn render(
+    decision: Option<&DecisionAnswer>,
+    explanation: Option<&ExplanationAnswer>,
+    view: &CustomerAnswer,
+) -> String {
+    let first = decision.and_then(|decision| decision.items.first());
     let mut lines = match (decision, first) {
-        (Value::Null, _) => vec!["No offer is known for the help desk".to_owned()],
-        (_, Value::Null) => vec![no_offer(decision)],
-        _ => offer(decision, first, view),
+        (None, _) => vec!["No offer is known for the help desk".to_owned()],
+        (Some(decision), None) => vec![format!("Nothing to offer now{}", words::main_obstacle(decision))],
+        (Some(decision), Some(first)) => {
+            let why = words::because(precedence(decision, first, view), first, explanation);
+            [offer(first), vec![line("why", &why), line("told", &told(decision, first, view))]].concat()
+        }
     };
-    lines.extend(labelled("before", earlier(first, view)));
-    lines.extend(labelled("next", next(decision, view)));
+    lines.extend(labelled("before", earlier(first.map(|first| &first.offer), view)));
+    lines.extend(labelled("next", next(decision.and_then(|decision| decision.next_free_at), view)));
     lines.join("\n")
 }
 
@@ -37,105 +48,88 @@ fn line(label: &str, text: &str) -> String {
     format!("  {label:<8}{text}")
 }
 
-fn offer(decision: &Value, first: &Value, view: &Value) -> Vec<String> {
-    let price = first["price"].as_f64().filter(|price| *price != 0.0);
+fn offer(first: &ItemAnswer) -> Vec<String> {
+    let price = first.price.filter(|price| *price != 0.0);
     let price = price.map_or_else(String::new, |price| format!(", price {price:.2}"));
-    let mut lines = vec![format!("{}{price}", words::title(first))];
-    let script = first["script"].as_str().filter(|script| !script.is_empty());
-    lines.extend(script.map(|_| line("say", &field(first, "script"))));
-    if first["action"] != "say" {
-        let shown =
-            value(first["content"].clone()).map_or_else(|_| String::new(), |content| words_of(&content));
-        lines.extend((!shown.is_empty()).then(|| line("text", &format_value(&shown.into()))));
+    let mut lines = vec![format!("{}{price}", words::title(&first.offer, &first.title))];
+    lines.extend((!first.script.is_empty()).then(|| line("say", &first.script.show())));
+    if *first.action != *"say" {
+        let shown = value(first.content.clone()).map_or_else(|_| String::new(), |content| words_of(&content));
+        lines.extend((!shown.is_empty()).then(|| line("text", &shown.show())));
     }
-    lines.push(line("why", &why(decision, first, view)));
-    lines.push(line("told", &told(decision, first, view)));
     lines
 }
 
-fn why(decision: &Value, first: &Value, view: &Value) -> String {
-    let pinned = &decision["pinned"];
-    let by_hand = (pinned["offer"] == first["offer"])
-        .then(|| format!("put first by {}: {}", field(pinned, "by"), field(pinned, "reason")));
-    let journey = list(view, "journeys").iter().find(|one| one["offer"] == first["offer"]);
-    let journey = journey.map(|one| format!("the next step of journey {}", field(one, "journey")));
-    let speaks: Vec<String> =
-        by_hand.into_iter().chain(journey).chain(words::speaks_for(decision, first)).collect();
-    if speaks.is_empty() { words::share(&first["propensity"]) } else { speaks.join("; ") }
+/// The pin or the journey that put the offer first.
+fn precedence(decision: &DecisionAnswer, first: &ItemAnswer, view: &CustomerAnswer) -> Vec<String> {
+    let pinned = decision.pinned.iter().filter(|pin| pin.offer == first.offer);
+    let pinned = pinned.map(|pin| format!("put first by {}: {}", pin.by, pin.reason));
+    let journey = view.journeys.iter().find(|one| one.offer.as_ref() == Some(&first.offer));
+    pinned.chain(journey.map(|one| format!("the next step of journey {}", one.journey))).collect()
 }
 
 /// Where and when the customer was told of this offer before, and what became of it.
-fn told(decision: &Value, first: &Value, view: &Value) -> String {
-    let open = list(view, "open_decisions").iter().find(|one| one["offer"] == first["offer"]);
-    let tellings: Vec<String> =
-        open.map_or(&[][..], |open| list(open, "told")).iter().map(by_and_when).collect();
-    if !tellings.is_empty() {
-        let until = open.map_or_else(String::new, |open| format_time(&open["expires_at"]));
-        return format!("{}, not answered yet, stands until {until}", tellings.join(", "));
+fn told(decision: &DecisionAnswer, first: &ItemAnswer, view: &CustomerAnswer) -> String {
+    let open = view.open_decisions.iter().find(|one| one.offer == first.offer);
+    if let Some(open) = open.filter(|open| !open.told.is_empty()) {
+        let earlier: Vec<String> = open.told.iter().map(|one| by_and_when(&one.channel, one.at)).collect();
+        return format!("{}, not answered yet, stands until {}", earlier.join(", "), open.expires_at.show());
     }
-    let is_it = |one: &&Value| {
-        one["offer"] == first["offer"] && one["contact_id"] != first["contact_id"] && was_told(one)
+    let is_it = |one: &&ContactAnswer| {
+        one.offer == first.offer && Some(&one.contact_id) != first.contact_id.as_ref() && was_told(one)
     };
-    if let Some(contact) = list(view, "contacts").iter().rfind(is_it) {
-        return format!("{}, {}", by_and_when(contact), words::outcome(contact, list(view, "answers")));
+    if let Some(contact) = view.contacts.iter().rfind(is_it) {
+        let sent = by_and_when(&contact.channel, contact.sent_at.unwrap_or(contact.at));
+        return format!("{sent}, {}", words::outcome(contact, &view.answers));
     }
-    let lineage = &decision["lineage"];
-    match (&lineage["told"], lineage) {
-        (told @ Value::Object(_), _) => format!("{}, not answered yet", by_and_when(told)),
-        (_, shown @ Value::Object(_)) => format!("not yet, only shown {}", by_and_when(shown)),
-        _ => "not before".to_owned(),
+    match &decision.lineage {
+        Some(LineageAnswer { told: Some(told), .. }) => {
+            format!("{}, not answered yet", by_and_when(&told.channel, told.at))
+        }
+        Some(shown) => format!("not yet, only shown {}", by_and_when(&shown.channel, shown.at)),
+        None => "not before".to_owned(),
     }
 }
 
 /// What stood in a list on a page was shown: nobody told the customer of it.
-fn was_told(contact: &Value) -> bool {
-    contact["direction"] != "inbound" || contact["answer"].is_string()
+fn was_told(contact: &ContactAnswer) -> bool {
+    !contact.is_inbound() || contact.answer.is_some()
 }
 
 /// `by sms 2026-03-01 09:00:00Z`
-fn by_and_when(one: &Value) -> String {
-    let at = if one["sent_at"].is_string() { &one["sent_at"] } else { &one["at"] };
-    let by = one["channel"].as_str().map_or_else(String::new, |_| format!("by {} ", field(one, "channel")));
-    format!("{by}{}", format_time(at))
-}
-
-fn no_offer(decision: &Value) -> String {
-    let most = list(decision, "withheld").iter().max_by_key(|one| one["offers"].as_u64());
-    let why = most.map_or_else(String::new, |one| format!(": {}", words::reason(&field(one, "code"))));
-    format!("Nothing to offer now{why}")
+fn by_and_when(channel: &str, at: Time) -> String {
+    format!("by {channel} {}", at.show())
 }
 
 /// The last messages about something else, and answers to what was shown without one; the newest first.
-fn earlier(first: &Value, view: &Value) -> Vec<String> {
-    let is_other = |one: &&Value| one["offer"] != first["offer"] && was_told(one);
-    let messages = list(view, "contacts")
-        .iter()
-        .filter(is_other)
-        .map(|one| (one, words::outcome(one, list(view, "answers"))));
+fn earlier(first: Option<&Name>, view: &CustomerAnswer) -> Vec<String> {
+    let messages = view.contacts.iter().filter(|one| Some(&one.offer) != first && was_told(one)).map(|one| {
+        let sent = by_and_when(&one.channel, one.sent_at.unwrap_or(one.at));
+        (one.at, format!("{sent}: {}, {}", words::subject(one, TEXT_MAX), words::outcome(one, &view.answers)))
+    });
     // An answer to an offer that was sent as well stands with the message.
-    let was_sent =
-        |one: &Value| list(view, "contacts").iter().any(|it| it["offer"] == one["offer"] && was_told(it));
-    let answers = list(view, "answers").iter().filter(|one| one["contact_id"].is_null() && !was_sent(one));
-    let answers = answers.map(|one| (one, words::answer(&field(one, "answer"))));
-    let mut earlier: Vec<(&Value, String)> = messages.chain(answers).collect();
-    // Times of one form sort as text.
-    earlier.sort_by_key(|(one, _)| std::cmp::Reverse(one["at"].as_str().unwrap_or_default()));
-    let told = |(one, became): &(&Value, String)| {
-        format!("{}: {}, {became}", by_and_when(one), words::subject(one, TEXT_MAX))
-    };
-    earlier.iter().take(EARLIER_MAX).map(told).collect()
+    let was_sent = |offer: &Name| view.contacts.iter().any(|one| one.offer == *offer && was_told(one));
+    let answers =
+        view.answers.iter().filter(|one| one.contact_id.is_none() && !was_sent(&one.offer)).map(|one| {
+            let given =
+                one.channel.as_ref().map_or_else(|| one.at.show(), |channel| by_and_when(channel, one.at));
+            (
+                one.at,
+                format!("{given}: {}, {}", words::title(&one.offer, &one.title), words::answer(&one.answer)),
+            )
+        });
+    let mut earlier: Vec<(Time, String)> = messages.chain(answers).collect();
+    earlier.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
+    earlier.into_iter().take(EARLIER_MAX).map(|(_, line)| line).collect()
 }
 
-fn next(decision: &Value, view: &Value) -> Vec<String> {
-    let journeys = list(view, "journeys").iter().map(words::journey);
-    let waiting = list(&view["outbox"], "waiting").iter();
-    let waiting = waiting.map(|one| format!("a message is sent {}", format_time(&one["next_at"])));
-    let deferred = list(&view["outbox"], "deferred").iter();
-    let deferred = deferred.map(|one| {
-        format!("{} is asked for an offer {}", field(one, "channel"), format_time(&one["next_at"]))
-    });
-    let free = decision["next_free_at"].as_str();
-    let free = free.map(|at| format!("more offers become possible {}", format_time(&at.into())));
+fn next(free_at: Option<Time>, view: &CustomerAnswer) -> Vec<String> {
+    let journeys = view.journeys.iter().map(words::journey);
+    let waiting = view.outbox.waiting.iter().map(|one| format!("a message is sent {}", one.next_at.show()));
+    let deferred = view.outbox.deferred.iter();
+    let deferred =
+        deferred.map(|one| format!("{} is asked for an offer {}", one.channel, one.next_at.show()));
+    let free = free_at.map(|at| format!("more offers become possible {}", at.show()));
     let mut next: Vec<String> = journeys.chain(waiting).chain(deferred).chain(free).take(NEXT_MAX).collect();
     if next.is_empty() {
         next.push("nothing is planned".to_owned());

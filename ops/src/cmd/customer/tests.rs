@@ -3,6 +3,8 @@
 //! After a change on purpose: `RAPPORT_UPDATE_GOLDEN=1 cargo test -p ops`, then read the difference.
 
 use super::*;
+use crate::fixture::fixture;
+use serde_json::Value;
 use std::path::PathBuf;
 
 fn golden(name: &str) -> PathBuf {
@@ -12,6 +14,20 @@ fn golden(name: &str) -> PathBuf {
 fn answer(name: &str) -> Value {
     let text = std::fs::read_to_string(golden(name)).expect("a kept answer");
     serde_json::from_str(&text).expect("json")
+}
+
+fn decision_page(decision: Value) -> String {
+    let explanation: ExplanationAnswer = fixture(decision);
+    decision_text::render(&explanation.decision, Some(&explanation))
+}
+
+fn summary_page(view: Value) -> String {
+    let look: ExplanationAnswer = fixture(answer("decision.json"));
+    summary::render(Some(&look.decision), Some(&look), &fixture(view))
+}
+
+fn customer_page() -> String {
+    show::render(&fixture(answer("customer.json")), Some(&fixture(answer("decision.json"))))
 }
 
 fn check(page: &str, expected: &str) {
@@ -25,19 +41,19 @@ fn check(page: &str, expected: &str) {
 
 #[test]
 fn a_decision_is_a_table_with_reasons_in_plain_words() {
-    check(&decision_text::render(&answer("decision.json")), "decision.txt");
+    check(&decision_page(answer("decision.json")), "decision.txt");
 }
 
 #[test]
 fn nothing_to_offer_is_said_so() {
     let mut decision = answer("decision.json");
     decision["items"] = json!([]);
-    check(&decision_text::render(&decision), "decision-empty.txt");
+    check(&decision_page(decision), "decision-empty.txt");
 }
 
 #[test]
 fn why_and_why_not_are_told_stage_by_stage() {
-    let explanation = answer("explanation.json");
+    let explanation = fixture(answer("explanation.json"));
     let page =
         ["data-xl", "save-10-off", "nonsense"].map(|offer| decision_text::render_why(&explanation, offer));
     check(&page.join("\n"), "explanation.txt");
@@ -47,34 +63,33 @@ fn why_and_why_not_are_told_stage_by_stage() {
 fn a_replay_that_differs_is_an_alarm() {
     let mut explanation = answer("explanation.json");
     explanation["replay_matches"] = json!(false);
-    assert!(decision_text::render_why(&explanation, "data-xl").contains("ALARM"));
+    assert!(decision_text::render_why(&fixture(explanation), "data-xl").contains("ALARM"));
 }
 
 #[test]
 fn the_view_of_a_customer_is_a_page() {
-    check(&show::render(&answer("customer.json"), &answer("decision.json")), "customer.txt");
+    check(&customer_page(), "customer.txt");
 }
 
 #[test]
 fn an_unknown_customer_says_what_makes_one() {
-    let page = show::render(&json!({"customer": "c-9", "revision": 0}), &Value::Null);
+    let page = show::render(&fixture(json!({"customer": "c-9", "revision": 0})), None);
     assert!(page.contains("nothing is known"), "{page}");
 }
 
 #[test]
 fn the_past_is_two_tables() {
-    let contacts = json!({"contacts": answer("customer.json")["contacts"]});
-    let decisions = json!({"decisions": [answer("decision.json")]});
-    let page = history::render(&contacts, &decisions);
-    check(&format!("{page}\n\n{}", history::render(&json!({}), &json!({}))), "history.txt");
+    let view: CustomerAnswer = fixture(answer("customer.json"));
+    let page = history::render(&view.contacts, &[fixture(answer("decision.json"))]);
+    check(&format!("{page}\n\n{}", history::render(&[], &[])), "history.txt");
 }
 
 /// An agent reads them while the customer says hello.
 #[test]
 fn twelve_lines_tell_what_to_say_and_why_and_what_was_told_and_answered_and_comes_next() {
     let (view, decision) = (answer("customer.json"), answer("decision.json"));
-    let decided = format!("{}\n\n{}", summary::render(&decision, &view), decision_text::render(&decision));
-    for page in [show::render(&view, &decision), decided] {
+    let decided = format!("{}\n\n{}", summary_page(view), decision_page(decision));
+    for page in [customer_page(), decided] {
         let first = page.lines().take(12).collect::<Vec<_>>().join("\n");
         for part in [
             "10 off for a year",
@@ -93,10 +108,10 @@ fn twelve_lines_tell_what_to_say_and_why_and_what_was_told_and_answered_and_come
 
 #[test]
 fn who_was_told_much_is_told_of_in_twelve_lines_as_well() {
-    let (mut view, decision) = (answer("customer.json"), answer("decision.json"));
+    let mut view = answer("customer.json");
     for part in ["contacts", "answers", "journeys"] {
         let many = view[part].as_array().expect("a list").iter().cycle().take(60).cloned().collect();
         view[part] = Value::Array(many);
     }
-    assert!(summary::render(&decision, &view).lines().count() < 12);
+    assert!(summary_page(view).lines().count() < 12);
 }

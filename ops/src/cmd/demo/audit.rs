@@ -4,8 +4,7 @@ use super::crowd::{self, Stage};
 use super::day::was_meant;
 use super::player::OUTBOUND;
 use crate::error::Failure;
-use crate::output::list;
-use serde_json::Value;
+use node::wire::customer::{ContactAnswer, CustomerAnswer};
 use std::sync::Mutex;
 
 /// The regulator's rule in the sample playbook.
@@ -35,31 +34,29 @@ impl Audit {
         self.contacts_max() <= self.limit
     }
 
-    fn note(&mut self, view: &Value) {
-        let contacts =
-            usize::try_from(count_marketing_contacts(list(view, "contacts"))).unwrap_or(usize::MAX);
+    fn note(&mut self, view: &CustomerAnswer) {
+        let contacts = usize::try_from(count_marketing_contacts(&view.contacts)).unwrap_or(usize::MAX);
         if self.by_contacts.len() <= contacts {
             self.by_contacts.resize(contacts + 1, 0);
         }
         self.by_contacts[contacts] += 1;
         self.customers += 1;
-        let cap = list(view, "caps").iter().find(|cap| cap["id"] == MONTH_CAP);
+        let cap = view.caps.iter().find(|cap| *cap.id == *MONTH_CAP);
         if let Some(cap) = cap {
-            self.limit = cap["limit"].as_u64().unwrap_or(self.limit);
-            self.differing += u64::from(cap["used"].as_u64() != Some(contacts as u64));
+            self.limit = cap.limit.into();
+            self.differing += u64::from(cap.used as usize != contacts);
         }
     }
 }
 
 /// Marketing contacts that take a place in the month: begun by us, not given back. What was shown to customers who
 /// came to us takes none. All were made today.
-pub fn count_marketing_contacts(contacts: &[Value]) -> u64 {
+pub fn count_marketing_contacts(contacts: &[ContactAnswer]) -> u64 {
     let given_back = ["failed", "expired", "cancelled"];
-    let one_of = |words: &[&str], value: &Value| words.iter().any(|word| value == word);
-    let counts = |contact: &&Value| {
-        contact["purpose"] == "marketing"
-            && one_of(&OUTBOUND, &contact["channel"])
-            && !one_of(&given_back, &contact["state"])
+    let counts = |contact: &&ContactAnswer| {
+        *contact.purpose == *"marketing"
+            && OUTBOUND.contains(&&*contact.channel)
+            && !given_back.contains(&&*contact.state)
     };
     contacts.iter().filter(counts).count() as u64
 }
@@ -80,7 +77,8 @@ pub fn read_back(stage: Stage<'_>) -> Result<Audit, Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+    use crate::fixture::fixture;
+    use serde_json::{Value, json};
 
     #[test]
     fn a_fifth_contact_is_found_and_failed_or_shown_ones_do_not_count() {
@@ -89,7 +87,7 @@ mod tests {
             let mut contacts: Vec<Value> = states.iter().map(sent).collect();
             let used = contacts.len();
             contacts.push(json!({"purpose": "marketing", "channel": "app", "state": "reserved"}));
-            json!({ "contacts": contacts, "caps": [{"id": "month4", "used": used, "limit": 4}] })
+            fixture(json!({ "contacts": contacts, "caps": [{"id": "month4", "used": used, "limit": 4}] }))
         };
         let mut audit = Audit::default();
         audit.note(&view(&["sent", "seen", "reserved", "delivered"]));

@@ -8,7 +8,8 @@ use super::subscribers::Subscriber;
 use crate::chance::Chance;
 use crate::client::CallError;
 use crate::error::Failure;
-use crate::output::list;
+use node::wire::decision::DecisionAnswer;
+use node::wire::response::ResponseWord;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -59,7 +60,8 @@ fn make_known(player: &mut Player<'_>, block: &[Subscriber]) -> Result<(), CallE
 
 fn record_consents(player: &mut Player<'_>, block: &[Subscriber]) -> Result<(), CallError> {
     for subscriber in block {
-        if let Some(records) = subscriber.consents(player.world) {
+        let records = subscriber.consents(player.world);
+        if !records.is_empty() {
             player.put_consents(&subscriber.id, &records)?;
         }
     }
@@ -102,23 +104,23 @@ fn visit(player: &mut Player<'_>, subscriber: &Subscriber, chance: &mut Chance) 
 fn answer(
     player: &mut Player<'_>,
     subscriber: &Subscriber,
-    decision: &Value,
+    decision: &DecisionAnswer,
     chance: &mut Chance,
     accepts: u32,
 ) -> Result<(), CallError> {
-    let Some(first) = list(decision, "items").first() else { return Ok(()) };
+    let Some(first) = decision.items.first() else { return Ok(()) };
     let response = chance.weigh(&[
-        (Some("accepted"), accepts),
-        (Some("rejected"), 14),
-        (Some("clicked"), 10),
-        (Some("ignored"), 31),
+        (Some(ResponseWord::Accepted), accepts),
+        (Some(ResponseWord::Rejected), 14),
+        (Some(ResponseWord::Clicked), 10),
+        (Some(ResponseWord::Ignored), 31),
         (None, 45 - accepts),
     ]);
     let Some(response) = response else { return Ok(()) };
     player.respond(&subscriber.id, decision, response)?;
-    if response == "accepted" && first["kind"] == "offer" {
-        let amount = first["price"].as_f64().unwrap_or(0.0);
-        let bought = json!({ "offer": first["offer"], "amount": amount });
+    if response == ResponseWord::Accepted && *first.kind == *"offer" {
+        let amount = first.price.unwrap_or(0.0);
+        let bought = json!({ "offer": first.offer, "amount": amount });
         player.happens(&subscriber.id, "telco.purchase.completed", &bought)?;
     }
     Ok(())
@@ -150,17 +152,17 @@ fn reach(
     chance: &mut Chance,
 ) -> Result<(), CallError> {
     let decision = player.approach(&subscriber.id, channel)?;
-    if !decision["items"][0]["contact_id"].is_string() {
+    if decision.items.first().is_none_or(|first| first.contact_id.is_none()) {
         return Ok(());
     }
-    player.respond(&subscriber.id, &decision, "sent")?;
+    player.respond(&subscriber.id, &decision, ResponseWord::Sent)?;
     if chance.happens(0.03) {
-        player.respond(&subscriber.id, &decision, "failed")?;
+        player.respond(&subscriber.id, &decision, ResponseWord::Failed)?;
         return Ok(());
     }
-    player.respond(&subscriber.id, &decision, "delivered")?;
+    player.respond(&subscriber.id, &decision, ResponseWord::Delivered)?;
     if chance.happens(0.5) {
-        player.respond(&subscriber.id, &decision, "seen")?;
+        player.respond(&subscriber.id, &decision, ResponseWord::Seen)?;
         answer(player, subscriber, &decision, chance, 4)?;
     }
     Ok(())

@@ -1,7 +1,8 @@
 //! The sample playbook, inside the program: the demo needs no files.
 
 use crate::client::{CallError, Client};
-use serde_json::{Value, json};
+use node::wire::playbook::{PlaybookFile, PlaybookUpload};
+use serde::de::IgnoredAny;
 
 /// The files of `playbooks/telco`, by name.
 pub const FILES: &[(&str, &str)] = &[
@@ -29,10 +30,17 @@ pub const FILES: &[(&str, &str)] = &[
 
 /// Puts the sample playbook in force, with files in place of its gateways, so that what is sent can be read. Doing it again changes
 /// nothing.
-pub fn apply(client: &Client) -> Result<Value, CallError> {
-    let file = |(name, text): &(&str, &str)| json!({ "name": name, "text": with_files_for_gateways(text) });
-    let files: Vec<Value> = FILES.iter().map(file).collect();
-    client.post("/v1/playbooks", &json!({ "files": files, "activate": true }))
+pub fn apply(client: &Client) -> Result<(), CallError> {
+    let file = |(name, text): &(&str, &str)| PlaybookFile {
+        name: (*name).to_owned(),
+        text: with_files_for_gateways(text),
+    };
+    let upload = PlaybookUpload {
+        files: FILES.iter().map(file).collect(),
+        activate: true,
+        ..PlaybookUpload::default()
+    };
+    client.post::<IgnoredAny>("/v1/playbooks", &upload).map(|_| ())
 }
 
 /// `kind: webhook, url: "http://127.0.0.1:9090/sms"` becomes `kind: file, path: "sent-sms.ndjson"`. A file reports nothing, so an

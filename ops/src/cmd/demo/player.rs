@@ -3,10 +3,21 @@
 use super::counts::PlayCounts;
 use super::events::event;
 use super::world::World;
-use crate::client::{CallError, Client, customer_path};
+use crate::client::{Answer, CallError, Client};
 use crate::clock::{Stopwatch, now};
-use crate::output::list;
-use serde_json::{Value, json};
+use crate::cmd::customer::decide::explain;
+use node::wire::consent::ConsentBody;
+use node::wire::customer::CustomerAnswer;
+use node::wire::decision::{DecisionAnswer, DecisionQuestion, DirectionWord, ItemAnswer};
+use node::wire::event::EventsAnswer;
+use node::wire::import::ImportAnswer;
+use node::wire::response::{ResponseAnswer, ResponseReport, ResponseWord};
+use node::wire::text_reply::{ReplyAnswer, ReplyReport};
+use node::wire::time::Time;
+use node::wire::url::customer_path;
+use node::wire::words::{Word, word_of};
+use serde::de::IgnoredAny;
+use serde_json::Value;
 
 /// One connection's worth of calls.
 pub struct Player<'a> {
@@ -40,17 +51,16 @@ impl<'a> Player<'a> {
 
     /// Sets tags, one line a customer.
     pub fn import_tags(&mut self, lines: &[Value]) -> Result<(), CallError> {
-        let answer = self.client.post_lines("/v1/imports/tags", &joined(lines))?;
-        self.counts.tagged +=
-            answer["applied"].as_u64().unwrap_or(0) + answer["unchanged"].as_u64().unwrap_or(0);
-        self.count_rejected(&answer);
+        let answer = self.client.post_lines::<ImportAnswer>("/v1/imports/tags", &joined(lines))?;
+        self.counts.tagged += answer.applied + answer.unchanged;
+        answer.rejected.iter().for_each(|line| self.count_rejected(&line.code, &line.detail));
         Ok(())
     }
 
     /// Records consents.
-    pub fn put_consents(&mut self, customer: &str, records: &Value) -> Result<(), CallError> {
-        self.client.put(&customer_path(customer, "/consents"), records)?;
-        self.counts.consents += records.as_array().map_or(0, Vec::len) as u64;
+    pub fn put_consents(&mut self, customer: &str, records: &[ConsentBody]) -> Result<(), CallError> {
+        self.client.put::<IgnoredAny>(&customer_path(customer, "/consents"), &records.to_vec())?;
+        self.counts.consents += records.len() as u64;
         Ok(())
     }
 
@@ -59,7 +69,7 @@ impl<'a> Player<'a> {
         if events.is_empty() {
             return Ok(());
         }
-        let answer = self.client.post_lines("/v1/events", &joined(events))?;
+        let answer = self.client.post_lines::<EventsAnswer>("/v1/events", &joined(events))?;
         self.count_events(&answer);
         Ok(())
     }
@@ -75,118 +85,132 @@ impl<'a> Player<'a> {
     }
 
     /// The customer came to us.
-    pub fn ask(&mut self, customer: &str, ask: &Question<'_>) -> Result<Value, CallError> {
-        let mut context = json!({});
-        if let Some(place) = ask.place {
-            context["place"] = place.into();
-        }
-        let question = json!({
-            "channel": ask.channel, "placement": ask.placement, "direction": "inbound", "context": context,
-        });
+    pub fn ask(&mut self, customer: &str, ask: &Question<'_>) -> Result<DecisionAnswer, CallError> {
+        let context = ask.place.map(|place| ("place", actors::Value::Text(place.to_owned())));
+        let question = DecisionQuestion {
+            channel: ask.channel.into(),
+            placement: Some(ask.placement.into()),
+            direction: Some(DirectionWord::Inbound),
+            context: Some(context.into_iter().collect()),
+            ..DecisionQuestion::default()
+        };
         self.decide(customer, ask.channel, &question)
     }
 
     /// We would like to go to the customer.
-    pub fn approach(&mut self, customer: &str, channel: &'static str) -> Result<Value, CallError> {
-        let question =
-            json!({ "channel": channel, "direction": "outbound", "purpose": "marketing", "limit": 1 });
+    pub fn approach(&mut self, customer: &str, channel: &'static str) -> Result<DecisionAnswer, CallError> {
+        let question = DecisionQuestion {
+            channel: channel.into(),
+            direction: Some(DirectionWord::Outbound),
+            purpose: Some("marketing".into()),
+            limit: Some(1),
+            ..DecisionQuestion::default()
+        };
         self.decide(customer, channel, &question)
     }
 
     /// The customer writes back.
-    pub fn writes_back(&mut self, customer: &str, channel: &str, text: &str) -> Result<Value, CallError> {
+    pub fn writes_back(
+        &mut self,
+        customer: &str,
+        channel: &str,
+        text: &str,
+    ) -> Result<ReplyAnswer, CallError> {
         self.sent += 1;
         let reply_id = format!("reply.{}.{}", now().ms(), self.sent);
-        let reply = json!({ "reply_id": reply_id, "channel": channel, "text": text });
-        let answer = self.client.post(&customer_path(customer, "/replies"), &reply)?;
+        let reply = ReplyReport {
+            reply_id,
+            channel: channel.into(),
+            text: text.to_owned(),
+            ..ReplyReport::default()
+        };
+        let answer = self.client.post::<ReplyAnswer>(&customer_path(customer, "/replies"), &reply)?;
         self.counts.responses += 1;
-        Ok(answer)
+        Ok(answer.into_inner())
     }
 
     fn decide(
         &mut self,
         customer: &str,
         channel: &'static str,
-        question: &Value,
-    ) -> Result<Value, CallError> {
+        question: &DecisionQuestion,
+    ) -> Result<DecisionAnswer, CallError> {
         let stopwatch = Stopwatch::start();
-        let decision = self.client.post(&customer_path(customer, "/decisions"), question)?;
+        let decision = self
+            .client
+            .post::<DecisionAnswer>(&customer_path(customer, "/decisions"), question)?
+            .into_inner();
         self.counts.took(stopwatch.elapsed());
         let counted = self.counts.channels.entry(channel).or_default();
         counted.decisions += 1;
-        if let Some(first) = list(&decision, "items").first() {
+        if let Some(first) = decision.items.first() {
             counted.with_offer += 1;
-            counted.contacts += u64::from(first["contact_id"].is_string());
-            *self.counts.firsts.entry(crate::output::field(first, "offer")).or_default() += 1;
+            counted.contacts += u64::from(first.contact_id.is_some());
+            *self.counts.firsts.entry(first.offer.to_string()).or_default() += 1;
         }
-        let mut codes: Vec<&str> =
-            list(&decision, "withheld").iter().filter_map(|it| it["code"].as_str()).collect();
+        let mut codes: Vec<&str> = decision.withheld.iter().map(|it| &*it.code).collect();
         codes.dedup();
         for code in codes {
             *self.counts.withheld.entry(code.to_owned()).or_default() += 1;
         }
-        *self.counts.arms.entry(crate::output::field(&decision, "arm")).or_default() += 1;
-        self.counts.context_only += u64::from(decision["basis"] == "context_only");
+        *self.counts.arms.entry(decision.arm.to_string()).or_default() += 1;
+        self.counts.context_only += u64::from(decision.basis == "context_only");
         Ok(decision)
     }
 
     /// Says what became of a decision's top recommendation.
-    pub fn respond(&mut self, customer: &str, decision: &Value, response: &str) -> Result<Value, CallError> {
-        self.respond_about(customer, decision, &decision["items"][0], response)
+    pub fn respond(
+        &mut self,
+        customer: &str,
+        decision: &DecisionAnswer,
+        response: ResponseWord,
+    ) -> Result<(), CallError> {
+        decision.items.first().map_or(Ok(()), |first| self.respond_about(customer, decision, first, response))
     }
 
     /// Says what became of any item of a decision.
     pub fn respond_about(
         &mut self,
         customer: &str,
-        decision: &Value,
-        item: &Value,
-        response: &str,
-    ) -> Result<Value, CallError> {
-        let mut said = json!({
-            "decision_id": decision["decision_id"], "offer": item["offer"], "response": response,
-            "at": now().to_string(), "response_id": format!("{}-{response}", crate::output::field(decision, "decision_id")),
-            "by": "customer",
-        });
-        if item["contact_id"].is_string() {
-            said["contact_id"] = item["contact_id"].clone();
-        }
-        let answer = self.client.post(&customer_path(customer, "/responses"), &said)?;
+        decision: &DecisionAnswer,
+        item: &ItemAnswer,
+        response: ResponseWord,
+    ) -> Result<(), CallError> {
+        let (id, word) = (&decision.decision_id, word_of(response));
+        let mut report = ResponseReport::for_offer(id, &item.offer, response, format!("{id}-{word}"));
+        (report.contact_id, report.at) = (item.contact_id.clone(), Some(Time(now())));
+        let answer = self.client.post::<ResponseAnswer>(&customer_path(customer, "/responses"), &report)?;
         self.counts.responses += 1;
-        if answer["applied"] != true && self.counts.surprise.is_none() {
-            self.counts.surprise = Some(format!("a response `{response}` was not applied: {answer}"));
+        if !answer.applied && self.counts.surprise.is_none() {
+            self.counts.surprise = Some(format!("a response `{word}` was not applied: {}", answer.json()));
         }
-        let channel = decision["channel"].as_str().and_then(|name| self.counts.channels.get_mut(name));
-        match (response, channel) {
-            ("accepted", Some(channel)) => channel.accepted += 1,
-            ("rejected", Some(channel)) => channel.rejected += 1,
+        match (response, self.counts.channels.get_mut(&*decision.channel)) {
+            (ResponseWord::Accepted, Some(channel)) => channel.accepted += 1,
+            (ResponseWord::Rejected, Some(channel)) => channel.rejected += 1,
             _ => {}
         }
-        Ok(answer)
+        Ok(())
     }
 
-    /// Reads one offer's fate in a decision.
-    pub fn explain(&self, customer: &str, decision: &Value, offer: &str) -> Result<Value, CallError> {
-        let (id, offer) =
-            (crate::output::field(decision, "decision_id"), crate::client::percent_encoded(offer));
-        self.client.get(&customer_path(customer, &format!("/decisions/{id}?offer={offer}")))
+    /// The reason code of one offer in a decision.
+    pub fn explain(&self, customer: &str, decision: &DecisionAnswer, offer: &str) -> Result<Word, CallError> {
+        let candidates = explain(self.client, decision, customer, offer)?.into_inner().candidates;
+        Ok(candidates.into_iter().find(|one| *one.offer == *offer).map(|one| one.code).unwrap_or_default())
     }
 
     /// Everything known of a customer.
-    pub fn view(&self, customer: &str) -> Result<Value, CallError> {
-        self.client.get(&customer_path(customer, ""))
+    pub fn view(&self, customer: &str) -> Result<CustomerAnswer, CallError> {
+        self.client.get(&customer_path(customer, "")).map(Answer::into_inner)
     }
 
-    fn count_events(&mut self, answer: &Value) {
-        self.counts.events += answer["accepted"].as_u64().unwrap_or(0);
-        self.count_rejected(answer);
+    fn count_events(&mut self, answer: &EventsAnswer) {
+        self.counts.events += answer.accepted;
+        answer.rejected.iter().for_each(|event| self.count_rejected(&event.code, &event.detail));
     }
 
-    fn count_rejected(&mut self, answer: &Value) {
-        for reject in list(answer, "rejected") {
-            *self.counts.rejected.entry(crate::output::field(reject, "code")).or_default() += 1;
-            self.counts.surprise.get_or_insert_with(|| format!("a line was rejected: {reject}"));
-        }
+    fn count_rejected(&mut self, code: &str, detail: &str) {
+        *self.counts.rejected.entry(code.to_owned()).or_default() += 1;
+        self.counts.surprise.get_or_insert_with(|| format!("a line was rejected: {detail} ({code})"));
     }
 }
 

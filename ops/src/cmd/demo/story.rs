@@ -10,7 +10,9 @@ use super::subscribers::{Persona, Subscriber};
 use crate::client::CallError;
 use crate::cmd::customer::words;
 use crate::error::Failure;
-use crate::output::{field, format_number, format_time, format_value, list};
+use crate::output::{Show, format_number};
+use node::wire::decision::{DecisionAnswer, ItemAnswer, LineageAnswer};
+use node::wire::response::ResponseWord;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -84,7 +86,12 @@ impl Storyteller<'_> {
     }
 
     /// Asks, and tells the top recommendation with its reasons.
-    fn ask(&mut self, who: &Subscriber, channel: &'static str, placement: &str) -> Result<Value, CallError> {
+    fn ask(
+        &mut self,
+        who: &Subscriber,
+        channel: &'static str,
+        placement: &str,
+    ) -> Result<DecisionAnswer, CallError> {
         let decision = self.player.ask(&who.id, &Question { channel, placement, place: None })?;
         self.tell_decision(channel, &decision);
         Ok(decision)
@@ -94,42 +101,31 @@ impl Storyteller<'_> {
     fn hears_by_text(&mut self, who: &Subscriber, begins: &str) -> Result<Option<String>, CallError> {
         for _ in 0..LOOKS_MAX {
             let view = self.player.view(&who.id)?;
-            let texts = list(&view, "contacts")
-                .iter()
-                .filter(|one| one["channel"] == "sms" && one["state"] == "sent");
-            if let Some(offer) = texts.map(|one| field(one, "offer")).find(|offer| offer.starts_with(begins))
-            {
-                return Ok(Some(offer));
+            let mut texts = view.contacts.iter().filter(|one| *one.channel == *"sms" && one.state == "sent");
+            if let Some(text) = texts.find(|one| one.offer.starts_with(begins)) {
+                return Ok(Some(text.offer.to_string()));
             }
             std::thread::sleep(LOOK_EVERY);
         }
         Ok(None)
     }
 
-    fn tell_decision(&mut self, channel: &str, decision: &Value) {
-        match list(decision, "items").first() {
-            None => self.say(format!("  -> {channel}: nothing")),
-            Some(first) => {
-                let number = |key: &str| first[key].as_f64().map_or_else(|| "-".to_owned(), format_number);
-                self.say(format!(
-                    "  -> {channel}: {}   P {} x C {} x V {} x L {} = {}",
-                    field(first, "offer"),
-                    number("propensity"),
-                    number("context_weight"),
-                    number("value"),
-                    number("lever"),
-                    number("priority"),
-                ));
-                for reason in list(first, "reasons") {
-                    self.say(format!("       because {}", field(reason, "text")));
-                }
-            }
-        }
+    fn tell_decision(&mut self, channel: &str, decision: &DecisionAnswer) {
+        let Some(first) = decision.items.first() else { return self.say(format!("  -> {channel}: nothing")) };
+        let [p, c, v, l, priority] =
+            [first.propensity, first.context_weight, first.value, first.lever, first.priority]
+                .map(format_number);
+        self.say(format!("  -> {channel}: {}   P {p} x C {c} x V {v} x L {l} = {priority}", first.offer));
+        self.tell_reasons(first);
+    }
+
+    fn tell_reasons(&mut self, item: &ItemAnswer) {
+        item.reasons.iter().for_each(|reason| self.say(format!("       because {}", reason.text)));
     }
 }
 
-fn best(decision: &Value) -> &Value {
-    &decision["items"][0]
+fn first_kind(decision: &DecisionAnswer) -> &str {
+    decision.items.first().map_or("", |first| &first.kind)
 }
 
 fn may_leave(who: &Subscriber) -> bool {
@@ -149,11 +145,11 @@ fn leaving(teller: &mut Storyteller<'_>, who: &Subscriber) -> Result<bool, CallE
         "complains about the network",
     )?;
     let decision = teller.ask(who, "app", "home_banner")?;
-    let resting = list(&decision, "withheld").iter().find(|it| it["code"] == "not_suitable");
-    if let Some(resting) = resting.and_then(|it| it["offers"].as_u64()) {
+    if let Some(resting) = decision.withheld.iter().find(|it| *it.code == *"not_suitable").map(|it| it.offers)
+    {
         teller.say(format!("     {resting} offers rest: not right for a customer with an open complaint"));
     }
-    if !["service", "info"].contains(&&*field(best(&decision), "kind")) {
+    if !["service", "info"].contains(&first_kind(&decision)) {
         return Ok(false);
     }
     teller.event(who, "telco.complaint.closed", &json!({"solved": true}), "the complaint is solved")?;
@@ -172,20 +168,20 @@ fn leaving(teller: &mut Storyteller<'_>, who: &Subscriber) -> Result<bool, CallE
         "reads how to cancel, asks to take the number away",
     )?;
     let decision = teller.ask(who, "desk", "call")?;
-    if field(best(&decision), "kind") != "retention" || decision["arm"] != "optimised" {
+    if first_kind(&decision) != "retention" || decision.arm != "optimised" {
         return Ok(false);
     }
-    let script = field(best(&decision), "script");
+    let script = decision.items[0].script.show();
     if script.len() > 1 {
         teller.say(format!("     the agent can say: {script}"));
     }
-    teller.player.respond(&who.id, &decision, "accepted")?;
+    teller.player.respond(&who.id, &decision, ResponseWord::Accepted)?;
     teller.say(format!("     {} accepts", who.name));
     let ends_at = crate::clock::now().plus_ms(365 * actors::base::timestamp::DAY_MS).to_string();
     let renewed = json!({"term": "one_year", "ends_at": ends_at, "monthly_charges": who.charges - 5.0});
     teller.event(who, "telco.contract.renewed", &renewed, "stays for a year")?;
     let decision = teller.ask(who, "app", "home_banner")?;
-    Ok(field(best(&decision), "kind") != "retention")
+    Ok(first_kind(&decision) != "retention")
 }
 
 fn calls_us(who: &Subscriber) -> bool {
@@ -195,33 +191,34 @@ fn calls_us(who: &Subscriber) -> bool {
 /// What a text told, the app shows and the desk says, whatever happens in between; a yes at the desk ends it everywhere.
 fn one_conversation(teller: &mut Storyteller<'_>, who: &Subscriber) -> Result<bool, CallError> {
     let text = teller.player.approach(&who.id, "sms")?;
-    let (offer, price) = (field(best(&text), "offer"), best(&text)["price"].clone());
-    if !best(&text)["contact_id"].is_string() || price.as_f64().unwrap_or(0.0) <= 0.0 {
+    let Some(ItemAnswer { offer, price: Some(price), contact_id: Some(_), .. }) = text.items.first() else {
+        return Ok(false);
+    };
+    if *price <= 0.0 {
         return Ok(false);
     }
-    teller.player.respond(&who.id, &text, "sent")?;
-    teller.say(format!("  -> sms  {offer} for {} goes out", format_value(&price)));
+    teller.player.respond(&who.id, &text, ResponseWord::Sent)?;
+    teller.say(format!("  -> sms  {offer} for {} goes out", price.show()));
     let used = json!({"mb": 900.0, "roaming": false});
     teller.event(who, "telco.usage.data", &used, "uses 900 MB, which changes what would fit best")?;
-    let mut heard = Value::Null;
     for (channel, placement) in [("app", "home_banner"), ("desk", "call")] {
-        heard = teller.player.ask(&who.id, &Question { channel, placement, place: None })?;
-        let (first, told) = (best(&heard), &heard["lineage"]["told"]);
-        if field(first, "offer") != offer || first["price"] != price || !told.is_object() {
+        let heard = teller.player.ask(&who.id, &Question { channel, placement, place: None })?;
+        let is_same =
+            heard.items.first().is_some_and(|first| first.offer == *offer && first.price == Some(*price));
+        let (true, Some(LineageAnswer { told: Some(told), .. })) = (is_same, &heard.lineage) else {
             return Ok(false);
+        };
+        let (by, at) = (&told.channel, told.at.show());
+        teller.say(format!("  -> {channel:<4} {offer} for {}, told by {by} at {at}", price.show()));
+        if channel == "desk" {
+            teller.player.respond(&who.id, &heard, ResponseWord::Accepted)?;
         }
-        let (by, at) = (field(told, "channel"), format_time(&told["at"]));
-        teller.say(format!("  -> {channel:<4} {offer} for {}, told by {by} at {at}", format_value(&price)));
     }
-    teller.player.respond(&who.id, &heard, "accepted")?;
     let next =
         teller.player.ask(&who.id, &Question { channel: "app", placement: "home_banner", place: None })?;
-    teller.say(format!(
-        "     {} says yes at the desk; the app goes on to {}",
-        who.name,
-        field(best(&next), "offer")
-    ));
-    Ok(field(best(&next), "offer") != offer)
+    let next = next.items.first().map(|first| first.offer.clone());
+    teller.say(format!("     {} says yes at the desk; the app goes on to {}", who.name, next.show()));
+    Ok(next.as_ref() != Some(offer))
 }
 
 fn travels(who: &Subscriber) -> bool {
@@ -236,30 +233,26 @@ fn abroad(teller: &mut Storyteller<'_>, who: &Subscriber) -> Result<bool, CallEr
     teller.event(who, "telco.usage.data", &data, "uses 420 MB there")?;
     let travel = Question { channel: "app", placement: "travel", place: None };
     let decision = teller.player.ask(&who.id, &travel)?;
-    let pass = list(&decision, "items").iter().find(|item| field(item, "offer").starts_with("roam"));
-    let Some(pass) = pass.filter(|_| decision["arm"] == "optimised") else { return Ok(false) };
-    let offer = field(pass, "offer");
-    let places = list(&decision, "items").len();
-    teller.say(format!("  -> app, travel page: {offer} is number {} of {places}", field(pass, "rank")));
-    for reason in list(pass, "reasons") {
-        teller.say(format!("       because {}", field(reason, "text")));
-    }
-    teller.player.respond_about(&who.id, &decision, pass, "rejected")?;
+    let pass = decision.items.iter().find(|item| item.offer.starts_with("roam"));
+    let Some(pass) = pass.filter(|_| decision.arm == "optimised") else { return Ok(false) };
+    let offer = &pass.offer;
+    let places = decision.items.len();
+    teller.say(format!("  -> app, travel page: {offer} is number {} of {places}", pass.rank));
+    teller.tell_reasons(pass);
+    teller.player.respond_about(&who.id, &decision, pass, ResponseWord::Rejected)?;
     teller.say(format!("     {} says no to {offer}", who.name));
-    let mut other = Value::Null;
+    let mut other = decision.clone();
     for channel in ["desk", "web", "app"] {
         other = teller.player.ask(&who.id, &Question { channel, ..travel })?;
-        if list(&other, "items").iter().any(|item| item["offer"] == offer.as_str()) {
+        if other.items.iter().any(|item| item.offer == *offer) {
             return Ok(false);
         }
     }
-    let passes = list(&other, "items").iter().filter(|item| field(item, "offer").starts_with("roam"));
-    let passes: Vec<String> = passes.map(|item| field(item, "offer")).collect();
+    let passes = other.items.iter().filter(|item| item.offer.starts_with("roam"));
+    let passes: Vec<&str> = passes.map(|item| &*item.offer).collect();
     let instead = if passes.is_empty() { "other offers".to_owned() } else { passes.join(", ") };
     teller.say(format!("  -> desk, web, app: it is gone from all of them; instead {instead}"));
-    let why = teller.player.explain(&who.id, &other, &offer)?;
-    let fate = crate::cmd::customer::find_candidate(&why, &offer)
-        .map_or_else(String::new, |fate| field(fate, "code"));
+    let fate = teller.player.explain(&who.id, &other, offer)?;
     teller.say(format!("     why not {offer}? {} ({fate})", words::reason(&fate)));
     Ok(fate == "refused")
 }
@@ -271,29 +264,26 @@ fn is_in_demand(who: &Subscriber) -> bool {
 /// Every department sends; the fifth is refused with the moment it becomes possible.
 fn in_demand(teller: &mut Storyteller<'_>, who: &Subscriber) -> Result<bool, CallError> {
     let begin = teller.player.view(&who.id)?;
-    if count_marketing_contacts(list(&begin, "contacts")) > 0 {
+    if count_marketing_contacts(&begin.contacts) > 0 {
         return Ok(false);
     }
     let mut reserved = 0;
     for attempt in 0..6 {
         let channel = OUTBOUND[attempt % OUTBOUND.len()];
         let decision = teller.player.approach(&who.id, channel)?;
-        if best(&decision)["contact_id"].is_string() {
-            teller.player.respond(&who.id, &decision, "sent")?;
+        if let Some(ItemAnswer { offer, contact_id: Some(_), .. }) = decision.items.first() {
+            teller.player.respond(&who.id, &decision, ResponseWord::Sent)?;
             reserved += 1;
-            teller.say(format!(
-                "  -> {channel:<5} {} goes out, contact {reserved} of the month",
-                field(best(&decision), "offer")
-            ));
+            teller.say(format!("  -> {channel:<5} {offer} goes out, contact {reserved} of the month"));
             continue;
         }
-        let month = list(&decision, "withheld").iter().find(|it| it["cap"] == "month4");
+        let month = decision.withheld.iter().find(|it| it.cap.as_deref() == Some("month4"));
         if let Some(cap) = month {
             teller.say(format!(
                 "  -> {channel:<5} nothing: {} of {} used, the next is possible at {}",
-                field(cap, "used"),
-                field(cap, "limit"),
-                format_time(&cap["next_free_at"]),
+                cap.used.show(),
+                cap.limit.show(),
+                cap.next_free_at.show(),
             ));
             return Ok(reserved == 4);
         }
@@ -309,7 +299,7 @@ fn reads_texts(who: &Subscriber) -> bool {
 /// The data runs out; the journey warns, waits for nobody to ask, offers by text, and ends with the answer to that text.
 fn bill_shock(teller: &mut Storyteller<'_>, who: &Subscriber) -> Result<bool, CallError> {
     let before = teller.player.view(&who.id)?;
-    if count_marketing_contacts(list(&before, "contacts")) > 0 {
+    if count_marketing_contacts(&before.contacts) > 0 {
         return Ok(false);
     }
     teller.player.happens(&who.id, "telco.usage.allowance_renewed", &json!({"mb": 2_000.0}))?;
@@ -319,16 +309,16 @@ fn bill_shock(teller: &mut Storyteller<'_>, who: &Subscriber) -> Result<bool, Ca
     teller.say("  -> journey bill-shock: warns by text; nobody asked it to");
     teller.say(format!("  -> sms: {offer}; three months of usage decide: more data once, or a larger plan"));
     let answer = teller.player.writes_back(&who.id, "sms", "Ja!")?;
-    if answer["means"] != "yes" || answer["applied"] != true {
+    if answer.means != "yes" || !answer.applied {
         return Ok(false);
     }
     teller.say(format!("     {} writes back \"Ja!\": understood as yes to {offer}", who.name));
     let after = teller.player.view(&who.id)?;
-    if let Some(order) = list(&after, "orders").last() {
-        let [what, to] = ["order", "to"].map(|key| field(order, key));
+    if let Some(order) = after.orders.last() {
+        let (what, to) = (&order.order, &order.to);
         teller.say(format!("  -> {to}: order {what}, sent until the system has taken it"));
     }
-    let is_over = !list(&after, "journeys").iter().any(|one| one["journey"] == "bill-shock");
+    let is_over = !after.journeys.iter().any(|one| *one.journey == *"bill-shock");
     teller.say("     the journey has reached its goal, no-bill-shock, and says nothing more this month");
     Ok(is_over)
 }

@@ -5,6 +5,8 @@
 use super::world::World;
 use crate::chance::Chance;
 use actors::base::timestamp::{DAY_MS, HOUR_MS};
+use node::wire::consent::{ConsentBody, ConsentWord};
+use node::wire::time::Time;
 use serde_json::{Map, Value, json};
 
 /// What kind of person.
@@ -306,36 +308,42 @@ impl Subscriber {
     }
 
     /// What the subscriber said, as consent records; none for who was never asked.
-    pub fn consents(&self, world: &World) -> Option<Value> {
+    pub fn consents(&self, world: &World) -> Vec<ConsentBody> {
         let mut chance = world.chance(self.number, 3);
         let mut records = Vec::new();
-        let mut note = |purpose: &str, channel: &str, state: &str, days_ago: u32| {
-            let at = world.start.plus_ms(-i64::from(days_ago) * DAY_MS).to_string();
-            records.push(json!({
-                "purpose": purpose, "channel": channel, "state": state, "basis": "consent",
-                "source": "contract", "text_version": "2026-01", "at": at,
-            }));
+        let mut note = |purpose: &str, channel: &str, state: ConsentWord, days_ago: u32| {
+            let at = Some(Time(world.start.plus_ms(-i64::from(days_ago) * DAY_MS)));
+            records.push(ConsentBody {
+                purpose: purpose.into(),
+                channel: channel.into(),
+                state,
+                basis: Some("consent".into()),
+                source: Some("contract".into()),
+                text_version: Some("2026-01".into()),
+                at,
+                expires_at: None,
+            });
         };
         let asked = chance.whole(40, 900);
         match self.marketing {
             Marketing::NeverAsked => {}
-            Marketing::Denied => note("marketing", "any", "denied", asked),
-            Marketing::Everywhere => note("marketing", "any", "granted", asked),
+            Marketing::Denied => note("marketing", "any", ConsentWord::Denied, asked),
+            Marketing::Everywhere => note("marketing", "any", ConsentWord::Granted, asked),
             Marketing::NotBySms => {
-                note("marketing", "any", "granted", asked);
-                note("marketing", "sms", "denied", asked - 30);
+                note("marketing", "any", ConsentWord::Granted, asked);
+                note("marketing", "sms", ConsentWord::Denied, asked - 30);
             }
             Marketing::Withdrawn => {
-                note("marketing", "any", "granted", asked);
-                note("marketing", "any", "withdrawn", asked - 30);
+                note("marketing", "any", ConsentWord::Granted, asked);
+                note("marketing", "any", ConsentWord::Withdrawn, asked - 30);
             }
         }
         if self.profiling {
-            note("profiling", "any", "granted", asked);
+            note("profiling", "any", ConsentWord::Granted, asked);
         } else if chance.happens(0.5) {
-            note("profiling", "any", "denied", asked);
+            note("profiling", "any", ConsentWord::Denied, asked);
         }
-        (!records.is_empty()).then_some(Value::Array(records))
+        records
     }
 }
 

@@ -5,21 +5,27 @@
 //! it. It counts as shown only once a response says so; where a cap counts what is shown, it takes its slot. The file
 //! and the progress are on disk page by page: a run that was killed cuts off what was not, and goes on. Leaves out the deciding.
 
-use crate::client::Client;
+use crate::client::{Answer, Client};
 use crate::cmd::decide_many::{DecideOutcome, RateLimit, decide_all};
 use crate::cmd::flags::{CallArgs, run_name};
 use crate::cmd::segment_scan::{self, RejectedCustomers};
 use crate::error::{Failure, file_failure};
-use crate::output::{Shape, format_count, list, print, print_json, say};
+use crate::output::{Shape, format_count, print, print_json, say};
+use actors::Name;
 use clap::Args;
+use node::wire::decision::{DecisionAnswer, DecisionQuestion, DirectionWord};
+use node::wire::scan::{SegmentPage, SegmentQuery};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::fs::{File, OpenOptions};
 use std::io::{Seek, SeekFrom, Write};
 use std::path::PathBuf;
 
 pub const EXPORT_HELP: &str = "To continue an export that was killed, start it again with the same flags: its progress file says where it \
 goes on. No line is cut, and everybody is counted once. Show a line until its `expires_at` and not after.";
+
+/// Customers in a page: at most as many are evaluated again after a kill.
+const PAGE_ROWS: i64 = 200;
 
 /// `rapport export decisions`.
 #[derive(Debug, Args)]
@@ -168,13 +174,21 @@ fn export_page(
     rate_limit: &RateLimit,
     rejects: &RejectedCustomers,
 ) -> Result<Vec<u8>, Failure> {
-    let found =
-        segment_scan::read_page(client, args.segment.as_ref(), &args.channel, progress.cursor.as_ref())?;
-    let answers = decide_all(client, rate_limit, &found.customers, |customer| {
-        json!({
-            "channel": args.channel, "direction": "inbound", "purpose": args.purpose, "limit": args.limit,
-            "precomputed": true, "request_id": format!("export:{}:{customer}", args.run),
-        })
+    let query = SegmentQuery {
+        segment: args.segment.clone(),
+        channel: Some(args.channel.clone()),
+        limit: Some(PAGE_ROWS),
+        cursor: progress.cursor.clone(),
+    };
+    let found = client.query::<SegmentPage>("/v1/customers", &query)?.into_inner();
+    let answers = decide_all(client, rate_limit, &found.customers, |customer| DecisionQuestion {
+        channel: args.channel.as_str().into(),
+        direction: Some(DirectionWord::Inbound),
+        purpose: args.purpose.as_deref().map(Name::from),
+        limit: Some(args.limit.into()),
+        precomputed: Some(true),
+        request_id: Some(format!("export:{}:{customer}", args.run)),
+        ..DecisionQuestion::default()
     })?;
     let (mut lines, mut rejected) = (Vec::new(), String::new());
     let counts = &mut progress.counts;
@@ -187,21 +201,21 @@ fn export_page(
         }
     }
     progress.reject_bytes = rejects.add(progress.reject_bytes, rejected.as_bytes())?;
-    counts.walked += found.walked;
+    counts.walked += found.walked as u64;
     counts.asked += answers.len() as u64;
-    progress.cursor = found.next;
+    progress.cursor = found.next_cursor;
     progress.done = progress.cursor.is_none();
     Ok(lines)
 }
 
 /// A line for each decision that has something to show.
-fn add_line(counts: &mut ExportCounts, lines: &mut Vec<u8>, decision: &Value) {
-    if list(decision, "items").is_empty() {
+fn add_line(counts: &mut ExportCounts, lines: &mut Vec<u8>, decision: &Answer<DecisionAnswer>) {
+    if decision.items.is_empty() {
         counts.nothing += 1;
         return;
     }
     counts.exported += 1;
-    lines.extend_from_slice(decision.to_string().as_bytes());
+    lines.extend_from_slice(decision.json().to_string().as_bytes());
     lines.push(b'\n');
 }
 

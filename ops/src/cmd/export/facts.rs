@@ -3,12 +3,14 @@
 //! Each line has the position from which its reader goes on, so a file needs no progress beside it: an export that was killed
 //! cuts off a line that was begun, and goes on behind the last whole one. Leaves out what facts say.
 
-use crate::client::{Client, Lines, percent_encoded};
+use crate::client::{Client, Lines};
 use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
 use crate::interrupt::Interrupt;
 use crate::output::{format_count, print_raw, say};
 use clap::Args;
+use node::wire::fact::FactsQuery;
+use node::wire::url::with_query;
 use serde_json::Value;
 use std::fs::{File, OpenOptions};
 use std::io::{Read, Seek, SeekFrom, Write};
@@ -84,13 +86,11 @@ pub fn run(args: &ExportFactsArgs) -> Result<(), Failure> {
 }
 
 pub fn page(client: &Client, after: Option<&str>, types: Option<&str>) -> Result<Lines, Failure> {
-    let mut path = "/v1/facts?limit=10000".to_owned();
-    for (name, value) in [("after", after), ("types", types)] {
-        if let Some(value) = value {
-            path += &format!("&{name}={}", percent_encoded(value));
-        }
-    }
-    Ok(client.get_lines(&path)?)
+    let (after, types) = (after.map(str::to_owned), types.map(str::to_owned));
+    Ok(client.get_lines(&with_query(
+        "/v1/facts",
+        &FactsQuery { after, types, limit: Some(10_000), follow: None },
+    ))?)
 }
 
 /// The file, without a line that was begun and not ended, and the position of its last line.

@@ -4,14 +4,16 @@
 //! nothing between two pages.
 
 use super::facts::page;
-use crate::client::{Client, percent_encoded};
+use crate::client::{Client, raw_items};
 use crate::clock;
 use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
-use crate::output::{format_count, list, print_raw, say};
+use crate::output::{format_count, print_raw, say};
 use actors::Timestamp;
 use clap::Args;
 use node::learner::news::{OfferNews, ShowingFact};
+use node::wire::fact::FactAnswer;
+use node::wire::showing::{ShowingAnswer, ShowingsPage, ShowingsQuery};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -58,13 +60,13 @@ fn export(
     let reactions = Reactions::read(client, position.clone(), now)?;
     let (mut count, mut unripe) = (0, 0);
     loop {
-        let after = position.as_deref().map(|after| format!("?after={}", percent_encoded(after)));
-        let page = client.get(&format!("/v1/learning/showings{}", after.unwrap_or_default()))?;
+        let page = client
+            .query::<ShowingsPage>("/v1/learning/showings", &ShowingsQuery { after: position.clone() })?;
         let (ripe, others): (Vec<_>, Vec<_>) =
-            list(&page, "showings").iter().partition(|one| time(one, "ripe_at") <= now);
-        let lines: Vec<String> = ripe.into_iter().filter_map(|one| reactions.line(one)).collect();
+            page.showings.iter().zip(raw_items!(page.showings)).partition(|(one, _)| one.ripe_at.0 <= now);
+        let lines: Vec<String> = ripe.into_iter().filter_map(|(one, raw)| reactions.line(one, raw)).collect();
         (count, unripe) = (count + lines.len() as u64, unripe + others.len() as u64);
-        let next = page["position"].as_str().map(str::to_owned);
+        let next = page.position.clone();
         if !write(lines.concat().as_bytes())? || is_end(position.as_deref(), next.as_deref(), now) {
             say(&format_args!(
                 "{} outcomes; {} more can still be answered",
@@ -82,14 +84,13 @@ impl Reactions {
         let mut found = BTreeSet::new();
         loop {
             let page = page(client, position.as_deref(), Some("contact,response"))?;
-            for fact in serde_json::Deserializer::from_slice(&page.lines).into_iter::<Value>() {
+            for fact in serde_json::Deserializer::from_slice(&page.lines).into_iter::<FactAnswer>() {
                 let fact = fact.map_err(|error| Failure::Failed(format!("a fact can't be read: {error}")))?;
-                let news = ShowingFact::deserialize(&fact["data"]).ok().and_then(ShowingFact::reached);
-                if let (Some(customer), Some(OfferNews::Reached { offer, is_yes })) =
-                    (fact["subject"].as_str(), news)
-                {
+                let news =
+                    ShowingFact::deserialize(&Value::Object(fact.data)).ok().and_then(ShowingFact::reached);
+                if let (Some(customer), Some(OfferNews::Reached { offer, is_yes })) = (&fact.subject, news) {
                     // When the node heard it: a channel's own clock may put a yes before its decision.
-                    let heard_at = fact["position"].as_str().and_then(time_of_position);
+                    let heard_at = time_of_position(&fact.position);
                     found.extend(heard_at.map(|at| (key(customer, &offer), at, is_yes)));
                 }
             }
@@ -101,12 +102,11 @@ impl Reactions {
     }
 
     /// A showing with its result; `None`: it was to be sent, and never was.
-    fn line(&self, showing: &Value) -> Option<String> {
-        let key = key(showing["customer"].as_str()?, showing["offer"].as_str()?);
-        let in_time = self.0.range((key, time(showing, "at"), false)..=(key, time(showing, "ripe_at"), true));
+    fn line(&self, showing: &ShowingAnswer, mut line: Value) -> Option<String> {
+        let key = key(&showing.customer, &showing.offer);
+        let in_time = self.0.range((key, showing.at.0, false)..=(key, showing.ripe_at.0, true));
         let heard = in_time.map(|(.., is_yes)| *is_yes).max();
-        let mut line = showing.clone();
-        line["accepted"] = heard.or((showing["direction"] == "inbound").then_some(false))?.into();
+        line["accepted"] = heard.or((showing.direction == "inbound").then_some(false))?.into();
         Some(format!("{line}\n"))
     }
 }
@@ -122,8 +122,4 @@ fn time_of_position(text: &str) -> Option<Timestamp> {
 
 fn key(customer: &str, offer: &str) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one((customer, offer))
-}
-
-fn time(line: &Value, key: &str) -> Timestamp {
-    line[key].as_str().and_then(Timestamp::parse).unwrap_or(Timestamp::MIN)
 }

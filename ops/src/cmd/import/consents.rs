@@ -10,17 +10,19 @@ use super::json_row::read_with_defaults;
 use super::opened::OpenedFile;
 use super::preview::show_first;
 use super::send::{ImportRoute, TransferArgs, send_and_count};
-use crate::client::{CallError, Client, percent_encoded};
+use crate::client::{CallError, Client};
 use crate::clock;
 use crate::cmd::flags::parse_time;
 use crate::error::{Failure, file_failure};
-use crate::output::{Shape, field, format_count, say};
+use crate::output::{Shape, format_count, say};
 use clap::Args;
 use node::tables::column_plan::TableSubject;
 use node::tables::fields::{FieldList, RowKind};
 use node::tables::row::Row;
+use node::wire::hold::{HeldAnswer, HeldCustomersBody, HoldBody, HoldScopeWord};
+use node::wire::url::encode;
 use serde::Deserialize;
-use serde_json::json;
+use serde::de::IgnoredAny;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::thread::sleep;
@@ -97,7 +99,7 @@ pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
             "{failure}. Until then nothing leaves that needs a consent; `rapport message release {hold}` ends that at once"
         ))
     })?;
-    client.delete(&format!("/v1/holds/{}", percent_encoded(&hold)))?;
+    client.delete::<IgnoredAny>(&format!("/v1/holds/{}", encode(&hold)))?;
     say(&"messages that need a consent leave again, to those who gave it");
     if counts.rejected > 0 {
         let count = format_count(counts.rejected);
@@ -135,10 +137,15 @@ fn has_refusals(file: &mut OpenedFile) -> Result<bool, Failure> {
 fn hold(client: &Client, file: &mut OpenedFile, record: Option<&ImportRecord>) -> Result<String, Failure> {
     let id = record.map_or_else(|| "import".to_owned(), |record| format!("import-{}", record.short_name()));
     let reason = format!("consents of {} are being imported", file.path().display());
-    let body = json!({ "scope": "marketing", "id": id, "reason": reason, "by": "rapport import consents" });
-    let mut held = client.post("/v1/holds", &body)?;
+    let body = HoldBody {
+        scope: HoldScopeWord::Marketing,
+        id: Some(id.into()),
+        reason: reason.into(),
+        by: Some("rapport import consents".into()),
+    };
+    let mut held = client.post::<HeldAnswer>("/v1/holds", &body)?;
     for _ in 0..ASKED_MAX {
-        match held["in_flight"].as_u64() {
+        match held.in_flight {
             Some(0) => break,
             Some(_) => sleep(ASK_EVERY),
             None => {
@@ -148,9 +155,9 @@ fn hold(client: &Client, file: &mut OpenedFile, record: Option<&ImportRecord>) -
         }
         held = client.post("/v1/holds", &body)?;
     }
-    let hold = field(&held, "hold");
+    let hold = held.hold.hold.clone();
     // Where several nodes send, each would have to know the file.
-    let serves_alone = held["in_flight"].is_u64() && file.is_kept();
+    let serves_alone = held.in_flight.is_some() && file.is_kept();
     let whom = match serves_alone && name_customers(client, file, &hold)? {
         true => "to anybody in the file",
         false => "to anybody",
@@ -163,7 +170,7 @@ fn hold(client: &Client, file: &mut OpenedFile, record: Option<&ImportRecord>) -
 
 /// Tells the node who is in the file, so that it lets go of everybody else. Of a node that does not take it, everybody waits.
 fn name_customers(client: &Client, file: &mut OpenedFile, hold: &str) -> Result<bool, Failure> {
-    let path = format!("/v1/holds/{}/customers", percent_encoded(hold));
+    let path = format!("/v1/holds/{}/customers", encode(hold));
     let cant_read = |path: &Path, error: &io::Error| file_failure("read", path, error);
     let (mut rows, bar) = file.rows()?;
     let (mut after, mut is_last) = (0, false);
@@ -176,9 +183,9 @@ fn name_customers(client: &Client, file: &mut OpenedFile, hold: &str) -> Result<
                 None => is_last = true,
             }
         }
-        let body = json!({ "after": after, "customers": customers, "last": is_last });
-        match client.post(&path, &body) {
-            Ok(_) => after += customers.len(),
+        let body = HeldCustomersBody { after, customers, last: is_last };
+        match client.post::<IgnoredAny>(&path, &body) {
+            Ok(_) => after += body.customers.len() as u64,
             Err(CallError::Refused(_)) => {
                 bar.finish_and_clear();
                 return Ok(false);

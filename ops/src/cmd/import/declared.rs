@@ -1,19 +1,13 @@
 //! What the playbook in force declares: types of tags, and of what events carry.
 
-use crate::client::{CallError, Client};
+use crate::client::{Answer, CallError, Client};
 use actors::playbook::TagKind;
 use node::tables::fields::{FieldKind, FieldList};
+use node::wire::playbook::PlaybookSummary;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
-/// The playbook in force, as far as tables ask.
-#[derive(Debug, Deserialize)]
-struct ActivePlaybook {
-    /// All tags, with those that nobody wrote down.
-    tags: Vec<String>,
-    document: Document,
-}
-
+/// The playbook document, as far as tables need it.
 #[derive(Debug, Deserialize)]
 struct Document {
     tags: Vec<DeclaredTag>,
@@ -33,7 +27,7 @@ struct DeclaredEvent {
 
 /// Its tags.
 pub fn tags(client: &Client) -> Result<FieldList, CallError> {
-    let ActivePlaybook { tags, document } = active(client)?;
+    let PlaybookSummary { tags, document, .. } = active(client)?;
     let others = tags.into_iter().map(|id| (id, FieldKind::Text));
     Ok(others.chain(document.tags.into_iter().map(|tag| (tag.id, kind(&tag.kind)))).collect())
 }
@@ -44,8 +38,8 @@ pub fn event_data(client: &Client) -> Result<FieldList, CallError> {
     Ok(FieldList::of_events(fields.map(|(name, word)| (name, kind(&word)))))
 }
 
-fn active(client: &Client) -> Result<ActivePlaybook, CallError> {
-    client.clone().for_playbooks().read("/v1/playbooks/active")
+fn active(client: &Client) -> Result<PlaybookSummary<Document>, CallError> {
+    client.clone().for_playbooks().get("/v1/playbooks/active").map(Answer::into_inner)
 }
 
 fn kind(word: &str) -> FieldKind {

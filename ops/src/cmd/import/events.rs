@@ -57,7 +57,7 @@ pub fn run(args: &EventsArgs) -> Result<(), Failure> {
     // Before the first row, for whoever is cut short.
     record.iter().for_each(|record| record.keep(&args.file));
     let mut busiest = BusiestCustomer::new();
-    let to = ImportRoute { path: "/v1/events", outcomes: ["accepted", "duplicate"] };
+    let to = ImportRoute::EVENTS;
     let (counts, ended) = send_and_count(&mut file, to, &args.transfer, |rows| {
         rows.inspect(|row| row.iter().for_each(|row| busiest.count(row)))
     });

@@ -2,7 +2,7 @@
 
 use super::opened::OpenedFile;
 use crate::error::{Failure, file_failure};
-use crate::output::{Shape, format_value, print, print_json, say};
+use crate::output::{Shape, Show, print, print_json, say};
 use node::tables::row::{Reject, Row};
 use serde_json::{Value, json};
 
@@ -39,11 +39,7 @@ fn told(row: &Row) -> Value {
 fn line(told: &Value) -> String {
     let number = &told["line"];
     let Some(row) = told["row"].as_object() else {
-        return format!(
-            "line {number}: rejected: {} ({})",
-            format_value(&told["detail"]),
-            format_value(&told["code"])
-        );
+        return format!("line {number}: rejected: {} ({})", told["detail"].show(), told["code"].show());
     };
     let mut fields = Vec::new();
     for (name, value) in row {

@@ -3,14 +3,16 @@
 use super::opened::{OpenedFile, Rows};
 use super::preview::show_first;
 use super::rejects::Rejects;
-use super::transfer::{self, ChunkAnswer, RowCounts};
-use crate::client::CallError;
+use super::transfer::{self, ChunkAnswer, RejectedRow, RowCounts};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, field, format_count, list, print, print_json, say};
+use crate::output::{Shape, format_count, print, print_json, say};
 use clap::Args;
 use node::tables::row::Row;
-use serde_json::{Value, json};
+use node::wire::event::EventsAnswer;
+use node::wire::import::ImportAnswer;
+use node::wire::understood::UnderstoodWord;
+use serde_json::json;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
@@ -41,6 +43,9 @@ pub struct ImportRoute {
 }
 
 impl ImportRoute {
+    /// The route of events.
+    pub const EVENTS: Self = ImportRoute { path: "/v1/events", outcomes: ["accepted", "duplicate"] };
+
     /// A route for imports.
     pub fn import(path: &'static str) -> Self {
         ImportRoute { path, outcomes: ["applied", "unchanged"] }
@@ -72,9 +77,24 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     let (client, shape) = args.call.open();
     let understood = Mutex::new(UnderstoodWords::default());
     let deliver = |lines: &[u8]| {
-        let answer = client.post_lines(path, lines)?;
+        let row = |index: u64, code, detail, retryable| RejectedRow {
+            index: index as usize,
+            code,
+            detail,
+            retryable,
+        };
+        if path == ImportRoute::EVENTS.path {
+            let EventsAnswer { accepted, duplicate, rejected, .. } =
+                client.post_lines::<EventsAnswer>(path, lines)?.into_inner();
+            let rejected =
+                rejected.into_iter().map(|one| row(one.index, one.code, one.detail, one.retryable));
+            return Ok(ChunkAnswer { changed: accepted, unchanged: duplicate, rejected: rejected.collect() });
+        }
+        let answer = client.post_lines::<ImportAnswer>(path, lines)?.into_inner();
         understood.lock().unwrap_or_else(PoisonError::into_inner).add(&answer);
-        read_answer(&answer, client.server(), path, outcomes)
+        let rejected =
+            answer.rejected.into_iter().map(|one| row(one.index, one.code, one.detail, one.retryable));
+        Ok(ChunkAnswer { changed: answer.applied, unchanged: answer.unchanged, rejected: rejected.collect() })
     };
     let (counts, ended) = transfer::run(watch(rows), &deliver, &mut rejects);
     bar.finish_and_clear();
@@ -94,7 +114,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
             });
             if understood.rows > 0 {
                 told["understood_count"] = understood.rows.into();
-                told["understood"] = understood.examples.into();
+                told["understood"] = json!(understood.examples);
             }
             print_json(&told);
         }
@@ -136,16 +156,16 @@ fn summary(counts: &RowCounts, outcomes: [&str; 2]) -> String {
 struct UnderstoodWords {
     rows: u64,
     /// Each once.
-    examples: Vec<Value>,
+    examples: Vec<UnderstoodWord>,
 }
 
 /// Examples that are told.
 const EXAMPLES_MAX: usize = 10;
 
 impl UnderstoodWords {
-    fn add(&mut self, answer: &Value) {
-        self.rows += answer["understood_count"].as_u64().unwrap_or(0);
-        for word in list(answer, "understood") {
+    fn add(&mut self, answer: &ImportAnswer) {
+        self.rows += answer.understood_count;
+        for word in &answer.understood {
             if self.examples.len() < EXAMPLES_MAX && !self.examples.contains(word) {
                 self.examples.push(word.clone());
             }
@@ -157,7 +177,7 @@ impl UnderstoodWords {
 impl fmt::Display for UnderstoodWords {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let example =
-            |word: &Value| format!("{} {} as {}", field(word, "field"), word["written"], field(word, "as"));
+            |word: &UnderstoodWord| format!("{} {} as {}", word.field, json!(word.written), word.counts_as);
         let examples: Vec<String> = self.examples.iter().map(example).collect();
         write!(
             f,
@@ -168,26 +188,10 @@ impl fmt::Display for UnderstoodWords {
     }
 }
 
-fn read_answer(
-    answer: &Value,
-    server: &str,
-    path: &str,
-    outcomes: [&str; 2],
-) -> Result<ChunkAnswer, CallError> {
-    let count = |key: &str| answer[key].as_u64();
-    let rejected = serde_json::from_value(answer["rejected"].clone()).ok();
-    match (count(outcomes[0]), count(outcomes[1]), rejected) {
-        (Some(changed), Some(unchanged), Some(rejected)) => Ok(ChunkAnswer { changed, unchanged, rejected }),
-        _ => Err(CallError::NotRapport {
-            server: server.to_owned(),
-            detail: format!("the answer of {path} has no counts"),
-        }),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::fixture;
 
     #[test]
     fn the_account_adds_up_in_words() {
@@ -200,9 +204,9 @@ mod tests {
     fn words_understood_otherwise_are_counted_with_each_example_once() {
         let mut understood = UnderstoodWords::default();
         let sms = json!({"field": "channel", "written": "SMS ", "as": "sms"});
-        understood.add(&json!({"applied": 3}));
-        understood.add(&json!({"understood_count": 2, "understood": [sms]}));
-        understood.add(&json!({"understood_count": 1, "understood": [sms]}));
+        understood.add(&fixture(json!({"applied": 3})));
+        understood.add(&fixture(json!({"understood_count": 2, "understood": [sms]})));
+        understood.add(&fixture(json!({"understood_count": 1, "understood": [sms]})));
         let expected = "3 rows have words that count otherwise than written: channel \"SMS \" as sms";
         assert_eq!(understood.to_string(), expected);
     }

@@ -16,7 +16,8 @@ use clap::Args;
 use node::tables::column_plan::TableSubject;
 use node::tables::fields::RowKind;
 use node::tables::row::{Reject, Row};
-use serde_json::json;
+use node::wire::tag_quality::RefusedValuesBody;
+use serde::de::IgnoredAny;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
@@ -80,10 +81,10 @@ pub fn run(args: &TagsArgs) -> Result<(), Failure> {
     if args.transfer.dry_run {
         return show_first(&mut file, Shape::of(args.transfer.call.json));
     }
-    let mut refused: BTreeMap<Box<str>, u64> = BTreeMap::new();
+    let mut refused: BTreeMap<String, u64> = BTreeMap::new();
     let mut count = |row: &Row| {
         if let Row::Rejected(Reject { tag: Some(tag), .. }) = row {
-            *refused.entry(tag.clone()).or_default() += 1;
+            *refused.entry(tag.to_string()).or_default() += 1;
         }
     };
     let to = ImportRoute::import("/v1/imports/tags");
@@ -92,7 +93,12 @@ pub fn run(args: &TagsArgs) -> Result<(), Failure> {
     });
     if !refused.is_empty() {
         // A node of an older version does not count them.
-        let _ = args.transfer.call.open().0.post("/v1/tags/refused", &json!({ "values": refused }));
+        let _ = args
+            .transfer
+            .call
+            .open()
+            .0
+            .post::<IgnoredAny>("/v1/tags/refused", &RefusedValuesBody { values: refused });
     }
     ended
 }

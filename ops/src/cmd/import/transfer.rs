@@ -7,7 +7,7 @@ use super::rejects::Rejects;
 use crate::client::CallError;
 use crate::error::Failure;
 use node::tables::row::{ReadyRow, Reject, Row};
-use serde::Deserialize;
+
 use std::io;
 use std::ops::Range;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -59,7 +59,7 @@ pub struct ChunkAnswer {
 }
 
 /// A row that the node did not apply.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug)]
 pub struct RejectedRow {
     /// Its place in the chunk.
     pub index: usize,
@@ -68,7 +68,6 @@ pub struct RejectedRow {
     /// What is wrong, for people.
     pub detail: String,
     /// Sending it again can help.
-    #[serde(default)]
     pub retryable: bool,
 }
 

@@ -2,11 +2,10 @@
 
 use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
-use crate::output::{Shape, count_of, field, format_count, format_value, list, print, print_json};
+use crate::output::{Show, format_count};
 use actors::learning::alike::THESE_MIN;
 use clap::Args;
-use node::wire::alike::LISTED_MAX;
-use serde_json::{Value, json};
+use node::wire::alike::{AlikeAnswer, AlikeQuestion, LISTED_MAX};
 use std::path::{Path, PathBuf};
 
 /// `rapport learning alike`.
@@ -25,12 +24,9 @@ pub struct AlikeArgs {
 pub fn run(args: &AlikeArgs) -> Result<(), Failure> {
     let customers = args.ids.as_deref().map(read_ids).transpose()?;
     let (client, shape) = args.call.open();
-    let found =
-        client.post("/v1/learning/alike", &json!({"segment": args.segment, "customers": customers}))?;
-    match shape {
-        Shape::Json => print_json(&found),
-        Shape::Text => print(&render(&found)),
-    }
+    let question = AlikeQuestion { segment: args.segment.clone(), customers };
+    let found = client.post::<AlikeAnswer>("/v1/learning/alike", &question)?;
+    found.print(shape, &render(&found));
     Ok(())
 }
 
@@ -40,30 +36,30 @@ fn read_ids(path: &Path) -> Result<Vec<String>, Failure> {
     Ok(ids.clone().step_by(ids.count().div_ceil(LISTED_MAX).max(1)).map(str::to_owned).collect())
 }
 
-fn render(found: &Value) -> String {
-    let these = count_of(&found["these"]);
-    if found["these"].as_u64() < Some(THESE_MIN as u64) {
+fn render(found: &AlikeAnswer) -> String {
+    let these = format_count(found.these);
+    if found.these < THESE_MIN as u64 {
         return format!(
             "Too few to compare: {these} were found who have agreed to profiling, and it takes {THESE_MIN}. Name a rare kind with --ids."
         );
     }
-    if found["rule"].is_null() {
+    if found.rule.is_none() {
         return format!(
             "Nothing sets these {these} apart: in all else that is known, they are like everybody."
         );
     }
-    let people = |key: &str| match (found["share"].as_f64(), found[key].as_f64()) {
-        (Some(1.0), _) => count_of(&found[key]),
-        (Some(share), Some(seen)) if share > 0.0 => format!("about {}", format_count((seen / share) as u64)),
-        _ => format!("{} in {}", count_of(&found[key]), count_of(&found["walked"])),
+    let people = |seen: u64| match found.share {
+        Some(1.0) => format_count(seen),
+        Some(share) if share > 0.0 => format!("about {}", format_count((seen as f64 / share) as u64)),
+        _ => format!("{} in {}", format_count(seen), format_count(found.walked)),
     };
-    let groups: Vec<String> = list(found, "groups").iter().map(format_value).collect();
+    let groups: Vec<String> = found.groups.iter().map(Show::show).collect();
     format!(
         "alike    {}\nsize     {} customers, {} of them new\noverlap  {} of the {these} that were compared\nsegment  {}",
         groups.join("\n   or    "),
-        people("size"),
-        people("others"),
-        count_of(&found["overlap"]),
-        field(found, "rule"),
+        people(found.size),
+        people(found.others),
+        format_count(found.overlap),
+        found.rule.show(),
     )
 }

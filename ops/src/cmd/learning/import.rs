@@ -2,10 +2,11 @@
 
 use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
-use crate::output::{Shape, field, format_value, list, print, print_json};
+use crate::output::Show;
 use clap::Args;
-use serde_json::json;
-use std::collections::BTreeMap;
+use node::wire::model::{ImportedModelAnswer, ModelUpload};
+use node::wire::playbook::SentFileAnswer;
+
 use std::path::{Path, PathBuf};
 
 /// `rapport learning import`.
@@ -38,10 +39,16 @@ pub fn run(args: &ImportModelArgs) -> Result<(), Failure> {
         ))
     })?;
     let (client, shape) = args.call.open();
-    let map: BTreeMap<_, _> = args.map.iter().cloned().collect();
-    let body = json!({"model": model, "for": args.offer, "tag": args.tag, "map": map, "dry_run": args.out.is_some()});
-    let answer = client.for_playbooks().post("/v1/learning/models", &body)?;
-    let [name, text] = ["name", "text"].map(|key| answer["file"][key].as_str().unwrap_or_default());
+    let map = Some(args.map.iter().cloned().collect());
+    let body = ModelUpload {
+        model,
+        tag: args.tag.clone(),
+        offer: args.offer.clone(),
+        map,
+        dry_run: Some(args.out.is_some()),
+    };
+    let answer = client.for_playbooks().post::<ImportedModelAnswer>("/v1/learning/models", &body)?;
+    let SentFileAnswer { name, text } = &answer.file;
     let next = match &args.out {
         Some(dir) => {
             let path = dir.join(Path::new(name).file_name().unwrap_or_default());
@@ -50,16 +57,10 @@ pub fn run(args: &ImportModelArgs) -> Result<(), Failure> {
         }
         None => format!(
             "It is in force with playbook {:.12}; `rapport playbook patch` has the change for your files.",
-            field(&answer, "playbook")
+            answer.playbook
         ),
     };
-    let inputs: Vec<String> = list(&answer, "inputs").iter().map(format_value).collect();
-    match shape {
-        Shape::Json => print_json(&answer),
-        Shape::Text => {
-            print(&format_args!("Model {} reads {}\n{next}", field(&answer, "id"), inputs.join(", ")));
-        }
-    }
+    answer.print(shape, &format!("Model {} reads {}\n{next}", answer.id, answer.inputs.join(", ").show()));
     Ok(())
 }
 

@@ -2,12 +2,16 @@
 //!
 //! While a gateway is down a million messages may wait: a person is shown counts and the oldest few, of which alone are kept.
 
-use crate::client::{Client, percent_encoded};
+use crate::client::{pages, raw_items};
 use crate::cmd::customer::words;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Table, field, format_count, format_time, list, print, print_json};
-use serde_json::{Value, json};
+use crate::output::{Shape, Table, format_count, print, print_json, show_or};
+use actors::Name;
+use node::wire::time::Time;
+use node::wire::waiting::{WaitingDispatch, WaitingPage, WaitingQuery};
+use node::wire::words::Word;
+use serde_json::json;
 use std::collections::BTreeMap;
 
 /// Messages shown to a person one by one.
@@ -16,58 +20,39 @@ const SHOWN_MAX: usize = 50;
 /// Asks for all pages; of one channel where it is named.
 pub fn run(channel: Option<&str>, call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = call.open();
+    let (mut summary, mut raw) = (WaitSummary::default(), Vec::new());
+    let query = |cursor| WaitingQuery { channel: channel.map(str::to_owned), limit: Some(1_000), cursor };
+    for page in pages(|cursor| client.query::<WaitingPage>("/v1/messages/waiting", &query(cursor))) {
+        let page = page?;
+        match shape {
+            Shape::Json => raw.extend(raw_items!(page.waiting)),
+            Shape::Text => summary.add(&page.waiting),
+        }
+    }
     match shape {
-        Shape::Json => {
-            let mut waiting = Vec::new();
-            each_page(&client, channel, |page| waiting.extend(page.iter().cloned()))?;
-            print_json(&json!({ "waiting": waiting }));
-        }
-        Shape::Text => {
-            let mut summary = WaitSummary::default();
-            each_page(&client, channel, |page| summary.add(page))?;
-            print(&summary.render());
-        }
+        Shape::Json => print_json(&json!({ "waiting": raw })),
+        Shape::Text => print(&summary.render()),
     }
     Ok(())
-}
-
-fn each_page(client: &Client, channel: Option<&str>, mut hear: impl FnMut(&[Value])) -> Result<(), Failure> {
-    let first = match channel {
-        Some(channel) => format!("/v1/messages/waiting?limit=1000&channel={}", percent_encoded(channel)),
-        None => "/v1/messages/waiting?limit=1000".to_owned(),
-    };
-    let mut path = first.clone();
-    loop {
-        let page = client.get(&path)?;
-        hear(list(&page, "waiting"));
-        match page["next_cursor"].as_str() {
-            Some(next) => path = format!("{first}&cursor={}", percent_encoded(next)),
-            None => return Ok(()),
-        }
-    }
 }
 
 /// What waits, counted, and the messages that have waited longest.
 #[derive(Default)]
 struct WaitSummary {
     /// By channel and reason: how many, and since when the first.
-    counts: BTreeMap<(String, String), (u64, String)>,
-    oldest: Vec<Value>,
+    counts: BTreeMap<(Name, Word), (u64, Time)>,
+    oldest: Vec<WaitingDispatch>,
 }
 
 impl WaitSummary {
-    fn add(&mut self, page: &[Value]) {
+    fn add(&mut self, page: &[WaitingDispatch]) {
         for one in page {
-            let since = field(one, "since");
-            let counted = self.counts.entry((field(one, "channel"), field(one, "reason")));
-            let (count, first) = counted.or_insert_with(|| (0, since.clone()));
-            *count += 1;
-            if since < *first {
-                *first = since;
-            }
+            let (count, first) =
+                self.counts.entry((one.channel.clone(), one.reason.clone())).or_insert((0, one.since));
+            (*count, *first) = (*count + 1, one.since.min(*first));
         }
         self.oldest.extend(page.iter().cloned());
-        self.oldest.sort_by_key(|one| field(one, "since"));
+        self.oldest.sort_by_key(|one| one.since);
         self.oldest.truncate(SHOWN_MAX);
     }
 
@@ -78,26 +63,14 @@ impl WaitSummary {
         }
         let mut counts = Table::new(&["channel", "messages>", "since", "why"]);
         for ((channel, reason), (count, first)) in &self.counts {
-            let since = format_time(&first.as_str().into());
-            counts.row([channel.clone(), format_count(*count), since, in_words(reason)]);
+            counts.push(&[channel, &format_count(*count), first, &in_words(reason)]);
         }
         let mut table =
             Table::new(&["since", "customer", "channel", "about", "why", "tries>", "next", "contact", ""]);
         for one in &self.oldest {
-            let [customer, channel, attempts, contact] =
-                ["customer", "channel", "attempts", "contact_id"].map(|key| field(one, key));
-            let error = one["last_error"].as_str().map_or_else(String::new, |_| field(one, "last_error"));
-            table.row([
-                format_time(&one["since"]),
-                customer,
-                channel,
-                about(one),
-                field(one, "reason").replace('_', " "),
-                attempts,
-                format_time(&one["next_at"]),
-                contact,
-                error,
-            ]);
+            let WaitingDispatch { since, customer, channel, attempts, next_at, contact_id, .. } = one;
+            let (why, error) = (one.reason.replace('_', " "), show_or(&one.last_error, ""));
+            table.push(&[since, customer, channel, &about(one), &why, attempts, next_at, contact_id, &error]);
         }
         let shown = self.oldest.len() as u64;
         let rest = match total - shown {
@@ -109,11 +82,11 @@ impl WaitSummary {
 }
 
 /// The offer, or the journey that writes.
-fn about(one: &Value) -> String {
-    match (one["offer"].as_str(), one["journey"].as_str()) {
-        (Some(_), Some(_)) => format!("{} (journey {})", field(one, "offer"), field(one, "journey")),
-        (Some(_), None) => field(one, "offer"),
-        (None, Some(_)) => format!("journey {}", field(one, "journey")),
+fn about(one: &WaitingDispatch) -> String {
+    match (&one.offer, &one.journey) {
+        (Some(offer), Some(journey)) => format!("{offer} (journey {journey})"),
+        (Some(offer), None) => offer.to_string(),
+        (None, Some(journey)) => format!("journey {journey}"),
         (None, None) => "chosen then".to_owned(),
     }
 }
@@ -132,18 +105,21 @@ fn in_words(reason: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::fixture;
 
-    fn waits(customer: usize, channel: &str, reason: &str) -> Value {
-        json!({"customer": format!("c{customer}"), "channel": channel, "reason": reason, "offer": "data-m", "journey": null,
+    fn waits(customer: usize, channel: &str, reason: &str) -> WaitingDispatch {
+        fixture(
+            json!({"customer": format!("c{customer}"), "channel": channel, "reason": reason, "offer": "data-m", "journey": null,
                "since": format!("2026-03-01T09:{:02}:{:02}.5Z", customer / 60, customer % 60), "attempts": 1,
-               "next_at": "2026-03-01T10:00:00Z", "contact_id": format!("m{customer}"), "last_error": null})
+               "next_at": "2026-03-01T10:00:00Z", "contact_id": format!("m{customer}"), "last_error": null}),
+        )
     }
 
     #[test]
     fn many_that_wait_are_counted_and_the_oldest_are_listed() {
         let mut summary = WaitSummary::default();
         assert_eq!(summary.render(), "no message waits");
-        let page = |numbers: std::ops::Range<usize>| -> Vec<Value> {
+        let page = |numbers: std::ops::Range<usize>| -> Vec<WaitingDispatch> {
             numbers.map(|n| waits(n, "sms", "gateway_down")).collect()
         };
         summary.add(&page(600..1_700));
@@ -165,7 +141,7 @@ mod tests {
     #[test]
     fn a_message_is_about_its_offer_or_its_journey() {
         let check = |offer: Option<&str>, journey: Option<&str>, expected: &str| {
-            assert_eq!(about(&json!({"offer": offer, "journey": journey})), expected);
+            assert_eq!(about(&fixture(json!({"offer": offer, "journey": journey}))), expected);
         };
         check(Some("data-m"), None, "data-m");
         check(Some("data-m"), Some("hello"), "data-m (journey hello)");

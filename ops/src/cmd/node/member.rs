@@ -3,13 +3,16 @@
 //! What is about to happen is told first and bound to the state that was seen: two operators at once do not surprise each
 //! other. A drain is waited for.
 
-use crate::client::{Client, percent_encoded};
-use crate::cmd::cluster::{self, change_path, members_table, say_whose_view};
+use crate::client::{Client, raw_items};
+use crate::cmd::cluster::{self, members_table, say_whose_view};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, bar, field, list, print, print_json, say};
+use crate::output::{Shape, bar, print, print_json, say};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use node::wire::cluster::{MovePlanAnswer, MovePlanQuery};
+use node::wire::node_status::ClusterAnswer;
+use node::wire::url::encode;
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -52,12 +55,12 @@ pub fn run(command: &NodeCommand) -> Result<(), Failure> {
     match command {
         NodeCommand::List { call } => {
             let (client, shape) = call.open();
-            let cluster = client.get("/v1/cluster")?;
+            let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
             match shape {
-                Shape::Json => print_json(&cluster["agreed"]["members"]),
+                Shape::Json => print_json(&raw_items!(cluster.agreed.members).into()),
                 Shape::Text => {
                     say_whose_view(&cluster, client.server());
-                    print(&members_table(&cluster));
+                    print(&members_table(&cluster.agreed));
                 }
             }
             Ok(())
@@ -76,10 +79,11 @@ fn change(verb: &NodeChangeArgs, word: &str, told: &str) -> Result<(), Failure> 
 
 fn drain(verb: &NodeChangeArgs) -> Result<(), Failure> {
     let (client, shape) = verb.call.open();
-    let cluster = client.get("/v1/cluster")?;
+    let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
     say_whose_view(&cluster, client.server());
-    let shards = owned_shards(&cluster, &verb.node).unwrap_or(0);
-    let plan = client.get(&format!("/v1/cluster/plan?drain={}", percent_encoded(&verb.node)))?;
+    let shards = owned_shards(&cluster, &verb.node);
+    let plan = client
+        .query::<MovePlanAnswer>("/v1/cluster/plan", &MovePlanQuery { drain: Some(verb.node.clone()) })?;
     if shards > 0 {
         say(&format_args!(
             "{} owns {shards} shards, which go {}",
@@ -87,7 +91,7 @@ fn drain(verb: &NodeChangeArgs) -> Result<(), Failure> {
             destinations(&plan, &verb.node)
         ));
     }
-    client.ask_cluster(&change_path(&node_path(&verb.node, "drain"), &cluster))?;
+    cluster::change(&client, &node_path(&verb.node, "drain"), &cluster)?;
     wait_until_drained(&client, &verb.node, shards)?;
     match shape {
         Shape::Json => print_json(&json!({"node": verb.node, "moved": shards})),
@@ -103,8 +107,8 @@ fn wait_until_drained(client: &Client, node: &str, shards: u64) -> Result<(), Fa
     let bar = bar(shards, "shards moved");
     let (mut left_before, mut still) = (shards, 0);
     loop {
-        let cluster = client.get("/v1/cluster")?;
-        let left = owned_shards(&cluster, node).unwrap_or(0);
+        let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
+        let left = owned_shards(&cluster, node);
         bar.set_position(shards.saturating_sub(left));
         if left == 0 {
             bar.finish_and_clear();
@@ -121,20 +125,20 @@ fn wait_until_drained(client: &Client, node: &str, shards: u64) -> Result<(), Fa
     }
 }
 
-fn owned_shards(cluster: &Value, node: &str) -> Option<u64> {
-    let member = list(&cluster["agreed"], "members").iter().find(|member| field(member, "node") == node)?;
-    member["owned_count"].as_u64()
+fn owned_shards(cluster: &ClusterAnswer, node: &str) -> u64 {
+    let member = cluster.agreed.members.iter().find(|member| member.node == node);
+    member.map_or(0, |member| member.owned_count as u64)
 }
 
 fn node_path(node: &str, word: &str) -> String {
-    format!("nodes/{}/{word}", percent_encoded(node))
+    format!("nodes/{}/{word}", encode(node))
 }
 
 /// Who gets how many of a node's shards.
-fn destinations(plan: &Value, node: &str) -> String {
-    let mut counts: BTreeMap<String, u32> = BTreeMap::new();
-    for one in list(plan, "moves").iter().filter(|one| field(one, "from") == node) {
-        *counts.entry(field(one, "to")).or_default() += 1;
+fn destinations(plan: &MovePlanAnswer, node: &str) -> String {
+    let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
+    for one in plan.moves.iter().filter(|one| one.from == node) {
+        *counts.entry(&one.to).or_default() += 1;
     }
     match counts.is_empty() {
         true => "nowhere yet, or are on their way: `rapport cluster plan` says more".to_owned(),
@@ -148,11 +152,13 @@ fn destinations(plan: &Value, node: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::fixture;
 
     #[test]
     fn a_drain_says_who_gets_the_shards() {
         let one = |from: &str, to: &str| json!({"shard": 1, "from": from, "to": to, "reason": "r"});
-        let plan = json!({"moves": [one("n3", "n2"), one("n3", "n1"), one("n1", "n2"), one("n3", "n2")]});
+        let plan =
+            fixture(json!({"moves": [one("n3", "n2"), one("n3", "n1"), one("n1", "n2"), one("n3", "n2")]}));
         assert_eq!(destinations(&plan, "n3"), "to n1 (1), to n2 (2)");
         assert!(destinations(&plan, "n9").contains("rapport cluster plan"));
     }

@@ -4,6 +4,7 @@
 
 use crate::error::Failure;
 use actors::playbook::source::Source;
+use node::wire::playbook::PlaybookSummary;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -36,9 +37,9 @@ pub fn source_document(canonical: &[u8]) -> Result<Value, Failure> {
 }
 
 /// The changes from the node's active playbook, as it answers `GET /v1/playbooks/active`, to ours.
-pub fn changes_from_active(active: Option<&Value>, to: &str, ours: &Value) -> Changes {
+pub fn changes_from_active(active: Option<&PlaybookSummary<Value>>, to: &str, ours: &Value) -> Changes {
     match active {
-        Some(active) => changes_between(active["id"].as_str(), &active["document"], to, ours),
+        Some(active) => changes_between(Some(&active.id), &active.document, to, ours),
         None => changes_between(None, &Value::Null, to, ours),
     }
 }
@@ -151,6 +152,7 @@ impl fmt::Display for Changes {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::fixture;
 
     #[test]
     fn entries_are_compared_by_their_ids() {
@@ -180,7 +182,7 @@ mod tests {
         let active = json!({"id": "aaa", "document": {"offers": [{"id": "x"}, {"id": "y", "price": 1}]}});
         let ours = json!({"offers": [{"id": "y", "price": 2}, {"id": "z"}]});
         let expected = "from playbook aaa to bbb\noffers: 1 added, 1 removed, 1 changed\n  + z\n  - x\n  ~ y";
-        assert_eq!(changes_from_active(Some(&active), "bbb", &ours).to_string(), expected);
+        assert_eq!(changes_from_active(Some(&fixture(active)), "bbb", &ours).to_string(), expected);
         assert_eq!(
             changes_from_active(None, "bbb", &ours).to_string(),
             "the first playbook: bbb\noffers: 2 added"

@@ -1,13 +1,16 @@
 //! `rapport playbook preflight`: the node looks at a playbook with its stored customers; here its progress and its
 //! findings.
 
-use crate::client::Client;
+use super::files::Files;
+use crate::client::{Answer, Client};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Table, field, format_time, list, print, print_json, say};
+use crate::output::{Shape, Show, Table, print, print_json, say};
 use clap::Args;
 use indicatif::ProgressBar;
-use serde_json::{Value, json};
+use node::wire::preflight::{
+    CalendarMeetingAnswer, FindingAnswer, OfferAnswer, PreflightAnswer, PreflightQuestion, PreflightReport,
+};
 use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::Duration;
@@ -45,15 +48,21 @@ const ASK_EVERY: Duration = Duration::from_millis(200);
 /// Findings told beside something else: a screenful. `rapport playbook preflight` lists them all.
 const FINDINGS_TOLD_MAX: usize = 20;
 
+/// A preflight that has come to its end.
+pub struct Finished {
+    answer: Answer<PreflightAnswer>,
+    report: PreflightReport,
+}
+
 /// Looks at the files, prints what was found, and fails when it should keep the playbook from becoming active.
-pub fn run(client: &Client, files: &[Value], args: &PreflightArgs, shape: Shape) -> Result<(), Failure> {
+pub fn run(client: &Client, files: &Files, args: &PreflightArgs, shape: Shape) -> Result<(), Failure> {
     let ended = run_at_node(client, files, args)?;
     match shape {
-        Shape::Json => print_json(&ended),
+        Shape::Json => print_json(&ended.answer.json()),
         Shape::Text => {
-            print(&offers(&ended["report"]));
-            list(&ended["report"], "calendar").iter().for_each(|meeting| print(&meeting_line(meeting)));
-            findings(&ended).for_each(|finding| print(&line(finding)));
+            print(&offers(&ended.report));
+            ended.report.calendar.iter().for_each(|meeting| print(&meeting_line(meeting)));
+            ended.report.findings.iter().for_each(|finding| print(&line(finding)));
         }
     }
     say(&summary(&ended));
@@ -61,51 +70,55 @@ pub fn run(client: &Client, files: &[Value], args: &PreflightArgs, shape: Shape)
 }
 
 /// Looks at the files; fails when that did not come to an end.
-pub fn run_at_node(client: &Client, files: &[Value], args: &PreflightArgs) -> Result<Value, Failure> {
-    let question = json!({
-        "files": files, "customers_max": args.customers_max, "customers_per_second": args.customers_per_second,
-        "reach_min": args.reach_min, "starved_max": args.starved_max, "decision_us_max": args.decision_us_max,
-    });
-    let begun = client.post(PATH, &question).map_err(super::print_mistakes)?;
-    let ended = wait(client, &begun["preflight"])?;
-    if ended["state"] != "done" {
-        let why = ended["detail"].as_str().unwrap_or("somebody stopped it");
+pub fn run_at_node(client: &Client, files: &Files, args: &PreflightArgs) -> Result<Finished, Failure> {
+    let PreflightArgs {
+        customers_max, customers_per_second, reach_min, starved_max, decision_us_max, ..
+    } = *args;
+    let files = super::request_files(files);
+    let question = PreflightQuestion {
+        files,
+        customers_max,
+        customers_per_second,
+        reach_min,
+        starved_max,
+        decision_us_max,
+    };
+    let begun = client.post::<PreflightAnswer>(PATH, &question).map_err(super::print_mistakes)?;
+    let answer = wait(client, &begun.preflight)?;
+    let Some(report) = answer.report.clone() else {
+        let why = answer.detail.as_deref().unwrap_or("somebody stopped it");
         return Err(Failure::Failed(format!("the preflight did not come to its end: {why}")));
-    }
-    Ok(ended)
+    };
+    Ok(Finished { answer, report })
 }
 
 /// Fails when what was found should keep the playbook from becoming active.
-pub fn check_findings(ended: &Value, args: &PreflightArgs) -> Result<(), Failure> {
-    let strictly = args.strict && findings(ended).any(|finding| finding["severity"] == "warn");
-    if ended["report"]["passed"] == true && !strictly {
+pub fn check_findings(ended: &Finished, args: &PreflightArgs) -> Result<(), Failure> {
+    let strictly = args.strict && ended.report.findings.iter().any(|finding| finding.severity == "warn");
+    if ended.report.passed && !strictly {
         return Ok(());
     }
     Err(Failure::AlreadyPrinted)
 }
 
 /// Says on stderr what was found, the gravest first; of a long list the beginning.
-pub fn say_findings(ended: &Value) {
-    let told = findings(ended).filter(|finding| finding["severity"] != "note");
+pub fn say_findings(ended: &Finished) {
+    let told = ended.report.findings.iter().filter(|finding| finding.severity != "note");
     told.take(FINDINGS_TOLD_MAX).for_each(|finding| say(&line(finding)));
     say(&summary(ended));
 }
 
-fn findings(ended: &Value) -> impl Iterator<Item = &Value> {
-    list(&ended["report"], "findings").iter()
-}
-
 /// Waits for the end of this preflight and no other.
-fn wait(client: &Client, preflight: &Value) -> Result<Value, Failure> {
+fn wait(client: &Client, preflight: &str) -> Result<Answer<PreflightAnswer>, Failure> {
     let bar = ProgressBar::new_spinner().with_prefix("looking at customers");
     loop {
-        let answer = client.get(PATH)?;
-        if answer["preflight"] != *preflight {
+        let answer = client.get::<PreflightAnswer>(PATH)?;
+        if answer.preflight != *preflight {
             return Err(Failure::Failed("another preflight took its place; begin again".to_owned()));
         }
-        bar.set_message(field(&answer, "customers"));
+        bar.set_message(answer.customers.show());
         bar.tick();
-        if answer["state"] != "walking" {
+        if answer.state != "walking" {
             bar.finish_and_clear();
             return Ok(answer);
         }
@@ -113,7 +126,7 @@ fn wait(client: &Client, preflight: &Value) -> Result<Value, Failure> {
     }
 }
 
-fn offers(report: &Value) -> Table {
+fn offers(report: &PreflightReport) -> Table {
     let columns = [
         "offer",
         "eligible>",
@@ -126,46 +139,59 @@ fn offers(report: &Value) -> Table {
         "first>",
     ];
     let mut table = Table::new(&columns);
-    for offer in list(report, "offers") {
-        table.row(columns.map(|column| field(offer, column.trim_end_matches('>'))));
+    for OfferAnswer {
+        offer,
+        eligible,
+        applicable,
+        suitable,
+        audience,
+        would_get,
+        gets_now,
+        shown,
+        first,
+        ..
+    } in &report.offers
+    {
+        table.push(&[offer, eligible, applicable, suitable, audience, would_get, gets_now, shown, first]);
     }
     table
 }
 
 /// `xmas has 40 customers to itself from .. to ..: business as usual rests for them`
-fn meeting_line(meeting: &Value) -> String {
-    let [campaign, customers] = ["campaign", "customers"].map(|key| field(meeting, key));
-    let [from, to] = ["from", "to"].map(|key| format_time(&meeting[key]));
-    let what = match (meeting["other"].as_str(), &meeting["rests"]) {
+fn meeting_line(meeting: &CalendarMeetingAnswer) -> String {
+    let (campaign, customers) = (&meeting.campaign, meeting.customers);
+    let (from, to) = (meeting.from.show(), meeting.to.show());
+    let what = match (&meeting.other, meeting.rests) {
         (None, _) => "business as usual rests for them".to_owned(),
-        (Some(other), Value::Bool(true)) => format!("offers of {other} rest for them"),
+        (Some(other), true) => format!("offers of {other} rest for them"),
         (Some(other), _) => format!("they are in {other} too, and get the offers of both"),
     };
     format!("calendar: {campaign} has {customers} customers to itself from {from} to {to}: {what}")
 }
 
 /// `fail unreachable data-xl: nobody can get it: ..`
-fn line(finding: &Value) -> String {
-    let about = finding["offer"].as_str().map_or_else(String::new, |offer| format!(" {offer}"));
-    format!("{} {}{about}: {}", field(finding, "severity"), field(finding, "code"), field(finding, "text"))
+fn line(finding: &FindingAnswer) -> String {
+    let about = finding.offer.as_deref().map_or_else(String::new, |offer| format!(" {offer}"));
+    format!("{} {}{about}: {}", finding.severity, finding.code, finding.text.show())
 }
 
-fn summary(ended: &Value) -> String {
-    let report = &ended["report"];
-    let count = |severity: &str| findings(ended).filter(|finding| finding["severity"] == severity).count();
-    let whole = if report["complete"] == true { "all stored customers" } else { "not all stored customers" };
-    let unreadable = match ended["unreadable"].as_u64() {
-        None | Some(0) => String::new(),
-        Some(n) => format!(" ({n} unreadable)"),
+fn summary(ended: &Finished) -> String {
+    let report = &ended.report;
+    let count =
+        |severity: &str| ended.report.findings.iter().filter(|finding| finding.severity == severity).count();
+    let whole = if report.complete { "all stored customers" } else { "not all stored customers" };
+    let unreadable = match ended.answer.unreadable {
+        0 => String::new(),
+        n => format!(" ({n} unreadable)"),
     };
     format!(
         "{} {} customers{unreadable}, which is {whole}; {} decisions of {:.0} us on average, {} without an offer; \
          {} failures, {} warnings",
-        if report["passed"] == true { "passed with" } else { "failed with" },
-        field(ended, "customers"),
-        field(report, "decisions"),
-        report["decision_us_mean"].as_f64().unwrap_or(0.0),
-        field(report, "empty_decisions"),
+        if report.passed { "passed with" } else { "failed with" },
+        ended.answer.customers,
+        report.decisions,
+        report.decision_us_mean,
+        report.empty_decisions,
         count("fail"),
         count("warn"),
     )

@@ -1,10 +1,11 @@
 //! `rapport report kpis`: figures over time, or by what they can be told apart.
 
-use super::{PrintArgs, amount, percent, plain, query};
+use super::{PrintArgs, amount, percent};
 use crate::error::Failure;
-use crate::output::{Table, count_of, field, format_count, format_number, list};
+use crate::output::{Show, Table, format_count};
 use clap::{Args, ValueEnum};
-use serde_json::Value;
+use node::wire::report::{DriftAnswer, KpisAnswer, KpisQuery, ShareAnswer};
+use serde_json::{Value, json};
 
 /// Which figures, and how they are printed.
 #[derive(Debug, Args)]
@@ -37,12 +38,14 @@ impl KpisArgs {
     /// Shows the figures.
     pub fn run(&self) -> Result<(), Failure> {
         let by = self.by.to_possible_value().map(|word| word.get_name().to_owned());
-        let asked = [("from", &self.from), ("to", &self.to), ("by", &by)];
-        self.print.show(&format!("/v1/kpis{}", query(&asked)), kpis_table, kpis_csv)
+        let query = KpisQuery { from: self.from.clone(), to: self.to.clone(), by };
+        let kpis = self.print.call.open().0.query::<KpisAnswer>("/v1/kpis", &query)?;
+        self.print.print(&kpis.json(), &kpis_table(&kpis), &kpis_csv(&kpis));
+        Ok(())
     }
 }
 
-fn kpis_table(kpis: &Value) -> String {
+fn kpis_table(kpis: &KpisAnswer) -> String {
     let mut table = Table::new(&[
         "",
         "decisions>",
@@ -57,78 +60,64 @@ fn kpis_table(kpis: &Value) -> String {
         "each>",
         "outcomes",
     ]);
-    let items = list(kpis, "items").iter().chain([&kpis["total"]]);
-    for item in items {
-        let rate = &item["acceptance_rate"];
-        let outcomes = item["outcomes"].as_object().into_iter().flatten();
-        let outcomes = outcomes.map(|(id, outcome)| {
-            let mean = outcome["mean"].as_f64().filter(|mean| *mean != 0.0);
-            let mean = mean.map_or_else(String::new, |mean| format!(" ({} each)", format_number(mean)));
-            format!(
-                "{} {}{mean}",
-                count_of(&outcome["events"]),
-                crate::output::format_value(&Value::from(id.as_str()))
-            )
+    for item in kpis.items.iter().chain([&kpis.total]) {
+        let outcomes = item.outcomes.iter().map(|(id, outcome)| {
+            let mean = if outcome.mean.abs() > 0.0 {
+                format!(" ({} each)", outcome.mean.show())
+            } else {
+                String::new()
+            };
+            format!("{} {}{mean}", format_count(outcome.events), id.show())
         });
-        let counts = ["decisions", "offered", "sent", "clicked", "accepted", "rejected"];
-        let cells = std::iter::once(field(item, "id")).chain(counts.map(|name| count_of(&item[name])));
+        let counts = [item.decisions, item.offered, item.sent, item.clicked, item.accepted, item.rejected];
+        let ShareAnswer { rate, low, high } = item.acceptance_rate;
         // Of nobody there is no share.
-        let (share, interval) = match item["offered"].as_u64() {
-            Some(0) | None => (String::new(), String::new()),
-            _ => (percent(&rate["rate"]), format!("{} to {}", percent(&rate["low"]), percent(&rate["high"]))),
+        let share = match item.offered {
+            0 => [String::new(), String::new()],
+            _ => [percent(rate), format!("{} to {}", percent(low), percent(high))],
         };
-        let costs = [&item["cost"], &item["cost_per_acceptance"]].map(amount);
-        let outcomes = outcomes.collect::<Vec<_>>().join(", ");
-        table.row(cells.chain([share, interval]).chain(costs).chain([outcomes]));
+        let costs = [item.cost, item.cost_per_acceptance].map(|cost| cost.map(amount).show());
+        let cells = [item.id.show()].into_iter().chain(counts.map(format_count)).chain(share).chain(costs);
+        table.row(cells.chain([Vec::from_iter(outcomes).join(", ")]));
     }
-    let mut withheld: Vec<(&String, u64)> = kpis["withheld"]
-        .as_object()
-        .into_iter()
-        .flatten()
-        .map(|(why, n)| (why, n.as_u64().unwrap_or(0)))
-        .collect();
-    withheld.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
-    let withheld: Vec<String> = withheld
-        .into_iter()
-        .map(|(why, count)| {
-            format!("{} {}", crate::output::format_value(&Value::from(why.as_str())), format_count(count))
-        })
-        .collect();
+    let mut withheld = Vec::from_iter(&kpis.withheld);
+    withheld.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
+    let withheld =
+        Vec::from_iter(withheld.iter().map(|(why, count)| format!("{why} {}", format_count(**count))));
     let why = match withheld.is_empty() {
         true => String::new(),
         false => format!("\n\nDecisions in which offers were kept away by: {}", withheld.join(", ")),
     };
-    let drifts: Vec<String> = list(kpis, "drifts").iter().map(drift).collect();
-    format!("{} to {}\n\n{table}{why}{}", field(kpis, "from"), field(kpis, "to"), drifts.concat())
+    let drifts: Vec<String> = kpis.drifts.iter().map(drift).collect();
+    format!("{} to {}\n\n{table}{why}{}", kpis.from, kpis.to, drifts.concat())
 }
 
 /// A rate that left what it was, in a sentence.
-fn drift(drift: &Value) -> String {
+fn drift(drift: &DriftAnswer) -> String {
     format!(
         "\n\nThe {} of {} {} is {} in the last week; it was {} in the four weeks before.",
-        field(drift, "rate").replace('_', " "),
-        field(drift, "by"),
-        field(drift, "id"),
-        percent(&drift["now"]["rate"]),
-        percent(&drift["before"]["rate"]),
+        drift.rate.replace('_', " "),
+        drift.by,
+        drift.id,
+        percent(drift.now.rate),
+        percent(drift.before.rate),
     )
 }
 
-fn kpis_csv(kpis: &Value) -> Vec<Vec<String>> {
-    const COUNTS: [&str; 7] = ["id", "decisions", "offered", "sent", "clicked", "accepted", "rejected"];
-    let ids: std::collections::BTreeSet<&String> =
-        kpis["total"]["outcomes"].as_object().into_iter().flatten().map(|(id, _)| id).collect();
-    let head = COUNTS.into_iter().chain(["click_rate", "acceptance_rate", "cost"]).map(str::to_owned);
-    let of_outcomes = ids.iter().flat_map(|id| [format!("{id}_events"), format!("{id}_amount")]);
-    let mut rows = vec![head.chain(of_outcomes).map(|name| plain(&Value::from(name))).collect()];
-    for item in list(kpis, "items") {
-        let rates = ["click_rate", "acceptance_rate"].map(|name| plain(&item[name]["rate"]));
-        let outcomes = ids.iter().flat_map(|id| {
-            let outcome = &item["outcomes"][id.as_str()];
-            [plain(&outcome["events"]), plain(&outcome["amount"])]
-        });
-        let counts = COUNTS.map(|name| plain(&item[name])).into_iter();
-        rows.push(counts.chain(rates).chain([plain(&item["cost"])]).chain(outcomes).collect());
+fn kpis_csv(kpis: &KpisAnswer) -> Vec<Value> {
+    let ids = kpis.total.outcomes.keys();
+    let header =
+        "id decisions offered sent clicked accepted rejected click_rate acceptance_rate cost".split(' ');
+    let of_outcomes = ids.clone().flat_map(|id| [format!("{id}_events"), format!("{id}_amount")]);
+    let mut rows = vec![header.map(str::to_owned).chain(of_outcomes).collect()];
+    for item in &kpis.items {
+        let counts = [item.decisions, item.offered, item.sent, item.clicked, item.accepted, item.rejected];
+        let rates = [Some(item.click_rate.rate), Some(item.acceptance_rate.rate), item.cost];
+        let outcomes = ids.clone().map(|id| item.outcomes.get(id));
+        let outcomes =
+            outcomes.flat_map(|one| [json!(one.map(|one| one.events)), json!(one.map(|one| one.amount))]);
+        let cells = [json!(item.id)].into_iter().chain(counts.map(Value::from)).chain(rates.map(Value::from));
+        rows.push(cells.chain(outcomes).collect());
     }
     rows
 }

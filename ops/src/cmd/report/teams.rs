@@ -2,12 +2,12 @@
 //!
 //! Counts what people with the team of their token did. Leaves out what programs do, and what was refused.
 
-use super::{PrintArgs, plain};
+use super::PrintArgs;
 use crate::cmd::audit;
-use crate::cmd::flags::parse_time;
 use crate::error::Failure;
-use crate::output::{Table, count_of, field, list};
+use crate::output::{Show, Table, format_count};
 use clap::Args;
+use node::wire::audit::AuditEntry;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,24 +24,21 @@ pub struct TeamsArgs {
     print: PrintArgs,
 }
 
-/// What is told of a team, beside its people.
-const COUNTS: [&str; 6] = ["questions", "read_out", "accepted", "rejected", "other_answers", "overrides"];
+/// The columns, as JSON and CSV name them.
+const COLUMNS: [&str; 8] =
+    ["team", "people", "questions", "read_out", "accepted", "rejected", "other_answers", "overrides"];
 
 impl TeamsArgs {
     /// Walks through the audit and shows what each team did.
     pub fn run(&self) -> Result<(), Failure> {
-        let time = |flag: &str, text: &Option<String>| {
-            text.as_deref().map(|text| parse_time(flag, text).map(|at| at.to_string())).transpose()
-        };
-        let (from, to) = (time("--from", &self.from)?, time("--to", &self.to)?);
-        let query = audit::query_of(&[("from", from), ("to", to)]);
-        let (client, shape) = self.print.call.open();
+        let query = audit::period(self.from.as_deref(), self.to.as_deref())?;
         let mut work = TeamWork::default();
-        audit::walk(&client, &query, audit::PAGE_ENTRIES, |entry| {
-            work.add(&entry);
-            Ok(true)
-        })?;
-        self.print.print(&work.told(), shape, table, csv);
+        for page in audit::read(&self.print.call.open().0, query) {
+            page?.entries.iter().for_each(|entry| work.add(entry));
+        }
+        let object = |row: Vec<Value>| COLUMNS.into_iter().zip(row).collect::<Value>();
+        let csv = Vec::from_iter([json!(COLUMNS)].into_iter().chain(work.rows().map(Value::from)));
+        self.print.print(&json!({"teams": work.rows().map(object).collect::<Value>()}), &table(&work), &csv);
         Ok(())
     }
 }
@@ -57,9 +54,8 @@ struct OneTeam {
 }
 
 impl TeamWork {
-    fn add(&mut self, entry: &Value) {
-        let is_done = entry["status"].as_u64().is_some_and(|status| status < 400);
-        let what = match (entry["what"].as_str().unwrap_or_default(), entry["after"].as_str()) {
+    fn add(&mut self, entry: &AuditEntry) {
+        let what = match (&*entry.what, entry.after.as_deref()) {
             ("decide" | "lookAhead", _) => "questions",
             ("postResponse", Some("sent" | "delivered" | "seen")) => "read_out",
             ("postResponse", Some("accepted")) => "accepted",
@@ -68,26 +64,23 @@ impl TeamWork {
             ("putOverride" | "removeOverride", _) => "overrides",
             _ => return,
         };
-        if is_done {
-            let team = self.0.entry(entry["team"].as_str().unwrap_or("no team").to_owned()).or_default();
-            team.people.insert(field(entry, "who"));
+        if entry.status < 400 {
+            let team = self.0.entry(entry.team.as_deref().unwrap_or("no team").to_owned()).or_default();
+            team.people.insert(entry.who.to_string());
             *team.counts.entry(what).or_default() += 1;
         }
     }
 
-    fn told(&self) -> Value {
-        let team = |(name, team): (&String, &OneTeam)| {
-            let mut told = json!({"team": name, "people": team.people.len()});
-            for count in COUNTS {
-                told[count] = team.counts.get(count).copied().unwrap_or(0).into();
-            }
-            told
-        };
-        json!({"teams": self.0.iter().map(team).collect::<Vec<_>>()})
+    /// The values of [`COLUMNS`] for each team.
+    fn rows(&self) -> impl Iterator<Item = Vec<Value>> {
+        self.0.iter().map(|(name, team)| {
+            let counts = COLUMNS[2..].iter().map(|column| json!(team.counts.get(column).unwrap_or(&0)));
+            [json!(name), json!(team.people.len())].into_iter().chain(counts).collect()
+        })
     }
 }
 
-fn table(work: &Value) -> String {
+fn table(work: &TeamWork) -> String {
     let mut table = Table::new(&[
         "team",
         "people>",
@@ -98,9 +91,8 @@ fn table(work: &Value) -> String {
         "other answers>",
         "by hand>",
     ]);
-    for team in list(work, "teams") {
-        let counts = std::iter::once("people").chain(COUNTS).map(|name| count_of(&team[name]));
-        table.row(std::iter::once(field(team, "team")).chain(counts));
+    for row in work.rows() {
+        table.row(row.iter().map(|cell| cell.as_u64().map_or_else(|| cell.show(), format_count)));
     }
     match table.is_empty() {
         true => "nobody has asked or answered anything; programs don't count, and nobody does while no token is needed"
@@ -109,22 +101,18 @@ fn table(work: &Value) -> String {
     }
 }
 
-fn csv(work: &Value) -> Vec<Vec<String>> {
-    let names: Vec<&str> = ["team", "people"].into_iter().chain(COUNTS).collect();
-    let head = names.iter().map(|name| (*name).to_owned()).collect();
-    let row = |team: &Value| names.iter().map(|name| plain(&team[*name])).collect();
-    std::iter::once(head).chain(list(work, "teams").iter().map(row)).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::fixture;
 
     #[test]
     fn a_team_is_told_by_what_its_people_did() {
         let mut work = TeamWork::default();
         let mut add = |who: &str, what: &str, after: Option<&str>, status: u16| {
-            work.add(&json!({"who": who, "team": "north", "what": what, "after": after, "status": status}));
+            work.add(&fixture(
+                json!({"who": who, "team": "north", "what": what, "after": after, "status": status}),
+            ));
         };
         add("a", "decide", None, 200);
         add("b", "decide", None, 200);
@@ -132,7 +120,7 @@ mod tests {
         add("a", "postResponse", Some("seen"), 200);
         add("a", "postResponse", Some("rejected"), 200);
         add("a", "activatePlaybook", None, 200);
-        assert_eq!(csv(&work.told())[1], ["north", "2", "2", "1", "0", "1", "0", "0"]);
-        assert!(table(&TeamWork::default().told()).starts_with("nobody"));
+        assert_eq!(work.rows().collect::<Value>(), json!([["north", 2, 2, 1, 0, 1, 0, 0]]));
+        assert!(table(&TeamWork::default()).starts_with("nobody"));
     }
 }

@@ -38,6 +38,7 @@ fn consents_come_in_realistic_shares() {
         |marketing| all.iter().filter(|it| it.marketing == marketing).count() as f64 / all.len() as f64;
     assert!((0.58..0.66).contains(&share(Marketing::Everywhere)));
     assert!((0.08..0.12).contains(&share(Marketing::NeverAsked)));
-    let silent = all.iter().find(|it| it.marketing == Marketing::NeverAsked && it.consents(&world).is_none());
+    let silent =
+        all.iter().find(|it| it.marketing == Marketing::NeverAsked && it.consents(&world).is_empty());
     assert!(silent.is_some(), "some were never asked anything");
 }
