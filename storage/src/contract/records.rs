@@ -86,6 +86,7 @@ pub(super) async fn the_listener_is_called_for_applied_writes_only(store: Shared
     }));
     assert_eq!(store.compare_and_set("a", None, "1").await, Ok(true));
     assert_eq!(store.compare_and_set("b", Some("1"), "2").await, Ok(false));
-    assert_eq!(store.for_bulk().unwrap_or(store).compare_and_delete("a", "1").await, Ok(true));
+    let bulk = store.for_bulk().unwrap_or_else(|| Arc::clone(&store));
+    assert_eq!(bulk.compare_and_delete("a", "1").await, Ok(true));
     assert_eq!(*seen.lock().unwrap_or_else(PoisonError::into_inner), ["a", "a"]);
 }
