@@ -135,7 +135,8 @@ pub fn id_of(files: &[(String, String)]) -> Option<Name> {
     is_read.then(|| id(&canonical(&source)))
 }
 
-/// The playbook whose canonical form this is.
+/// The playbook whose canonical form this is. It keeps the id of these bytes, under which it is stored and by which customers and
+/// decisions name it, although a later release may write the same playbook with more fields.
 ///
 /// # Errors
 /// When the bytes are not the canonical form of a sound playbook, or the dictionary can't take its tags.
@@ -160,7 +161,7 @@ pub fn from_canonical(bytes: &[u8], dictionary: &Dictionary) -> Result<Playbook,
     };
     let lowered = source.and_then(|source| lower(source, dictionary, &mut findings));
     match lowered {
-        Some((playbook, _)) if !findings.has_errors() => Ok(playbook),
+        Some((playbook, _)) if !findings.has_errors() => Ok(Playbook { id: id(bytes), ..playbook }),
         _ => Err(findings.diagnostics),
     }
 }
