@@ -8,11 +8,11 @@ use actors::serving::options::Clock;
 use benches as _;
 use criterion::{Criterion, criterion_group, criterion_main};
 use node::AccessMode;
-use node::access::caller::Caller;
-use node::access::rights::Right;
-use node::access::token::hash_of;
-use node::access::token_book::TokenBook;
-use node::wire::access::TokenWish;
+use node_api::access::TokenWish;
+use node_web::access::caller::Caller;
+use node_web::access::rights::Right;
+use node_web::access::token::hash_of;
+use node_web::access::token_registry::TokenRegistry;
 use std::hint::black_box;
 use std::sync::Arc;
 use storage::Memory;
@@ -21,7 +21,7 @@ const TOKENS: usize = 1_000;
 
 fn access(criterion: &mut Criterion) {
     let clock: Clock = Arc::new(|| Timestamp::from_ms(1));
-    let book = TokenBook::new(Arc::new(Memory::new()), clock, AccessMode::Tokens, true);
+    let book = TokenRegistry::new(Arc::new(Memory::new()), clock, AccessMode::Tokens, true);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
     let secrets: Vec<String> = runtime.block_on(async {
         let mut secrets = Vec::new();

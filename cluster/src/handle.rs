@@ -125,12 +125,6 @@ impl Handle {
         Route::of(key, &self.latest().state.placement)
     }
 
-    /// Whether this node does what one node of a cluster has to do for all: it owns the first shard.
-    #[must_use]
-    pub fn works_for_all(&self) -> bool {
-        self.route(0).node == *self.node()
-    }
-
     /// Where a shard is; `None` when there is no such shard.
     #[must_use]
     pub fn route_of(&self, shard: ShardId) -> Option<Route> {

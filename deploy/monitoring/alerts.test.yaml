@@ -57,6 +57,7 @@ tests:
       - {series: 'up{job="rapport",instance="n3"}', values: '1x200'}
       - {series: 'node_ready{job="rapport",instance="n1"}', values: '1x200'}
       - {series: 'node_ready{job="rapport",instance="n3"}', values: '0x200'}
+      - {series: 'node_job_failing{job="rapport",instance="n1",name="results"}', values: '1x200'}
       - {series: 'node_http_requests_total{job="rapport",route="/v1/events",status="2xx"}', values: '0+90x200'}
       - {series: 'node_http_requests_total{job="rapport",route="/v1/events",status="5xx"}', values: '0+10x200'}
       - {series: 'node_http_request_seconds_bucket{job="rapport",route="/v1/customers/{id}/decisions",le="0.5"}', values: '0+90x200'}
@@ -78,6 +79,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="RapportNodeAway",instance="n2",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportNodeAway",instance="n3",severity="ticket"}', value: 1}
+          - {labels: '{alertname="RapportJobFailing",instance="n1",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportCallsFail",severity="page"}', value: 1}
           - {labels: '{alertname="RapportDecisionsSlow",severity="page"}', value: 1}
           - {labels: '{alertname="RapportCallsRefused",severity="page"}', value: 1}

@@ -18,6 +18,16 @@ groups:
             and what to do. When most nodes are down, start them again with their data directories.
           runbook_url: docs/runbook/run-a-node.md#is-it-up
 
+      - alert: RapportJobFailing
+        expr: node_job_failing{job="rapport"} > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The job {{ $labels.name }} keeps failing on {{ $labels.instance }}"
+          description: >-
+            The node serves customers, but this background job makes no progress. `rapport job list` at that node shows the error.
+          runbook_url: docs/runbook/background-jobs.md#a-job-is-failing
+
       - alert: RapportNodeAway
         expr: up{job="rapport"} == 0 or node_ready{job="rapport"} == 0
         for: 10m

@@ -19,11 +19,13 @@ mod looks;
 mod message_tests;
 #[path = "a_node/schedules.rs"]
 mod schedules;
+#[path = "a_node/jobs.rs"]
+mod jobs;
 #[path = "a_node/access.rs"]
 mod access;
 
 use client::{Client, Reply};
-use node::http::routes::ROUTES;
+use node::ROUTES;
 use node::{Background, NodeOptions};
 use serde_json::{Value as Json, json};
 use std::io::{Read, Write};
@@ -359,7 +361,7 @@ fn every_route_of_the_table_answers_and_everything_else_is_a_problem() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_playbook(dir.path());
     let document = client.get("/openapi.json").json();
-    for route in ROUTES {
+    for route in ROUTES.described() {
         let path = route.path.replace("{id}", "c").replace("{decision_id}", "none");
         let reply = client.send(route.method.word(), &path, &[("content-type", "application/json")], b"");
         let is_problem =

@@ -18,7 +18,7 @@ mod slips;
 
 use bodies::{Body, Sent};
 use client::{Client, Reply};
-use node::http::routes::ROUTES;
+use node::ROUTES;
 use node::{Background, NodeOptions};
 use serde_json::{Value as Json, json};
 use slips::{Kind, Slip};
@@ -211,7 +211,7 @@ fn what_is_wrong_in_a_path_or_a_query_is_named_and_nothing_happens() {
         assert_eq!(told["code"], code, "{method} {path}: {told}");
         assert!(told["detail"].as_str().unwrap().contains(named), "{method} {path}: {told}");
     };
-    for route in ROUTES {
+    for route in ROUTES.described() {
         let fill = |id: &str| {
             let path =
                 route.path.replace("{decision_id}", id).replace("{contact_id}", id).replace("{alias}", id);

@@ -5,12 +5,12 @@
 //! time into whatever must have one effect. Leaves out what the answers mean.
 
 use crate::output::{Shape, print, print_json};
-use node::gateway::authorities::Authorities;
-use node::wire::cluster::{ClusterChangeAnswer, ClusterChangeQuery};
-use node::wire::event::EventsAnswer;
-use node::wire::page::Page;
-use node::wire::problem::ProblemAnswer;
-use node::wire::url::with_query;
+use node_api::cluster::{ClusterChangeAnswer, ClusterChangeQuery};
+use node_api::event::EventsAnswer;
+use node_api::page::Page;
+use node_api::problem::ProblemAnswer;
+use node_api::url::with_query;
+use node_outbound::authorities::Authorities;
 use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
@@ -479,7 +479,7 @@ fn to_body(request: &impl Serialize) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use node::wire::scan::EngagedPage;
+    use node_api::scan::EngagedPage;
     use serde_json::json;
     use std::io::{Read, Write};
     use std::net::TcpListener;

@@ -25,6 +25,7 @@ pub mod message;
 mod hold;
 pub mod export;
 pub mod feed;
+mod job;
 pub mod access;
 pub mod audit;
 pub mod voucher;
@@ -106,6 +107,9 @@ pub enum Command {
     /// See how far systems are told what happened, and tell it again
     #[command(subcommand)]
     Feed(feed::FeedCommand),
+    /// Show the background jobs of a node
+    #[command(subcommand)]
+    Job(job::JobCommand),
     /// Hand out tokens, rotate and revoke them, close a store to everybody without one
     #[command(subcommand)]
     Access(access::AccessCommand),
@@ -142,6 +146,7 @@ pub fn run(cli: Cli) -> Result<(), Failure> {
         Command::Message(command) => message::run(&command),
         Command::Export(command) => export::run(&command),
         Command::Feed(command) => feed::run(&command),
+        Command::Job(command) => job::run(&command),
         Command::Access(command) => access::run(&command),
         Command::Audit(args) => audit::run(&args),
         Command::Voucher(command) => voucher::run(&command),

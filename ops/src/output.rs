@@ -4,8 +4,8 @@
 
 use actors::{Name, Timestamp};
 use indicatif::{ProgressBar, ProgressStyle};
-use node::wire::time::Time;
-use node::wire::words::Word;
+use node_api::time::Time;
+use node_api::words::Word;
 use serde_json::Value;
 use std::fmt;
 use std::io::Write;

@@ -217,8 +217,8 @@ fn canonicals() -> Vec<Vec<u8>> {
 
 /// A stream of events, a line each.
 pub fn events(bytes: &[u8]) {
-    for line in node::http::lines::split_lines(bytes, LINE_BYTES_MAX) {
-        let _ = node::http::events::read_line(line);
+    for line in node_ingest::lines::split_lines(bytes, LINE_BYTES_MAX) {
+        let _ = node_ingest::events::read_line(line);
     }
 }
 

@@ -8,8 +8,18 @@ use std::path::{Path, PathBuf};
 
 const PAGES: &[&str] = &[".", "docs", "docs/adr", "docs/runbook", "deploy", "playbooks/telco"];
 /// Where a path in backticks may begin: `customer/consent.rs` is said of the actors, `wire.rs` of nobody.
-const ROOTS: &[&str] =
-    &["", "actors/src", "actors/engine/src", "node/src", "cluster/src", "storage/src", "ops/src", "docs"];
+const ROOTS: &[&str] = &[
+    "",
+    "actors/src",
+    "actors/engine/src",
+    "node/src",
+    "node/runtime/src",
+    "node/web/src",
+    "cluster/src",
+    "storage/src",
+    "ops/src",
+    "docs",
+];
 
 #[test]
 fn every_link_and_every_source_file_that_the_docs_name_exists() {

@@ -176,7 +176,7 @@ fn over_cql(server: &str, keyspace: &str) -> Home {
 fn make_the_store_of_this_version() {
     let dir = released().join(std::env::var("RAPPORT_RELEASE").expect("the name of the release"));
     fs::create_dir_all(&dir).unwrap();
-    let now = node::base::clock::wall();
+    let now = node_runtime::clock::wall();
     let playbook = story::playbook(now());
     fs::write(dir.join(PLAYBOOK), &playbook).unwrap();
     let home = story::tell(Home::with(&ROWS_LAST), &playbook, now());

@@ -2,11 +2,12 @@
 //! only where there never was one.
 
 use super::membership::Membership;
-use crate::base::error::NodeError;
-use crate::base::start_wait::StartWait;
-use crate::http::Services;
-use crate::playbooks::{PlaybookError, directory, list_mistakes};
 use actix_web::rt;
+use node_playbooks::Playbooks;
+use node_playbooks::{PlaybookError, directory, list_mistakes};
+use node_runtime::error::NodeError;
+use node_runtime::start_wait::StartWait;
+use node_web::Core;
 use std::path::Path;
 use std::sync::Arc;
 use tracing::{debug, info, warn};
@@ -14,15 +15,15 @@ use tracing::{debug, info, warn};
 /// Goes on with the playbook in force, and with what responses have taught so far: a node that starts again
 /// decides with it at once. `false`: there never was a playbook.
 pub(super) async fn resume_playbook(
-    services: &Arc<Services>,
+    core: &Arc<Core>,
     member: Option<&Membership>,
     wait: &StartWait,
 ) -> Result<bool, NodeError> {
-    let (playbooks, cluster) = (&services.playbooks, services.node.ownership());
+    let (playbooks, cluster) = (core.state::<Playbooks>(), core.node.ownership());
     let before = playbooks.last_decided(cluster).await.map_err(playbook_error)?;
-    let first = match (&before, &services.options.playbook_dir) {
+    let first = match (&before, &core.options.playbook_dir) {
         (Some(before), _) => Some(before.clone()),
-        (None, Some(dir)) => Some(store_directory(services, dir).await?),
+        (None, Some(dir)) => Some(store_directory(core, dir).await?),
         (None, None) => None,
     };
     if let Some(first) = first {
@@ -31,11 +32,11 @@ pub(super) async fn resume_playbook(
             None => playbooks.begin_with(&first, cluster).await.map_err(playbook_error)?,
         }
     }
-    let evidence = actors::serving::evidence::evidence_before(&*services.store, (services.clock)()).await?;
-    let Some(in_force) = playbooks.resume(&services.node, evidence).await.map_err(playbook_error)? else {
+    let evidence = actors::serving::evidence::evidence_before(&*core.store, (core.clock)()).await?;
+    let Some(in_force) = playbooks.resume(&core.node, evidence).await.map_err(playbook_error)? else {
         return Ok(false);
     };
-    if let Some(dir) = services.options.playbook_dir.clone() {
+    if let Some(dir) = core.options.playbook_dir.clone() {
         // Beside the first calls: a large catalogue takes seconds to read.
         rt::spawn(async move {
             match directory::id_of(&dir).await {
@@ -56,9 +57,9 @@ pub(super) async fn resume_playbook(
     Ok(true)
 }
 
-async fn store_directory(services: &Services, dir: &Path) -> Result<String, NodeError> {
+async fn store_directory(core: &Core, dir: &Path) -> Result<String, NodeError> {
     let files = directory::read_directory(dir)?;
-    let accepted = services.playbooks.accept(files.into()).await.map_err(playbook_error)?;
+    let accepted = core.state::<Playbooks>().accept(files.into()).await.map_err(playbook_error)?;
     for warning in &accepted.warnings {
         warn!(%warning, "the playbook may not be as meant");
     }

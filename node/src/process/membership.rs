@@ -4,26 +4,10 @@
 //! The first node claims the keyspace for the cluster and founds it; others ask to join. From then on members
 //! agree by themselves ([`cluster::member`]); here is only what they need of a node: files, a clock,
 //! connections to each other, and the playbook that all of them have in force. Leaves out calls
-//! ([`crate::routing`]).
+//! ([`node_runtime::routing`]).
 
-use crate::base::error::NodeError;
-use crate::base::options::NodeOptions;
-use crate::base::start_wait::StartWait;
-use crate::http::Services;
-use crate::peer::handshake::Handshake;
-use crate::peer::renewal::follow_peer_files;
-use crate::peer::tls::{Tls, TlsFiles};
-use crate::peer::{PeerBounds, PeerHandler, Peers};
-use crate::playbooks::editions::written_id;
-use crate::playbooks::{PlaybookError, Playbooks};
 use crate::process::first_playbook::playbook_error;
-use crate::routing::NodeState;
-use crate::routing::calls_from_peers::PeerCalls;
-use crate::routing::cluster_change::change_cluster;
-use crate::routing::node_state::check_standing;
-use crate::store::NodeStore;
 use actix_web::rt;
-use actors::serving::options::{Clock, Uptime};
 use cluster::command::Ask;
 use cluster::member::{MonotonicMs, Running, Transport};
 use cluster::membership::{Member, Phase};
@@ -31,13 +15,32 @@ use cluster::options::{Flaws, Timings};
 use cluster::placement::policy::Policy;
 use cluster::view::Standing;
 use cluster::{Handle, MemberOptions, NodeId, OwnershipChange, ShardCount};
+use node_playbooks::editions::written_id;
+use node_playbooks::{PlaybookError, Playbooks};
+use node_runtime::environment::Environment;
+use node_runtime::error::NodeError;
+use node_runtime::jobs::{Job, JobResult, Jobs, StopPhase};
+use node_runtime::options::NodeOptions;
+use node_runtime::peer::handshake::Handshake;
+use node_runtime::peer::renewal::follow_files;
+use node_runtime::peer::tls::{Tls, TlsFiles};
+use node_runtime::peer::{PeerBounds, PeerHandler, Peers};
+use node_runtime::routing::NodeState;
+use node_runtime::routing::calls_from_peers::PeerCalls;
+use node_runtime::routing::cluster_change::change_cluster;
+use node_runtime::routing::node_state::check_standing;
+use node_runtime::start_wait::StartWait;
+use node_runtime::store::NodeStore;
+use node_web::Core;
+use std::cell::RefCell;
 use std::fs::File;
 use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use tracing::{debug, info, warn};
+use tracing::error;
+use tracing::{info, warn};
 
 /// Below the data directory: what a member must not lose.
 const CLUSTER_DIR: &str = "cluster";
@@ -65,7 +68,6 @@ pub(crate) struct Membership {
     running: Running,
     peers: Arc<Peers>,
     peer_calls: Arc<PeerCalls>,
-    tasks: Vec<rt::task::JoinHandle<()>>,
 }
 
 /// Carries the cluster's messages over the connections between nodes.
@@ -83,10 +85,11 @@ impl Membership {
     pub async fn start(
         options: &NodeOptions,
         store: &NodeStore,
-        uptime: &Uptime,
-        clock: &Clock,
+        environment: &Environment,
+        jobs: &Jobs,
         wait: &StartWait,
     ) -> Result<Membership, NodeError> {
+        let Environment { clock, uptime, network, .. } = environment;
         let wrong = |what: &str| NodeError::Options(format!("{what} is wrong"));
         let node = NodeId::new(&options.node_id).ok_or_else(|| wrong("node_id"))?;
         let listen = options.peer.as_deref().ok_or_else(|| wrong("peer"))?;
@@ -94,17 +97,25 @@ impl Membership {
             in_flight_max: options.in_flight_max,
             frame_bytes_max: options.body_bytes_max.saturating_mul(2).max(FRAME_BYTES_MIN),
         };
-        let peers = Peers::start(listen, Handshake::new(node.clone()), bounds, tls(options)?)?;
+        let peers =
+            Peers::start(listen, Handshake::new(node.clone()), bounds, tls(options)?, network.clone())?;
         // From here on, for a node that nobody lets in may wait for nothing but a new certificate.
-        let renewal = peers.tls().map(|tls| rt::spawn(follow_peer_files(tls.clone(), Arc::clone(clock))));
+        if let Some(tls) = peers.tls() {
+            if let Some(reason) = tls.objection(clock()) {
+                error!(reason, "this node will not be let in by others");
+            }
+            follow_files(jobs, "peer_certificate", tls.clone(), Arc::clone(clock));
+        }
         let dir = options.data_dir.join(CLUSTER_DIR);
         let claim = match dir.join(MEMBER_FILE).exists() {
             true => store.rejoin_cluster(options).await?,
             false => store.enter_cluster(options, clock().ms(), wait).await?,
         };
-        let address = options.peer_address.clone().unwrap_or_else(|| match listen.rsplit_once(':') {
-            Some((host, "0")) => format!("{host}:{}", peers.address().port()),
-            _ => listen.to_owned(),
+        let address = options.peer_address.clone().unwrap_or_else(|| {
+            match listen.rsplit_once(':').zip(peers.address()) {
+                Some(((host, "0"), bound)) => format!("{host}:{}", bound.port()),
+                _ => listen.to_owned(),
+            }
         });
         let member = MemberOptions {
             node,
@@ -125,9 +136,10 @@ impl Membership {
         let (handle, running) = cluster::member::start(&dir, member, transport, monotonic)?;
         peers.handshake().set_cluster(handle.clone());
         let inbox = running.inbox();
-        let peer_calls = Arc::new(PeerCalls::new(Box::new(move |message| inbox.receive(message))));
+        let peer_calls =
+            Arc::new(PeerCalls::new(Box::new(move |message| inbox.receive(message)), jobs.clone()));
         peers.set_handler(Arc::clone(&peer_calls) as Arc<dyn PeerHandler>);
-        Ok(Membership { handle, running, peers, peer_calls, tasks: renewal.into_iter().collect() })
+        Ok(Membership { handle, running, peers, peer_calls })
     }
 
     /// The node's view of the cluster.
@@ -154,9 +166,7 @@ impl Membership {
         if self.handle.standing() == Standing::Member {
             return Ok(());
         }
-        let changed = Arc::new(Notify::new());
-        let waker = Arc::clone(&changed);
-        self.handle.on_change(Box::new(move || waker.notify_one()));
+        let changed = self.changes();
         loop {
             match self.handle.standing() {
                 Standing::Member => return Ok(()),
@@ -177,9 +187,7 @@ impl Membership {
 
     /// Waits until this node is no member any more, and says why: its process has to end.
     pub async fn ended(&self) -> NodeError {
-        let changed = Arc::new(Notify::new());
-        let waker = Arc::clone(&changed);
-        self.handle.on_change(Box::new(move || waker.notify_one()));
+        let changed = self.changes();
         loop {
             if let Standing::Over(why) = self.handle.standing() {
                 return NodeError::LeftCluster(why);
@@ -208,20 +216,37 @@ impl Membership {
         }
     }
 
-    /// Serves calls of other nodes, follows the agreed playbook and the holds, and watches the store.
-    pub fn serve_peers(&mut self, services: &Arc<Services>, store: &NodeStore) {
-        self.peer_calls.serve_with(Arc::clone(&services.router));
-        services.router.set_peers(Arc::clone(&self.peers));
-        services.node.require_lease();
-        self.tasks.push(rt::spawn(release_unserved_shards(self.handle.clone(), Arc::clone(&services.node))));
-        self.tasks.push(rt::spawn(follow_playbook(self.handle.clone(), Arc::clone(services))));
-        self.tasks.push(rt::spawn(note_playbook(self.handle.clone(), Arc::clone(services))));
-        self.tasks.push(rt::spawn(follow_holds(Arc::clone(services))));
-        self.tasks.push(rt::spawn(watch_store(
-            store.over_cql(),
-            self.handle.clone(),
-            Arc::clone(&services.node),
-        )));
+    /// Serves calls of other nodes, follows the agreed playbook, and watches the store.
+    pub fn serve_peers(&self, core: &Arc<Core>, store: &NodeStore) {
+        self.peer_calls.serve_with(Arc::clone(&core.router));
+        core.router.set_peers(Arc::clone(&self.peers));
+        core.node.require_lease();
+        let job = |name| Job::continuous(name).stops(StopPhase::Last);
+        let changed = self.changes();
+        core.on_every_node(job("unserved_shards"), async move |core, _| {
+            release_unserved_shards(&core.node, &changed).await;
+            Ok(())
+        });
+        let changed = self.changes();
+        core.on_every_node(job("cluster_playbook"), async move |core, _| {
+            follow_playbook(core, &changed).await
+        });
+        let stored = RefCell::new(None);
+        core.on_every_node(Job::periodic("playbook_record", COMPARE_PLAYBOOK_EVERY), async move |core, _| {
+            // The node that had it activated may have ended before it could store this. A cluster that is recovered finds it there.
+            let handle = core.node.ownership();
+            let agreed = handle.view().state.playbook.clone();
+            if agreed != *stored.borrow() {
+                core.state::<Playbooks>().note_agreed(handle).await?;
+                stored.replace(agreed);
+            }
+            Ok(())
+        });
+        if let Some(store) = store.over_cql() {
+            core.on_every_node(job("store_check"), async move |core, _| {
+                watch_store(&store, &core.node).await
+            });
+        }
     }
 
     /// Hands all shards over to other nodes, while this one serves as before; at most until `until`. When nobody is there to take
@@ -270,6 +295,14 @@ impl Membership {
         }
     }
 
+    /// Is notified of every change of the view. The cluster keeps each waker as long as the node runs.
+    fn changes(&self) -> Arc<Notify> {
+        let changed = Arc::new(Notify::new());
+        let waker = Arc::clone(&changed);
+        self.handle.on_change(Box::new(move || waker.notify_one()));
+        changed
+    }
+
     /// Whether another node of this kind can be reached.
     fn is_another_there(&self, is_wanted: impl Fn(&Member) -> bool) -> bool {
         let view = self.handle.view();
@@ -282,9 +315,6 @@ impl Membership {
 
     /// Ends the part in the cluster and all connections to other nodes.
     pub async fn stop(self) {
-        for task in &self.tasks {
-            task.abort();
-        }
         let running = self.running;
         // Waits for the cluster's thread: not on the one that serves.
         let ended = rt::task::spawn_blocking(move || running.stop()).await;
@@ -296,15 +326,13 @@ impl Membership {
 }
 
 /// Puts the agreed playbook in force whenever it is not.
-async fn follow_playbook(handle: Handle, services: Arc<Services>) {
-    let changed = Arc::new(Notify::new());
-    let waker = Arc::clone(&changed);
-    handle.on_change(Box::new(move || waker.notify_one()));
+async fn follow_playbook(core: &Core, changed: &Notify) -> JobResult {
+    let handle = core.node.ownership();
     loop {
         if let Some(wanted) = handle.view().state.playbook.clone() {
-            let in_force = services.node.playbook();
+            let in_force = core.node.playbook();
             if in_force.is_none_or(|active| written_id(&active.playbook.id) != wanted) {
-                match services.playbooks.follow_cluster(&services.node).await {
+                match core.state::<Playbooks>().follow_cluster(&core.node).await {
                     Ok(()) => info!(playbook = wanted, "activated the playbook of the cluster"),
                     Err(error) => {
                         warn!(playbook = wanted, %error, "could not activate the playbook of the cluster");
@@ -317,33 +345,10 @@ async fn follow_playbook(handle: Handle, services: Arc<Services>) {
     }
 }
 
-/// Goes by what other nodes have stopped and released.
-async fn follow_holds(services: Arc<Services>) {
-    services.holds.follow(&services.node).await;
-}
-
-/// Notes the agreed playbook in the store where the node that had it activated ended before it could: who makes
-/// a new cluster of this one's customers finds it there.
-async fn note_playbook(handle: Handle, services: Arc<Services>) {
-    let mut noted = None;
-    loop {
-        sleep(COMPARE_PLAYBOOK_EVERY).await;
-        let agreed = handle.view().state.playbook.clone();
-        if agreed != noted {
-            match services.playbooks.note_agreed(&handle).await {
-                Ok(_) => noted = agreed,
-                Err(error) => debug!(%error, "could not note the playbook of the cluster yet"),
-            }
-        }
-    }
-}
-
 /// Releases shards that are to move to another node, as long as this one has no playbook: it serves nobody,
 /// so no call is in hand. Ends with the first playbook: from then on the region releases them.
-async fn release_unserved_shards(handle: Handle, state: Arc<NodeState>) {
-    let changed = Arc::new(Notify::new());
-    let waker = Arc::clone(&changed);
-    handle.on_change(Box::new(move || waker.notify_one()));
+async fn release_unserved_shards(state: &NodeState, changed: &Notify) {
+    let handle = state.ownership();
     let mut watch = handle.watch();
     while state.playbook().is_none() {
         for change in watch.changes() {
@@ -357,8 +362,8 @@ async fn release_unserved_shards(handle: Handle, state: Arc<NodeState>) {
 
 /// Notes whether the store answers. It is asked for a write, since a store that only reads serves no
 /// customer. The epochs written are for the day on which the cluster can't agree any more.
-async fn watch_store(store: Option<Arc<storage::Scylla>>, handle: Handle, state: Arc<NodeState>) {
-    let Some(store) = store else { return };
+async fn watch_store(store: &storage::Scylla, state: &NodeState) -> JobResult {
+    let handle = state.ownership();
     let node = handle.node().to_string();
     let (mut answered, mut noted) = (true, 0);
     loop {

@@ -2,10 +2,10 @@
 
 use crate::client::{Client, Reply};
 use crate::{PLAYBOOK, event, start_with_playbook};
-use node::access::rights::{ROLES, Right, Role};
-use node::http::routes::{ROUTES, Route};
-use node::http::tmf::routes::TMF_ROUTES;
+use node::ROUTES;
 use node::{AccessMode, Background};
+use node_web::access::rights::{ROLES, Right, Role};
+use node_web::routes::Route;
 use serde_json::{Value as Json, json};
 use std::path::Path;
 
@@ -58,7 +58,7 @@ fn every_route_lets_in_the_roles_that_have_its_right_and_no_others() {
     for role in ROLES.map(|role| if role == "partner" { "partner:x" } else { role }) {
         let (_, secret) = token(&client, &json!({"name": role, "role": role}));
         let known = Role::read(role).unwrap();
-        for route in ROUTES.iter().chain(TMF_ROUTES).filter(|route| route.operation != "closeAccess") {
+        for route in ROUTES.iter().filter(|route| route.operation != "closeAccess") {
             let reply = ask(&client, &secret, route.method.word(), &filled(route), &Json::Null);
             let is_refused = reply.status == 403 && code(&reply) == "forbidden";
             let at = format!("{role}: {} {}: {}", route.method.word(), route.path, reply.status);
@@ -112,7 +112,7 @@ fn without_a_token_nothing_answers_but_health_the_sign_in_page_and_signed_links(
         assert_eq!(reply.status == 401, !is_health, "{method} {path} {headers:?}: {}", reply.status);
         assert_eq!(reply.headers.contains_key("www-authenticate"), !is_health, "{method} {path}");
     };
-    for route in ROUTES.iter().chain(TMF_ROUTES) {
+    for route in ROUTES.iter() {
         for method in ["GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"] {
             check(method, &filled(route), &[]);
         }

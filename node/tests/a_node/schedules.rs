@@ -28,7 +28,7 @@ fn a_playbook_comes_into_force_at_its_time_unless_it_is_called_off() {
     assert_eq!(client.get("/readyz").status, 503, "it is not in force yet");
 
     let id = far["id"].as_str().unwrap();
-    let soon = node::base::clock::wall()().plus_ms(1_500);
+    let soon = node_runtime::clock::wall()().plus_ms(1_500);
     let path = format!("/v1/playbooks/{id}/activate?at={soon}");
     assert_eq!(client.json("POST", &path, &json!({})).json()["active"], false);
     assert_eq!((listed().as_array().unwrap().len(), &listed()[0]["at"]), (1, &json!(soon.to_string())));

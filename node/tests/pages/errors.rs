@@ -5,9 +5,9 @@ use crate::variants::each;
 use crate::{Tables, table};
 use actix_web::http::header::RETRY_AFTER;
 use actors::serving::error::TurnError;
-use node::base::call_error::{Applied, CallError};
-use node::http::error::Problem;
-use node::http::remedies::{DATA, DECISION, FAULT, IDENTITY, OPERATION, PLAN, REQUEST, Remedies, all_codes};
+use node_api::remedies::{DATA, DECISION, FAULT, IDENTITY, OPERATION, PLAN, REQUEST, Remedies, all_codes};
+use node_runtime::call_error::{Applied, CallError};
+use node_web::error::Problem;
 use std::collections::BTreeSet;
 
 const KINDS: &[(&str, Remedies)] = &[
@@ -51,7 +51,7 @@ fn compare_with_sources(codes: &CodeStatuses, calls: &[CallError]) {
         refusals.iter().map(|refusal| refusal.kind()).chain(of_calls).chain(once.iter().copied()).collect();
     assert_eq!(all_codes(), described, "the codes that the description lists");
     let difference: Vec<_> = answered.symmetric_difference(&once).collect();
-    assert!(difference.is_empty(), "node/src/http/remedies.rs and the sources differ in {difference:?}");
+    assert!(difference.is_empty(), "node/api/src/remedies.rs and the sources differ in {difference:?}");
 }
 
 fn refused_requests(remedies: Remedies, codes: &CodeStatuses) -> String {

@@ -6,6 +6,7 @@
 
 mod errors;
 mod metrics;
+mod openapi;
 mod rights;
 mod sources;
 mod variants;

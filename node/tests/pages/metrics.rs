@@ -4,20 +4,33 @@ use crate::sources::labels;
 use crate::{Tables, table};
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
 use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 pub fn tables() -> Tables {
     [
-        ("node", table_of(node::base::metrics::describe, "node/src/base/metrics.rs")),
-        ("actors", table_of(actors::serving::metrics::describe, "actors/src/serving/metrics.rs")),
-        ("storage", table_of(storage::metrics::describe, "storage/src/metrics.rs")),
+        ("node", table_of(describe_node, &node_sources())),
+        ("actors", table_of(actors::serving::metrics::describe, &["actors/src/serving/metrics.rs".into()])),
+        ("storage", table_of(storage::metrics::describe, &["storage/src/metrics.rs".into()])),
     ]
     .into()
 }
 
-fn table_of(describe: fn(), source: &str) -> String {
+fn describe_node() {
+    node::FEATURES.iter().for_each(|feature| (feature.describe_metrics)());
+    node_runtime::metrics::describe();
+}
+
+/// The files in which the node's crates count.
+fn node_sources() -> Vec<PathBuf> {
+    let crates = std::fs::read_dir(env!("CARGO_MANIFEST_DIR")).unwrap();
+    crates.map(|entry| entry.unwrap().path().join("src/metrics.rs")).filter(|path| path.exists()).collect()
+}
+
+fn table_of(describe: fn(), sources: &[PathBuf]) -> String {
     let listener = DescriptionListener::default();
     metrics::with_local_recorder(&listener, describe);
-    let mut labels = labels(source);
+    let mut labels: BTreeMap<_, _> = sources.iter().flat_map(|source| labels(source)).collect();
     let described = listener.0.into_inner();
     let rows: Vec<_> = described
         .into_iter()

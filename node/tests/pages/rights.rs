@@ -1,7 +1,7 @@
 //! The table of docs/runbook/close-a-node.md: who may do what.
 
 use crate::{Tables, table};
-use node::access::rights::{ROLES, Right, Role};
+use node_web::access::rights::{ROLES, Right, Role};
 
 pub fn tables() -> Tables {
     let row = |right: &Right| {

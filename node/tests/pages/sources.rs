@@ -27,12 +27,12 @@ const OPENERS: &[(&str, u16)] = &[
 ];
 /// Their codes stand in the answer beside what was done, unless the whole request is a [`Problem`].
 const IN_GOOD_ANSWERS: &[&str] = &[
-    "node/src/http/events.rs",
-    "node/src/http/retirements.rs",
-    "node/src/http/imports.rs",
-    "node/src/wire/event.rs",
-    "node/src/sources/record.rs",
-    "node/src/sources/reader.rs",
+    "node/ingest/src/events.rs",
+    "node/ingest/src/retirements.rs",
+    "node/ingest/src/imports.rs",
+    "node/api/src/event.rs",
+    "node/ingest/src/sources/record.rs",
+    "node/ingest/src/sources/reader.rs",
     "actors/engine/src/command/event.rs",
     "actors/engine/src/customer/plans.rs",
 ];
@@ -40,17 +40,7 @@ const IN_GOOD_ANSWERS: &[&str] = &[
 /// All codes of requests that were refused, and of entries in them.
 pub fn codes() -> CodeStatuses {
     let mut codes = CodeStatuses::new();
-    for (file, text) in [
-        "node/src",
-        "actors/src",
-        "actors/playbook/src",
-        "actors/compiler/src",
-        "actors/learning/src",
-        "actors/engine/src",
-    ]
-    .into_iter()
-    .flat_map(sources)
-    {
+    for (file, text) in ["node", "actors"].into_iter().flat_map(sources) {
         let is_in_good_answer = IN_GOOD_ANSWERS.iter().any(|good| file.ends_with(good));
         for (opener, status) in OPENERS {
             for (named, code) in text.split(opener).skip(1).filter_map(first_code) {
@@ -67,7 +57,7 @@ pub fn codes() -> CodeStatuses {
 }
 
 /// Labels by metric, as they are where it is counted.
-pub fn labels(crate_source: &str) -> BTreeMap<String, Vec<String>> {
+pub fn labels(crate_source: &Path) -> BTreeMap<String, Vec<String>> {
     let text = fs::read_to_string(workspace().join(crate_source)).unwrap();
     let constant =
         |name: &str| Some(text.split_once(&format!("const {name}: &str = \""))?.1.split_once('"')?.0);
@@ -118,9 +108,13 @@ fn sources(folder: &str) -> Vec<(PathBuf, String)> {
         for entry in fs::read_dir(folder).unwrap() {
             let path = entry.unwrap().path();
             let name = path.file_stem().unwrap().to_str().unwrap();
+            if name == "tests" {
+                continue;
+            }
             if path.is_dir() {
                 folders.push(path);
-            } else if !name.ends_with("tests") {
+            } else if !name.ends_with("tests") && path.extension().is_some_and(|extension| extension == "rs")
+            {
                 let text = fs::read_to_string(&path).unwrap();
                 sources.push((path, text.split("#[cfg(test)]").next().unwrap().to_owned()));
             }

@@ -1,7 +1,6 @@
 //! Holds answers against `/openapi.json`: what a generated client would read of them.
 
-use node::http::openapi::document;
-use node::http::routes::ROUTES;
+use node::ROUTES;
 use serde_json::Value as Json;
 
 /// Panics when an answer in JSON is not what the description says of its route.
@@ -13,12 +12,12 @@ pub fn check_answer(method: &str, path: &str, status: u16, kind: &str, body: &[u
         return;
     }
     let body: Json = serde_json::from_slice(body).unwrap_or_else(|error| panic!("{method} {path}: {error}"));
-    let problem = &document()["components"]["schemas"]["ProblemAnswer"];
+    let problem = &ROUTES.description()["components"]["schemas"]["ProblemAnswer"];
     let path = path.split('?').next().unwrap();
     let route = ROUTES.iter().find(|route| route.method.word() == method && fits(route.path, path));
     let schema = match route {
         Some(route) if !is_problem => {
-            let answers = &document()["paths"][route.path][&method.to_lowercase()]["responses"];
+            let answers = &ROUTES.description()["paths"][route.path][&method.to_lowercase()]["responses"];
             &answers[status.to_string()]["content"]["application/json"]["schema"]
         }
         _ => problem,
@@ -37,7 +36,7 @@ fn fits(pattern: &str, path: &str) -> bool {
 
 fn compare(schema: &Json, value: &Json, at: &str, faults: &mut Vec<String>) {
     if let Some(reference) = schema["$ref"].as_str() {
-        let named = document().pointer(reference.trim_start_matches('#')).expect("a schema");
+        let named = ROUTES.description().pointer(reference.trim_start_matches('#')).expect("a schema");
         return compare(named, value, at, faults);
     }
     let (kind, may_be_null) = match (&schema["type"], &schema["anyOf"]) {

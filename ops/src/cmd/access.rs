@@ -7,8 +7,8 @@ use crate::output::{Shape, Show, Table, say};
 use actors::Name;
 use actors::base::timestamp::Timestamp;
 use clap::{Args, Subcommand};
-use node::wire::access::{MadeTokenAnswer, TokenAnswer, TokenBody, TokensAnswer};
-use node::wire::url::encode;
+use node_api::access::{MadeTokenAnswer, TokenAnswer, TokenBody, TokensAnswer};
+use node_api::url::encode;
 use serde::de::IgnoredAny;
 
 /// `rapport access`.

@@ -5,7 +5,7 @@ use crate::cmd::flags::{CallArgs, optional_time};
 use crate::error::{Failure, file_failure};
 use crate::output::{Shape, Show, Table, print, print_json, say, show_or};
 use clap::Args;
-use node::wire::audit::{AuditEntry, AuditPage, AuditQuery};
+use node_api::audit::{AuditEntry, AuditPage, AuditQuery};
 use serde_json::json;
 use std::fs::File;
 use std::io::{BufWriter, Write};

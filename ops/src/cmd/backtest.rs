@@ -12,7 +12,7 @@ use crate::error::{Failure, file_failure};
 use crate::output::{Shape, Table, format_count, format_number, print, print_json};
 use actors::statistics::off_policy::{PolicyValue, WeighedRow, judge};
 use clap::Args;
-use node::wire::backtest::EstimateAnswer;
+use node_api::backtest::EstimateAnswer;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeSet, HashMap};
 use std::fs::File;

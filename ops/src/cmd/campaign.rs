@@ -12,8 +12,8 @@ use crate::cmd::flags::{CallArgs, run_name};
 use crate::error::Failure;
 use actors::Name;
 use clap::{Args, Subcommand};
-use node::wire::campaign::{CampaignAnswer, CampaignBody, CampaignsAnswer, ReachBody};
-use node::wire::url::encode;
+use node_api::campaign::{CampaignAnswer, CampaignBody, CampaignsAnswer, ReachBody};
+use node_api::url::encode;
 use std::path::PathBuf;
 
 /// `rapport campaign`.

@@ -7,11 +7,11 @@ use crate::cmd::store::KeyspaceArgs;
 use crate::error::Failure;
 use crate::output::{Show, Table, print, print_json, say, show_or};
 use clap::Subcommand;
-use node::wire::cluster::{
+use node::{NodeOptions, Recovery, Sure};
+use node_api::cluster::{
     AgreedAnswer, ClusterChangeAnswer, ClusterChangeQuery, MemberAnswer, MovePlanAnswer,
 };
-use node::wire::node_status::{CertificateAnswer, ClusterAnswer, GatewayAnswer, SourceAnswer};
-use node::{NodeOptions, Recovery, Sure};
+use node_api::node_status::{CertificateAnswer, ClusterAnswer, GatewayAnswer, SourceAnswer};
 use serde_json::json;
 
 /// `rapport cluster`.

@@ -6,9 +6,9 @@
 use crate::client::{Answer, CallError, Client};
 use crate::error::Failure;
 use actors::serving::rate_limiter::RateLimiter;
-use node::wire::decision::{DecisionAnswer, DecisionQuestion};
-use node::wire::problem::ProblemAnswer;
-use node::wire::url::customer_path;
+use node_api::decision::{DecisionAnswer, DecisionQuestion};
+use node_api::problem::ProblemAnswer;
+use node_api::url::customer_path;
 use serde_json::json;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;

@@ -5,8 +5,8 @@ use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Table, say};
 use clap::Subcommand;
-use node::wire::experiment::{ArmReport, ExperimentReport, ReportQuery};
-use node::wire::url::encode;
+use node_api::experiment::{ArmReport, ExperimentReport, ReportQuery};
+use node_api::url::encode;
 
 /// `rapport experiment`.
 #[derive(Debug, Subcommand)]

@@ -11,7 +11,7 @@ use crate::output::{print, say};
 use clap::Subcommand;
 use decisions::{EXPORT_HELP, ExportDecisionsArgs};
 use facts::{ExportFactsArgs, FACTS_HELP};
-use node::wire::scan::{EngagedPage, EngagedQuery};
+use node_api::scan::{EngagedPage, EngagedQuery};
 
 /// `rapport export`.
 #[derive(Debug, Subcommand)]

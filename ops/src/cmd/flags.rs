@@ -5,8 +5,8 @@ use crate::error::Failure;
 use crate::output::Shape;
 use actors::base::timestamp::Timestamp;
 use clap::Args;
-use node::gateway::authorities::Authorities;
-use node::wire::time::Time;
+use node_api::time::Time;
+use node_outbound::authorities::Authorities;
 use std::path::Path;
 
 /// Which node a command calls, and how the command prints.

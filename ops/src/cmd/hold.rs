@@ -5,8 +5,8 @@ use crate::error::Failure;
 use crate::output::Show;
 use actors::Name;
 use clap::{ArgGroup, Args};
-use node::wire::hold::{HeldAnswer, HoldAnswer, HoldBody, HoldScopeWord};
-use node::wire::url::encode;
+use node_api::hold::{HeldAnswer, HoldAnswer, HoldBody, HoldScopeWord};
+use node_api::url::encode;
 
 /// `rapport message hold`.
 #[derive(Debug, Args)]

@@ -2,7 +2,7 @@
 //! campaigns as draft offers.
 //!
 //! Rows in = applied + unchanged + rejected, always. A row that can't be read is rejected by its line number and the
-//! rest goes on. Memory stays the same whatever the size of the file. How tables are read is in [`node::tables`].
+//! rest goes on. Memory stays the same whatever the size of the file. How tables are read is in [`node_tables`].
 
 mod tags;
 mod events;

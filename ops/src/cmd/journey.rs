@@ -10,10 +10,10 @@ use crate::error::Failure;
 use crate::output::{Shape, Table, format_count, print, print_json};
 use actors::Name;
 use clap::{Args, Subcommand};
-use node::wire::journey::{
+use node_api::journey::{
     JourneyMoveBody, JourneyPositionAnswer, JourneyPositionsPage, JourneyPositionsQuery, MoveJourneyAnswer,
 };
-use node::wire::url::customer_path;
+use node_api::url::customer_path;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -9,7 +9,7 @@ use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, Show, Table, print, print_json};
 use clap::Subcommand;
-use node::wire::learning::{LearnedModelAnswer, LearnedPriorAnswer, LearningAnswer, LearningQuery};
+use node_api::learning::{LearnedModelAnswer, LearnedPriorAnswer, LearningAnswer, LearningQuery};
 
 /// `rapport learning`.
 #[derive(Debug, Subcommand)]

@@ -10,10 +10,10 @@ use crate::error::Failure;
 use crate::output::{Shape, Show, Table, print, print_json, say, show_or};
 use actors::Name;
 use clap::Subcommand;
-use node::wire::message_test::{MessageTest, MessageTestAnswer};
-use node::wire::outbound::ResendAnswer;
-use node::wire::scan::{EngagedQuery, UnsentMessage, UnsentPage};
-use node::wire::url::{customer_path, encode};
+use node_api::message_test::{MessageTest, MessageTestAnswer};
+use node_api::outbound::ResendAnswer;
+use node_api::scan::{EngagedQuery, UnsentMessage, UnsentPage};
+use node_api::url::{customer_path, encode};
 use serde_json::json;
 
 /// `rapport message`.

@@ -5,12 +5,12 @@ use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
 use crate::output::{Shape, Show, Table, format_count, print, print_json, say, show_or};
 use clap::Subcommand;
-use node::wire::playbook::{MistakeAnswer, PlaybookFile};
-use node::wire::proposal::{
+use node_api::playbook::{MistakeAnswer, PlaybookFile};
+use node_api::proposal::{
     AudienceAnswer, AudienceQuery, ProposalAnswer, ProposalBody, ProposalsAnswer, RefusalBody,
 };
-use node::wire::url::encode;
-use node::wire::words::word_of;
+use node_api::url::encode;
+use node_api::words::word_of;
 use serde::de::IgnoredAny;
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -7,13 +7,13 @@ use crate::output::{Shape, Show, Table, print, say, show_or};
 use actors::Name;
 use actors::playbook::price_plans::currency_decimals;
 use clap::Subcommand;
-use node::wire::plan::{
+use node_api::plan::{
     CancelAnswer, CancelQuery, IssuedAnswer, LedgerEntryAnswer, LedgerPage, LedgerQuery, PlanAnswer,
     RateQuery, RatesAnswer,
 };
-use node::wire::playbook::PlaybooksAnswer;
-use node::wire::response::ByWord;
-use node::wire::url::{customer_path, encode, with_query};
+use node_api::playbook::PlaybooksAnswer;
+use node_api::response::ByWord;
+use node_api::url::{customer_path, encode, with_query};
 use serde_json::json;
 use std::collections::BTreeSet;
 

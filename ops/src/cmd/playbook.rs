@@ -13,11 +13,11 @@ use actors::playbook::{Diagnostic, Dictionary, Severity};
 use clap::Subcommand;
 use diff::Changes;
 use files::Files;
-use node::wire::playbook::{
+use node_api::playbook::{
     ChangesAnswer, ChangesQuery, MistakeAnswer, PlaybookAnswer, PlaybookFile, PlaybookSummary,
     PlaybookUpload, PlaybooksAnswer, ScheduledAnswer,
 };
-use node::wire::url::encode;
+use node_api::url::encode;
 use preflight::PreflightArgs;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
@@ -116,7 +116,7 @@ pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
         PlaybookCommand::Validate { dir, json } => validate(&dir, Shape::of(json)),
         PlaybookCommand::Diff { dir, call } => diff_with_node(&dir, &call),
         PlaybookCommand::Schema => {
-            print(&node::wire::schema::PLAYBOOK.trim_end());
+            print(&node_api::schema::PLAYBOOK.trim_end());
             Ok(())
         }
         PlaybookCommand::Preflight(args) => {

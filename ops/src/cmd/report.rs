@@ -12,10 +12,10 @@ use crate::output::{Shape, Show, Table, format_count, print, print_json};
 use clap::{Args, Subcommand};
 use kpis::KpisArgs;
 use leads::LeadsArgs;
-use node::tables::cells::quoted;
-use node::wire::report::{GroupAnswer, MoneyAnswer, OutcomeAnswer, ResultWord, ResultsAnswer, ResultsQuery};
-use node::wire::url::encode;
-use node::wire::words::word_of;
+use node_api::report::{GroupAnswer, MoneyAnswer, OutcomeAnswer, ResultWord, ResultsAnswer, ResultsQuery};
+use node_api::url::encode;
+use node_api::words::word_of;
+use node_tables::cells::quoted;
 use serde_json::{Value, json};
 use teams::TeamsArgs;
 

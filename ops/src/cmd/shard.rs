@@ -6,7 +6,7 @@ use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, Table, print, print_json, say};
 use clap::{Args, Subcommand};
-use node::wire::cluster::{ClusterChangeQuery, ShardsAnswer, ShardsQuery};
+use node_api::cluster::{ClusterChangeQuery, ShardsAnswer, ShardsQuery};
 use serde_json::json;
 use std::time::Duration;
 

@@ -8,8 +8,8 @@ use crate::error::Failure;
 use crate::output::{Shape, Show, Table, format_count, print, print_json, say};
 use actors::Name;
 use clap::{Args, Subcommand};
-use node::wire::scan::EngagedQuery;
-use node::wire::tag_quality::{TagQualityAnswer, TagQualityPage};
+use node_api::scan::EngagedQuery;
+use node_api::tag_quality::{TagQualityAnswer, TagQualityPage};
 use serde_json::json;
 
 use std::collections::BTreeMap;

@@ -4,7 +4,7 @@ use super::fleet::{Fleet, SHARDS, agreed, member};
 use crate::harness::wait::until;
 use crate::harness::{Home, rapport};
 use cluster::NodeId;
-use node::peer::frame::{Frame, Hello, PROTOCOL, encode};
+use node_runtime::peer::frame::{Frame, Hello, PROTOCOL, encode};
 use std::io::{Read, Write};
 use std::net::TcpListener;
 

@@ -1,7 +1,7 @@
 //! Whom entries of the calendar take from each other and from business as usual: counted by people, before anybody misses an offer.
 //!
 //! Only an exclusive entry takes anything. Leaves out the decision itself ([`super::protection`]), and what can be told of segments
-//! without looking at customers ([`compiler::compile`]).
+//! without looking at customers (`compiler::compile`).
 
 use crate::decision::context::CaseFacts;
 use playbook::Playbook;

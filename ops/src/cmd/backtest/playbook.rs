@@ -6,7 +6,7 @@ use crate::cmd::playbook::{files, print_mistakes, request_files};
 use crate::error::Failure;
 use crate::output::{Show, Table, format_count, show_or};
 use indicatif::ProgressBar;
-use node::wire::backtest::{
+use node_api::backtest::{
     BacktestAnswer, BacktestQuestion, BacktestReport, BacktestState, EstimateAnswer, PolicyAnswer,
 };
 use std::path::Path;

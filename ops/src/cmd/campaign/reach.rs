@@ -6,7 +6,7 @@ use crate::client::{Client, pages};
 use crate::cmd::segment_scan;
 use crate::error::Failure;
 use crate::output::{Shape, format_count, print, print_json};
-use node::wire::campaign::{ReachBody, ReachPage};
+use node_api::campaign::{ReachBody, ReachPage};
 use serde_json::json;
 
 /// Customers looked at in one call.

@@ -3,7 +3,7 @@
 use super::follow::RunCounts;
 use crate::cmd::customer::words;
 use crate::output::{Show, Table, format_count};
-use node::wire::campaign::{CampaignAnswer, CampaignTrouble};
+use node_api::campaign::{CampaignAnswer, CampaignTrouble};
 use std::collections::BTreeMap;
 
 /// Reasons told in one line.

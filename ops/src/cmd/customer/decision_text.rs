@@ -2,9 +2,9 @@
 
 use super::words;
 use crate::output::{Show, Table, show_or};
-use node::wire::decision::{DecisionAnswer, ItemAnswer, LineageAnswer, WithheldAnswer};
-use node::wire::explanation::{CandidateAnswer, ContributionAnswer, ExplanationAnswer};
-use node::wire::overrides::OverrideAnswer;
+use node_api::decision::{DecisionAnswer, ItemAnswer, LineageAnswer, WithheldAnswer};
+use node_api::explanation::{CandidateAnswer, ContributionAnswer, ExplanationAnswer};
+use node_api::overrides::OverrideAnswer;
 
 /// The list, what speaks for each offer, and why others were held back.
 pub fn render(decision: &DecisionAnswer, explanation: Option<&ExplanationAnswer>) -> String {

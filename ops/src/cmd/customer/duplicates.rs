@@ -9,7 +9,7 @@ use crate::cmd::segment_scan::spinner;
 use crate::error::Failure;
 use crate::output::{Shape, print, say};
 use actors::base::customer_id::CustomerId;
-use node::wire::scan::{CustomerSpellings, EngagedQuery, SpellingsPage};
+use node_api::scan::{CustomerSpellings, EngagedQuery, SpellingsPage};
 use serde_json::json;
 use std::fs::File;
 use std::io::{self, BufWriter, Read, Seek, Write};

@@ -6,10 +6,10 @@ use super::{decision_text, path, words};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Show, Table, show_or};
-use node::wire::explanation::ExplanationAnswer;
-use node::wire::history::OfferQuery;
-use node::wire::trace::{TraceAnswer, TracedMessage};
-use node::wire::url::encode;
+use node_api::explanation::ExplanationAnswer;
+use node_api::history::OfferQuery;
+use node_api::trace::{TraceAnswer, TracedMessage};
+use node_api::url::encode;
 
 /// Asks the node, and tells.
 pub fn run(id: &str, what: &str, offer: Option<&str>, call: &CallArgs) -> Result<(), Failure> {

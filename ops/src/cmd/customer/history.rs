@@ -2,8 +2,8 @@
 
 use super::{show, words};
 use crate::output::Table;
-use node::wire::customer::ContactAnswer;
-use node::wire::decision::DecisionAnswer;
+use node_api::customer::ContactAnswer;
+use node_api::decision::DecisionAnswer;
 
 /// Two tables, newest first as the node gives them.
 pub fn render(contacts: &[ContactAnswer], decisions: &[DecisionAnswer]) -> String {

@@ -6,8 +6,8 @@ use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::Shape;
 use clap::Subcommand;
-use node::wire::identity::{AliasAnswer, AliasBody, MergeAnswer, MergeBody, UnmergeBody};
-use node::wire::url::encode;
+use node_api::identity::{AliasAnswer, AliasBody, MergeAnswer, MergeBody, UnmergeBody};
+use node_api::url::encode;
 
 /// `rapport customer alias`.
 #[derive(Debug, Subcommand)]

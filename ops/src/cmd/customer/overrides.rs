@@ -7,9 +7,9 @@ use crate::error::Failure;
 use crate::output::Shape;
 use actors::Name;
 use clap::{Args, Subcommand};
-use node::wire::overrides::{ActionWord, OverrideBody, OverrideChangeAnswer, OverrideQuery};
-use node::wire::time::Time;
-use node::wire::url::with_query;
+use node_api::overrides::{ActionWord, OverrideBody, OverrideChangeAnswer, OverrideQuery};
+use node_api::time::Time;
+use node_api::url::with_query;
 
 /// `rapport customer override`.
 #[derive(Debug, Subcommand)]

@@ -6,11 +6,11 @@ use super::words;
 use crate::output::Show;
 use actors::Name;
 use actors::customer::trace::words_of;
-use node::wire::customer::{ContactAnswer, CustomerAnswer};
-use node::wire::decision::{DecisionAnswer, ItemAnswer, LineageAnswer};
-use node::wire::explanation::ExplanationAnswer;
-use node::wire::strict::value;
-use node::wire::time::Time;
+use node_api::customer::{ContactAnswer, CustomerAnswer};
+use node_api::decision::{DecisionAnswer, ItemAnswer, LineageAnswer};
+use node_api::explanation::ExplanationAnswer;
+use node_api::strict::value;
+use node_api::time::Time;
 
 /// Earlier messages and answers that are told.
 const EARLIER_MAX: usize = 3;

@@ -2,11 +2,11 @@
 
 use crate::output::{Show, show_or};
 use actors::Name;
-use node::wire::customer::{ContactAnswer, GivenAnswer, JourneyAnswer};
-use node::wire::decision::{DecisionAnswer, ItemAnswer};
-use node::wire::explanation::ExplanationAnswer;
-use node::wire::order::OrderAnswer;
-pub use node::wire::plain_words::{answer, arm, basis, reason, step, waiting};
+use node_api::customer::{ContactAnswer, GivenAnswer, JourneyAnswer};
+use node_api::decision::{DecisionAnswer, ItemAnswer};
+use node_api::explanation::ExplanationAnswer;
+use node_api::order::OrderAnswer;
+pub use node_api::plain_words::{answer, arm, basis, reason, step, waiting};
 
 /// An offer as people call it.
 pub fn title(offer: &str, title: &Option<Name>) -> String {

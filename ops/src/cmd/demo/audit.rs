@@ -4,7 +4,7 @@ use super::crowd::{self, Stage};
 use super::day::was_meant;
 use super::player::OUTBOUND;
 use crate::error::Failure;
-use node::wire::customer::{ContactAnswer, CustomerAnswer};
+use node_api::customer::{ContactAnswer, CustomerAnswer};
 use std::sync::Mutex;
 
 /// The regulator's rule in the sample playbook.

@@ -8,8 +8,8 @@ use super::subscribers::Subscriber;
 use crate::chance::Chance;
 use crate::client::CallError;
 use crate::error::Failure;
-use node::wire::decision::DecisionAnswer;
-use node::wire::response::ResponseWord;
+use node_api::decision::DecisionAnswer;
+use node_api::response::ResponseWord;
 use serde_json::{Value, json};
 use std::time::Duration;
 

@@ -286,7 +286,7 @@ mod tests {
     use actors::decision::preflight::{Extent, Gravity, Preflight};
     use actors::learning::active::Active;
     use actors::playbook::TagKind;
-    use node::wire::event::{CloudEvent, EventData};
+    use node_api::event::{CloudEvent, EventData};
     use std::collections::BTreeSet;
     use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! The sample playbook, inside the program: the demo needs no files.
 
 use crate::client::{CallError, Client};
-use node::wire::playbook::{PlaybookFile, PlaybookUpload};
+use node_api::playbook::{PlaybookFile, PlaybookUpload};
 use serde::de::IgnoredAny;
 
 /// The files of `playbooks/telco`, by name.

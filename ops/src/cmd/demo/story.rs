@@ -11,8 +11,8 @@ use crate::client::CallError;
 use crate::cmd::customer::words;
 use crate::error::Failure;
 use crate::output::{Show, format_number};
-use node::wire::decision::{DecisionAnswer, ItemAnswer, LineageAnswer};
-use node::wire::response::ResponseWord;
+use node_api::decision::{DecisionAnswer, ItemAnswer, LineageAnswer};
+use node_api::response::ResponseWord;
 use serde_json::{Value, json};
 use std::time::Duration;
 

@@ -5,8 +5,8 @@
 use super::world::World;
 use crate::chance::Chance;
 use actors::base::timestamp::{DAY_MS, HOUR_MS};
-use node::wire::consent::{ConsentBody, ConsentWord};
-use node::wire::time::Time;
+use node_api::consent::{ConsentBody, ConsentWord};
+use node_api::time::Time;
 use serde_json::{Map, Value, json};
 
 /// What kind of person.

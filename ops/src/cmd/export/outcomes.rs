@@ -11,9 +11,9 @@ use crate::error::{Failure, file_failure};
 use crate::output::{format_count, print_raw, say};
 use actors::Timestamp;
 use clap::Args;
-use node::learner::news::{OfferNews, ShowingFact};
-use node::wire::fact::FactAnswer;
-use node::wire::showing::{ShowingAnswer, ShowingsPage, ShowingsQuery};
+use node_analytics::learner::news::{OfferNews, ShowingFact};
+use node_api::fact::FactAnswer;
+use node_api::showing::{ShowingAnswer, ShowingsPage, ShowingsQuery};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -117,7 +117,7 @@ fn is_end(before: Option<&str>, next: Option<&str>, began: Timestamp) -> bool {
 }
 
 fn time_of_position(text: &str) -> Option<Timestamp> {
-    Some(node::wire::fact::FactPosition::read_text(text).ok()?.at())
+    Some(node_api::fact::FactPosition::read_text(text).ok()?.at())
 }
 
 fn key(customer: &str, offer: &str) -> u64 {

@@ -5,8 +5,8 @@ use super::opened::OpenedFile;
 use super::send::{ImportRoute, TransferArgs, send};
 use crate::error::Failure;
 use clap::Args;
-use node::tables::column_plan::TableSubject;
-use node::tables::fields::{FieldList, RowKind};
+use node_tables::column_plan::TableSubject;
+use node_tables::fields::{FieldList, RowKind};
 use std::path::PathBuf;
 
 pub const CONTACTS_HELP: &str = "Ends with `N in = A applied + U unchanged + R rejected`. Exit code 0 when every row was \

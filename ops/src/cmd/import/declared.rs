@@ -2,8 +2,8 @@
 
 use crate::client::{Answer, CallError, Client};
 use actors::playbook::TagKind;
-use node::tables::fields::{FieldKind, FieldList};
-use node::wire::playbook::PlaybookSummary;
+use node_api::playbook::PlaybookSummary;
+use node_tables::fields::{FieldKind, FieldList};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 

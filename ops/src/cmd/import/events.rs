@@ -10,8 +10,8 @@ use crate::clock;
 use crate::error::Failure;
 use crate::output::{Shape, say};
 use clap::Args;
-use node::tables::column_plan::TableSubject;
-use node::tables::fields::RowKind;
+use node_tables::column_plan::TableSubject;
+use node_tables::fields::RowKind;
 use std::path::PathBuf;
 
 pub const EVENTS_HELP: &str = "Ends with `N in = A accepted + D duplicate + R rejected`. Exit code 0 when every row was \

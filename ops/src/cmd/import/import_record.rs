@@ -8,7 +8,7 @@ use crate::error::{Failure, file_failure};
 use crate::output::say;
 use actors::base::limits::{EVENT_ID_KEPT_MS, EVENT_IDS_MAX};
 use actors::base::timestamp::{HOUR_MS, Timestamp};
-use node::tables::row::Row;
+use node_tables::row::Row;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -182,7 +182,7 @@ fn content_hash(file: &Path) -> io::Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use node::tables::row::ready;
+    use node_tables::row::ready;
 
     #[test]
     fn a_file_is_sent_again_only_while_its_events_are_known() {

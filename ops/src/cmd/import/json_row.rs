@@ -1,7 +1,7 @@
 //! A line of JSON as a row: sent as it stands, with what it leaves out.
 
-use node::tables::row::{ReadyRow, Reject, Row, lost_digits, ready};
-use node::tables::words::was_taken_for_number;
+use node_tables::row::{ReadyRow, Reject, Row, lost_digits, ready};
+use node_tables::words::was_taken_for_number;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};

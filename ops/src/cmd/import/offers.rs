@@ -1,7 +1,7 @@
 //! `rapport import offers`: a table of another tool's campaigns becomes draft offers, as files of a playbook to work on.
 //!
 //! Nothing is sent to a node, and nobody gets a draft. What a rule can't be made of is written beside the offer, which then is for nobody
-//! until somebody writes the rule. Leaves out the table's form ([`node::tables`]).
+//! until somebody writes the rule. Leaves out the table's form ([`node_tables`]).
 
 use super::input_file::open_failure;
 use super::opened::OpenedFile;
@@ -9,10 +9,10 @@ use crate::error::{Failure, file_failure};
 use crate::output::{Shape, print, print_json, say};
 use actors::playbook::rules::parse::parse;
 use clap::Args;
-use node::tables::column_plan::TableSubject;
-use node::tables::fields::{FieldList, RowKind};
-use node::tables::mapping::Mapping;
-use node::tables::row::{Reject, Row, ready};
+use node_tables::column_plan::TableSubject;
+use node_tables::fields::{FieldList, RowKind};
+use node_tables::mapping::Mapping;
+use node_tables::row::{Reject, Row, ready};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs::{File, create_dir_all};

@@ -4,7 +4,7 @@
 
 use super::workbook::{number_text, plain_decimal};
 use actors::base::timestamp::{DAY_MS, Timestamp};
-use node::tables::cells::quoted;
+use node_tables::cells::quoted;
 use parquet::errors::ParquetError;
 use parquet::file::reader::{FileReader, SerializedFileReader};
 use parquet::record::Field;

@@ -3,7 +3,7 @@
 use super::opened::OpenedFile;
 use crate::error::{Failure, file_failure};
 use crate::output::{Shape, Show, print, print_json, say};
-use node::tables::row::{Reject, Row};
+use node_tables::row::{Reject, Row};
 use serde_json::{Value, json};
 
 /// How many: enough to see a column that was read wrong.

@@ -4,9 +4,9 @@
 
 use crate::error::{Failure, file_failure};
 use crate::output::say;
-use node::tables::cells::quoted;
-use node::tables::row::Reject;
-use node::tables::table_form::REASONS;
+use node_tables::cells::quoted;
+use node_tables::row::Reject;
+use node_tables::table_form::REASONS;
 use serde_json::json;
 use serde_json::value::RawValue;
 use std::fs::File;

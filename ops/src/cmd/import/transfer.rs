@@ -6,7 +6,7 @@
 use super::rejects::Rejects;
 use crate::client::CallError;
 use crate::error::Failure;
-use node::tables::row::{ReadyRow, Reject, Row};
+use node_tables::row::{ReadyRow, Reject, Row};
 
 use std::io;
 use std::ops::Range;
@@ -253,7 +253,7 @@ impl Chunk {
 mod tests {
     use super::*;
     use crate::cmd::import::rejects::RejectsForm;
-    use node::tables::row::ready;
+    use node_tables::row::ready;
     use std::collections::HashMap;
     use std::sync::Mutex;
 

@@ -4,7 +4,7 @@
 //! than a spreadsheet remembers is written as it is: without its last digits.
 
 use calamine::{DataRef, Reader, Xlsx, XlsxError, open_workbook};
-use node::tables::cells::quoted;
+use node_tables::cells::quoted;
 use std::io::{self, Write};
 use std::path::Path;
 

@@ -5,7 +5,7 @@ use crate::error::{Failure, file_failure};
 use crate::output::{Show, format_count};
 use actors::learning::alike::THESE_MIN;
 use clap::Args;
-use node::wire::alike::{AlikeAnswer, AlikeQuestion, LISTED_MAX};
+use node_api::alike::{AlikeAnswer, AlikeQuestion, LISTED_MAX};
 use std::path::{Path, PathBuf};
 
 /// `rapport learning alike`.

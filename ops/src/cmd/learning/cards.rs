@@ -2,7 +2,7 @@
 
 use super::percent;
 use crate::output::{Show, Table, format_count};
-use node::wire::model::{ModelCard, ModelsAnswer};
+use node_api::model::{ModelCard, ModelsAnswer};
 
 /// Tags that are named of one model.
 const NAMED_MAX: usize = 12;

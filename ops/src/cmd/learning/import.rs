@@ -4,8 +4,8 @@ use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
 use crate::output::Show;
 use clap::Args;
-use node::wire::model::{ImportedModelAnswer, ModelUpload};
-use node::wire::playbook::SentFileAnswer;
+use node_api::model::{ImportedModelAnswer, ModelUpload};
+use node_api::playbook::SentFileAnswer;
 
 use std::path::{Path, PathBuf};
 

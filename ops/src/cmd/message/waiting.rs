@@ -8,9 +8,9 @@ use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, Table, format_count, print, print_json, show_or};
 use actors::Name;
-use node::wire::time::Time;
-use node::wire::waiting::{WaitingDispatch, WaitingPage, WaitingQuery};
-use node::wire::words::Word;
+use node_api::time::Time;
+use node_api::waiting::{WaitingDispatch, WaitingPage, WaitingQuery};
+use node_api::words::Word;
 use serde_json::json;
 use std::collections::BTreeMap;
 

@@ -4,7 +4,7 @@
 
 use crate::error::Failure;
 use actors::playbook::source::Source;
-use node::wire::playbook::PlaybookSummary;
+use node_api::playbook::PlaybookSummary;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -8,7 +8,7 @@ use crate::error::Failure;
 use crate::output::{Shape, Show, Table, print, print_json, say};
 use clap::Args;
 use indicatif::ProgressBar;
-use node::wire::preflight::{
+use node_api::preflight::{
     CalendarMeetingAnswer, FindingAnswer, OfferAnswer, PreflightAnswer, PreflightQuestion, PreflightReport,
 };
 use std::path::PathBuf;

@@ -4,7 +4,7 @@ use super::{PrintArgs, amount, percent};
 use crate::error::Failure;
 use crate::output::{Show, Table, format_count};
 use clap::{Args, ValueEnum};
-use node::wire::report::{DriftAnswer, KpisAnswer, KpisQuery, ShareAnswer};
+use node_api::report::{DriftAnswer, KpisAnswer, KpisQuery, ShareAnswer};
 use serde_json::{Value, json};
 
 /// Which figures, and how they are printed.

@@ -4,7 +4,7 @@ use super::{PrintArgs, amount};
 use crate::error::Failure;
 use crate::output::{Table, format_count};
 use clap::Args;
-use node::wire::report::{LeadLedgerAnswer, LeadsQuery};
+use node_api::report::{LeadLedgerAnswer, LeadsQuery};
 use serde_json::{Value, json};
 
 /// Which leads, and how they are printed.

@@ -7,7 +7,7 @@ use crate::cmd::audit;
 use crate::error::Failure;
 use crate::output::{Show, Table, format_count};
 use clap::Args;
-use node::wire::audit::AuditEntry;
+use node_api::audit::AuditEntry;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 

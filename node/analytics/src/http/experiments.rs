@@ -1,0 +1,107 @@
+//! What the arms of an experiment gained, counted over all stored customers.
+//!
+//! Pages come from this node's store, as in every scan (`node_customers::scans`). A customer remembers in which arm it came to a decision, and
+//! what came of it; who was never asked counts nowhere. Reports from kept counts are in [`super::reports`].
+
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::command::results::OFFERED;
+use actors::customer::Customer;
+use actors::customer::results::ReportKind;
+use actors::customer::trials::Trial;
+use actors::learning::lift::TrialReach;
+use actors::playbook::Playbook;
+use actors::playbook::experiments::Experiment;
+use node_api::experiment::{ReportProgress, ReportQuery};
+use node_web::error::Problem;
+use node_web::scan::open_customer;
+use node_web::{Core, reply, request};
+use std::sync::Arc;
+use storage::StoredCustomer;
+
+/// Customers read from the store at once.
+const CUSTOMERS_AT_ONCE: usize = 1_000;
+/// Batches in one part of the report at most: some 20,000 customers, a fraction of a second.
+const BATCHES_MAX: usize = 20;
+
+/// `GET /v1/experiments/{id}/report`
+///
+/// # Errors
+/// 404 `no_playbook`, `unknown_experiment`; 400 `unknown_arm`, `bad_cursor`; those of the store.
+pub async fn report(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: web::Query<ReportQuery>,
+) -> Result<HttpResponse, Problem> {
+    let id = request::path_id(&request, 3, "the experiment's id")?;
+    let playbook = core.node.require_playbook()?.playbook;
+    let place = playbook.experiments.iter().position(|one| *one.id == *id).ok_or_else(|| {
+        Problem::missing("unknown_experiment", format!("the playbook in force has no experiment {id}"))
+    })?;
+    let experiment = &playbook.experiments[place];
+    let control = control(experiment, query.control.as_deref())?;
+    let mut progress = match &query.cursor {
+        None => ReportProgress::begin(experiment.arms.len()),
+        Some(cursor) => ReportProgress::read(cursor, experiment.arms.len())
+            .ok_or_else(|| Problem::bad("bad_cursor", "cursor must be the next_cursor of the part before"))?,
+    };
+    let mut after = progress.place();
+    for _ in 0..BATCHES_MAX {
+        let page = core.store.walk(after, CUSTOMERS_AT_ONCE).await?;
+        let (playbook, customers) = (Arc::clone(&playbook), page.customers);
+        let counting = web::block(move || {
+            customers.iter().for_each(|(id, stored)| count(id, stored, &playbook, place, &mut progress));
+            progress
+        });
+        progress = counting.await.map_err(|error| Problem::ours("internal", error.to_string()))?;
+        after = page.next;
+        if after.is_none() {
+            break;
+        }
+    }
+    Ok(reply::json(&progress.report(experiment, control, after.as_ref())))
+}
+
+fn control(experiment: &Experiment, wanted: Option<&str>) -> Result<usize, Problem> {
+    let Some(wanted) = wanted else { return Ok(0) };
+    let place = experiment.arms.iter().position(|arm| *arm.id == *wanted);
+    place.ok_or_else(|| {
+        let arms: Vec<&str> = experiment.arms.iter().map(|arm| &*arm.id).collect();
+        Problem::bad("unknown_arm", format!("the experiment has no arm {wanted}; it has {}", arms.join(", ")))
+    })
+}
+
+/// Counts a customer in the arm in which it came to a decision.
+fn count(
+    id: &str,
+    stored: &StoredCustomer,
+    playbook: &Playbook,
+    place: usize,
+    progress: &mut ReportProgress,
+) {
+    let Some(customer) = open_customer(id, stored) else { return };
+    progress.walked += 1;
+    let experiment = &playbook.experiments[place];
+    for (arm, counts) in experiment.arms.iter().zip(&mut progress.arms) {
+        if let Some(reached) = reached(&customer, &experiment.id, &arm.id) {
+            counts.count(reached);
+            return;
+        }
+    }
+}
+
+/// How far an arm reached a customer; `None`: it never came to a decision there. Customers from before results were counted have a trial
+/// alone, and without learning there is none.
+fn reached(customer: &Customer, experiment: &str, arm: &str) -> Option<TrialReach> {
+    let trial = customer.trials.of(experiment, arm).map(Trial::reached);
+    let results = &customer.trials.results;
+    if results.group(ReportKind::Experiment, experiment).is_none_or(|group| **group != *arm) {
+        return trial;
+    }
+    let has = |what: &str| results.count(ReportKind::Experiment, experiment, what) > 0;
+    let known = trial.unwrap_or_default();
+    Some(TrialReach {
+        shown: known.shown || has(OFFERED),
+        clicked: known.clicked || has("clicked"),
+        accepted: known.accepted || has("accepted"),
+    })
+}

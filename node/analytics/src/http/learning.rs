@@ -1,0 +1,141 @@
+//! What was learned from responses, shown.
+
+pub mod cards;
+pub mod import;
+pub mod showings;
+pub mod alike;
+
+use actix_web::{HttpResponse, web};
+use actors::Name;
+use actors::decision::propensity::probability;
+use actors::learning::Outcomes;
+use actors::learning::active::Active;
+use actors::learning::rungs::{Fallback, RungFault};
+use actors::playbook::{Learning, ModelChoice, Playbook};
+use node_api::learning::{LearnedModelAnswer, LearnedPriorAnswer, LearningAnswer, LearningQuery, PAIRS_MAX};
+use node_api::time::Time;
+use node_web::error::Problem;
+use node_web::{Core, reply};
+
+/// Pairs shown when the query does not say.
+const PAIRS_DEFAULT: usize = 1_000;
+
+/// `GET /v1/learning`
+///
+/// # Errors
+/// 400 `bad_limit`, 404 `no_playbook` before the first, 404 `unknown_offer` and 422 `unknown_channel` for names that nothing was learned
+/// of.
+pub async fn show(core: web::Data<Core>, query: web::Query<LearningQuery>) -> Result<HttpResponse, Problem> {
+    let query = query.into_inner();
+    let limit = query.limit.unwrap_or(PAIRS_DEFAULT);
+    if !(1..=PAIRS_MAX).contains(&limit) {
+        return Err(Problem::bad("bad_limit", format!("limit must be 1 to {PAIRS_MAX}")));
+    }
+    let Some((active, standing)) = core.node.learning() else {
+        return Err(Problem::missing("no_playbook", "no playbook is in force; post one to /v1/playbooks"));
+    };
+    let mut items = learned_priors(&active, &query, limit + 1);
+    if items.is_empty() {
+        check_names(&active.playbook, &query)?;
+    }
+    let truncated = items.len() > limit;
+    items.truncate(limit);
+    let strength = active.playbook.learning.strength();
+    Ok(reply::json(&LearningAnswer {
+        enabled: strength.is_some(),
+        strength,
+        evidence: active.priors.evidence().cloned(),
+        model: learned_model(&active),
+        counted: standing.changes,
+        waiting: standing.waiting,
+        items,
+        truncated,
+    }))
+}
+
+fn learned_model(active: &Active) -> LearnedModelAnswer {
+    let priors = &active.priors;
+    let decides = priors.model().map_or(ModelChoice::Bayes, |model| model.scorer().rung());
+    let (fallback, choice) = (priors.fallback(), active.playbook.learning.model());
+    let why = match (active.playbook.learning, fallback.map(|one| one.fault), &active.interactions) {
+        (Learning::Frozen, ..) => "the playbook does not learn",
+        (_, Some(RungFault::Missing), Some(_)) => "the playbook says so, but there is no such model yet",
+        (_, Some(RungFault::Broken), _) => "what was learned can't be read",
+        (_, Some(RungFault::Slow), _) => "the learned model takes too long",
+        (.., None) => "no outcome is known in full yet",
+        (_, Some(RungFault::Drifting), _) if fallback.is_some_and(|one| one.rung == ModelChoice::Central) => {
+            "the central policy has not shown that it brings more"
+        }
+        (_, Some(RungFault::Drifting), _) if decides == ModelChoice::Trees => {
+            "it stands in for the model of weights, which is worse than priors and affinities, or than one offer for all"
+        }
+        (_, Some(RungFault::Drifting), _) => {
+            "the model is worse than priors and affinities, or than one offer for all"
+        }
+        (_, None, _) if choice != ModelChoice::Auto => "the playbook says so",
+        _ => "it is no worse than priors and affinities",
+    };
+    let answer = LearnedModelAnswer {
+        decides: decides.word().into(),
+        why: why.into(),
+        fallback: fallback.map(Fallback::text),
+        ..LearnedModelAnswer::default()
+    };
+    let Some(table) = &active.interactions else { return answer };
+    let (body, standing) = (&table.body, &table.body.standing);
+    LearnedModelAnswer {
+        table: Some(table.id().clone()),
+        learned_at: Some(Time(body.learned_at)),
+        outcomes: body.outcomes,
+        learned_from: body.learned_from,
+        reads: cards::tags_asked(&active.playbook, &body.traits),
+        judged: standing.judged as u64,
+        gain: standing.gain,
+        reward: standing.reward,
+        best_for_all: standing.constant.as_ref().map(|(offer, _)| offer.clone()),
+        best_for_all_reward: standing.constant.as_ref().map(|(_, reward)| *reward),
+        ..answer
+    }
+}
+
+/// Nothing learned is an answer only of what there is.
+fn check_names(playbook: &Playbook, query: &LearningQuery) -> Result<(), Problem> {
+    if let Some(offer) = query.offer.as_ref().filter(|offer| playbook.offer(offer).is_none()) {
+        return Err(Problem::missing("unknown_offer", format!("the playbook in force has no offer {offer}")));
+    }
+    let channel = query.channel.as_deref().map(Name::from);
+    channel.map_or(Ok(()), |channel| Ok(playbook.vocabulary.channel(&channel).map(drop)?))
+}
+
+fn learned_priors(active: &Active, query: &LearningQuery, limit: usize) -> Vec<LearnedPriorAnswer> {
+    let Some(table) = &active.evidence else { return Vec::new() };
+    let asked =
+        |wanted: &Option<String>, name: &Name| wanted.as_ref().is_none_or(|wanted| **wanted == **name);
+    let pairs = table.counts().iter();
+    let pairs =
+        pairs.filter(|(offer, channel, _)| asked(&query.offer, offer) && asked(&query.channel, channel));
+    let known = pairs.filter_map(|(offer, channel, seen)| {
+        let ix = active.playbook.offer_ix(offer)?;
+        Some(learned_prior(&active.playbook, ix, channel, seen, active.priors.prior_logit(ix, channel)))
+    });
+    known.take(limit).collect()
+}
+
+fn learned_prior(
+    playbook: &Playbook,
+    ix: usize,
+    channel: &Name,
+    seen: Outcomes,
+    prior_logit: f64,
+) -> LearnedPriorAnswer {
+    let offer = &playbook.offers[ix];
+    LearnedPriorAnswer {
+        offer: offer.id.clone(),
+        channel: channel.clone(),
+        prior: offer.prior_in(channel),
+        shown: seen.shown(),
+        clicked: seen.clicked(),
+        accepted: seen.accepted(),
+        learned: probability(prior_logit),
+    }
+}

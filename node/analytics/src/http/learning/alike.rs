@@ -1,0 +1,134 @@
+//! People like these: a segment or a list, held against a sample of everybody. Leaves out how ([`actors::learning::alike`]).
+
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::Timestamp;
+use actors::base::consent::ANY_CHANNEL;
+use actors::base::customer_id::CustomerId;
+use actors::command::entry::StoredEntry;
+use actors::customer::Customer;
+use actors::customer::snapshot::Snapshot;
+use actors::decision::lessons::teaching_tags;
+use actors::decision::script::outside_value;
+use actors::decision::segment::is_in;
+use actors::learning::alike::{Compared, Likeness, THESE_MIN};
+use actors::learning::traits::TagTest;
+use actors::playbook::{Playbook, Rule, TagNumber, TagValue};
+use node_api::alike::{AlikeAnswer, AlikeQuestion};
+use node_web::access::caller::Caller;
+use node_web::error::Problem;
+use node_web::masks::TagMask;
+use node_web::scan::read_segment;
+use node_web::{Core, reply, request, sample};
+use std::collections::HashMap;
+use std::sync::Arc;
+use storage::CustomerKey;
+
+/// The people who are compared.
+struct AlikeSearch {
+    playbook: Arc<Playbook>,
+    segment: Option<Rule>,
+    /// Those of a list that the sample has not come to.
+    listed: HashMap<String, Compared>,
+    sampled: Vec<Compared>,
+    walked: u64,
+}
+
+/// `POST /v1/learning/alike`
+///
+/// # Errors
+/// 422 `bad_segment`, 403 `forbidden` for a rule over private tags, those of the request and the store.
+pub async fn find(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let question: AlikeQuestion = request::read_object(&request, payload, &core).await?;
+    let ids = question.ids()?;
+    let (active, now) = (core.node.require_playbook()?, (core.clock)());
+    let playbook = Arc::clone(&active.playbook);
+    let segment = question.segment.map(|text| read_segment(&text, &active)).transpose()?;
+    if let Some(rule) = &segment {
+        TagMask::of(caller, Some(Arc::clone(&playbook))).check_rule(rule)?;
+    }
+    let mut search =
+        AlikeSearch { playbook, segment, listed: HashMap::new(), sampled: Vec::new(), walked: 0 };
+    for id in ids {
+        let Some(mut customer) = stored_customer(&core, id).await? else { continue };
+        customer.refresh(&active.playbook, now);
+        let one = search.compared(&customer, now).map(|one| Compared { is_one_of_these: true, ..one });
+        search.listed.extend(one.map(|one| (customer.id().to_owned(), one)));
+    }
+    let (search, share) = sample::look(&core, &active.playbook, search, AlikeSearch::note).await?;
+    Ok(reply::json(&AlikeAnswer { share, ..core.long_work.run(|| search.answer()).await? }))
+}
+
+/// A customer by its own id or an alias, without a turn.
+async fn stored_customer(core: &Core, mut id: CustomerId) -> Result<Option<Customer>, Problem> {
+    for _ in 0..2 {
+        let key = CustomerKey { hash: CustomerId::hash_of(id.as_str()), id: id.as_str().into() };
+        let Some(stored) = core.store.load_to_show(&key).await? else { break };
+        match StoredEntry::open(&id, &Snapshot::check_entry(stored.snapshot)?) {
+            StoredEntry::Alias(alias) => id = alias.customer,
+            StoredEntry::Customer(customer) => return Ok(Some(*customer)),
+        }
+    }
+    Ok(None)
+}
+
+impl AlikeSearch {
+    fn note(&mut self, customer: &Customer, now: Timestamp) {
+        self.walked += 1;
+        let one = self.listed.remove(customer.id()).or_else(|| self.compared(customer, now));
+        self.sampled.extend(one);
+    }
+
+    fn compared(&self, customer: &Customer, now: Timestamp) -> Option<Compared> {
+        if !customer.consents.permits_profiling(ANY_CHANNEL, now) {
+            return None;
+        }
+        let mut tags = teaching_tags(customer, &self.playbook, now);
+        // Else the answer would be the segment itself.
+        tags.retain(|(tag, _)| !self.segment.iter().flat_map(Rule::reads_tags).any(|read| read == *tag));
+        let belongs = |rule| is_in(rule, customer, &self.playbook, &ANY_CHANNEL.into(), now);
+        Some(Compared { tags, is_one_of_these: self.segment.as_ref().is_some_and(belongs) })
+    }
+
+    fn answer(self) -> AlikeAnswer {
+        let sampled = self.sampled.len();
+        let people: Vec<Compared> = self.sampled.into_iter().chain(self.listed.into_values()).collect();
+        let these = people.iter().filter(|one| one.is_one_of_these).count();
+        let mut answer = AlikeAnswer { these: these as u64, walked: self.walked, ..AlikeAnswer::default() };
+        let Some(found) = (these >= THESE_MIN).then(|| Likeness::find(&people)).flatten() else {
+            return answer;
+        };
+        for (place, one) in people.iter().enumerate().filter(|(_, one)| found.holds(one)) {
+            answer.overlap += u64::from(one.is_one_of_these);
+            answer.others += u64::from(!one.is_one_of_these);
+            answer.size += u64::from(place < sampled);
+        }
+        let groups = found
+            .groups()
+            .map(|group| group.map(|one| in_words(&self.playbook, one)).collect::<Vec<_>>().join("; "));
+        AlikeAnswer { rule: Some(found.rule(&self.playbook.dictionary)), groups: groups.collect(), ..answer }
+    }
+}
+
+fn in_words(playbook: &Playbook, (tag, test, holds): (TagNumber, &TagTest, bool)) -> String {
+    let not = if holds { "" } else { "not " };
+    let rounded = |number: f64| (number * 1e3).round() / 1e3;
+    let told = match test {
+        TagTest::Known => format!("{not}known"),
+        TagTest::AtLeast(least) if holds => format!("{} or more", rounded(*least)),
+        TagTest::AtLeast(least) => format!("below {}, or not known", rounded(*least)),
+        TagTest::Is(TagValue::Bool(truth)) => format!(
+            "{}{}",
+            if *truth == holds { "yes" } else { "no" },
+            if holds { "" } else { ", or not known" }
+        ),
+        TagTest::Is(value) => {
+            format!("{not}{}", outside_value(playbook, tag, value).as_text().unwrap_or_default())
+        }
+    };
+    format!("{}: {told}", playbook.tags[&tag].text)
+}

@@ -1,0 +1,112 @@
+//! A model that was trained elsewhere becomes one more file of the playbook in force, as a draft of the console would.
+
+use crate::learner::model_files::{ModelPlace, TrainedModel};
+use actix_web::http::StatusCode;
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::Timestamp;
+use actors::playbook::Playbook;
+use node_api::model::{ImportedModelAnswer, ModelUpload};
+use node_api::playbook::SentFileAnswer;
+use node_playbooks::PlaybookFiles;
+use node_playbooks::Playbooks;
+use node_playbooks::http::playbooks::{activate_playbook, submit};
+use node_playbooks::sent_files::SentFiles;
+use node_web::access::caller::Caller;
+use node_web::access::rights::Right;
+use node_web::admission::{note_change, require};
+use node_web::error::Problem;
+use node_web::{Core, reply, request};
+
+/// `POST /v1/learning/models`
+///
+/// # Errors
+/// 422 `bad_model`, 404 `unknown_offer`, `files_not_kept`, and those of a playbook that is put in force.
+pub async fn import(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let upload: ModelUpload = request::read_object(&request, payload, &core).await?;
+    let is_dry = upload.dry_run == Some(true);
+    if !is_dry {
+        require(&caller, Right::Publish)?;
+    }
+    let (playbook, now) = (core.node.require_playbook()?.playbook, (core.clock)());
+    let began_from = Some(playbook.id.to_string());
+    let mut files =
+        core.state::<Playbooks>().sent_files(&playbook.id).await?.map(|sent| sent.files).unwrap_or_default();
+    let write = move || write_file(upload, &playbook, &files, now).map(|answer| (answer, files));
+    let mut answer;
+    (answer, files) = core.long_work.run(write).await??;
+    if files.is_empty() && !is_dry {
+        let detail = "the files of the playbook in force are not kept; write the model into its directory with `rapport learning import --out DIR`, and apply that";
+        return Err(Problem::missing("files_not_kept", detail));
+    }
+    if files.is_empty() || answer.active {
+        return Ok(reply::json(&answer));
+    }
+    files.retain(|(name, _)| *name != answer.file.name);
+    files.push((answer.file.name.clone(), answer.file.text.clone()));
+    if is_dry {
+        core.state::<Playbooks>().check(files).await?;
+        return Ok(reply::json(&answer));
+    }
+    let id = &submit(&core, &caller, SentFiles { files, began_from: began_from.clone() }).await?.playbook.id;
+    note_change(&request, began_from, Some(id.to_string()));
+    activate_playbook(&core, id).await?;
+    (answer.playbook, answer.active) = (id.clone(), true);
+    Ok(reply::json(&answer))
+}
+
+/// The model's file. The same model again is the file that is there already.
+fn write_file(
+    upload: ModelUpload,
+    playbook: &Playbook,
+    files: &PlaybookFiles,
+    now: Timestamp,
+) -> Result<ImportedModelAnswer, Problem> {
+    let (id, words) = answer_tag(&upload, playbook)?;
+    let bad = |why| {
+        Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "bad_model", format!("the model can't be used: {why}"))
+    };
+    let model = TrainedModel::read(&upload.model).map_err(bad)?;
+    let inputs = model.inputs(playbook, &upload.map.unwrap_or_default()).map_err(bad)?;
+    let name = format!("model-{id}.yaml");
+    let before = files.iter().find(|(known, _)| *known == name).map(|(_, text)| text);
+    let declares = playbook.tag(&id).is_none() || before.is_some_and(|text| text.contains("\ntags:"));
+    let place = ModelPlace {
+        tag: &id,
+        declared_as: declares.then_some(&words),
+        offer: upload.offer.as_deref(),
+        inputs: &inputs,
+    };
+    let known = playbook.models.iter().find(|known| *playbook.tags[&known.tag].id == id);
+    let same =
+        known.and_then(|known| Some(model.yaml(place, known.since?))).filter(|text| before == Some(text));
+    let active = same.is_some();
+    let file = SentFileAnswer { name, text: same.unwrap_or_else(|| model.yaml(place, now)) };
+    Ok(ImportedModelAnswer { id, playbook: playbook.id.clone(), active, inputs, file })
+}
+
+/// The tag that has the model's answer, and what it is in plain words.
+fn answer_tag(upload: &ModelUpload, playbook: &Playbook) -> Result<(String, String), Problem> {
+    let is_odd = |letter: char| !letter.is_ascii_alphanumeric() && letter != '_';
+    let unknown =
+        |id| Problem::missing("unknown_offer", format!("the playbook in force has no offer {id:.128}"));
+    let offer =
+        upload.offer.as_deref().map(|id| playbook.offer(id).ok_or_else(|| unknown(id))).transpose()?;
+    match (&upload.tag, offer) {
+        (Some(tag), _) if tag.contains(is_odd) => {
+            Err(Problem::bad("bad_request", "tag may have letters, digits and _ alone"))
+        }
+        (Some(tag), _) => Ok((tag.clone(), tag.replace('_', " "))),
+        (None, Some(offer)) => Ok((
+            format!("propensity_{}", offer.id.replace(is_odd, "_")),
+            format!("interest in {}", offer.title),
+        )),
+        (None, None) => {
+            Err(Problem::bad("bad_request", "say what the model gives: a tag, or for which offer"))
+        }
+    }
+}

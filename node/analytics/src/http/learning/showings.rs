@@ -1,0 +1,72 @@
+//! What decisions showed first, with the tags as they saw them. Leaves out what came of it: facts tell that.
+
+use crate::learner::news::{logged, ripe_at};
+use actix_web::{HttpResponse, web};
+use actors::decision::script::outside_value;
+use actors::playbook::Playbook;
+use node_api::fact::{FactAnswer, FactsQuery};
+use node_api::showing::{ShowingAnswer, ShowingsPage, ShowingsQuery};
+use node_api::time::Time;
+use node_api::value::to_json;
+use node_facts::http::facts::read_problem;
+use node_facts::reader::FactReader;
+use node_playbooks::Playbooks;
+use node_web::error::Problem;
+use node_web::{Core, reply};
+use std::sync::Arc;
+
+/// Turns of one page.
+const TURNS: usize = 500;
+
+/// `GET /v1/learning/showings`
+///
+/// # Errors
+/// 400 `bad_position`, 410 `position_expired`, those of the store.
+pub async fn list(query: web::Query<ShowingsQuery>, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let asked = FactsQuery {
+        after: query.into_inner().after,
+        types: Some("decision".to_owned()),
+        limit: None,
+        follow: None,
+    };
+    let mut reader = FactReader::new(Arc::clone(&core.store), asked.position()?, asked.wanted()?);
+    let in_force = core.node.require_playbook()?.playbook;
+    let facts = reader.read_on(TURNS, TURNS).await;
+    let mut showings = Vec::new();
+    for fact in facts.map_err(|error| read_problem(error, core.options.facts_days))? {
+        showings.extend(showing(&core, fact, &in_force).await?);
+    }
+    let page = ShowingsPage { showings, position: reader.position().map(|position| position.text()) };
+    Ok(reply::json_bytes(core.long_work.run(move || serde_json::to_vec(&page)).await?))
+}
+
+async fn showing(
+    core: &Core,
+    fact: FactAnswer,
+    in_force: &Playbook,
+) -> Result<Option<ShowingAnswer>, Problem> {
+    let decision_id = fact.data.get("decision_id").and_then(|id| id.as_str());
+    let Some((customer, decision_id)) = fact.subject.zip(decision_id) else { return Ok(None) };
+    let Some((id, row)) = logged(&*core.store, &customer, decision_id).await? else { return Ok(None) };
+    let (decision, playbook) =
+        (&row.decision, core.state::<Playbooks>().by_id(&row.decision.playbook).await?);
+    let shown = row.showing().and_then(|item| Some((item, playbook.offer(&item.offer)?)));
+    let Some((item, offer)) = shown else { return Ok(None) };
+    let open = row.features(&id, &playbook)?.into_iter().filter(|(tag, _)| in_force.teaches(*tag));
+    let features = open.map(|(tag, value)| {
+        (playbook.tags[&tag].id.to_string(), to_json(&outside_value(&playbook, tag, &value)))
+    });
+    Ok(Some(ShowingAnswer {
+        customer,
+        decision_id: decision_id.to_owned(),
+        at: Time(decision.at),
+        ripe_at: Time(ripe_at(offer, &decision.channel, decision.direction, decision.at)),
+        channel: decision.channel.clone(),
+        direction: decision.direction.word().into(),
+        offer: item.offer.clone(),
+        propensity: item.propensity,
+        shown_probability: item.shown_probability,
+        value: item.value,
+        features: features.collect(),
+    }))
+}

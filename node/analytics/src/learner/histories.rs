@@ -1,0 +1,153 @@
+//! Whole contact histories of as many customers as there is room for: what the central policy is learned from.
+//!
+//! Who is followed goes by the hash of the id, so the next learner follows the same people. Only the ids of decisions are kept. Their rows
+//! are read when a policy is learned, and an erased customer has none.
+
+use super::examples::TAGS_MAX;
+use super::news::{DecidedFact, OfferNews, logged};
+use actors::base::customer_id::CustomerId;
+use actors::base::question::Direction;
+use actors::base::timestamp::DAY_MS;
+use actors::learning::active::Active;
+use actors::learning::central::{CentralPolicy, Occasion, STEPS_MIN};
+use actors::{Name, Timestamp};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use storage::{FactPlace, Store, StoreError};
+use tokio::task::spawn_blocking;
+
+/// Steps of all customers at most, and of one.
+const STEPS_MAX: usize = 50_000;
+const OWN_STEPS_MAX: usize = 64;
+/// Acceptances of one step at most.
+const ACCEPTED_MAX: usize = 8;
+/// Older steps are let go.
+const KEPT_MS: i64 = 180 * DAY_MS;
+/// Whom nobody has asked for so long has gone.
+const GONE_MS: i64 = 45 * DAY_MS;
+/// A policy is learned anew when one in so many ripe steps is new.
+const NEWS_PART: usize = 5;
+
+/// Histories, by the hash of their customer's id.
+#[derive(Default)]
+pub struct Histories {
+    followed: BTreeMap<(u64, Arc<str>), VecDeque<HistoryStep>>,
+    steps: usize,
+    /// From this hash on there was no room.
+    ceiling: Option<u64>,
+    /// Steps before this were ripe when the last policy was learned.
+    learned_until: Option<Timestamp>,
+}
+
+struct HistoryStep {
+    decided: DecidedFact,
+    after: FactPlace,
+    accepted: Vec<Name>,
+}
+
+impl Histories {
+    /// Hears a fact, which stands behind this place.
+    pub fn hear(&mut self, customer: &Arc<str>, news: &OfferNews, after: FactPlace) {
+        let key = (CustomerId::hash_of(customer), Arc::clone(customer));
+        match news {
+            _ if self.ceiling.is_some_and(|ceiling| key.0 >= ceiling) => {}
+            OfferNews::Decided(decided) if decided.direction == Direction::Outbound => {
+                let steps = self.followed.entry(key).or_default();
+                match steps.len() < OWN_STEPS_MAX {
+                    true => self.steps += 1,
+                    false => drop(steps.pop_front()),
+                }
+                steps.push_back(HistoryStep { decided: decided.clone(), after, accepted: Vec::new() });
+                if self.steps > STEPS_MAX
+                    && let Some(((hash, _), steps)) = self.followed.pop_last()
+                {
+                    (self.ceiling, self.steps) = (Some(hash), self.steps - steps.len());
+                }
+            }
+            OfferNews::Reached { offer, is_yes: true } => {
+                let Some(steps) = self.followed.get_mut(&key) else { return };
+                // A yes is the reward of the message that it answers; any other came about beside the latest step.
+                let is_open = |step: &HistoryStep| step.decided.ripe_at.ms() >= after.at_us / 1_000;
+                let answered = steps
+                    .iter()
+                    .rposition(|step| step.decided.offer.as_ref() == Some(offer) && is_open(step));
+                let place = answered.unwrap_or(steps.len() - 1);
+                steps[place].accepted.push(Name::clone(offer));
+                steps[place].accepted.truncate(ACCEPTED_MAX);
+            }
+            _ => {}
+        }
+    }
+
+    /// Before the oldest step: where the next learner has to begin.
+    pub fn oldest(&self) -> Option<FactPlace> {
+        self.followed.values().flatten().map(|step| step.after).min()
+    }
+
+    /// A new policy; `None`: too little is new.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub async fn learn(
+        &mut self,
+        store: &dyn Store,
+        active: &Active,
+        now: Timestamp,
+    ) -> Result<Option<CentralPolicy>, StoreError> {
+        self.forget_old(now);
+        let all = || self.followed.values().flatten().map(|step| &step.decided);
+        // Silence is ripe at once: it has to wait for the messages of its time, or the latest steps would know of silence alone.
+        let until = all().filter(|one| one.ripe_at > now).map(|one| one.at).min().unwrap_or(now);
+        let ripe = all().filter(|one| one.at < until);
+        let (count, news) =
+            (ripe.clone().count(), ripe.filter(|one| Some(one.at) >= self.learned_until).count());
+        if count < STEPS_MIN || news * NEWS_PART < count {
+            return Ok(None);
+        }
+        let histories = self.read(store, active).await?;
+        self.learned_until = Some(until);
+        apart(move || {
+            let pairs = histories
+                .iter()
+                .flat_map(|own| own.iter().enumerate().map(|(at, one)| (one, own.get(at + 1))));
+            let known = pairs
+                .filter(|(one, next)| one.at < until && (next.is_some() || now.since_ms(one.at) > GONE_MS));
+            CentralPolicy::learn(known.collect(), now)
+        })
+        .await
+    }
+
+    fn forget_old(&mut self, now: Timestamp) {
+        self.followed.retain(|_, steps| {
+            steps.retain(|step| now.since_ms(step.decided.at) <= KEPT_MS);
+            !steps.is_empty()
+        });
+        self.steps = self.followed.values().map(VecDeque::len).sum();
+    }
+
+    async fn read(&self, store: &dyn Store, active: &Active) -> Result<Vec<Vec<Occasion>>, StoreError> {
+        let (mut histories, mut tags) = (Vec::new(), 0);
+        for ((_, customer), steps) in &self.followed {
+            let (mut rows, active) = (Vec::new(), active.clone());
+            for step in steps {
+                let row = logged(store, customer, &step.decided.decision_id).await?;
+                rows.extend(row.map(|row| (row, step.accepted.clone())));
+            }
+            let occasions = rows
+                .into_iter()
+                .filter_map(move |((id, row), accepted)| row.occasion(&id, &active, &accepted).ok()?);
+            let history: Vec<Occasion> = apart(|| occasions.collect()).await?;
+            tags += history.iter().map(|one| one.known.len()).sum::<usize>();
+            histories.push(history);
+            if tags > TAGS_MAX {
+                break;
+            }
+        }
+        Ok(histories)
+    }
+}
+
+/// Does what takes long beside the threads that serve others.
+pub async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, StoreError> {
+    spawn_blocking(work).await.map_err(|error| StoreError::Unavailable(error.to_string()))
+}

@@ -1,0 +1,40 @@
+//! Keeps the tables that decisions go by, and deletes those that only expired decisions name.
+//!
+//! Leaves out how tables are stored ([`actors::serving::tables`]).
+
+use actors::Timestamp;
+use actors::serving::tables;
+use node_runtime::jobs::Job;
+use node_runtime::store::retention::expiry;
+use node_web::Core;
+use std::cell::Cell;
+use std::sync::Arc;
+use std::time::Duration;
+use tracing::info;
+
+/// Between two rounds: tables are named for days.
+const ROUND_PAUSE: Duration = Duration::from_secs(3600);
+
+/// Starts the job. Its first pass waits as well: after a long standstill a node knows only then which tables it uses.
+pub(crate) fn start_job(core: &Arc<Core>) {
+    let is_first = Cell::new(true);
+    core.on_every_node(Job::periodic("model_retention", ROUND_PAUSE), async move |core, _| {
+        if is_first.replace(false) {
+            return Ok(());
+        }
+        let (store, clock) = (core.store.for_bulk().unwrap_or_else(|| Arc::clone(&core.store)), &core.clock);
+        let active = core.node.playbook();
+        let evidence = active.as_ref().and_then(|active| active.evidence.as_ref()).map(|table| table.id());
+        let learned = active.as_ref().and_then(|active| active.interactions.as_ref()).map(|table| table.id());
+        let mut kept = Ok(());
+        for table in evidence.into_iter().chain(learned) {
+            kept = kept.and(tables::keep(&*store, table, clock()).await);
+        }
+        let before = Timestamp::from_ms(expiry(&core.options, clock()).decisions_ms);
+        let tables = kept.and(tables::purge(&*store, before, clock()).await)?;
+        if tables > 0 {
+            info!(tables, "deleted tables of what was learned that no decision names");
+        }
+        Ok(())
+    });
+}

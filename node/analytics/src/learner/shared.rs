@@ -1,0 +1,42 @@
+//! What learners and nodes share: the document that names the table in force and where to read on, and the tables themselves.
+
+use actors::learning::InteractionTable;
+use actors::serving::tables::Chain;
+use actors::{Name, Timestamp};
+use node_runtime::consumer::Checkpoint;
+use node_runtime::store::kv::Document;
+use serde::{Deserialize, Serialize};
+use storage::{Store, StoreError};
+
+/// Under which name the learner keeps how far it has come; its owner learns.
+pub const LEARNER: &str = "learner";
+
+/// The state of the learner.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LearnerState {
+    /// The table in force.
+    pub table: Option<Name>,
+    /// Before the first fact that the next learner needs.
+    pub from: Option<Checkpoint>,
+}
+
+impl LearnerState {
+    /// Where it is stored.
+    #[must_use]
+    pub fn document(store: &dyn Store) -> Document<'_, LearnerState> {
+        Document::new(store, LEARNER)
+    }
+}
+
+/// Stores a table before anybody decides by it: a replay has to find it.
+///
+/// # Errors
+/// Those of the store.
+pub async fn store_table(
+    store: &dyn Store,
+    table: &InteractionTable,
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    Chain::default().put(store, table.id(), table.bytes(), now).await
+}

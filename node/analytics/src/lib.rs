@@ -1,0 +1,25 @@
+//! What is computed from the fact log: reports, experiments and backtests ([`results`]), and the models that decisions use ([`learner`]).
+
+mod results;
+pub mod learner;
+mod http;
+mod metrics;
+
+use node_web::feature::Feature;
+
+/// Reports and learning.
+pub const FEATURE: Feature = Feature {
+    routes: http::ROUTES,
+    init: |setup| {
+        setup.states.insert(results::backtest_run::Backtests::default());
+        Ok(())
+    },
+    start_jobs: |core| {
+        results::counter::start_job(core);
+        results::watch::start_jobs(core);
+        learner::start_jobs(core);
+        learner::model_retention::start_job(core);
+    },
+    describe_metrics: metrics::describe,
+    ..Feature::NONE
+};

@@ -1,0 +1,52 @@
+//! Metrics of reports and learning.
+
+use actors::learning::PriorTable;
+use actors::learning::rungs::RungFault;
+use actors::playbook::ModelChoice;
+use metrics::{describe_gauge, gauge};
+
+const DRIFTED_RATES: &str = "node_drifted_rates";
+const LEARNED_MODEL: &str = "node_learned_model_decides";
+const LEARNING_RUNG: &str = "node_learning_rung_decides";
+const LEARNING_FAULT: &str = "node_learning_rung_fault";
+
+/// Describes these metrics to the recorder.
+pub(crate) fn describe() {
+    describe_gauge!(
+        DRIFTED_RATES,
+        "rates of offers, channels, segments and arms that left what they were; 0 on nodes that do not count results"
+    );
+    describe_gauge!(
+        LEARNED_MODEL,
+        "1 while the learned model of customers and offers decides, 0 while priors and affinities do"
+    );
+    describe_gauge!(
+        LEARNING_RUNG,
+        "1 for the rung of learning that decides: bayes, interactions, touchpoint or trees"
+    );
+    describe_gauge!(
+        LEARNING_FAULT,
+        "1 while a rung that would decide is missing, broken, slow or drifting, and a lower one decides"
+    );
+}
+
+/// Whether the learned model decides on this node.
+pub(crate) fn set_learned_model(decides: bool) {
+    gauge!(LEARNED_MODEL).set(f64::from(u8::from(decides)));
+}
+
+/// Which rung of learning decides on this node, and what is wrong with a higher one.
+pub(crate) fn set_learning_rungs(priors: &PriorTable) {
+    for rung in ModelChoice::ALL.into_iter().filter(|rung| *rung != ModelChoice::Auto) {
+        gauge!(LEARNING_RUNG, "rung" => rung.word()).set(f64::from(u8::from(priors.decides_by(rung))));
+    }
+    for fault in RungFault::ALL {
+        let is_on = priors.fallback().is_some_and(|fallback| fallback.fault == fault);
+        gauge!(LEARNING_FAULT, "fault" => fault.word()).set(f64::from(u8::from(is_on)));
+    }
+}
+
+/// Rates of reports that left what they were.
+pub(crate) fn set_drifted_rates(count: usize) {
+    gauge!(DRIFTED_RATES).set(count as f64);
+}

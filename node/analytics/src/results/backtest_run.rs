@@ -1,0 +1,223 @@
+//! Runs backtests: reads which decisions were taken and what was accepted, draws some evenly, and has another playbook take them again.
+//!
+//! One at a time, since it takes a share of the machine. The log of facts tells which decisions there are, their own rows what the customer
+//! was then. Leaves out what is counted ([`actors::decision::backtest`]).
+
+use actors::base::customer_id::CustomerId;
+use actors::customer::fact::decode;
+use actors::decision::backtest::{Backtest, BacktestResult};
+use actors::decision::log::LoggedDecision;
+use actors::learning::active::Active;
+use actors::{Name, Timestamp};
+use node_runtime::consumer::{Checkpoint, Consumer};
+use serde::Deserialize;
+use std::collections::{BTreeMap, HashSet};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use storage::{CustomerKey, FactPlace, Store, StoreError};
+use tracing::{info, warn};
+
+/// Turns read from the log at once.
+const TURNS_AT_ONCE: usize = 1_000;
+/// Decisions read and taken again at once: some milliseconds of one processor.
+const DECISIONS_AT_ONCE: usize = 32;
+
+/// Which decisions to take again.
+#[derive(Clone, Copy, Debug)]
+pub struct DecisionSpan {
+    /// From then on.
+    pub from: Timestamp,
+    /// Before then.
+    pub to: Timestamp,
+    /// So many at most.
+    pub decisions_max: usize,
+}
+
+/// The backtest of this node: the one at work, or the last one.
+#[derive(Default)]
+pub struct Backtests(Mutex<Option<Arc<BacktestRun>>>);
+
+/// One backtest.
+pub struct BacktestRun {
+    /// Names the run.
+    pub id: String,
+    /// The playbook that is tried.
+    pub playbook: Name,
+    decisions: AtomicU64,
+    ended: Mutex<Option<Result<Arc<BacktestFindings>, String>>>,
+}
+
+/// What a backtest found, and of how much.
+#[derive(Debug, Default)]
+pub struct BacktestFindings {
+    /// Decisions in that time.
+    pub logged: u64,
+    /// Those that were drawn and could not be read.
+    pub unreadable: u64,
+    /// What was found.
+    pub result: BacktestResult,
+}
+
+impl Backtests {
+    /// Begins one; `None`: another is at work. Must be called within an actix system.
+    #[must_use]
+    pub fn begin(
+        &self,
+        active: Active,
+        span: DecisionSpan,
+        store: Arc<dyn Store>,
+        now: Timestamp,
+    ) -> Option<Arc<BacktestRun>> {
+        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if last.as_ref().is_some_and(|run| run.ended().is_none()) {
+            return None;
+        }
+        let run = Arc::new(BacktestRun {
+            id: format!("bt-{:x}", now.ms()),
+            playbook: Name::clone(&active.playbook.id),
+            decisions: AtomicU64::new(0),
+            ended: Mutex::default(),
+        });
+        *last = Some(Arc::clone(&run));
+        let work = Arc::clone(&run);
+        // It ends by itself; whoever asks finds it under `get`.
+        std::mem::drop(actix_web::rt::spawn(async move {
+            let ended = work.take_again(active, span, &*store).await;
+            info!(backtest = work.id, decisions = work.decisions(), "backtest ended");
+            let ended = ended.map(Arc::new).map_err(|error| {
+                warn!(%error, "a backtest could not read the store");
+                error.to_string()
+            });
+            *work.ended.lock().unwrap_or_else(PoisonError::into_inner) = Some(ended);
+        }));
+        Some(run)
+    }
+
+    /// The one with this id, if it is the last one.
+    #[must_use]
+    pub fn get(&self, id: &str) -> Option<Arc<BacktestRun>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone().filter(|run| run.id == id)
+    }
+}
+
+/// A decision, and whose.
+type Taken = (Arc<str>, String);
+
+/// What the log of facts says of decisions.
+#[derive(Default)]
+struct LoggedSpan {
+    count: u64,
+    /// Some of them, by a hash of their ids: the smallest are kept, so that all are as likely.
+    drawn: BTreeMap<u64, Taken>,
+    /// Decisions and the offers of theirs that were accepted.
+    accepted: HashSet<(String, Name)>,
+}
+
+/// What a fact says of a decision. Names and ids stand in one map each.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct DecisionFact {
+    decision_id: Option<String>,
+    response: Option<Name>,
+    offer: Option<Name>,
+    applied: Option<bool>,
+}
+
+impl BacktestRun {
+    /// Decisions taken again so far.
+    #[must_use]
+    pub fn decisions(&self) -> u64 {
+        self.decisions.load(Ordering::Relaxed)
+    }
+
+    /// How it ended; `None`: it is at work.
+    #[must_use]
+    pub fn ended(&self) -> Option<Result<Arc<BacktestFindings>, String>> {
+        self.ended.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    async fn take_again(
+        &self,
+        active: Active,
+        span: DecisionSpan,
+        store: &dyn Store,
+    ) -> Result<BacktestFindings, StoreError> {
+        let LoggedSpan { count, drawn, accepted } = read_facts(store, span).await?;
+        let accepted = Arc::new(accepted);
+        let mut findings = BacktestFindings { logged: count, ..BacktestFindings::default() };
+        let mut backtest = Backtest::new(active);
+        let drawn: Vec<Taken> = drawn.into_values().collect();
+        for some in drawn.chunks(DECISIONS_AT_ONCE) {
+            let mut rows = Vec::with_capacity(some.len());
+            for (customer, decision_id) in some {
+                let key = CustomerKey { hash: CustomerId::hash_of(customer), id: Arc::clone(customer) };
+                match store.decision(&key, decision_id).await? {
+                    Some(row) => rows.push((Arc::clone(customer), row)),
+                    None => findings.unreadable += 1,
+                }
+            }
+            let accepted = Arc::clone(&accepted);
+            // Not on a thread that serves customers: decisions over a large catalogue take milliseconds each.
+            let taken = tokio::task::spawn_blocking(move || {
+                let mut unreadable = 0;
+                for (customer, row) in rows {
+                    let taken = take(&mut backtest, &customer, &row.body, &accepted);
+                    unreadable += u64::from(taken.is_none());
+                }
+                (backtest, unreadable)
+            });
+            let unreadable;
+            (backtest, unreadable) =
+                taken.await.map_err(|error| StoreError::Unavailable(format!("deciding failed: {error}")))?;
+            findings.unreadable += unreadable;
+            self.decisions.fetch_add(some.len() as u64, Ordering::Relaxed);
+        }
+        Ok(BacktestFindings { result: backtest.result(), ..findings })
+    }
+}
+
+fn take(
+    backtest: &mut Backtest,
+    customer: &str,
+    row: &[u8],
+    accepted: &HashSet<(String, Name)>,
+) -> Option<()> {
+    let (customer, logged) = (CustomerId::new(customer)?, LoggedDecision::decode(row).ok()?);
+    let decision = &logged.decision;
+    let first = decision.items.first().map(|item| Name::clone(&item.offer));
+    let is_accepted = first.is_some_and(|first| accepted.contains(&(decision.decision_id.clone(), first)));
+    backtest.add(&customer, &logged, is_accepted).ok()
+}
+
+async fn read_facts(store: &dyn Store, span: DecisionSpan) -> Result<LoggedSpan, StoreError> {
+    let mut found = LoggedSpan::default();
+    // A turn's place is never before its time.
+    let from = FactPlace { at_us: span.from.ms().saturating_mul(1_000), log: 0 };
+    let mut consumer = Consumer::new("backtest", Checkpoint::at(Some(from)));
+    loop {
+        let turns = consumer.poll(store, TURNS_AT_ONCE).await?;
+        for turn in &turns {
+            let Ok(facts) = decode::<DecisionFact>(&turn.body, &turn.personal) else { continue };
+            for fact in facts {
+                let Some(id) = fact.personal.and_then(|personal| personal.decision_id) else { continue };
+                match (fact.kind.as_str(), &turn.customer) {
+                    ("decision", Some(customer)) if span.from <= fact.at && fact.at < span.to => {
+                        found.count += 1;
+                        found.drawn.insert(CustomerId::hash_of(&id), (Arc::clone(customer), id));
+                        if found.drawn.len() > span.decisions_max {
+                            found.drawn.pop_last();
+                        }
+                    }
+                    ("response", _) if fact.body.applied != Some(false) => {
+                        let is_yes = fact.body.response.as_deref() == Some("accepted");
+                        found.accepted.extend(fact.body.offer.filter(|_| is_yes).map(|offer| (id, offer)));
+                    }
+                    _ => {}
+                }
+            }
+        }
+        if turns.is_empty() {
+            return Ok(found);
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! Rates that leave what they were: those of the last week beside those of the four weeks before.
+//!
+//! Every offer and channel is looked at every day, so a difference has to be one that chance makes once in some hundred thousand looks.
+//! Leaves out why.
+
+use crate::results::counts::{Activity, ActivityCounts};
+use actors::base::day::Day;
+use actors::statistics::sequence::{in_balance, reach};
+use actors::statistics::shares::Share;
+use node_api::report::{DriftAnswer, ShareAnswer};
+
+/// Days that are new, and days before them that they are held against.
+pub const NEW_DAYS: usize = 7;
+/// See [`NEW_DAYS`].
+pub const OLD_DAYS: usize = 28;
+/// The share of offers and channels without a change that may ever be told.
+const ALPHA: f64 = 0.001;
+
+/// Tells what has drifted since a day.
+#[must_use]
+pub fn find_drifts(days: &[(String, Activity)], since: Day) -> Vec<DriftAnswer> {
+    let since = since.to_string();
+    let (mut old, mut new) = (Activity::default(), Activity::default());
+    for (day, activity) in days {
+        if *day < since { old.absorb(activity) } else { new.absorb(activity) }
+    }
+    let mut found = Vec::new();
+    for (part, now) in &new.parts {
+        let Some((by, id)) = part.split_once(':') else { continue };
+        let before = old.parts.get(part).copied().unwrap_or_default();
+        for (rate, count) in RATES {
+            let share = |counts: ActivityCounts| {
+                let count = count(&counts);
+                Share { count, all: counts.offered.max(count) }
+            };
+            let (before, now) = (share(before), share(*now));
+            if has_moved(before, now) {
+                let told = |share: Share| {
+                    let interval = share.interval();
+                    ShareAnswer { rate: share.rate(), low: interval.low, high: interval.high }
+                };
+                let (by, id) = (by.to_owned(), id.to_owned());
+                found.push(DriftAnswer {
+                    by,
+                    id,
+                    rate: rate.to_owned(),
+                    before: told(before),
+                    now: told(now),
+                });
+            }
+        }
+    }
+    found
+}
+
+/// What a rate counts.
+type Counted = fn(&ActivityCounts) -> u64;
+
+const RATES: [(&str, Counted); 2] =
+    [("click_rate", |counts| counts.clicked), ("acceptance_rate", |counts| counts.accepted)];
+
+fn has_moved(before: Share, now: Share) -> bool {
+    let customers = in_balance(before.all, now.all);
+    if customers == 0.0 {
+        return false;
+    }
+    let together = Share { count: before.count + now.count, all: before.all + now.all }.rate();
+    let error = (together * (1.0 - together) / customers).sqrt();
+    (now.rate() - before.rate()).abs() > reach(customers, ALPHA) * error
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn day(offered: u64, accepted: u64) -> Activity {
+        let counts = ActivityCounts { offered, accepted, ..ActivityCounts::default() };
+        Activity { parts: [("offer:xl".to_owned(), counts)].into(), ..Activity::default() }
+    }
+
+    #[test]
+    fn a_rate_that_halves_is_told_and_chance_is_not() {
+        let since = Day::parse("2026-02-01").expect("a day");
+        let weeks = |last: u64| -> Vec<(String, Activity)> {
+            let old = (0..OLD_DAYS).map(|n| (since.plus(n as i32 - 28), day(500, 45 + n as u64 % 10)));
+            let new = (0..NEW_DAYS).map(|n| (since.plus(n as i32), day(500, last)));
+            old.chain(new).map(|(day, activity)| (day.to_string(), activity)).collect()
+        };
+        assert!(find_drifts(&weeks(55), since).is_empty());
+        let found = find_drifts(&weeks(25), since);
+        let [drift] = &found[..] else { panic!("{found:?}") };
+        assert_eq!((&*drift.by, &*drift.id, &*drift.rate), ("offer", "xl", "acceptance_rate"));
+        assert!((drift.now.rate - 0.05).abs() < 1e-9 && drift.before.low > 0.09);
+        assert!(find_drifts(&weeks(25)[..30], since.plus(9)).is_empty(), "nothing is new");
+    }
+}

@@ -1,0 +1,138 @@
+//! Figures over time, put together from what happened on each day.
+
+use crate::results::counts::{Activity, ActivityCounts, Outcomes, ResultCount};
+use actors::statistics::shares::Share;
+use node_api::report::{KpiAnswer, KpiOutcomeAnswer, LeadsAnswer, ShareAnswer};
+
+/// What is told apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KpisBy {
+    /// Days.
+    Day,
+    /// Offers.
+    Offer,
+    /// Channels.
+    Channel,
+    /// The playbook's segments.
+    Segment,
+    /// Arms of experiments.
+    Arm,
+}
+
+impl KpisBy {
+    /// All ways.
+    pub const ALL: [KpisBy; 5] = [KpisBy::Day, KpisBy::Offer, KpisBy::Channel, KpisBy::Segment, KpisBy::Arm];
+
+    /// The word of the API.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            KpisBy::Day => "day",
+            KpisBy::Offer => "offer",
+            KpisBy::Channel => "channel",
+            KpisBy::Segment => "segment",
+            KpisBy::Arm => "arm",
+        }
+    }
+}
+
+/// All days together, and each day, offer, channel, segment or arm.
+#[must_use]
+pub fn figures(days: &[(String, Activity)], by: KpisBy) -> (KpiAnswer, Vec<KpiAnswer>) {
+    let mut total = Activity::default();
+    days.iter().for_each(|(_, activity)| total.absorb(activity));
+    let whole = |id: &str, activity: &Activity| figure(id, &activity.all, &activity.outcomes);
+    let none = Outcomes::new();
+    let part = |(name, counts): (&String, &ActivityCounts)| {
+        let id = name.strip_prefix(by.word())?.strip_prefix(':')?;
+        Some(figure(id, counts, total.outcomes_of.get(name).unwrap_or(&none)))
+    };
+    let items = match by {
+        KpisBy::Day => days.iter().map(|(day, activity)| whole(day, activity)).collect(),
+        _ => total.parts.iter().filter_map(part).collect(),
+    };
+    (whole("total", &total), items)
+}
+
+/// What partners owe, by day, partner and offer.
+#[must_use]
+pub fn leads(days: &[(String, Activity)], partner: Option<&str>) -> Vec<LeadsAnswer> {
+    let mut told = Vec::new();
+    for (day, activity) in days {
+        let meant =
+            activity.leads.iter().filter(|(name, _)| partner.is_none_or(|partner| **name == *partner));
+        for (partner, offers) in meant {
+            told.extend(offers.iter().map(|(offer, count)| LeadsAnswer {
+                day: day.clone(),
+                partner: partner.clone(),
+                offer: offer.clone(),
+                leads: count.leads,
+                amount: count.amount,
+            }));
+        }
+    }
+    told
+}
+
+fn figure(id: &str, counts: &ActivityCounts, outcomes: &Outcomes) -> KpiAnswer {
+    let ActivityCounts { decisions, offered, sent, clicked, accepted, rejected, cost } = *counts;
+    let cost = Some(cost).filter(|cost| *cost > 0.0);
+    // What was shown on the day before can be answered today.
+    let rate = |count: u64| {
+        let share = Share { count, all: offered.max(count) };
+        let interval = share.interval();
+        ShareAnswer { rate: share.rate(), low: interval.low, high: interval.high }
+    };
+    let outcome = |count: &ResultCount| KpiOutcomeAnswer {
+        events: count.events,
+        amount: count.sum,
+        mean: if count.events == 0 { 0.0 } else { count.sum / count.events as f64 },
+    };
+    KpiAnswer {
+        id: id.to_owned(),
+        decisions,
+        offered,
+        sent,
+        clicked,
+        accepted,
+        rejected,
+        click_rate: rate(clicked),
+        acceptance_rate: rate(accepted),
+        outcomes: outcomes.iter().map(|(id, count)| (id.clone(), outcome(count))).collect(),
+        cost,
+        cost_per_acceptance: cost.filter(|_| accepted > 0).map(|cost| cost / accepted as f64),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::results::counts::LeadCount;
+
+    #[test]
+    fn figures_add_up_and_cost_what_facts_said() {
+        let counts = |offered, sent, accepted, cost| ActivityCounts {
+            decisions: offered,
+            offered,
+            sent,
+            accepted,
+            cost,
+            ..ActivityCounts::default()
+        };
+        let parts = [("channel:sms", counts(10, 8, 2, 4.0)), ("offer:xl", counts(6, 5, 0, 0.0))];
+        let parts = parts.map(|(name, counts)| (name.to_owned(), counts)).into();
+        let lead = LeadCount { leads: 2, amount: 3.0 };
+        let leads = [("beans".to_owned(), [("coffee".to_owned(), lead)].into())].into();
+        let day = Activity { all: counts(10, 8, 2, 4.0), parts, leads, ..Activity::default() };
+        let days = [("2026-01-01".to_owned(), day.clone()), ("2026-01-02".to_owned(), day)];
+        let (total, items) = figures(&days, KpisBy::Day);
+        assert_eq!((total.offered, total.accepted, items.len()), (20, 4, 2));
+        assert_eq!((total.cost, total.cost_per_acceptance, items[0].cost), (Some(8.0), Some(2.0), Some(4.0)));
+        assert!((total.acceptance_rate.rate - 0.2).abs() < 1e-12);
+        let (_, offers) = figures(&days, KpisBy::Offer);
+        assert_eq!((offers[0].id.as_str(), offers[0].offered, offers[0].cost), ("xl", 12, None));
+        let owed = super::leads(&days, Some("beans"));
+        assert_eq!((owed.len(), owed[1].day.as_str(), owed[1].leads), (2, "2026-01-02", 2));
+        assert!(super::leads(&days, Some("others")).is_empty());
+    }
+}

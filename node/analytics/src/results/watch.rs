@@ -1,0 +1,219 @@
+//! Looks at the counts now and then: tells of rates that left what they were, and stops experiments whose rule asks for it.
+//!
+//! Only the node that counts does so. An experiment is stopped as by hand, by a [hold](actors::base::hold): releasing that lets it go on.
+
+use crate::metrics;
+use crate::results::counts::Activity;
+use crate::results::drift::{NEW_DAYS, OLD_DAYS, find_drifts};
+use crate::results::report::{Reported, Span, add_up};
+use crate::results::rows::{activity_of, counter_state, months_of};
+use actors::Timestamp;
+use actors::base::day::Day;
+use actors::base::hold::{Hold, HoldScope};
+use actors::customer::results::ReportKind;
+use actors::playbook::Playbook;
+use actors::playbook::experiments::{Experiment, StopRule};
+use node_api::report::{DriftAnswer, GroupAnswer, ResultWord};
+use node_delivery::gateway::holds::{HoldError, HoldRegistry};
+use node_runtime::jobs::Job;
+use node_runtime::routing::NodeState;
+use node_web::Core;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use storage::{Store, StoreError};
+use tracing::{info, warn};
+
+/// Who stops an experiment by its own rule.
+const BY: &str = "its rule";
+
+/// How often experiments that stop by themselves are checked.
+const EXPERIMENTS_EVERY: Duration = Duration::from_secs(5);
+/// How often rates are checked for drift. They are rates of weeks.
+const DRIFTS_EVERY: Duration = Duration::from_secs(600);
+
+/// Starts the jobs that stop decided experiments and report drifting rates.
+pub(crate) fn start_jobs(core: &Arc<Core>) {
+    core.singleton(Job::periodic("experiments", EXPERIMENTS_EVERY), async |core, _| {
+        let Some(active) = core.node.playbook() else { return Ok(()) };
+        let holds = (&*core.node, core.state::<HoldRegistry>());
+        Ok(stop_decided(&*core.store, holds, &active.playbook, (core.clock)()).await?)
+    });
+    core.singleton(Job::periodic("drift", DRIFTS_EVERY), async |core, job| {
+        let mut drifts = DriftWatch::default();
+        while let Some(active) = core.node.playbook() {
+            drifts.look(&*core.store, Day::of((core.clock)(), &active.playbook.tenant.zone)).await?;
+            job.idle().await;
+        }
+        Ok(())
+    });
+}
+
+/// What was told of drifts: each is told once.
+#[derive(Default)]
+pub struct DriftWatch(BTreeSet<[String; 3]>);
+
+impl DriftWatch {
+    /// Tells of rates that left what they were, and of those that came back.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub async fn look(&mut self, store: &dyn Store, today: Day) -> Result<(), StoreError> {
+        let drifts = drifts_until(store, today).await?;
+        metrics::set_drifted_rates(drifts.len());
+        let name = |drift: &DriftAnswer| [drift.by.clone(), drift.id.clone(), drift.rate.clone()];
+        for drift in drifts.iter().filter(|drift| !self.0.contains(&name(drift))) {
+            let (by, id, rate) = (&*drift.by, &*drift.id, &*drift.rate);
+            let (before, now) = (drift.before.rate, drift.now.rate);
+            warn!(by, id, rate, before, now, "a rate has left what it was: `rapport report kpis` shows it");
+        }
+        let drifted: BTreeSet<_> = drifts.iter().map(name).collect();
+        for [by, id, rate] in self.0.difference(&drifted) {
+            info!(by, id, rate, "a rate is what it was before, or has a new habit");
+        }
+        self.0 = drifted;
+        Ok(())
+    }
+}
+
+/// Another node checks now.
+impl Drop for DriftWatch {
+    fn drop(&mut self) {
+        metrics::set_drifted_rates(0);
+    }
+}
+
+/// Rates that left what they were in the week up to this day.
+///
+/// # Errors
+/// Those of the store.
+pub async fn drifts_until(store: &dyn Store, today: Day) -> Result<Vec<DriftAnswer>, StoreError> {
+    let count = (NEW_DAYS + OLD_DAYS) as i32;
+    let days = days_of(store, today.plus(1 - count), count).await?;
+    Ok(find_drifts(&days, today.plus(1 - NEW_DAYS as i32)))
+}
+
+/// What happened on so many days, as far as anything did.
+///
+/// # Errors
+/// Those of the store.
+pub async fn days_of(
+    store: &dyn Store,
+    from: Day,
+    count: i32,
+) -> Result<Vec<(String, Activity)>, StoreError> {
+    let mut days = Vec::new();
+    for day in (0..count).map(|after| from.plus(after).to_string()) {
+        days.extend(activity_of(store, &day).await?.map(|activity| (day, activity)));
+    }
+    Ok(days)
+}
+
+/// Stops the experiments of the playbook that are decided, or do harm, where their rule asks for it.
+///
+/// # Errors
+/// Those of the store and of holds.
+pub async fn stop_decided(
+    store: &dyn Store,
+    (node, holds): (&NodeState, &HoldRegistry),
+    playbook: &Playbook,
+    now: Timestamp,
+) -> Result<(), HoldError> {
+    let is_running = |one: &&Experiment| {
+        let is_stopped = node.holds().experiments().any(|id| *id == one.id);
+        one.stop != StopRule::Never && one.enabled && one.until.is_none_or(|until| now < until) && !is_stopped
+    };
+    for experiment in playbook.experiments.iter().filter(is_running) {
+        let Some(reason) = reason_to_stop(store, experiment, playbook).await? else { continue };
+        let stop = Hold {
+            // For nodes of older versions, see the field `of_experiment`.
+            scope: HoldScope::Journey,
+            subject: experiment.id.clone(),
+            reason: reason.into(),
+            by: BY.into(),
+            at: now,
+            of_marketing: false,
+            of_experiment: true,
+        };
+        holds.hold(&stop, node).await?;
+    }
+    Ok(())
+}
+
+/// Why an experiment is to stop by now; `None`: it is not.
+async fn reason_to_stop(
+    store: &dyn Store,
+    experiment: &Experiment,
+    playbook: &Playbook,
+) -> Result<Option<String>, StoreError> {
+    let (Some(kpi), Some(control)) = (&experiment.kpi, experiment.arms.first()) else { return Ok(None) };
+    let state = counter_state(store).await?;
+    let Some((first, last)) = state.first_day.as_deref().zip(state.last_day.as_deref()) else {
+        return Ok(None);
+    };
+    let span = Span::default();
+    let months =
+        months_of(store, ReportKind::Experiment.word(), &experiment.id, &span.months(first, last)).await?;
+    let reported = Reported { kind: ReportKind::Experiment, id: &experiment.id, playbook: Some(playbook) };
+    let groups = reported.compare(&add_up(&months, &span, None), Some(&control.id));
+    Ok(why_stop(experiment.stop, kpi, &control.id, &groups))
+}
+
+fn why_stop(rule: StopRule, kpi: &str, control: &str, groups: &[GroupAnswer]) -> Option<String> {
+    let verdict = |group: &GroupAnswer| {
+        let decided_by = group.outcomes.get(kpi).or_else(|| group.responses.get(kpi));
+        decided_by.and_then(|outcome| outcome.verdict)
+    };
+    let others: Vec<(&str, Option<ResultWord>)> = groups
+        .iter()
+        .filter(|group| *group.id != *control)
+        .map(|group| (&*group.id, verdict(group)))
+        .collect();
+    let arm_that_is = |word: ResultWord| others.iter().find(|(_, verdict)| *verdict == Some(word));
+    if let Some((arm, _)) = arm_that_is(ResultWord::Worse) {
+        return Some(format!("{kpi} is worse in {arm} than in {control}"));
+    }
+    let is_open =
+        others.is_empty() || others.iter().any(|(_, one)| matches!(one, None | Some(ResultWord::TooEarly)));
+    if rule != StopRule::Decided || is_open {
+        return None;
+    }
+    Some(match arm_that_is(ResultWord::Better) {
+        Some((arm, _)) => format!("{kpi} is better in {arm} than in {control}"),
+        None => format!("{kpi} is the same in all arms, as far as it matters"),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use node_api::report::OutcomeAnswer;
+
+    #[test]
+    fn a_rule_stops_what_is_harmful_and_what_is_decided() {
+        let check = |verdicts: &[ResultWord], harmful: Option<&str>, decided: Option<&str>| {
+            let group = |(number, verdict): (usize, Option<ResultWord>)| {
+                let outcome = OutcomeAnswer { verdict, ..OutcomeAnswer::default() };
+                let outcomes = [("purchase".to_owned(), outcome)].into();
+                GroupAnswer { id: format!("arm-{number}"), outcomes, ..GroupAnswer::default() }
+            };
+            let all = std::iter::once(None).chain(verdicts.iter().copied().map(Some));
+            let groups: Vec<GroupAnswer> = all.enumerate().map(group).collect();
+            let why = |rule| why_stop(rule, "purchase", "arm-0", &groups);
+            assert_eq!(why(StopRule::Harmful).as_deref(), harmful, "{verdicts:?}");
+            assert_eq!(why(StopRule::Decided).as_deref(), decided, "{verdicts:?}");
+        };
+        let (better, worse) =
+            ("purchase is better in arm-1 than in arm-0", "purchase is worse in arm-2 than in arm-0");
+        check(&[], None, None);
+        check(&[ResultWord::TooEarly], None, None);
+        check(&[ResultWord::Better], None, Some(better));
+        check(&[ResultWord::Better, ResultWord::TooEarly], None, None);
+        check(&[ResultWord::TooEarly, ResultWord::Worse], Some(worse), Some(worse));
+        check(
+            &[ResultWord::Same, ResultWord::Same],
+            None,
+            Some("purchase is the same in all arms, as far as it matters"),
+        );
+    }
+}

@@ -1,0 +1,143 @@
+//! Tokens: who may do what.
+
+use crate::limits;
+use crate::limits::{FieldError, NAME_BYTES_MAX};
+use crate::strict;
+use crate::time::Time;
+use actors::base::timestamp::DAY_MS;
+use actors::{Name, Timestamp};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The largest number of calls in a second that can be asked for.
+const RATE_MAX: u32 = 1_000_000;
+/// How far ahead a token may end: ten years.
+const LIFE_DAYS_MAX: i64 = 3_653;
+/// Channels of one token at most.
+const CHANNELS_MAX: usize = 64;
+
+/// What a token is to be, as the node understands it.
+#[derive(Clone, Debug)]
+pub struct TokenWish {
+    /// Whose it is.
+    pub name: Name,
+    /// Its role, as written.
+    pub role: String,
+    /// The channels that it is for; `None`: all.
+    pub channels: Option<Vec<Name>>,
+    /// The team of its owner.
+    pub team: Option<Name>,
+    /// Calls in a second at most.
+    pub rate: Option<u32>,
+    /// When it ends.
+    pub expires_at: Option<Timestamp>,
+}
+
+/// A token to be made.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct TokenBody {
+    /// Whose it is: a program, or a person.
+    #[schemars(length(min = 1, max = 128))]
+    pub name: Name,
+    /// What its owner is: `ingest`, `channel`, `gateway`, `billing`, `agent`, `marketer`, `publisher`, `operator`, `reader`,
+    /// `partner:NAME` or `admin`.
+    #[schemars(length(min = 1, max = 128))]
+    pub role: Name,
+    /// The only channels for which it may ask and report; all when left out.
+    #[schemars(length(min = 1, max = 64))]
+    pub channels: Option<Vec<Name>>,
+    /// Its owner's team, as tags name it with `owner_team`: the team sees its own private tags.
+    #[schemars(length(min = 1, max = 128))]
+    pub team: Option<Name>,
+    /// Calls in a second that each node takes at most; as many as there are when left out.
+    #[schemars(range(min = 1, max = 1_000_000))]
+    #[serde(default, deserialize_with = "strict::whole")]
+    pub rate: Option<i64>,
+    /// When it ends, at most ten years ahead; when it is revoked when left out.
+    pub expires_at: Option<Time>,
+}
+
+impl TokenBody {
+    /// The token that is wished for.
+    ///
+    /// # Errors
+    /// `bad_request`, `bad_text`, `text_too_long`. Whether there is such a role is the table's to say.
+    pub fn into_wish(self, now: Timestamp) -> Result<TokenWish, FieldError> {
+        limits::check_name("name", &self.name, NAME_BYTES_MAX)?;
+        limits::check_name("role", &self.role, NAME_BYTES_MAX)?;
+        limits::check_optional_name("team", self.team.as_deref(), NAME_BYTES_MAX)?;
+        let bad = |detail: String| FieldError::new("bad_request", detail);
+        if let Some(channels) = &self.channels {
+            if channels.is_empty() || channels.len() > CHANNELS_MAX {
+                return Err(bad(format!(
+                    "channels must name 1 to {CHANNELS_MAX}; leave it out for all channels"
+                )));
+            }
+            for (place, channel) in channels.iter().enumerate() {
+                limits::check_name(&format!("channels[{place}]"), channel, NAME_BYTES_MAX)?;
+            }
+        }
+        let rate = match self.rate.map(u32::try_from) {
+            None => None,
+            Some(Ok(rate)) if (1..=RATE_MAX).contains(&rate) => Some(rate),
+            Some(_) => return Err(bad(format!("rate must be 1 to {RATE_MAX} calls in a second"))),
+        };
+        let expires_at = self.expires_at.map(|at| at.0);
+        if expires_at.is_some_and(|at| at <= now || at > now.plus_ms(LIFE_DAYS_MAX * DAY_MS)) {
+            return Err(bad("expires_at must lie ahead, by ten years at most".to_owned()));
+        }
+        let Self { name, role, channels, team, .. } = self;
+        Ok(TokenWish { name, role: role.to_string(), channels, team, rate, expires_at })
+    }
+}
+
+/// A token. Nobody can read its secret again.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct TokenAnswer {
+    /// Names it here; not secret.
+    pub id: String,
+    /// Whose it is.
+    pub name: Name,
+    /// What its owner is.
+    pub role: String,
+    /// The only channels for which it may ask and report; null: all.
+    pub channels: Option<Vec<Name>>,
+    /// Its owner's team.
+    pub team: Option<Name>,
+    /// Calls in a second that each node takes at most; null: as many as there are.
+    pub rate: Option<u32>,
+    /// When it was made.
+    pub created_at: Time,
+    /// Who made it.
+    pub created_by: Name,
+    /// When it ends; null: when it is revoked.
+    pub expires_at: Option<Time>,
+    /// When it was revoked; null: it was not.
+    pub revoked_at: Option<Time>,
+    /// When this node last heard it; null: not since it started.
+    pub used_at: Option<Time>,
+}
+
+/// All tokens.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct TokensAnswer {
+    /// The newest last.
+    pub tokens: Vec<TokenAnswer>,
+}
+
+/// A token that was just made.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct MadeTokenAnswer {
+    /// Names it in the list of tokens.
+    pub id: String,
+    /// What its owner sends with every request, as `authorization: Bearer TOKEN`. It is shown this once.
+    pub token: String,
+}
+
+/// Whether tokens are asked for.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct DoorAnswer {
+    /// `tokens`: always. `loopback`: of everybody but programs of the node's own machine. `open`: never.
+    pub access: &'static str,
+}

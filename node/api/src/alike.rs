@@ -1,0 +1,71 @@
+//! People like these.
+
+use crate::limits::FieldError;
+use actors::base::customer_id::CustomerId;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Ids in a list at most: more say nothing new.
+pub const LISTED_MAX: usize = 1_000;
+
+/// Whose like is looked for: a segment, a list, or both together.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AlikeQuestion {
+    /// Customers for whom this rule holds. The tags that it reads are not compared.
+    pub segment: Option<String>,
+    /// Their ids, 1,000 at most.
+    pub customers: Option<Vec<String>>,
+}
+
+impl AlikeQuestion {
+    /// The ids of the list.
+    ///
+    /// # Errors
+    /// `bad_request` for a question about nobody or too many, `bad_customer_id`.
+    pub fn ids(&self) -> Result<Vec<CustomerId>, FieldError> {
+        if !self
+            .customers
+            .as_ref()
+            .map_or(self.segment.is_some(), |ids| (1..=LISTED_MAX).contains(&ids.len()))
+        {
+            return Err(FieldError::new(
+                "bad_request",
+                format!("send a segment, or 1 to {LISTED_MAX} ids as customers"),
+            ));
+        }
+        let bad = |place| {
+            FieldError::new(
+                "bad_customer_id",
+                format!("customers[{place}] must be 1 to 128 bytes without control characters"),
+            )
+        };
+        self.customers
+            .iter()
+            .flatten()
+            .enumerate()
+            .map(|(place, id)| CustomerId::new(id).ok_or_else(|| bad(place)))
+            .collect()
+    }
+}
+
+/// Who is like them, by a sample of all customers. Those without consent to profiling are like nobody.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct AlikeAnswer {
+    /// Who is alike, as a segment; null: nothing sets them apart, or fewer than 20 of them were found.
+    pub rule: Option<String>,
+    /// The same in words: groups, of which somebody has to be in one.
+    pub groups: Vec<String>,
+    /// How many of those asked about were compared.
+    pub these: u64,
+    /// Of those, for how many the rule holds.
+    pub overlap: u64,
+    /// Customers in the sample.
+    pub walked: u64,
+    /// The part of everybody that they are; null: the store can't tell.
+    pub share: Option<f64>,
+    /// Of the sample, for how many the rule holds.
+    pub size: u64,
+    /// Of those, how many were not asked about.
+    pub others: u64,
+}

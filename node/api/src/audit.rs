@@ -1,0 +1,98 @@
+//! Who did what, as it is kept and told.
+
+use crate::limits::FieldError;
+use crate::strict;
+use crate::time::Time;
+use actors::Name;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Entries on a page when the query does not say.
+const PAGE_ENTRIES: i64 = 100;
+/// Entries on a page at most.
+const PAGE_ENTRIES_MAX: i64 = 1_000;
+
+/// Something that somebody did.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct AuditEntry {
+    /// Its place in the order of all entries.
+    pub id: String,
+    /// When it was done.
+    pub at: Time,
+    /// The name of the token that was shown; `anybody` where none was needed.
+    pub who: Name,
+    /// The token; null: none was needed.
+    #[serde(default)]
+    pub token: Option<String>,
+    /// The role; null: none was needed.
+    #[serde(default)]
+    pub role: Option<Name>,
+    /// The team of who did it; null: nobody said one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub team: Option<Name>,
+    /// What was done: the name of the route in `/openapi.json`, such as `activatePlaybook`.
+    pub what: Name,
+    /// Whose data it was, as the pseudonym that logs use; null: nobody's.
+    #[serde(default)]
+    pub customer: Option<String>,
+    /// What it was done to: a playbook, a hold, a node, a token; null: nothing with a name.
+    #[serde(default)]
+    pub about: Option<String>,
+    /// What was there before, where that is short; null: it is not told.
+    #[serde(default)]
+    pub before: Option<String>,
+    /// What is there now, where that is short; null: it is not told.
+    #[serde(default)]
+    pub after: Option<String>,
+    /// The status of the answer: from 400 on it was not done.
+    pub status: u16,
+    /// Why it was not done; null: it was.
+    #[serde(default)]
+    pub code: Option<String>,
+    /// The address that the request came from.
+    pub from: String,
+    /// For whom a proxy says that it sent the request; null: no proxy said so.
+    #[serde(default)]
+    pub forwarded_for: Option<String>,
+}
+
+/// Which entries to read.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AuditQuery {
+    /// Only from this time on.
+    pub from: Option<Time>,
+    /// Only before this time.
+    pub to: Option<Time>,
+    /// Only what was done with tokens of this name.
+    pub who: Option<String>,
+    /// Only what was done to this customer, by whichever id.
+    pub customer: Option<String>,
+    /// Entries on the page, 1 to 1000; 100 when left out.
+    #[schemars(range(min = 1, max = 1000))]
+    #[serde(default, deserialize_with = "strict::whole_in_query")]
+    pub limit: Option<i64>,
+    /// `next_cursor` of the page before.
+    pub cursor: Option<String>,
+}
+
+impl AuditQuery {
+    /// How many entries are wanted.
+    ///
+    /// # Errors
+    /// `bad_limit`.
+    pub fn entries_max(&self) -> Result<usize, FieldError> {
+        let limit = self.limit.unwrap_or(PAGE_ENTRIES);
+        let fits = (1..=PAGE_ENTRIES_MAX).contains(&limit).then(|| usize::try_from(limit).ok()).flatten();
+        fits.ok_or_else(|| FieldError::new("bad_limit", format!("limit must be 1 to {PAGE_ENTRIES_MAX}")))
+    }
+}
+
+/// A page of entries.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AuditPage {
+    /// Newest first.
+    pub entries: Vec<AuditEntry>,
+    /// Where the next page begins; null: this was the last. A page may be empty and not the last.
+    pub next_cursor: Option<String>,
+}

@@ -1,0 +1,177 @@
+//! A backtest: which playbook is tried on which decisions, how far it is, and what it found.
+
+use crate::lenient;
+use crate::playbook::{BringsPlaybook, PlaybookFile};
+use crate::strict;
+use crate::time::Time;
+use actors::Name;
+use actors::statistics::off_policy::{Estimate, PolicyValue};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// A playbook to try on logged decisions.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct BacktestQuestion {
+    /// Its files.
+    #[serde(deserialize_with = "strict::objects")]
+    pub files: Vec<PlaybookFile>,
+    /// Decisions from this moment on; 30 days ago when left out.
+    #[serde(default)]
+    pub from: Option<Time>,
+    /// Decisions before this moment; until now when left out.
+    #[serde(default)]
+    pub to: Option<Time>,
+    /// So many decisions at most, drawn evenly from all; 20000 when left out.
+    #[serde(default, deserialize_with = "strict::whole")]
+    pub decisions_max: Option<u64>,
+}
+
+impl BringsPlaybook for BacktestQuestion {
+    fn files(&self) -> &[PlaybookFile] {
+        &self.files
+    }
+}
+
+/// How far a backtest is.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct BacktestAnswer {
+    /// Names it.
+    pub backtest: String,
+    /// The playbook that is tried.
+    pub playbook: Name,
+    /// How far it is.
+    pub state: BacktestState,
+    /// Why it failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub detail: Option<String>,
+    /// Decisions taken again so far.
+    pub decisions: u64,
+    /// When it is done: what it found.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub report: Option<BacktestReport>,
+}
+
+/// How far a backtest is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum BacktestState {
+    /// At work.
+    Running,
+    /// Done.
+    Done,
+    /// It could not be ended.
+    Failed,
+}
+
+/// What another playbook would have changed.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct BacktestReport {
+    /// Decisions in that time.
+    pub logged: u64,
+    /// Those of them that were taken again.
+    pub decisions: u64,
+    /// Those of them that could not be read, or are not kept any more.
+    pub unreadable: u64,
+    /// Those with another top recommendation.
+    pub changed: u64,
+    /// How often each offer led, the largest change first.
+    pub offers: Vec<OfferShift>,
+    /// Which offer led instead of which, the most frequent change first, 20 at most.
+    pub moves: Vec<OfferMove>,
+    /// The share of decisions whose top recommendation would be accepted; null: the log can't say.
+    pub acceptance: Option<PolicyAnswer>,
+    /// What that is worth for each decision, in the KPI that was active; null: the log can't say.
+    pub value: Option<PolicyAnswer>,
+}
+
+/// How often an offer led.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct OfferShift {
+    /// The offer; null: nothing was offered.
+    pub offer: Option<Name>,
+    /// As it was decided.
+    pub before: u64,
+    /// Under the playbook.
+    pub after: u64,
+}
+
+/// An offer that led instead of another.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct OfferMove {
+    /// As it was decided; null: nothing was offered.
+    pub before: Option<Name>,
+    /// Under the playbook; null: nothing would be.
+    pub after: Option<Name>,
+    /// How often.
+    pub decisions: u64,
+}
+
+/// What another way to decide would have brought for each decision, estimated in several ways.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct PolicyAnswer {
+    /// Decisions by which it is judged: those that were a choice.
+    pub rows: usize,
+    /// As it was decided.
+    pub logged: EstimateAnswer,
+    /// By inverse propensities.
+    pub ips: EstimateAnswer,
+    /// The same, divided by the sum of the weights.
+    pub snips: EstimateAnswer,
+    /// By what was expected, corrected by what was seen.
+    pub dr: EstimateAnswer,
+    /// By what was expected alone: it flatters the policy.
+    pub dm: EstimateAnswer,
+    /// How much more than as it was decided, doubly robust.
+    pub gain: EstimateAnswer,
+    /// So many decisions of its own would tell as much.
+    pub effective_sample_size: f64,
+    /// The largest weight of a decision.
+    pub largest_weight: f64,
+    /// The mean weight; far from 1, the log says little.
+    pub mean_weight: f64,
+    /// Whether the log can say anything.
+    pub enough: bool,
+}
+
+/// An estimate and its 95 % interval.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct EstimateAnswer {
+    /// The estimate.
+    #[serde(deserialize_with = "lenient::number")]
+    pub value: f64,
+    /// The lower end.
+    #[serde(deserialize_with = "lenient::number")]
+    pub low: f64,
+    /// The upper end.
+    #[serde(deserialize_with = "lenient::number")]
+    pub high: f64,
+    /// The standard error.
+    #[serde(deserialize_with = "lenient::number")]
+    pub error: f64,
+}
+
+impl From<Estimate> for EstimateAnswer {
+    fn from(one: Estimate) -> Self {
+        let interval = one.interval();
+        EstimateAnswer { value: one.value, low: interval.low, high: interval.high, error: one.error }
+    }
+}
+
+impl From<&PolicyValue> for PolicyAnswer {
+    fn from(value: &PolicyValue) -> Self {
+        PolicyAnswer {
+            rows: value.rows,
+            logged: value.logged.into(),
+            ips: value.ips.into(),
+            snips: value.snips.into(),
+            dr: value.doubly_robust.into(),
+            dm: value.direct.into(),
+            gain: value.gain.into(),
+            effective_sample_size: value.effective_rows,
+            largest_weight: value.weight_max,
+            mean_weight: value.weight_mean,
+            enough: value.is_enough,
+        }
+    }
+}

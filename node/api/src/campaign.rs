@@ -1,0 +1,388 @@
+//! Campaigns that run by themselves: what is asked of whom, how fast and when, how far it is, and whom it would reach.
+
+use crate::limits;
+use crate::limits::{FieldError, NAME_BYTES_MAX};
+use crate::scan::{ScanPage, read_page};
+use crate::strict;
+use crate::time::Time;
+use crate::words::{RunEndWord, RunStateWord, Word};
+use actors::Name;
+use actors::base::question::{DecisionRequest, Delivery, Direction, OfferChoice};
+use actors::decision::reach::Reach;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use std::collections::BTreeMap;
+
+/// What messages are for when the caller does not say.
+const PURPOSE: &str = "marketing";
+/// Offers that a run can name one by one; a use case has any number.
+const OFFERS_MAX: usize = 100;
+/// Letters of a run's name at most.
+const RUN_BYTES_MAX: usize = 64;
+/// The longest rule that is taken.
+const SEGMENT_BYTES_MAX: usize = 16 << 10;
+
+/// A campaign to run.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CampaignBody {
+    /// Names the run: 1 to 64 letters, digits, dots, dashes or underscores. The same name with the same question goes on where it stood;
+    /// what is left out then stays as it was.
+    pub run: String,
+    /// Only customers for whom this rule holds; all when left out.
+    pub segment: Option<String>,
+    /// The channel to send by, or `preferred`.
+    #[schemars(length(min = 1, max = 128))]
+    pub channel: Name,
+    /// What messages are for; marketing when left out.
+    #[schemars(length(min = 1, max = 128))]
+    pub purpose: Option<Name>,
+    /// The offers it is for. Whom none of them fits is not contacted. Whichever is best for each customer when left out.
+    pub offers: Option<Vec<Name>>,
+    /// The use case whose offers it is for, instead of `offers`.
+    #[schemars(length(min = 1, max = 128))]
+    pub use_case: Option<Name>,
+    /// Customers asked in a second at most; 100 when left out.
+    #[serde(default, deserialize_with = "strict::whole")]
+    pub rate: Option<u32>,
+    /// When it begins: RFC 3339, or without an offset as clocks show it in the playbook's zone. At once when left out.
+    pub start: Option<String>,
+    /// When it ends, wherever it stands, written as `start`.
+    pub end: Option<String>,
+    /// Ask everybody again so long after each beginning, such as `7d`.
+    pub every: Option<String>,
+    /// Messages to pay for at most, counted in parts of text messages.
+    #[serde(default, deserialize_with = "strict::whole")]
+    pub budget: Option<u64>,
+    /// Times of day at which it asks, in the playbook's zone, such as `09:00-18:00`; all day when left out.
+    pub hours: Option<Vec<String>>,
+    /// Days on which these hours begin: mon, tue, wed, thu, fri, sat, sun; every day when left out.
+    pub days: Option<Vec<String>>,
+    /// Begin behind this page of customers: a `next_cursor` of `GET /v1/customers`.
+    pub after: Option<String>,
+}
+
+/// Whom a campaign would reach.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReachBody {
+    /// Only customers for whom this rule holds; all when left out.
+    pub segment: Option<String>,
+    /// The channel to send by, or `preferred`.
+    #[schemars(length(min = 1, max = 128))]
+    pub channel: Name,
+    /// What messages are for; marketing when left out.
+    #[schemars(length(min = 1, max = 128))]
+    pub purpose: Option<Name>,
+    /// The offers it is for; whichever is best for each customer when left out.
+    pub offers: Option<Vec<Name>>,
+    /// The use case whose offers it is for, instead of `offers`.
+    #[schemars(length(min = 1, max = 128))]
+    pub use_case: Option<Name>,
+    /// Customers to look at, 1 to 1000; 200 when left out.
+    #[schemars(range(min = 1, max = 1000))]
+    #[serde(default, deserialize_with = "strict::whole")]
+    pub limit: Option<i64>,
+    /// `next_cursor` of the page before.
+    pub cursor: Option<String>,
+}
+
+/// How to take a campaign.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CampaignQuery {
+    /// Only say what is wrong with it or odd about it; begin nothing.
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
+/// Whom a campaign asks for what, as far as it can be read without a playbook.
+#[derive(Clone, Debug)]
+pub struct CampaignAsk {
+    /// The rule that picks customers.
+    pub segment: Option<String>,
+    /// The question that each of them is asked.
+    pub question: DecisionRequest,
+}
+
+struct AskFields {
+    segment: Option<String>,
+    channel: Name,
+    purpose: Option<Name>,
+    offers: Option<Vec<Name>>,
+    use_case: Option<Name>,
+}
+
+impl AskFields {
+    fn read(self) -> Result<CampaignAsk, FieldError> {
+        limits::check_name("channel", &self.channel, NAME_BYTES_MAX)?;
+        limits::check_optional_name("purpose", self.purpose.as_deref(), NAME_BYTES_MAX)?;
+        limits::check_optional_name("use_case", self.use_case.as_deref(), NAME_BYTES_MAX)?;
+        if let Some(segment) = &self.segment {
+            limits::check_name("segment", segment, SEGMENT_BYTES_MAX)?;
+        }
+        let about = match (self.offers, self.use_case) {
+            (None, None) => None,
+            (Some(_), Some(_)) => {
+                let detail = "offers and use_case are both there; name either the offers or their use case";
+                return Err(FieldError::new("bad_campaign", detail));
+            }
+            (None, Some(id)) => Some(OfferChoice::UseCase(id)),
+            (Some(ids), None) => {
+                if !(1..=OFFERS_MAX).contains(&ids.len()) {
+                    let detail = format!(
+                        "offers must name 1 to {OFFERS_MAX}; leave it out for all, or name a use_case"
+                    );
+                    return Err(FieldError::new("bad_campaign", detail));
+                }
+                for (place, id) in ids.iter().enumerate() {
+                    limits::check_name(&format!("offers[{place}]"), id, NAME_BYTES_MAX)?;
+                }
+                Some(OfferChoice::Offers(ids))
+            }
+        };
+        let question = DecisionRequest {
+            purpose: Some(self.purpose.unwrap_or_else(|| PURPOSE.into())),
+            limit: 1,
+            delivery: Delivery::Outbox,
+            about,
+            ..DecisionRequest::plain(self.channel, Direction::Outbound)
+        };
+        Ok(CampaignAsk { segment: self.segment, question })
+    }
+}
+
+impl CampaignBody {
+    /// Whom it asks for what.
+    ///
+    /// # Errors
+    /// `bad_campaign`, `bad_text`, `text_too_long`.
+    pub fn ask(&self) -> Result<CampaignAsk, FieldError> {
+        let is_letter = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
+        if !(1..=RUN_BYTES_MAX).contains(&self.run.len()) || !self.run.chars().all(is_letter) {
+            let detail =
+                format!("run must be 1 to {RUN_BYTES_MAX} letters, digits, dots, dashes or underscores");
+            return Err(FieldError::new("bad_campaign", detail));
+        }
+        let CampaignBody { segment, channel, purpose, offers, use_case, .. } = self.clone();
+        AskFields { segment, channel, purpose, offers, use_case }.read()
+    }
+}
+
+impl ReachBody {
+    /// A campaign run for the same audience and offers, with the default schedule.
+    #[must_use]
+    pub fn into_campaign(self, run: String) -> CampaignBody {
+        let ReachBody { segment, channel, purpose, offers, use_case, .. } = self;
+        CampaignBody { run, segment, channel, purpose, offers, use_case, ..CampaignBody::default() }
+    }
+
+    /// Whom it asks for what, and the page of customers to look at.
+    ///
+    /// # Errors
+    /// As [`CampaignBody::ask`], `bad_limit`, `bad_cursor`.
+    pub fn read(self) -> Result<(CampaignAsk, ScanPage), FieldError> {
+        let page = read_page(self.limit, self.cursor.as_ref())?;
+        let ReachBody { segment, channel, purpose, offers, use_case, .. } = self;
+        Ok((AskFields { segment, channel, purpose, offers, use_case }.read()?, page))
+    }
+}
+
+/// A campaign run, and how far it is.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct CampaignAnswer {
+    /// Its name.
+    pub run: String,
+    /// running, waiting (for its time or hours), paused or ended.
+    #[schemars(with = "RunStateWord")]
+    pub state: Word,
+    /// Why it has ended: done, time, budget or stopped.
+    #[schemars(with = "Option<RunEndWord>")]
+    pub ended_by: Option<Word>,
+    /// The node that carries it out.
+    pub node: String,
+    /// What keeps it from going on; null: nothing.
+    pub trouble: Option<CampaignTrouble>,
+    /// Only customers for whom this rule holds.
+    pub segment: Option<String>,
+    /// The channel to send by.
+    pub channel: Name,
+    /// What messages are for.
+    pub purpose: Name,
+    /// The offers it is for.
+    pub offers: Option<Vec<Name>>,
+    /// The use case it is for.
+    pub use_case: Option<Name>,
+    /// Customers asked in a second at most.
+    pub rate: u32,
+    /// When it ends at the latest.
+    pub end: Option<Time>,
+    /// After how many seconds everybody is asked again.
+    pub every_s: Option<i64>,
+    /// Messages to pay for at most, in parts.
+    pub budget: Option<u64>,
+    /// When it was begun.
+    pub created_at: Time,
+    /// Which round this is, from 1.
+    pub round: u32,
+    /// When this round begins, or began.
+    pub round_at: Time,
+    /// The part of all customers that this round has come by, between 0 and 1; null where the store can't tell.
+    pub progress: Option<f64>,
+    /// About how many customers there are, by that part.
+    pub customers_total: Option<u64>,
+    /// Customers asked in a minute, as last measured.
+    pub asked_per_minute: u64,
+    /// What became of the customers of all rounds.
+    pub counts: CampaignCounts,
+    /// Messages that wait for the channel's gateway, of whatever campaign, as far as this node knows.
+    pub waiting: usize,
+    /// What is odd about it; only told when it is begun.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<CampaignWarning>,
+}
+
+/// What became of a campaign's customers.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct CampaignCounts {
+    /// Customers looked at.
+    pub walked: u64,
+    /// Of those, customers whose tags the segment may not read: they have not consented to profiling.
+    pub not_looked_at: u64,
+    /// Of the segment, and asked: the sum of the next five.
+    pub asked: u64,
+    /// With a message on its way.
+    pub delivered: u64,
+    /// Decided again when quiet hours end.
+    pub deferred: u64,
+    /// For whom nothing fits or may be sent.
+    pub nothing: u64,
+    /// For whom the question was refused.
+    pub refused: u64,
+    /// For whom nothing could be decided.
+    pub failed: u64,
+    /// Messages to pay for, in parts of text messages. One that is deferred counts as one.
+    pub parts: u64,
+    /// Why customers got nothing at once, by code.
+    pub reasons: BTreeMap<String, u64>,
+}
+
+/// What keeps a campaign from going on.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct CampaignTrouble {
+    /// What it is.
+    pub why: String,
+    /// Since when.
+    pub since: Time,
+}
+
+/// Something odd about a campaign.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct CampaignWarning {
+    /// `no_control_group`, `faster_than_gateway`.
+    pub code: Word,
+    /// What it is, and what to do.
+    pub text: String,
+}
+
+/// All campaign runs.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct CampaignsAnswer {
+    /// The newest first.
+    pub campaigns: Vec<CampaignAnswer>,
+}
+
+/// Customers for whom a run decided nothing.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct CampaignRejects {
+    /// The first 1,000 of them.
+    pub rejects: Vec<CampaignReject>,
+}
+
+/// A customer for whom a run decided nothing.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct CampaignReject {
+    /// The customer's id.
+    pub customer: String,
+    /// For programs.
+    pub code: String,
+    /// What is wrong.
+    pub detail: String,
+}
+
+/// Whom a campaign would reach, of a page of customers. To add up over all pages.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct ReachPage {
+    /// Customers looked at for this page.
+    pub walked: usize,
+    /// Of those, customers whose tags the segment may not read: they have not consented to profiling.
+    pub not_looked_at: u64,
+    /// Customers of the segment.
+    pub customers: u64,
+    /// Of them, those whom the rules let have one of the offers, whatever was consented to.
+    pub could_get: u64,
+    /// Of them, those who would get one now if its use case had reached everybody.
+    pub would_get: u64,
+    /// Of them, those who get one now.
+    pub gets_now: u64,
+    /// Why the others of the segment get nothing now, by code: each customer once, by the offer that came furthest.
+    pub out: BTreeMap<String, u64>,
+    /// Messages to pay for, in parts of text messages, for those who get one now.
+    pub parts: u64,
+    /// Some customers of the segment, at most 10.
+    pub examples: Vec<SegmentExample>,
+    /// Where the next page goes on; null: this was the last.
+    pub next_cursor: Option<String>,
+}
+
+/// A customer of a segment, by whom nobody can tell who it is.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct SegmentExample {
+    /// The pseudonym that logs use.
+    pub pseudonym: String,
+    /// What the segment's rule reads of the customer, without private tags.
+    pub tags: BTreeMap<Name, Json>,
+}
+
+impl ReachPage {
+    /// Adds the counts of the next page, and its examples up to `examples_max`.
+    pub fn add(&mut self, page: &ReachPage, examples_max: usize) {
+        self.walked += page.walked;
+        self.not_looked_at += page.not_looked_at;
+        self.customers += page.customers;
+        self.could_get += page.could_get;
+        self.would_get += page.would_get;
+        self.gets_now += page.gets_now;
+        self.parts += page.parts;
+        for (code, count) in &page.out {
+            *self.out.entry(code.clone()).or_default() += count;
+        }
+        self.examples.extend(page.examples.iter().cloned());
+        self.examples.truncate(examples_max);
+    }
+
+    /// As JSON.
+    #[must_use]
+    pub fn of(
+        reach: Reach,
+        not_looked_at: u64,
+        examples: Vec<SegmentExample>,
+        walked: usize,
+        next_cursor: Option<String>,
+    ) -> Self {
+        let Reach { customers, could_get, would_get, gets_now, out, parts } = reach;
+        ReachPage {
+            walked,
+            not_looked_at,
+            customers,
+            could_get,
+            would_get,
+            gets_now,
+            out,
+            parts,
+            examples,
+            next_cursor,
+        }
+    }
+}

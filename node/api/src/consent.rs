@@ -1,0 +1,179 @@
+//! Consents: noted, and shown with their history.
+
+use crate::limits;
+use crate::limits::{FieldError, NAME_BYTES_MAX, NOTE_BYTES_MAX, SOURCE_BYTES_MAX};
+use crate::time::Time;
+use crate::understood::UnderstoodWord;
+use actors::base::consent::{ConsentRecord, ConsentState};
+use actors::{Name, Timestamp};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// A consent to note.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ConsentNote")]
+pub struct ConsentBody {
+    /// marketing, telesales, location, profiling, ...
+    #[schemars(length(min = 1, max = 128))]
+    pub purpose: Name,
+    /// A channel, or `any`.
+    #[schemars(length(min = 1, max = 128))]
+    pub channel: Name,
+    /// What the customer said.
+    pub state: ConsentWord,
+    /// Lawful basis.
+    #[schemars(length(max = 512))]
+    pub basis: Option<String>,
+    /// Who recorded it.
+    #[schemars(length(min = 1, max = 64))]
+    pub source: Option<String>,
+    /// Version of the text the customer saw.
+    #[schemars(length(max = 512))]
+    pub text_version: Option<String>,
+    /// When the customer said it; now when left out. A grant without it undoes no withdrawal.
+    pub at: Option<Time>,
+    /// When it ends.
+    pub expires_at: Option<Time>,
+}
+
+/// What a customer said to a purpose.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ConsentWord {
+    /// Yes.
+    Granted,
+    /// No.
+    Denied,
+    /// Yes once, no longer.
+    Withdrawn,
+    /// Not asked.
+    Unknown,
+}
+
+impl ConsentBody {
+    /// The record as the actors know it.
+    ///
+    /// # Errors
+    /// `bad_text`, `text_too_long`; the sentence begins with the field.
+    pub fn into_record(self, now: Timestamp) -> Result<ConsentRecord, FieldError> {
+        for (field, text) in [("purpose", &self.purpose), ("channel", &self.channel)] {
+            limits::check_name(field, text, NAME_BYTES_MAX)?;
+        }
+        limits::check_optional_name("source", self.source.as_deref(), SOURCE_BYTES_MAX)?;
+        for (field, text) in [("basis", &self.basis), ("text_version", &self.text_version)] {
+            limits::check_text(field, text.as_deref().unwrap_or_default(), NOTE_BYTES_MAX)?;
+        }
+        Ok(ConsentRecord {
+            purpose: self.purpose,
+            channel: self.channel,
+            state: match self.state {
+                ConsentWord::Granted => ConsentState::Granted,
+                ConsentWord::Denied => ConsentState::Denied,
+                ConsentWord::Withdrawn => ConsentState::Withdrawn,
+                ConsentWord::Unknown => ConsentState::Unknown,
+            },
+            basis: self.basis,
+            source: self.source,
+            text_version: self.text_version,
+            at: match (self.at, self.state) {
+                (Some(at), _) => at.0,
+                (None, ConsentWord::Granted) => ConsentRecord::undated(),
+                (None, _) => now,
+            },
+            expires_at: self.expires_at.map(|at| at.0),
+        })
+    }
+}
+
+/// A consent as recorded.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ConsentAnswer {
+    /// marketing, telesales, location, profiling, ...
+    pub purpose: Name,
+    /// A channel, or `any`.
+    pub channel: Name,
+    /// What the customer said.
+    pub state: ConsentWord,
+    /// Lawful basis.
+    pub basis: Option<String>,
+    /// Who recorded it.
+    pub source: Option<String>,
+    /// Version of the text the customer saw.
+    pub text_version: Option<String>,
+    /// When the customer said it.
+    pub at: Time,
+    /// When it ends.
+    pub expires_at: Option<Time>,
+}
+
+impl ConsentAnswer {
+    /// As JSON.
+    #[must_use]
+    pub fn of(record: &ConsentRecord) -> Self {
+        ConsentAnswer {
+            purpose: record.purpose.clone(),
+            channel: record.channel.clone(),
+            state: match record.state {
+                ConsentState::Granted => ConsentWord::Granted,
+                ConsentState::Denied => ConsentWord::Denied,
+                ConsentState::Withdrawn => ConsentWord::Withdrawn,
+                ConsentState::Unknown => ConsentWord::Unknown,
+            },
+            basis: record.basis.clone(),
+            source: record.source.clone(),
+            text_version: record.text_version.clone(),
+            at: Time(record.at),
+            expires_at: record.expires_at.map(Time),
+        }
+    }
+}
+
+/// Consents with their history.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct ConsentsAnswer {
+    /// What holds now.
+    pub consents: Vec<ConsentAnswer>,
+    /// All ever recorded, oldest first.
+    pub history: Vec<ConsentAnswer>,
+}
+
+/// What noting consents did.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[schemars(rename = "ConsentsNoted")]
+pub struct PutConsentsAnswer {
+    /// Records that changed the current state or the history.
+    pub noted: usize,
+    /// Words that were understood differently than they were written.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub understood: Vec<UnderstoodWord>,
+    /// Each no that stays in force, because a yes to the same came without `at`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub not_undone: Vec<StandingNoAnswer>,
+}
+
+/// A no that a yes without a time does not undo.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct StandingNoAnswer {
+    /// The purpose.
+    pub purpose: Name,
+    /// The channel.
+    pub channel: Name,
+    /// denied or withdrawn.
+    pub state: ConsentWord,
+    /// When the customer said so.
+    pub at: Time,
+    /// What to do.
+    pub detail: &'static str,
+}
+
+impl StandingNoAnswer {
+    /// As JSON.
+    #[must_use]
+    pub fn of(record: &ConsentRecord) -> Self {
+        let ConsentAnswer { purpose, channel, state, at, .. } = ConsentAnswer::of(record);
+        let detail =
+            "a grant without `at` does not undo this; send `at`, the time at which the customer agreed";
+        StandingNoAnswer { purpose, channel, state, at, detail }
+    }
+}

@@ -1,0 +1,466 @@
+//! Customers: the 360-degree view, tags, erasure.
+
+use crate::consent::ConsentAnswer;
+use crate::decision::EarlierContactAnswer;
+use crate::explanation::CapAnswer;
+use crate::identity::{LinkAnswer, MergedAnswer, in_force};
+use crate::limits;
+use crate::limits::{FieldError, NAME_BYTES_MAX, SOURCE_BYTES_MAX};
+use crate::order::OrderAnswer;
+use crate::outbound::OutboxAnswer;
+use crate::overrides::OverrideAnswer;
+use crate::response::{ByWord, ResponseWord};
+use crate::time::Time;
+use crate::words::{AnswerWord, ContactStateWord, RefusalScopeWord, Word};
+use crate::{strict, value};
+use actors::base::question::Direction;
+use actors::base::response::ResponseKind;
+use actors::command::Receipt;
+use actors::command::tags::{PatchOutcome, TagPatch};
+use actors::command::view::{AnswerView, CustomerView, JourneyView, OpenDecision, RefusalView, TagView};
+use actors::customer::contact_history::ContactView;
+use actors::customer::feedback::AgentFeedback;
+use actors::{Name, Value};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Everything known of a customer.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct CustomerAnswer {
+    /// The customer's id.
+    pub customer: String,
+    /// Saved turns so far; 0 for a customer never seen.
+    pub revision: u64,
+    /// By id.
+    pub tags: BTreeMap<Name, TagAnswer>,
+    /// Current consents.
+    pub consents: Vec<ConsentAnswer>,
+    /// Journeys under way.
+    pub journeys: Vec<JourneyAnswer>,
+    /// The last journey that was not entered because the customer was in too many others; left out when there
+    /// was none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub journey_turned_away: Option<RefusedJourneyAnswer>,
+    /// Contacts inside the longest cap window, oldest first.
+    pub contacts: Vec<ContactAnswer>,
+    /// What was answered to offers and messages in the last 30 days, oldest first.
+    pub answers: Vec<GivenAnswer>,
+    /// Caps and how far they are used.
+    pub caps: Vec<CapAnswer>,
+    /// What is suppressed.
+    pub refusals: Vec<RefusalAnswer>,
+    /// Overrides in force.
+    pub overrides: Vec<OverrideAnswer>,
+    /// What agents said of offers, oldest first.
+    pub feedback: Vec<FeedbackAnswer>,
+    /// Decisions that stand.
+    pub open_decisions: Vec<OpenDecisionAnswer>,
+    /// Other ids of the same customer that are in force.
+    pub aliases: Vec<String>,
+    /// All other ids, with their lines and how far they have come.
+    pub links: Vec<LinkAnswer>,
+    /// Customers that were taken in, oldest first.
+    pub merges: Vec<MergedAnswer>,
+    /// Owned products.
+    pub products: Vec<Name>,
+    /// What waits to be sent, and what was not sent after all.
+    pub outbox: OutboxAnswer,
+    /// Orders to other systems without a result, and those of the last 90 days, oldest first.
+    pub orders: Vec<OrderAnswer>,
+}
+
+/// A tag.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct TagAnswer {
+    /// Its value.
+    pub value: Json,
+    /// When it was true.
+    pub as_of: Time,
+    /// Who said so.
+    pub source: Name,
+    /// Older than its `max_age`: counts as missing.
+    pub stale: bool,
+    /// The lawful basis that it is kept on, such as `consent to enrichment`; left out where the playbook
+    /// names none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub basis: Option<String>,
+    /// True for a private tag whose value the caller may not see; left out otherwise.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hidden: Option<bool>,
+}
+
+/// A journey under way.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct JourneyAnswer {
+    /// Its id.
+    pub journey: Name,
+    /// Where the customer is.
+    pub step: Name,
+    /// When the customer came to this step.
+    pub since: Time,
+    /// The version of its definition that the customer is in: a hash of what the playbook says.
+    pub version: Name,
+    /// The offer that the step makes; null: none.
+    pub offer: Option<Name>,
+    /// The offer's title; null: the playbook in force has no such offer.
+    pub title: Option<Name>,
+    /// When it goes on by itself; null: not before something happens.
+    pub next_at: Option<Time>,
+}
+
+/// A journey that found no room.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "TurnedAwayAnswer")]
+pub struct RefusedJourneyAnswer {
+    /// Its id.
+    pub journey: Name,
+    /// When the customer would have entered it.
+    pub at: Time,
+}
+
+/// A contact.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ContactAnswer {
+    /// Its id.
+    pub contact_id: String,
+    /// The offer's id.
+    pub offer: Name,
+    /// The channel.
+    pub channel: Name,
+    /// The purpose.
+    pub purpose: Name,
+    /// The customer's line; null: any.
+    pub line: Option<Name>,
+    /// reserved, sent, delivered, seen, clicked, failed, expired or cancelled.
+    #[schemars(with = "ContactStateWord")]
+    pub state: Word,
+    /// When it was reserved.
+    pub at: Time,
+    /// What the customer answered: accepted, accepted_late, rejected or ignored; null: nothing yet.
+    #[schemars(with = "Option<AnswerWord>")]
+    pub answer: Option<Word>,
+    /// The offer's title; null: the playbook in force has no such offer.
+    pub title: Option<Name>,
+    /// The journey whose own message it is; null for an offer.
+    pub journey: Option<Name>,
+    /// What the journey's message said, its first 480 bytes; null for an offer, and when it is not known any more.
+    pub text: Option<Name>,
+    /// By when it had been sent, as far as is known.
+    pub sent_at: Option<Time>,
+    /// outbound: we went to the customer; inbound: it was shown when the customer came to us.
+    pub direction: Option<Word>,
+}
+
+/// An answer to an offer or a message.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct GivenAnswer {
+    /// The offer's id; the journey's for its own message.
+    pub offer: Name,
+    /// The offer's title; null: the playbook in force has no such offer.
+    pub title: Option<Name>,
+    /// Where it was offered; null: in several channels, or nobody knows any more.
+    pub channel: Option<Name>,
+    /// The contact that was answered; null: the offer was shown when the customer came to us.
+    pub contact_id: Option<String>,
+    /// accepted, accepted_late, rejected, ignored, or stopped for a customer who wrote STOP.
+    pub answer: Word,
+    /// When.
+    pub at: Time,
+}
+
+/// Something that is not offered.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct RefusalAnswer {
+    /// offer, family, group, partner or all.
+    #[schemars(with = "RefusalScopeWord")]
+    pub scope: Word,
+    /// The id of what is refused; `*` for all.
+    pub id: Name,
+    /// Only in these channels; empty: all.
+    pub channels: Vec<Name>,
+    /// When the refusal began.
+    pub at: Time,
+    /// Until when; null: for ever.
+    pub until: Option<Time>,
+    /// The title of a single offer; null: it is more than one, or the playbook in force does not have it.
+    pub title: Option<Name>,
+    /// The answer that led to it: accepted, rejected, ignored or clicked; null: it is not known any more.
+    pub after: Option<Word>,
+}
+
+/// What an agent has said about an offer.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct FeedbackAnswer {
+    /// The offer.
+    pub offer: Name,
+    /// What the agent said became of it.
+    #[schemars(with = "ResponseWord")]
+    pub response: Word,
+    /// The agent's reason.
+    pub reason: Option<Name>,
+    /// Who said it: `agent`.
+    #[schemars(with = "ByWord")]
+    pub by: Word,
+    /// When the agent said it.
+    pub at: Time,
+}
+
+/// A decision that stands.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct OpenDecisionAnswer {
+    /// Its id.
+    pub decision_id: String,
+    /// Its top recommendation.
+    pub offer: Name,
+    /// When it was taken.
+    pub at: Time,
+    /// Until when it stands.
+    pub expires_at: Time,
+    /// The channel it was first given in.
+    pub channel: Name,
+    /// The title of its top recommendation; null: the playbook in force has no such offer.
+    pub title: Option<Name>,
+    /// When each channel told the customer of it last; empty: it was only shown.
+    pub told: Vec<EarlierContactAnswer>,
+}
+
+impl CustomerAnswer {
+    /// As JSON.
+    #[must_use]
+    pub fn of(view: &CustomerView, revision: u64) -> Self {
+        CustomerAnswer {
+            customer: view.customer.as_str().to_owned(),
+            revision,
+            tags: view.tags.iter().map(|tag| (tag.id.clone(), TagAnswer::of(tag))).collect(),
+            consents: view.consents.iter().map(ConsentAnswer::of).collect(),
+            journeys: view.journeys.iter().map(JourneyAnswer::of).collect(),
+            journey_turned_away: view
+                .turned_away
+                .as_ref()
+                .map(|one| RefusedJourneyAnswer { journey: one.journey.clone(), at: Time(one.at) }),
+            contacts: view.contacts.iter().map(ContactAnswer::of).collect(),
+            answers: view.answers.iter().map(GivenAnswer::of).collect(),
+            caps: view.caps.iter().map(CapAnswer::of).collect(),
+            refusals: view.refusals.iter().map(RefusalAnswer::of).collect(),
+            overrides: view.overrides.iter().map(OverrideAnswer::of).collect(),
+            feedback: view.feedback.iter().map(FeedbackAnswer::of).collect(),
+            open_decisions: view.open_decisions.iter().map(OpenDecisionAnswer::of).collect(),
+            aliases: in_force(&view.links),
+            links: view.links.iter().map(LinkAnswer::of).collect(),
+            merges: view.merges.iter().map(MergedAnswer::of).collect(),
+            products: view.products.clone(),
+            outbox: OutboxAnswer::of(&view.outbox),
+            orders: view.orders.iter().map(OrderAnswer::of).collect(),
+        }
+    }
+}
+
+impl JourneyAnswer {
+    fn of(view: &JourneyView) -> Self {
+        JourneyAnswer {
+            journey: view.journey.clone(),
+            step: view.step.clone(),
+            since: Time(view.since),
+            version: view.version.clone(),
+            offer: view.offer.clone(),
+            title: view.title.clone(),
+            next_at: view.next_at.map(Time),
+        }
+    }
+}
+
+impl TagAnswer {
+    fn of(tag: &TagView) -> Self {
+        TagAnswer {
+            value: value::to_json(&tag.value),
+            as_of: Time(tag.as_of),
+            source: tag.source.clone(),
+            stale: tag.stale,
+            basis: tag.basis.clone(),
+            hidden: None,
+        }
+    }
+}
+
+impl ContactAnswer {
+    /// Whether it was shown to a customer who came to us, rather than sent.
+    #[must_use]
+    pub fn is_inbound(&self) -> bool {
+        self.direction.as_deref() == Some(Direction::Inbound.word())
+    }
+
+    /// The response to this contact, or else the last later response to the same offer.
+    #[must_use]
+    pub fn response<'a>(&'a self, answers: &'a [GivenAnswer]) -> Option<&'a str> {
+        let later = answers.iter().rfind(|one| one.offer == self.offer && one.at >= self.at);
+        self.answer.as_deref().or(later.map(|one| &*one.answer))
+    }
+
+    /// As JSON.
+    #[must_use]
+    pub fn of(contact: &ContactView) -> Self {
+        ContactAnswer {
+            contact_id: contact.contact_id.clone(),
+            offer: contact.offer.clone(),
+            channel: contact.channel.clone(),
+            purpose: contact.purpose.clone(),
+            line: contact.line.clone(),
+            state: contact.state.into(),
+            at: Time(contact.at),
+            answer: contact.answer.map(Into::into),
+            title: contact.title.clone(),
+            journey: contact.journey.clone(),
+            text: contact.text.clone(),
+            sent_at: contact.sent_at.map(Time),
+            direction: contact.direction.map(Direction::word).map(Into::into),
+        }
+    }
+}
+
+impl GivenAnswer {
+    fn of(answer: &AnswerView) -> Self {
+        GivenAnswer {
+            offer: answer.offer.clone(),
+            title: answer.title.clone(),
+            channel: answer.channel.clone(),
+            contact_id: answer.contact_id.clone(),
+            answer: answer.answer.into(),
+            at: Time(answer.at),
+        }
+    }
+}
+
+impl FeedbackAnswer {
+    fn of(feedback: &AgentFeedback) -> Self {
+        FeedbackAnswer {
+            offer: feedback.offer.clone(),
+            response: feedback.kind.word().into(),
+            reason: feedback.reason.clone(),
+            by: "agent".into(),
+            at: Time(feedback.at),
+        }
+    }
+}
+
+impl RefusalAnswer {
+    fn of(refusal: &RefusalView) -> Self {
+        RefusalAnswer {
+            scope: refusal.scope.word().into(),
+            id: refusal.id.clone(),
+            channels: refusal.channels.clone(),
+            at: Time(refusal.at),
+            until: refusal.until.map(Time),
+            title: refusal.title.clone(),
+            after: refusal.after.map(ResponseKind::word).map(Into::into),
+        }
+    }
+}
+
+impl OpenDecisionAnswer {
+    fn of(open: &OpenDecision) -> Self {
+        OpenDecisionAnswer {
+            decision_id: open.decision_id.clone(),
+            offer: open.offer.clone(),
+            at: Time(open.at),
+            expires_at: Time(open.expires_at),
+            channel: open.channel.clone(),
+            title: open.title.clone(),
+            told: open.told.iter().map(EarlierContactAnswer::of).collect(),
+        }
+    }
+}
+
+/// Tags to set and unset.
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct TagsPatch {
+    /// Who says so, at most 64 bytes.
+    #[schemars(length(min = 1, max = 64))]
+    pub source: String,
+    /// When it was true; now when left out.
+    pub as_of: Option<Time>,
+    /// Tags to set; null unsets one.
+    #[serde(default, deserialize_with = "strict::map")]
+    #[schemars(with = "serde_json::Map<String, Json>")]
+    pub set: BTreeMap<String, Value>,
+    /// Tags to remove.
+    #[serde(default)]
+    pub unset: Vec<String>,
+}
+
+impl TagsPatch {
+    /// The patch as the actors know it.
+    ///
+    /// # Errors
+    /// `bad_text` and `text_too_long` for what is no name; `bad_request` for a tag that is named twice.
+    pub fn into_patch(self) -> Result<TagPatch, FieldError> {
+        limits::check_name("source", &self.source, SOURCE_BYTES_MAX)?;
+        let mut named = BTreeSet::new();
+        for (place, tag) in self.unset.iter().enumerate() {
+            limits::check_name(&format!("unset[{place}]"), tag, NAME_BYTES_MAX)?;
+            if !named.insert(tag) || self.set.contains_key(tag) {
+                return Err(FieldError::new(
+                    "bad_request",
+                    format!("unset[{place}]: tag {tag} is named twice; keep one"),
+                ));
+            }
+        }
+        let (gone, set): (Vec<_>, Vec<_>) =
+            self.set.into_iter().partition(|(_, value)| *value == Value::Null);
+        let unset = self.unset.into_iter().chain(gone.into_iter().map(|(tag, _)| tag)).collect();
+        Ok(TagPatch { source: self.source, as_of: self.as_of.map(|at| at.0), set, unset })
+    }
+}
+
+/// What a tag patch did.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct TagsAnswer {
+    /// Tags changed.
+    pub changed: usize,
+    /// Tags left alone because a newer (or the same) value was there.
+    pub kept: usize,
+}
+
+impl From<PatchOutcome> for TagsAnswer {
+    fn from(outcome: PatchOutcome) -> Self {
+        TagsAnswer { changed: outcome.changed, kept: outcome.kept }
+    }
+}
+
+/// Proof of an erasure, without saying of whom.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ReceiptAnswer {
+    /// Names the erasure.
+    pub receipt_id: String,
+    /// When the customer was erased.
+    pub at: Time,
+    /// What was removed.
+    pub removed: RemovedRows,
+}
+
+/// What an erasure removed.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Removed")]
+pub struct RemovedRows {
+    /// Snapshots.
+    pub snapshots: u64,
+    /// Contacts.
+    pub contacts: u64,
+    /// Decisions.
+    pub decisions: u64,
+    /// Entries of the ledger of plans.
+    pub plans: u64,
+}
+
+impl From<Receipt> for ReceiptAnswer {
+    fn from(receipt: Receipt) -> Self {
+        let [snapshots, contacts, decisions, plans] = receipt.removed;
+        ReceiptAnswer {
+            receipt_id: receipt.receipt_id,
+            at: Time(receipt.at),
+            removed: RemovedRows { snapshots, contacts, decisions, plans },
+        }
+    }
+}

@@ -1,0 +1,492 @@
+//! Decisions: the question and the answer.
+
+use crate::hold::HoldAnswer;
+use crate::limits;
+use crate::limits::{FieldError, NAME_BYTES_MAX};
+use crate::overrides::OverrideAnswer;
+use crate::plan::PlanAnswer;
+use crate::time::Time;
+use crate::understood::UnderstoodWord;
+use crate::words::{ArmWord, BasisWord, OfferKindWord, Word};
+use crate::{strict, value};
+use actors::base::customer_id::CustomerId;
+use actors::base::hold::Hold;
+use actors::base::limits::ITEMS_MAX;
+use actors::base::question::{DecisionRequest, Delivery, Direction};
+use actors::base::value_map::ValueMap;
+use actors::command::look::LOOK_ID_PREFIX;
+use actors::customer::standing::Telling;
+use actors::decision::{Decision, Item, Lineage, ReasonText, Treatment, Withheld, holds};
+use actors::playbook::Playbook;
+use actors::{Name, Value};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+
+/// A question for the next best action.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DecisionQuestion {
+    /// Where the answer will be shown or sent.
+    #[schemars(length(min = 1, max = 128))]
+    pub channel: Name,
+    /// The place within the channel.
+    #[schemars(length(min = 1, max = 128))]
+    pub placement: Option<Name>,
+    /// Who began; inbound when left out.
+    pub direction: Option<DirectionWord>,
+    /// Only offers of this purpose.
+    #[schemars(length(min = 1, max = 128))]
+    pub purpose: Option<Name>,
+    /// What is known of the moment.
+    #[serde(default, deserialize_with = "strict::map_or_null")]
+    #[schemars(with = "Option<serde_json::Map<String, Json>>")]
+    pub context: Option<ValueMap>,
+    /// How many items at most, 1 to 13; 13 when left out.
+    #[schemars(range(min = 1, max = 13))]
+    #[serde(default, deserialize_with = "strict::whole")]
+    pub limit: Option<i64>,
+    /// The same id gets the same answer.
+    #[schemars(length(min = 1, max = 256))]
+    pub request_id: Option<String>,
+    /// The customer's line or device that the answer is for; `line` of the context when left out.
+    #[schemars(length(min = 1, max = 128))]
+    pub line: Option<Name>,
+    /// Whether the top recommendation of an outbound decision is sent by the channel's adapter; when left out, the
+    /// caller sends it.
+    pub deliver: Option<bool>,
+    /// Whether the answer is for a system that shows it later, without asking again, until `expires_at`: it
+    /// counts as shown only once a response says so. For inbound questions.
+    pub precomputed: Option<bool>,
+    /// Whether a question that can't be decided in time is answered all the same, with `basis: fallback`: with what was told
+    /// last or service only. Nothing is reserved then.
+    pub fallback: Option<bool>,
+    /// Whether to show only what would be decided: nothing is reserved or remembered, and nobody can answer it.
+    pub look: Option<bool>,
+}
+
+/// Who began a conversation.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum DirectionWord {
+    /// The customer came to us.
+    Inbound,
+    /// We go to the customer.
+    Outbound,
+}
+
+impl DecisionQuestion {
+    /// The question as the actors know it.
+    ///
+    /// # Errors
+    /// `bad_limit`, `bad_channel`, `bad_text`, `id_too_long`, `text_too_long`, `context_too_large`.
+    pub fn into_request(self) -> Result<DecisionRequest, FieldError> {
+        let limit = usize::try_from(self.limit.unwrap_or(ITEMS_MAX as i64)).unwrap_or(0);
+        if !(1..=ITEMS_MAX).contains(&limit) {
+            return Err(FieldError::new("bad_limit", format!("limit must be 1 to {ITEMS_MAX}")));
+        }
+        if self.channel.is_empty() {
+            return Err(FieldError::new("bad_channel", "channel is empty"));
+        }
+        limits::check_optional_id("request_id", self.request_id.as_deref())?;
+        for (field, name) in [
+            ("channel", Some(&self.channel)),
+            ("placement", self.placement.as_ref()),
+            ("purpose", self.purpose.as_ref()),
+            ("line", self.line.as_ref()),
+        ] {
+            limits::check_optional_name(field, name.map(|name| &**name), NAME_BYTES_MAX)?;
+        }
+        let context = self.context.unwrap_or_default();
+        let of_context = match context.get("line") {
+            None | Some(Value::Null) => None,
+            Some(Value::Text(line)) => {
+                limits::check_name("context.line", line, NAME_BYTES_MAX)?;
+                Some(Name::from(line.as_str()))
+            }
+            Some(_) => return Err(FieldError::new("bad_request", "context.line must be a line's name")),
+        };
+        let line = self.line.or(of_context);
+        let (deliver, later) = (self.deliver == Some(true), self.precomputed == Some(true));
+        if later && (deliver || matches!(self.direction, Some(DirectionWord::Outbound))) {
+            let detail = "precomputed is for inbound questions that nobody delivers";
+            return Err(FieldError::new("bad_request", detail));
+        }
+        if self.fallback == Some(true) && deliver {
+            let detail =
+                "fallback is for answers that the caller shows: leave out deliver, or ask again later";
+            return Err(FieldError::new("bad_request", detail));
+        }
+        let not_taken =
+            [("deliver", deliver), ("precomputed", later), ("fallback", self.fallback == Some(true))];
+        if let Some((field, _)) = not_taken.iter().find(|(_, is_set)| self.look == Some(true) && *is_set) {
+            let detail =
+                format!("{field} can't go with look, which takes no decision: leave out one of them");
+            return Err(FieldError::new("bad_request", detail));
+        }
+        limits::check_context(&context)?;
+        Ok(DecisionRequest {
+            channel: self.channel,
+            placement: self.placement,
+            direction: match self.direction {
+                Some(DirectionWord::Outbound) => Direction::Outbound,
+                Some(DirectionWord::Inbound) | None => Direction::Inbound,
+            },
+            purpose: self.purpose,
+            context: Value::Map(context),
+            limit,
+            request_id: self.request_id,
+            line,
+            delivery: match (deliver, later) {
+                (true, _) => Delivery::Outbox,
+                (false, true) => Delivery::Later,
+                (false, false) => Delivery::Caller,
+            },
+            about: None,
+        })
+    }
+}
+
+/// A decision.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct DecisionAnswer {
+    /// Unique. That of a fallback begins with `f-`, that of a look with `look-`, and no response can name them.
+    pub decision_id: String,
+    /// The customer's id.
+    pub customer: String,
+    /// When it was taken.
+    pub at: Time,
+    /// Until when it stands.
+    pub expires_at: Time,
+    /// The playbook it was taken with; behind a point the edition of the catalogue, if that had offers on sale.
+    pub playbook: Name,
+    /// Where it is shown or sent.
+    pub channel: Name,
+    /// inbound or outbound.
+    #[schemars(with = "DirectionWord")]
+    pub direction: Word,
+    /// optimised, test or control.
+    #[schemars(with = "ArmWord")]
+    pub arm: Word,
+    /// The experiment the customer takes part in, and the arm dealt to them.
+    pub experiment: Option<TreatmentAnswer>,
+    /// full, context_only, or fallback.
+    #[schemars(with = "BasisWord")]
+    pub basis: Word,
+    /// Best first.
+    pub items: Vec<ItemAnswer>,
+    /// Why other offers were held back.
+    pub withheld: Vec<WithheldAnswer>,
+    /// When the first offer that only a cap or quiet hours held back becomes possible.
+    pub next_free_at: Option<Time>,
+    /// The decision whose top recommendation this one repeats.
+    pub lineage: Option<LineageAnswer>,
+    /// The line it is for.
+    pub line: Option<Name>,
+    /// The override that put the first item first.
+    pub pinned: Option<OverrideAnswer>,
+    /// Words of the question that were understood differently than they were written.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub understood: Vec<UnderstoodWord>,
+}
+
+/// An experiment and an arm.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct TreatmentAnswer {
+    /// The experiment's id.
+    pub id: Name,
+    /// The arm's id.
+    pub arm: Name,
+}
+
+impl TreatmentAnswer {
+    fn of(treatment: &Treatment) -> Self {
+        TreatmentAnswer { id: treatment.experiment.clone(), arm: treatment.arm.clone() }
+    }
+}
+
+/// One chosen offer.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ItemAnswer {
+    /// 1 is the best.
+    pub rank: usize,
+    /// The offer's id.
+    pub offer: Name,
+    /// offer, service, retention, info or survey.
+    #[schemars(with = "OfferKindWord")]
+    pub kind: Name,
+    /// What the channel does with it.
+    pub action: Name,
+    /// The reserved contact.
+    pub contact_id: Option<String>,
+    /// P.
+    pub propensity: f64,
+    /// C.
+    pub context_weight: f64,
+    /// V, in units of the active KPI.
+    pub value: f64,
+    /// L.
+    pub lever: f64,
+    /// P x C x V x L.
+    pub priority: f64,
+    /// The probability with which this item was put at this rank.
+    pub shown_probability: f64,
+    /// In the tenant's currency.
+    pub price: Option<f64>,
+    /// Content for the channel.
+    pub content: Json,
+    /// What an agent can say.
+    pub script: String,
+    /// The strongest reasons.
+    pub reasons: Vec<ReasonAnswer>,
+    /// What the partner pays for it; null for an offer of our own.
+    pub partner_pays: Option<f64>,
+    /// The plan made for the customer; null for an offer without one. Its price is the item's.
+    pub plan: Option<PlanAnswer>,
+    /// The offer's title; left out when the playbook has no such offer any more.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub title: Option<Name>,
+}
+
+/// A reason in plain words.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ReasonAnswer {
+    /// For an agent or the customer.
+    pub text: String,
+    /// The tag behind it.
+    pub tag: Option<Name>,
+    /// Its share of the log-odds.
+    pub contribution: f64,
+}
+
+/// Why some offers were held back.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct WithheldAnswer {
+    /// The reason's code.
+    pub code: Name,
+    /// How many offers it held back.
+    pub offers: usize,
+    /// For code `cap`: which.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cap: Option<Name>,
+    /// For code `cap`: contacts that count.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub used: Option<u32>,
+    /// For code `cap`: how many may.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub limit: Option<u32>,
+    /// For code `held`: who stopped the sending, and why.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub holds: Vec<HoldAnswer>,
+    /// When it ends, if it does by itself.
+    pub next_free_at: Option<Time>,
+}
+
+/// Where a repeated top recommendation comes from.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LineageAnswer {
+    /// The first decision that put this offer first.
+    pub decision_id: String,
+    /// When that decision was taken.
+    pub at: Time,
+    /// The channel.
+    pub channel: Name,
+    /// When and by which channel the customer has seen the offer already.
+    pub told: Option<EarlierContactAnswer>,
+}
+
+/// When and by which channel a customer has seen an offer.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ToldAnswer")]
+pub struct EarlierContactAnswer {
+    /// The channel.
+    pub channel: Name,
+    /// When the customer has seen it.
+    pub at: Time,
+}
+
+impl DecisionAnswer {
+    /// A customer's decision for the wire.
+    #[must_use]
+    pub fn of(customer: &CustomerId, decision: &Decision) -> Self {
+        DecisionAnswer {
+            decision_id: decision.decision_id.clone(),
+            customer: customer.as_str().to_string(),
+            at: Time(decision.at),
+            expires_at: Time(decision.expires_at),
+            playbook: decision.playbook.clone(),
+            channel: decision.channel.clone(),
+            direction: decision.direction.word().into(),
+            arm: decision.arm.word().into(),
+            experiment: decision.experiment.as_ref().map(TreatmentAnswer::of),
+            basis: decision.basis.word().into(),
+            items: decision.items.iter().map(ItemAnswer::of).collect(),
+            withheld: decision.withheld.iter().map(|one| WithheldAnswer::of(one, &decision.held)).collect(),
+            next_free_at: decision.next_free_at.map(Time),
+            lineage: decision.lineage.as_ref().map(LineageAnswer::of),
+            line: decision.line.clone(),
+            pinned: decision.pinned.as_ref().map(OverrideAnswer::of),
+            understood: Vec::new(),
+        }
+    }
+}
+
+impl DecisionAnswer {
+    /// The same with the titles that offers have in this playbook.
+    #[must_use]
+    pub fn with_titles(mut self, playbook: &Playbook) -> Self {
+        for item in &mut self.items {
+            item.title = playbook.offer(&item.offer).map(|offer| offer.title.clone());
+        }
+        self
+    }
+}
+
+/// The basis of an answer without the customer's turn.
+const FALLBACK: &str = "fallback";
+
+impl DecisionAnswer {
+    /// A decision that could not be taken in time, and that nobody remembers.
+    #[must_use]
+    pub fn without_turn(customer: &CustomerId, decision: &Decision) -> Self {
+        DecisionAnswer { basis: FALLBACK.into(), ..DecisionAnswer::of(customer, decision) }
+    }
+
+    /// The same as a look: nobody took the decision, so it names nothing that could be answered.
+    #[must_use]
+    pub fn into_look(mut self) -> Self {
+        self.decision_id = format!("{LOOK_ID_PREFIX}{}", self.decision_id.trim_start_matches("d-"));
+        self.items.iter_mut().for_each(|item| item.contact_id = None);
+        self
+    }
+}
+
+impl ItemAnswer {
+    fn of(item: &Item) -> Self {
+        ItemAnswer {
+            rank: item.rank,
+            offer: item.offer.clone(),
+            kind: item.kind.clone(),
+            action: item.action.clone(),
+            contact_id: item.contact_id.clone(),
+            propensity: item.propensity,
+            context_weight: item.context_weight,
+            value: item.value,
+            lever: item.lever,
+            priority: item.priority,
+            shown_probability: item.shown_probability,
+            price: item.price,
+            content: value::to_json(&item.content),
+            script: item.script.clone(),
+            reasons: item.reasons.iter().map(ReasonAnswer::of).collect(),
+            partner_pays: item.partner_pays,
+            plan: item.plan.as_ref().map(PlanAnswer::of),
+            title: None,
+        }
+    }
+}
+
+impl ReasonAnswer {
+    fn of(reason: &ReasonText) -> Self {
+        ReasonAnswer { text: reason.text.clone(), tag: reason.tag.clone(), contribution: reason.contribution }
+    }
+}
+
+impl WithheldAnswer {
+    fn of(withheld: &Withheld, held: &[Hold]) -> Self {
+        let cap = withheld.cap.as_ref();
+        let held = if *withheld.code == *holds::CODE { held } else { &[] };
+        WithheldAnswer {
+            code: withheld.code.clone(),
+            offers: withheld.offers,
+            cap: cap.map(|cap| cap.id.clone()),
+            used: cap.map(|cap| cap.used),
+            limit: cap.map(|cap| cap.limit),
+            holds: held.iter().map(HoldAnswer::of).collect(),
+            next_free_at: withheld.next_free_at.or(cap.and_then(|cap| cap.next_free_at)).map(Time),
+        }
+    }
+}
+
+impl EarlierContactAnswer {
+    /// As JSON.
+    #[must_use]
+    pub fn of(telling: &Telling) -> Self {
+        EarlierContactAnswer { channel: telling.channel.clone(), at: Time(telling.at) }
+    }
+}
+
+impl LineageAnswer {
+    fn of(lineage: &Lineage) -> Self {
+        let told = lineage.told.as_ref();
+        LineageAnswer {
+            decision_id: lineage.decision_id.clone(),
+            at: Time(lineage.at),
+            channel: lineage.channel.clone(),
+            told: told.map(|(channel, at)| EarlierContactAnswer { channel: channel.clone(), at: Time(*at) }),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use actors::Timestamp;
+    use actors::decision::CapUse;
+    use serde_json::json;
+
+    fn read(json: Json) -> Result<DecisionRequest, FieldError> {
+        serde_json::from_value::<DecisionQuestion>(json).unwrap().into_request()
+    }
+
+    #[test]
+    fn what_a_question_leaves_out_has_its_default() {
+        let request = read(json!({"channel": "app"})).unwrap();
+        assert_eq!((request.limit, request.direction), (13, Direction::Inbound));
+        assert_eq!((request.purpose, request.context), (None, actors::Value::Map(Default::default())));
+        let line = |question| read(question).unwrap().line;
+        assert_eq!(line(json!({"channel": "app"})), None);
+        assert_eq!(line(json!({"channel": "app", "context": {"line": "fixed"}})), Some("fixed".into()));
+        assert_eq!(
+            line(json!({"channel": "app", "line": "m", "context": {"line": "fixed"}})),
+            Some("m".into())
+        );
+        let request = read(json!({"channel": "sms", "direction": "outbound", "limit": 1})).unwrap();
+        assert_eq!((request.limit, request.direction), (1, Direction::Outbound));
+    }
+
+    #[test]
+    fn a_question_out_of_bounds_is_refused_by_name() {
+        let check = |json: Json, code: &str| assert_eq!(read(json.clone()).unwrap_err().code, code, "{json}");
+        for limit in [0, 14, -1, i64::MAX] {
+            check(json!({"channel": "app", "limit": limit}), "bad_limit");
+        }
+        check(json!({"channel": ""}), "bad_channel");
+        check(json!({"channel": "sms", "deliver": true, "fallback": true}), "bad_request");
+        for taken in ["deliver", "precomputed", "fallback"] {
+            let question = json!({"channel": "app", "look": true, taken: true});
+            check(question.clone(), "bad_request");
+            assert!(read(question).unwrap_err().detail.starts_with(taken));
+        }
+        check(json!({"channel": "app", "request_id": "x".repeat(257)}), "id_too_long");
+        check(json!({"channel": "app", "line": "x".repeat(129)}), "text_too_long");
+    }
+
+    #[test]
+    fn a_cap_that_held_offers_back_is_told_in_one_flat_entry() {
+        let at = Timestamp::parse("2026-04-01T00:00:00Z").unwrap();
+        let cap = CapUse { id: "month4".into(), used: 4, limit: 4, next_free_at: Some(at) };
+        let check = |withheld: Withheld, expected: Json| {
+            assert_eq!(serde_json::to_value(WithheldAnswer::of(&withheld, &[])).unwrap(), expected);
+        };
+        check(
+            Withheld { code: "cap".into(), offers: 2, cap: Some(cap), next_free_at: None },
+            json!({"code": "cap", "offers": 2, "cap": "month4", "used": 4, "limit": 4,
+                   "next_free_at": "2026-04-01T00:00:00Z"}),
+        );
+        check(
+            Withheld { code: "consent".into(), offers: 1, cap: None, next_free_at: None },
+            json!({"code": "consent", "offers": 1, "next_free_at": null}),
+        );
+    }
+}

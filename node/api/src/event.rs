@@ -1,0 +1,381 @@
+//! Events: CloudEvents 1.0 in, a count of what became of them out.
+
+use crate::limits::{FieldError, ID_BYTES_MAX};
+use crate::strict;
+use crate::words::ErrorCode;
+use actors::base::customer_id::CustomerId;
+use actors::base::value_map::ShortText;
+use actors::command::event::Event;
+use actors::{Timestamp, Value};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use schemars::JsonSchema;
+use serde::de::{Deserializer, Error, MapAccess, Visitor};
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::fmt;
+
+/// A CloudEvent in its JSON form. Extension attributes are allowed and ignored.
+#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+pub struct CloudEvent {
+    /// `1.0`.
+    #[schemars(required)]
+    #[schemars(with = "Option<String>")]
+    pub specversion: Option<ShortText>,
+    /// Identity of the event, together with `source`; at most 256 bytes.
+    #[schemars(required)]
+    #[schemars(length(min = 1, max = 256))]
+    #[schemars(with = "Option<String>")]
+    pub id: Option<ShortText>,
+    /// The system that sends it; at most 256 bytes.
+    #[schemars(required)]
+    #[schemars(length(min = 1, max = 256))]
+    #[schemars(with = "Option<String>")]
+    pub source: Option<ShortText>,
+    /// A type declared in the playbook.
+    #[schemars(required, rename = "type")]
+    #[schemars(length(min = 1, max = 256))]
+    #[schemars(with = "Option<String>")]
+    pub kind: Option<ShortText>,
+    /// The customer's id, 1 to 128 bytes.
+    #[schemars(required)]
+    #[schemars(length(min = 1, max = 128))]
+    #[schemars(with = "Option<String>")]
+    pub subject: Option<ShortText>,
+    /// When it happened, RFC 3339; the time of arrival when left out.
+    #[schemars(with = "Option<String>")]
+    pub time: Option<ShortText>,
+    /// The media type of the data, which has to be JSON; `application/json` when left out.
+    #[schemars(with = "Option<String>")]
+    pub datacontenttype: Option<ShortText>,
+    /// Fields declared for the type.
+    #[schemars(with = "Json")]
+    pub data: Value,
+    /// The same in base64, in the place of `data`.
+    #[schemars(with = "Option<String>")]
+    pub data_base64: Option<ShortText>,
+}
+
+/// Extension attributes of an event that are looked at, at most: more than a sender has use for.
+const EXTENSIONS_MAX: usize = 64;
+
+/// Attributes come once each. One that is not of the standard has a name of small letters and digits and no
+/// structure, as the standard has it: anything else is a known one misspelt.
+impl<'de> Deserialize<'de> for CloudEvent {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct EventVisitor;
+        impl<'de> Visitor<'de> for EventVisitor {
+            type Value = CloudEvent;
+
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("an event")
+            }
+
+            fn visit_map<A: MapAccess<'de>>(self, mut access: A) -> Result<CloudEvent, A::Error> {
+                let mut event = CloudEvent::default();
+                let (mut seen, mut extensions) = ([false; 9], BTreeSet::new());
+                while let Some(AttributeName(name)) = access.next_key()? {
+                    let twice = || A::Error::custom("the attribute is given twice; keep one of them");
+                    let (place, attribute) = match &*name {
+                        "specversion" => (0, &mut event.specversion),
+                        "id" => (1, &mut event.id),
+                        "source" => (2, &mut event.source),
+                        "type" => (3, &mut event.kind),
+                        "subject" => (4, &mut event.subject),
+                        "time" => (5, &mut event.time),
+                        "data_base64" => (6, &mut event.data_base64),
+                        "datacontenttype" => (8, &mut event.datacontenttype),
+                        "data" => {
+                            if std::mem::replace(&mut seen[7], true) {
+                                return Err(twice());
+                            }
+                            event.data = access.next_value::<EventData>()?.0;
+                            continue;
+                        }
+                        other => {
+                            let plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
+                            if other.is_empty() || !other.bytes().all(plain) {
+                                let detail = "no attribute has this name; extensions are named by small letters and digits";
+                                return Err(A::Error::custom(detail));
+                            }
+                            if extensions.len() >= EXTENSIONS_MAX {
+                                let detail = format!("more than {EXTENSIONS_MAX} extension attributes");
+                                return Err(A::Error::custom(detail));
+                            }
+                            if !extensions.insert(name) {
+                                return Err(twice());
+                            }
+                            access.next_value::<ExtensionValue>()?;
+                            continue;
+                        }
+                    };
+                    if std::mem::replace(&mut seen[place], true) {
+                        return Err(twice());
+                    }
+                    *attribute = access.next_value()?;
+                }
+                Ok(event)
+            }
+        }
+        deserializer.deserialize_map(EventVisitor)
+    }
+}
+
+/// Not copied out of the body, unless it is written with escapes.
+#[derive(Deserialize)]
+struct AttributeName<'a>(#[serde(borrow)] Cow<'a, str>);
+
+/// The data of an event.
+#[derive(Debug, Deserialize)]
+pub struct EventData(#[serde(deserialize_with = "strict::value")] pub Value);
+
+/// What an extension attribute may hold: a text, a whole number, a truth or null.
+struct ExtensionValue;
+
+impl<'de> Deserialize<'de> for ExtensionValue {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct ExtensionVisitor;
+        impl Visitor<'_> for ExtensionVisitor {
+            type Value = ExtensionValue;
+
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("a text, a whole number, a truth or null, since it is an extension attribute")
+            }
+
+            fn visit_str<E: Error>(self, _: &str) -> Result<ExtensionValue, E> {
+                Ok(ExtensionValue)
+            }
+
+            fn visit_bool<E: Error>(self, _: bool) -> Result<ExtensionValue, E> {
+                Ok(ExtensionValue)
+            }
+
+            fn visit_i64<E: Error>(self, _: i64) -> Result<ExtensionValue, E> {
+                Ok(ExtensionValue)
+            }
+
+            fn visit_u64<E: Error>(self, _: u64) -> Result<ExtensionValue, E> {
+                Ok(ExtensionValue)
+            }
+
+            fn visit_unit<E: Error>(self) -> Result<ExtensionValue, E> {
+                Ok(ExtensionValue)
+            }
+        }
+        deserializer.deserialize_any(ExtensionVisitor)
+    }
+}
+
+impl CloudEvent {
+    /// Whom it is about, and the event.
+    ///
+    /// # Errors
+    /// The first attribute that is missing or wrong, and the event's id if it has one.
+    pub fn into_event(mut self) -> Result<(CustomerId, Event), (Option<String>, FieldError)> {
+        let (customer, at) = match self.checked().and_then(|checked| self.decode_data().map(|()| checked)) {
+            Ok(checked) => checked,
+            Err(bad) => return Err((self.id.map(String::from), bad)),
+        };
+        let (id, source, kind) = (self.id, self.source, self.kind);
+        let [id, source, kind] = [id, source, kind].map(Option::unwrap_or_default);
+        Ok((customer, Event { id, source, kind, at, data: self.data }))
+    }
+
+    /// Puts data that came in base64 into its place.
+    fn decode_data(&mut self) -> Result<(), FieldError> {
+        let Some(encoded) = self.data_base64.take() else { return Ok(()) };
+        let bad = |detail: String| FieldError::new("bad_event", detail);
+        if self.data != Value::Null {
+            return Err(bad("data_base64 stands beside data; keep one of them".to_owned()));
+        }
+        let kind = self.datacontenttype.as_deref().unwrap_or("application/json");
+        if !is_json(kind) {
+            return Err(bad(format!("data_base64 holds {kind}, which is not read here; send JSON")));
+        }
+        let text = BASE64_STANDARD
+            .decode(encoded)
+            .map_err(|error| bad(format!("data_base64 is no base64: {error}")))?;
+        let data = strict::check_values(&text).and_then(|()| strict::read::<EventData>(&text));
+        self.data = data.map_err(|unfit| bad(format!("data_base64 holds no JSON: {}", unfit.detail)))?.0;
+        Ok(())
+    }
+
+    /// Whom it is about, and when it happened.
+    fn checked(&self) -> Result<(CustomerId, Option<Timestamp>), FieldError> {
+        match self.specversion.as_deref() {
+            Some("1.0") => {}
+            Some(_) => return Err(FieldError::new("bad_event", "specversion must be 1.0")),
+            None => return Err(FieldError::new("bad_event", "specversion is missing; it must be 1.0")),
+        }
+        attribute("id", self.id.as_deref())?;
+        attribute("source", self.source.as_deref())?;
+        attribute("type", self.kind.as_deref())?;
+        let subject = self.subject.as_deref().filter(|text| !text.is_empty());
+        let subject = subject
+            .ok_or_else(|| FieldError::new("bad_event", "subject is missing; it is the customer's id"))?;
+        let customer = CustomerId::new(subject).ok_or_else(|| {
+            FieldError::new("bad_customer_id", "subject must be 1 to 128 bytes without control characters")
+        })?;
+        Ok((customer, self.time.as_deref().map(time).transpose()?))
+    }
+}
+
+/// Whether a media type is JSON, whatever its parameters and letters.
+#[must_use]
+pub fn is_json(kind: &str) -> bool {
+    let kind = kind.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
+    matches!(&*kind, "application/json" | "text/json") || kind.ends_with("+json")
+}
+
+fn attribute(name: &'static str, text: Option<&str>) -> Result<(), FieldError> {
+    match text {
+        None => Err(FieldError::new("bad_event", format!("{name} is missing"))),
+        Some("") => Err(FieldError::new("bad_event", format!("{name} is empty"))),
+        Some(text) if text.chars().any(char::is_control) => {
+            Err(FieldError::new("bad_event", format!("{name} holds a control character")))
+        }
+        Some(text) if text.len() > ID_BYTES_MAX => {
+            Err(FieldError::new("id_too_long", format!("{name} is longer than {ID_BYTES_MAX} bytes")))
+        }
+        Some(_) => Ok(()),
+    }
+}
+
+fn time(text: &str) -> Result<Timestamp, FieldError> {
+    Timestamp::parse(text).ok_or_else(|| {
+        FieldError::new("bad_time", "time must be RFC 3339 with its offset, such as 2026-03-01T09:00:00Z")
+    })
+}
+
+/// What became of a body of events. `accepted + duplicate + rejected_count` is their number.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct EventsAnswer {
+    /// Applied, durably.
+    pub accepted: u64,
+    /// Received before; no second effect.
+    pub duplicate: u64,
+    /// How many were not applied.
+    pub rejected_count: u64,
+    /// The first 1,000 that were not applied.
+    pub rejected: Vec<RejectedEvent>,
+    /// How the body was read, if it was a table or not in UTF-8.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub found: Option<String>,
+}
+
+/// An event that was not applied.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct RejectedEvent {
+    /// Its place in the body, from 0; the line, for a stream.
+    pub index: u64,
+    /// Its id, if it could be read.
+    pub id: Option<String>,
+    /// Why, for programs.
+    #[schemars(with = "ErrorCode")]
+    pub code: String,
+    /// Why, for people.
+    pub detail: String,
+    /// Whether sending the same event again can help.
+    pub retryable: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn read(mut json: Json, key: &str, value: Json) -> Result<(CustomerId, Event), FieldError> {
+        json[key] = value;
+        serde_json::from_value::<CloudEvent>(json).unwrap().into_event().map_err(|(_, bad)| bad)
+    }
+
+    fn good() -> Json {
+        json!({"specversion": "1.0", "id": "e1", "source": "/bss", "type": "telco.usage.data", "subject": "c-1",
+               "time": "2026-03-01T10:00:00+01:00", "data": {"mb": 12.5}, "traceparent": "ignored"})
+    }
+
+    #[test]
+    fn an_event_keeps_what_its_sender_said() {
+        let (customer, event) = serde_json::from_value::<CloudEvent>(good()).unwrap().into_event().unwrap();
+        assert_eq!(customer.as_str(), "c-1");
+        assert_eq!((event.id.as_str(), event.source.as_str()), ("e1", "/bss"));
+        assert_eq!(event.kind, "telco.usage.data");
+        assert_eq!(event.at.map(|at| at.to_string()).as_deref(), Some("2026-03-01T09:00:00Z"));
+        assert_eq!(event.data.at("mb"), Some(&actors::Value::Number(12.5)));
+        let (_, event) = read(good(), "time", Json::Null).unwrap();
+        assert_eq!(event.at, None);
+    }
+
+    #[test]
+    fn an_attribute_that_is_missing_or_wrong_is_named() {
+        let check = |key: &str, value: Json, code: &str| {
+            let error = read(good(), key, value.clone()).unwrap_err();
+            assert_eq!(error.code, code, "{key}: {value}");
+            assert!(error.detail.contains(key), "{error:?}");
+        };
+        for key in ["specversion", "id", "source", "type", "subject"] {
+            check(key, Json::Null, "bad_event");
+            check(key, json!(""), "bad_event");
+        }
+        for key in ["id", "source", "type"] {
+            check(key, json!("x".repeat(257)), "id_too_long");
+            assert!(read(good(), key, json!("x".repeat(256))).is_ok());
+        }
+        check("specversion", json!("0.3"), "bad_event");
+        check("subject", json!("x".repeat(129)), "bad_customer_id");
+        check("subject", json!("a\nb"), "bad_customer_id");
+        check("time", json!("yesterday"), "bad_time");
+        check("data_base64", json!("AA=="), "bad_event");
+        check("id", json!("a\0"), "bad_event");
+    }
+
+    #[test]
+    fn data_in_base64_is_read_as_if_it_stood_there() {
+        let encoded = BASE64_STANDARD.encode("{\"mb\": 2.5}");
+        let check = |change: Json, expected: Result<f64, &str>| {
+            let mut event = good();
+            event.as_object_mut().unwrap().remove("data");
+            event.as_object_mut().unwrap().extend(change.as_object().unwrap().clone());
+            let read = serde_json::from_value::<CloudEvent>(event).unwrap().into_event();
+            match (read, expected) {
+                (Ok((_, event)), Ok(mb)) => {
+                    assert_eq!(event.data.at("mb"), Some(&Value::Number(mb)), "{change}");
+                }
+                (Err((_, bad)), Err(told)) => assert!(bad.detail.contains(told), "{bad:?}"),
+                (read, _) => panic!("{change}: {read:?}"),
+            }
+        };
+        check(json!({"data_base64": encoded}), Ok(2.5));
+        check(
+            json!({"data_base64": encoded, "datacontenttype": "application/vnd.x+JSON; charset=utf-8"}),
+            Ok(2.5),
+        );
+        check(json!({"data_base64": encoded, "data": null}), Ok(2.5));
+        check(json!({"data_base64": encoded, "data": {"mb": 1}}), Err("keep one"));
+        check(json!({"data_base64": encoded, "datacontenttype": "text/xml"}), Err("text/xml"));
+        check(json!({"data_base64": "?"}), Err("no base64"));
+        check(json!({"data_base64": BASE64_STANDARD.encode("{")}), Err("no JSON"));
+    }
+
+    #[test]
+    fn an_attribute_that_is_no_extension_is_refused_by_its_name() {
+        let check = |pairs: &str, expected: Option<&str>| {
+            let text = good().to_string().replacen('{', &format!("{{{pairs},"), 1);
+            let error = strict::read::<CloudEvent>(text.as_bytes()).err().map(|unfit| unfit.detail);
+            let is_named =
+                error.as_deref().zip(expected).is_some_and(|(error, field)| error.starts_with(field));
+            assert!(is_named || (error.is_none() && expected.is_none()), "{pairs}: {error:?}");
+        };
+        check("\"traceid\": \"x\", \"sampled2\": true, \"n\": -3, \"none\": null", None);
+        check("\"Subject\": \"c-2\"", Some("Subject: no attribute"));
+        check("\"expires_at\": \"x\"", Some("expires_at: no attribute"));
+        check("\"trace\": {}", Some("trace: invalid type"));
+        check("\"n\": 1.5", Some("n: invalid type"));
+        check("\"a\": 1, \"a\": 1", Some("a: the attribute is given twice"));
+        check("\"id\": \"e2\"", Some("id: the attribute is given twice"));
+        check("\"data\": {}", Some("data: the attribute is given twice"));
+        let many = (0..=EXTENSIONS_MAX).map(|n| format!("\"n{n}\": 1")).collect::<Vec<_>>().join(",");
+        check(&many, Some("n64: more than 64"));
+    }
+}

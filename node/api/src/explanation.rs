@@ -1,0 +1,243 @@
+//! A decision explained: the answer again, and what became of every offer.
+
+use crate::decision::DecisionAnswer;
+use crate::lenient;
+use crate::time::Time;
+use crate::value;
+use crate::words::{StageWord, Word};
+use actors::Name;
+use actors::base::customer_id::CustomerId;
+use actors::base::question::DecisionRequest;
+use actors::decision::CapUse;
+use actors::decision::explanation::{DecisionStage, Explanation, Fate, Score, TagGround};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use std::collections::BTreeMap;
+
+/// A decision, replayed from the log.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ExplanationAnswer {
+    /// The decision as it was answered.
+    #[serde(flatten, deserialize_with = "lenient::flattened")]
+    pub decision: DecisionAnswer,
+    /// The place within the channel.
+    pub placement: Option<Name>,
+    /// The context it was taken in.
+    pub context: Json,
+    /// The models that gave probabilities, and the evidence that had moved their priors.
+    pub models: Vec<String>,
+    /// The rung of learning that would have decided, and what was wrong with it: `missing`, `broken`, `slow` or `drifting`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fallback: Option<Name>,
+    /// Whether the replay agrees with the log in arm, offers, ranks, priorities, probabilities and prices. False is an alarm.
+    pub replay_matches: bool,
+    /// The version of the time zones that it was taken by; null where its row does not tell. By others a replay may differ.
+    pub time_zones: Option<Name>,
+    /// Tags that offers read and that name a lawful basis: which, and whether it was in force.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub grounds: Vec<GroundAnswer>,
+    /// For a customer in a control group: the offer that would have been first.
+    pub ghost: Option<Name>,
+    /// By each offer shown, what speaks for it, for an agent to say. First the reasons, then what its rules found.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub speaks_for: BTreeMap<Name, Vec<String>>,
+    /// Every offer of the playbook (or the one asked for), those shown first, then by how far they came.
+    pub candidates: Vec<CandidateAnswer>,
+}
+
+/// What became of one offer.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Candidate")]
+pub struct CandidateAnswer {
+    /// The offer's id.
+    pub offer: Name,
+    /// The offer's title.
+    pub title: Name,
+    /// The stage at which it left, or `shown`.
+    #[schemars(with = "StageWord")]
+    pub stage: Word,
+    /// The reason's code.
+    pub code: Word,
+    /// The failing predicate as its author wrote it.
+    pub needed: Option<String>,
+    /// What was found instead.
+    pub actual: Option<String>,
+    /// The cap that held it back.
+    pub cap: Option<CapAnswer>,
+    /// Every cap that is about it, and how far each is used.
+    pub caps: Vec<CapAnswer>,
+    /// When it becomes possible by itself.
+    pub next_free_at: Option<Time>,
+    /// Its score, when it came that far.
+    pub score: Option<ScoreAnswer>,
+    /// Its place in the list.
+    pub rank: Option<usize>,
+}
+
+/// How far a cap is used.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct CapAnswer {
+    /// The cap's id.
+    pub id: Name,
+    /// Contacts that count.
+    pub used: u32,
+    /// How many may.
+    pub limit: u32,
+    /// When the next one becomes possible; null: now.
+    pub next_free_at: Option<Time>,
+}
+
+/// P x C x V x L, and what P is made of.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ScoreAnswer {
+    /// P.
+    #[serde(deserialize_with = "lenient::number")]
+    pub propensity: f64,
+    /// C.
+    #[serde(deserialize_with = "lenient::number")]
+    pub context_weight: f64,
+    /// V.
+    #[serde(deserialize_with = "lenient::number")]
+    pub value: f64,
+    /// L.
+    #[serde(deserialize_with = "lenient::number")]
+    pub lever: f64,
+    /// P x C x V x L.
+    #[serde(deserialize_with = "lenient::number")]
+    pub priority: f64,
+    /// Log-odds of the prior.
+    #[serde(deserialize_with = "lenient::number")]
+    pub prior_logit: f64,
+    /// Each tag's share of the log-odds; with `prior_logit` they add up to logit P.
+    pub contributions: Vec<ContributionAnswer>,
+}
+
+/// The lawful basis of a tag.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct GroundAnswer {
+    /// The tag; `private` for a private one.
+    pub tag: Name,
+    /// Such as `contract`, or `consent to enrichment`.
+    pub basis: String,
+    /// If not, the tag counted as missing.
+    pub in_force: bool,
+}
+
+/// A tag's share of the log-odds.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Contribution")]
+pub struct ContributionAnswer {
+    /// The tag; `private` for a private one.
+    pub tag: Name,
+    /// Natural logarithm.
+    #[serde(deserialize_with = "lenient::number")]
+    pub contribution: f64,
+}
+
+impl ExplanationAnswer {
+    /// As JSON; with `offer`, only what became of that one, `None` when the playbook has no such offer.
+    #[must_use]
+    pub fn of(
+        customer: &CustomerId,
+        request: &DecisionRequest,
+        explanation: &Explanation,
+        offer: Option<&str>,
+    ) -> Option<Self> {
+        let asked = |fate: &&Fate| offer.is_none_or(|offer| *fate.offer == *offer);
+        let candidates: Vec<_> = explanation.fates.iter().filter(asked).map(CandidateAnswer::of).collect();
+        let mut decision = DecisionAnswer::of(customer, &explanation.decision);
+        for item in &mut decision.items {
+            let fate = explanation.fates.iter().find(|fate| fate.offer == item.offer);
+            item.title = fate.map(|fate| fate.title.clone());
+        }
+        let speaking = explanation.fates.iter().filter(|fate| !fate.why.is_empty());
+        (offer.is_none() || !candidates.is_empty()).then(|| ExplanationAnswer {
+            decision,
+            placement: request.placement.clone(),
+            context: value::to_json(&request.context),
+            models: explanation.models.clone(),
+            fallback: explanation.fallback.clone(),
+            replay_matches: explanation.replay_matches,
+            time_zones: None,
+            grounds: explanation.grounds.iter().map(GroundAnswer::of).collect(),
+            ghost: explanation.decision.ghost.clone(),
+            speaks_for: speaking.map(|fate| (fate.offer.clone(), fate.why.clone())).collect(),
+            candidates,
+        })
+    }
+}
+
+impl CandidateAnswer {
+    fn of(fate: &Fate) -> Self {
+        CandidateAnswer {
+            offer: fate.offer.clone(),
+            title: fate.title.clone(),
+            stage: stage_word(fate.stage).into(),
+            code: fate.code.into(),
+            needed: fate.needed.clone(),
+            actual: fate.actual.clone(),
+            cap: fate.cap.as_ref().map(CapAnswer::of),
+            caps: fate.caps.iter().map(CapAnswer::of).collect(),
+            next_free_at: fate.next_free_at.map(Time),
+            score: fate.score.as_ref().map(ScoreAnswer::of),
+            rank: fate.rank,
+        }
+    }
+}
+
+impl CapAnswer {
+    /// As JSON.
+    #[must_use]
+    pub fn of(cap: &CapUse) -> Self {
+        CapAnswer {
+            id: cap.id.clone(),
+            used: cap.used,
+            limit: cap.limit,
+            next_free_at: cap.next_free_at.map(Time),
+        }
+    }
+}
+
+impl GroundAnswer {
+    fn of(ground: &TagGround) -> Self {
+        GroundAnswer { tag: ground.tag.clone(), basis: ground.basis.clone(), in_force: ground.in_force }
+    }
+}
+
+impl ScoreAnswer {
+    fn of(score: &Score) -> Self {
+        let contribution = |(tag, contribution): &(Name, f64)| ContributionAnswer {
+            tag: tag.clone(),
+            contribution: *contribution,
+        };
+        ScoreAnswer {
+            propensity: score.propensity,
+            context_weight: score.context_weight,
+            value: score.value,
+            lever: score.lever,
+            priority: score.priority,
+            prior_logit: score.prior_logit,
+            contributions: score.contributions.iter().map(contribution).collect(),
+        }
+    }
+}
+
+fn stage_word(stage: DecisionStage) -> &'static str {
+    match stage {
+        DecisionStage::Validity => "validity",
+        DecisionStage::Consent => "consent",
+        DecisionStage::Calendar => "calendar",
+        DecisionStage::Eligible => "eligible",
+        DecisionStage::Applicable => "applicable",
+        DecisionStage::Suitable => "suitable",
+        DecisionStage::Refusal => "refusal",
+        DecisionStage::Caps => "caps",
+        DecisionStage::QuietHours => "quiet_hours",
+        DecisionStage::Holdout => "holdout",
+        DecisionStage::Score => "score",
+        DecisionStage::Diversity => "diversity",
+        DecisionStage::Top => "top",
+        DecisionStage::Shown => "shown",
+    }
+}

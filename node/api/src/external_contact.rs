@@ -1,0 +1,73 @@
+//! Contacts that another tool made.
+
+use crate::limits;
+use crate::limits::{FieldError, NAME_BYTES_MAX, SOURCE_BYTES_MAX};
+use crate::time::Time;
+use crate::understood::UnderstoodWord;
+use actors::Name;
+use actors::command::external_contact::ExternalContact;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// A contact that another tool made.
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ContactReport {
+    /// The tool that made it, at most 64 bytes.
+    #[schemars(length(min = 1, max = 64))]
+    pub source: Name,
+    /// The contact's id there: the same one is noted once.
+    #[schemars(length(min = 1, max = 256))]
+    pub id: String,
+    /// The campaign it belongs to.
+    #[schemars(length(min = 1, max = 128))]
+    pub campaign: Name,
+    /// The channel.
+    #[schemars(length(min = 1, max = 128))]
+    pub channel: Name,
+    /// The purpose; marketing when left out.
+    #[schemars(length(min = 1, max = 128))]
+    pub purpose: Option<Name>,
+    /// When it was sent; a report may come late.
+    pub at: Time,
+    /// The customer's line that it goes to.
+    #[schemars(length(min = 1, max = 128))]
+    pub line: Option<Name>,
+}
+
+impl ContactReport {
+    /// The contact as the actors know it.
+    ///
+    /// # Errors
+    /// `bad_text`, `text_too_long`, `id_too_long`.
+    pub fn into_contact(self) -> Result<ExternalContact, FieldError> {
+        limits::check_name("source", &self.source, SOURCE_BYTES_MAX)?;
+        limits::check_optional_id("id", Some(&self.id))?;
+        limits::check_name("campaign", &self.campaign, NAME_BYTES_MAX)?;
+        limits::check_name("channel", &self.channel, NAME_BYTES_MAX)?;
+        limits::check_optional_name("purpose", self.purpose.as_deref(), NAME_BYTES_MAX)?;
+        limits::check_optional_name("line", self.line.as_deref(), NAME_BYTES_MAX)?;
+        Ok(ExternalContact {
+            source: self.source,
+            id: self.id,
+            campaign: self.campaign,
+            channel: self.channel,
+            purpose: self.purpose.unwrap_or_else(|| "marketing".into()),
+            at: self.at.0,
+            line: self.line,
+        })
+    }
+}
+
+/// What became of the report.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[schemars(rename = "ContactNoted")]
+pub struct NoteContactAnswer {
+    /// The contact's id with us.
+    pub contact_id: String,
+    /// False when it was known, or is so old that it counts nowhere.
+    pub applied: bool,
+    /// Words that were understood differently than they were written.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub understood: Vec<UnderstoodWord>,
+}

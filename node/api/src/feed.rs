@@ -1,0 +1,59 @@
+//! Feeds: who is told what happened, how far each has come, and where it is to go on.
+
+use crate::time::Time;
+use schemars::JsonSchema;
+use serde::{Deserialize, Deserializer, Serialize};
+
+/// All feeds of the playbook in force.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct FeedsAnswer {
+    /// Each, by id.
+    pub feeds: Vec<FeedAnswer>,
+}
+
+/// How far a feed has come.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct FeedAnswer {
+    /// Its id in the playbook.
+    pub id: String,
+    /// How facts leave.
+    pub kind: FeedKind,
+    /// Behind the last fact that its receiver has taken; `null`: before the first that is kept.
+    pub position: Option<String>,
+    /// How long the first fact that it has not taken has waited; 0: it has all.
+    pub behind_seconds: f64,
+    /// Whether it waits for an operator. Then `last_error` says why.
+    pub stopped: bool,
+    /// Why the last attempt failed; `null`: it did not.
+    pub last_error: Option<String>,
+    /// Since when attempts fail.
+    pub failing_since: Option<Time>,
+    /// The node that sends.
+    pub node: String,
+}
+
+/// How facts leave.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum FeedKind {
+    /// Posted in lines.
+    Webhook,
+    /// Added to a file.
+    File,
+    /// A record each.
+    Kafka,
+}
+
+/// Where a feed is to go on.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReplayBody {
+    /// The `position` of the last fact that is not to come again; `null`: all that are kept come again.
+    #[serde(deserialize_with = "given")]
+    pub after: Option<String>,
+}
+
+/// A value that may be null, and not left out: nobody replays everything by mistake.
+fn given<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+    Option::deserialize(deserializer)
+}

@@ -1,0 +1,166 @@
+//! Who is who: other ids of a customer.
+
+use crate::limits;
+use crate::limits::{FieldError, NAME_BYTES_MAX, SOURCE_BYTES_MAX};
+use crate::time::Time;
+use crate::words::{LinkStateWord, Word};
+use actors::Name;
+use actors::base::customer_id::CustomerId;
+use actors::base::identity::{Link, LinkState};
+use actors::command::view::MergeView;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Another id of a customer.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LinkAnswer {
+    /// The id.
+    pub alias: String,
+    /// The line it belongs to.
+    pub line: Option<Name>,
+    /// When the alias was added.
+    pub since: Time,
+    /// active; pending or ending when a change was not brought to its end: repeat it.
+    #[schemars(with = "LinkStateWord")]
+    pub state: Word,
+    /// The id was a customer of its own, before a merge.
+    pub merged: bool,
+}
+
+impl LinkAnswer {
+    /// As JSON.
+    #[must_use]
+    pub fn of(link: &Link) -> Self {
+        LinkAnswer {
+            alias: link.alias.as_str().to_owned(),
+            line: link.pointer.line.clone(),
+            since: Time(link.since),
+            state: link.state.word().into(),
+            merged: link.merged,
+        }
+    }
+}
+
+/// The ids that stand for the customer for certain.
+#[must_use]
+pub fn in_force(links: &[Link]) -> Vec<String> {
+    let active = links.iter().filter(|link| link.state == LinkState::Active);
+    active.map(|link| link.alias.as_str().to_owned()).collect()
+}
+
+/// What goes with a new alias.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AliasBody {
+    /// The line it belongs to, such as a SIM or a fixed line, at most 64 bytes.
+    #[schemars(length(min = 1, max = 64))]
+    pub line: Option<String>,
+}
+
+impl AliasBody {
+    /// The line as the actors know it.
+    ///
+    /// # Errors
+    /// `bad_text`, `text_too_long`.
+    pub fn into_line(self) -> Result<Option<Name>, FieldError> {
+        limits::check_optional_name("line", self.line.as_deref(), SOURCE_BYTES_MAX)?;
+        Ok(self.line.as_deref().map(Name::from))
+    }
+}
+
+/// What became of an alias.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AliasAnswer {
+    /// The customer, under its own id.
+    pub customer: String,
+    /// The alias.
+    pub alias: String,
+    /// False when there was nothing to remove.
+    pub applied: bool,
+}
+
+/// Which customer to take in.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MergeBody {
+    /// Any id of the customer to take in.
+    #[schemars(length(min = 1, max = 128))]
+    pub from: String,
+    /// Names the merge: repeated with the same name, it has one effect; to undo it, name it again. 1 to 128
+    /// bytes.
+    #[schemars(length(min = 1, max = 128))]
+    pub merge_id: String,
+}
+
+/// Which merge to undo.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UnmergeBody {
+    /// The merge's name.
+    #[schemars(length(min = 1, max = 128))]
+    pub merge_id: String,
+}
+
+impl MergeBody {
+    /// Who is taken in, and the merge's name.
+    ///
+    /// # Errors
+    /// `bad_request` for what is no id; `bad_text`, `text_too_long` for what is no name.
+    pub fn into_merge(self) -> Result<(CustomerId, Name), FieldError> {
+        let from = CustomerId::new(&self.from).ok_or_else(|| {
+            FieldError::new("bad_request", "from must be 1 to 128 bytes without control characters")
+        })?;
+        Ok((from, merge_id(&self.merge_id)?))
+    }
+}
+
+impl UnmergeBody {
+    /// The merge's name.
+    ///
+    /// # Errors
+    /// `bad_text`, `text_too_long` for what is no name.
+    pub fn into_merge_id(self) -> Result<Name, FieldError> {
+        merge_id(&self.merge_id)
+    }
+}
+
+fn merge_id(text: &str) -> Result<Name, FieldError> {
+    limits::check_name("merge_id", text, NAME_BYTES_MAX)?;
+    Ok(text.into())
+}
+
+/// What became of a merge.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct MergeAnswer {
+    /// The survivor, under its own id.
+    pub customer: String,
+    /// Who was taken in, or goes on alone.
+    pub from: String,
+    /// The merge's name.
+    pub merge_id: Name,
+    /// False when it had been done before.
+    pub applied: bool,
+}
+
+/// A customer that was taken in.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct MergedAnswer {
+    /// The merge's name.
+    pub merge_id: Name,
+    /// Who was taken in.
+    pub from: String,
+    /// When the customers were merged.
+    pub at: Time,
+}
+
+impl MergedAnswer {
+    /// As JSON.
+    #[must_use]
+    pub fn of(merge: &MergeView) -> Self {
+        MergedAnswer {
+            merge_id: merge.merge_id.clone(),
+            from: merge.from.as_str().to_owned(),
+            at: Time(merge.at),
+        }
+    }
+}

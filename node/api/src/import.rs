@@ -1,0 +1,156 @@
+//! Imports of tags, contacts and consents: a line for each, and what became of the lines.
+
+use crate::consent::{ConsentBody, ConsentWord};
+use crate::external_contact::ContactReport;
+use crate::strict;
+use crate::time::Time;
+use crate::understood::UnderstoodWord;
+use actors::{Name, Value};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use std::collections::BTreeMap;
+
+/// How a body is to be read that is a table, or not in UTF-8.
+#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ImportQuery {
+    /// A mapping, as `rapport import --mapping` reads it from a file.
+    pub mapping: Option<String>,
+    /// Who says so, for rows of a table that don't.
+    pub source: Option<String>,
+    /// When it was true, for rows of a table that don't say; the time of arrival when left out.
+    pub as_of: Option<Time>,
+}
+
+/// One line of a tag import.
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct TagLine {
+    /// The customer's id, 1 to 128 bytes.
+    pub customer: String,
+    /// Who says so, at most 64 bytes.
+    pub source: String,
+    /// When it was true; the time of arrival when left out.
+    pub as_of: Option<Time>,
+    /// Tags to set.
+    #[serde(default, deserialize_with = "strict::map")]
+    #[schemars(with = "serde_json::Map<String, Json>")]
+    pub set: BTreeMap<String, Value>,
+    /// Tags to set, as cells of a table: text that is read as each tag's type.
+    #[serde(default, deserialize_with = "strict::typed_map")]
+    #[schemars(with = "BTreeMap<String, String>")]
+    pub cells: BTreeMap<Name, Name>,
+    /// Tags to remove.
+    #[serde(default)]
+    pub unset: Vec<String>,
+}
+
+/// One line of an import of contacts.
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ContactLine {
+    /// The customer's id, 1 to 128 bytes.
+    pub customer: String,
+    /// The tool that made it, at most 64 bytes.
+    pub source: Name,
+    /// The contact's id there: the same one is noted once.
+    pub id: String,
+    /// The campaign it belongs to.
+    pub campaign: Name,
+    /// The channel.
+    pub channel: Name,
+    /// The purpose; marketing when left out.
+    pub purpose: Option<Name>,
+    /// When it was sent; a report may come late.
+    pub at: Time,
+    /// The customer's line that it goes to.
+    pub line: Option<Name>,
+}
+
+impl ContactLine {
+    /// Whose contact, and the contact.
+    #[must_use]
+    pub fn split(self) -> (String, ContactReport) {
+        let ContactLine { customer, source, id, campaign, channel, purpose, at, line } = self;
+        (customer, ContactReport { source, id, campaign, channel, purpose, at, line })
+    }
+}
+
+/// One line of an import of consents.
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ConsentLine {
+    /// The customer's id, 1 to 128 bytes.
+    pub customer: String,
+    /// marketing, telesales, location, profiling, ...
+    pub purpose: Name,
+    /// A channel, or `any`.
+    pub channel: Name,
+    /// What the customer said.
+    pub state: ConsentWord,
+    /// Lawful basis.
+    pub basis: Option<String>,
+    /// Who recorded it.
+    pub source: Option<String>,
+    /// Version of the text the customer saw.
+    pub text_version: Option<String>,
+    /// When the customer said it; now when left out. A grant without it undoes no withdrawal.
+    pub at: Option<Time>,
+    /// When it ends.
+    pub expires_at: Option<Time>,
+}
+
+impl ConsentLine {
+    /// Whose consent, and the consent.
+    #[must_use]
+    pub fn split(self) -> (String, ConsentBody) {
+        let ConsentLine { customer, purpose, channel, state, basis, source, text_version, at, expires_at } =
+            self;
+        (customer, ConsentBody { purpose, channel, state, basis, source, text_version, at, expires_at })
+    }
+}
+
+/// What became of an import. `applied + unchanged + rejected_count` is the number of lines.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct ImportAnswer {
+    /// Lines that changed something, durably.
+    pub applied: u64,
+    /// Lines that said nothing new.
+    pub unchanged: u64,
+    /// How many were not applied.
+    pub rejected_count: u64,
+    /// The first 1,000 that were not applied.
+    pub rejected: Vec<RejectedLine>,
+    /// How many lines have words that were understood differently than they are written.
+    #[serde(default, skip_serializing_if = "is_none")]
+    pub understood_count: u64,
+    /// Examples of such words, each once.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub understood: Vec<UnderstoodWord>,
+    /// How the body was read, if it was a table or not in UTF-8.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub found: Option<String>,
+    /// What still holds sending, since some consents could not be noted: the same import again ends it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hold: Option<String>,
+}
+
+fn is_none(count: &u64) -> bool {
+    *count == 0
+}
+
+/// A line that was not applied.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct RejectedLine {
+    /// The line, from 0.
+    pub index: u64,
+    /// The customer, if it could be read.
+    pub customer: Option<String>,
+    /// Why, for programs.
+    pub code: String,
+    /// Why, for people.
+    pub detail: String,
+    /// Whether sending the same line again can help.
+    pub retryable: bool,
+}

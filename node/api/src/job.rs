@@ -1,0 +1,66 @@
+//! The background jobs of a node.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The background jobs of the node that answers.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct JobsAnswer {
+    /// The node.
+    pub node: String,
+    /// Its jobs, by name and key.
+    pub jobs: Vec<JobAnswer>,
+}
+
+/// A job on one node.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct JobAnswer {
+    /// The job's name.
+    pub name: String,
+    /// The feed or campaign run that this instance works on; null unless the scope is `per_key`.
+    pub key: Option<String>,
+    /// Where the job runs.
+    pub scope: JobScope,
+    /// The node that runs it; null for a job that runs on every node.
+    pub owner: Option<String>,
+    /// What it is doing on this node.
+    pub state: JobState,
+    /// For how long it has worked without catching up; null for a job that serves a queue.
+    pub lag_ms: Option<u64>,
+    /// Errors and panics on this node.
+    pub failure_count: u64,
+    /// The last of them, also after the job has recovered.
+    pub last_error: Option<String>,
+}
+
+/// Where a job runs: on every node, on one node, or on one node for each key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[allow(missing_docs, reason = "documented variants become `oneOf`, which client generators handle badly")]
+pub enum JobScope {
+    EveryNode,
+    Singleton,
+    PerKey,
+}
+
+/// What a job is doing. `idle`: it has caught up. `standby`: another node runs it, or this node is not ready. `failing`: it is
+/// restarted until it succeeds. `finished`: it has no work left.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[allow(missing_docs, reason = "as `JobScope`")]
+pub enum JobState {
+    Running,
+    Idle,
+    Standby,
+    Failing,
+    Finished,
+}
+
+/// The health of a node's background jobs. It has no effect on readiness.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct JobsHealth {
+    /// Whether no job is failing.
+    pub healthy: bool,
+    /// The names of the failing jobs. `rapport job list` shows their errors.
+    pub failing: Vec<String>,
+}

@@ -1,0 +1,121 @@
+//! Customers in a journey: who is at which step, and how they go on in a newer version.
+
+use crate::limits;
+use crate::limits::{FieldError, NAME_BYTES_MAX};
+use crate::scan;
+use crate::scan::ScanPage;
+use crate::strict;
+use crate::time::Time;
+use actors::Name;
+use actors::command::journey::change_version::JourneyMove;
+use actors::customer::journey::JourneyInstance;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// Steps of one move at most: as many as a journey has.
+const STEPS_MAX: usize = 64;
+
+/// Which journey to look at.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "StandingQuery")]
+pub struct JourneyPositionsQuery {
+    /// The journey's id.
+    pub journey: String,
+    /// Customers to look at, 1 to 1000; 200 when left out.
+    #[schemars(range(min = 1, max = 1000))]
+    #[serde(default, deserialize_with = "strict::whole_in_query")]
+    pub limit: Option<i64>,
+    /// `next_cursor` of the page before.
+    pub cursor: Option<String>,
+}
+
+impl JourneyPositionsQuery {
+    /// The page to read.
+    ///
+    /// # Errors
+    /// `bad_limit`, `bad_cursor`.
+    pub fn page(&self) -> Result<ScanPage, FieldError> {
+        scan::read_page(self.limit, self.cursor.as_ref())
+    }
+}
+
+/// The customers in a journey.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "StandingPage")]
+pub struct JourneyPositionsPage {
+    /// The journey.
+    pub journey: String,
+    /// The version in force; null: the playbook in force has no such journey.
+    pub version: Option<Name>,
+    /// The steps of the version in force.
+    pub steps: Vec<Name>,
+    /// Customers in the journey.
+    pub standing: Vec<JourneyPositionAnswer>,
+    /// Customers looked at for this page.
+    pub walked: usize,
+    /// Where the next page goes on; null: this was the last.
+    pub next_cursor: Option<String>,
+}
+
+/// A customer in a journey.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "StandingAnswer")]
+pub struct JourneyPositionAnswer {
+    /// The customer's id; empty for who may only count them.
+    pub customer: String,
+    /// The version that the customer is in.
+    pub version: Name,
+    /// The step that the customer is at.
+    pub step: Name,
+    /// When the customer came to this step.
+    pub since: Time,
+}
+
+impl JourneyPositionAnswer {
+    /// As JSON.
+    #[must_use]
+    pub fn of(customer: &str, instance: &JourneyInstance) -> Self {
+        let (version, step) = (Name::clone(&instance.version), Name::clone(&instance.step));
+        JourneyPositionAnswer { customer: customer.to_owned(), version, step, since: Time(instance.since) }
+    }
+}
+
+/// How customers in an older version of a journey go on.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct JourneyMoveBody {
+    /// The journey's id.
+    #[schemars(length(min = 1, max = 128))]
+    pub journey: Name,
+    /// From step to step of the version in force, or to `end`.
+    #[serde(deserialize_with = "strict::typed_map")]
+    pub steps: BTreeMap<Name, Name>,
+}
+
+impl JourneyMoveBody {
+    /// As the actors know it.
+    ///
+    /// # Errors
+    /// `bad_text`, `text_too_long`, `bad_request`.
+    pub fn into_move(self) -> Result<JourneyMove, FieldError> {
+        limits::check_name("journey", &self.journey, NAME_BYTES_MAX)?;
+        if self.steps.is_empty() || self.steps.len() > STEPS_MAX {
+            return Err(FieldError::new("bad_request", format!("steps must hold 1 to {STEPS_MAX} steps")));
+        }
+        for (from, to) in &self.steps {
+            limits::check_name("steps", from, NAME_BYTES_MAX)?;
+            limits::check_name(&format!("steps.{from}"), to, NAME_BYTES_MAX)?;
+        }
+        Ok(JourneyMove { journey: self.journey, steps: self.steps })
+    }
+}
+
+/// What became of it.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "JourneyMoved")]
+pub struct MoveJourneyAnswer {
+    /// How many journeys of the customer go on in the version in force.
+    pub moved: usize,
+}

@@ -1,0 +1,76 @@
+//! A look: what would be decided, by which playbook, and what became of which offer.
+
+use crate::decision::{DecisionQuestion, DirectionWord};
+use crate::limits;
+use crate::limits::{FieldError, NAME_BYTES_MAX};
+use crate::playbook::PlaybookFile;
+use crate::strict;
+use actors::Name;
+use actors::base::question::DecisionRequest;
+use actors::base::value_map::ValueMap;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+
+/// A question for what would be decided, and why.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct LookQuestion {
+    /// Where the answer would be shown or sent.
+    #[schemars(length(min = 1, max = 128))]
+    pub channel: Name,
+    /// The place within the channel.
+    #[schemars(length(min = 1, max = 128))]
+    pub placement: Option<Name>,
+    /// Who began; inbound when left out.
+    pub direction: Option<DirectionWord>,
+    /// Only offers of this purpose.
+    #[schemars(length(min = 1, max = 128))]
+    pub purpose: Option<Name>,
+    /// What is known of the moment.
+    #[serde(default, deserialize_with = "strict::map_or_null")]
+    #[schemars(with = "Option<serde_json::Map<String, Json>>")]
+    pub context: Option<ValueMap>,
+    /// How many items at most, 1 to 13; 13 when left out.
+    #[schemars(range(min = 1, max = 13))]
+    #[serde(default, deserialize_with = "strict::whole")]
+    pub limit: Option<i64>,
+    /// The customer's line or device that the answer is for; `line` of the context when left out.
+    #[schemars(length(min = 1, max = 128))]
+    pub line: Option<Name>,
+    /// Tell only what became of this offer; of every one when left out.
+    #[schemars(length(min = 1, max = 128))]
+    pub offer: Option<Name>,
+    /// The files of a draft to decide by, which is not stored; the active playbook when left out.
+    #[serde(default, deserialize_with = "strict::objects_or_null")]
+    pub files: Option<Vec<PlaybookFile>>,
+}
+
+impl LookQuestion {
+    /// The question as the actors know it.
+    ///
+    /// # Errors
+    /// Those of a [`DecisionQuestion`], `bad_text` and `text_too_long` for the offer, `bad_request` for a draft without files.
+    pub fn to_request(&self) -> Result<DecisionRequest, FieldError> {
+        limits::check_optional_name("offer", self.offer.as_deref(), NAME_BYTES_MAX)?;
+        if self.files.as_ref().is_some_and(Vec::is_empty) {
+            let detail = "files is empty; a playbook has at least one. Leave it out for the active playbook";
+            return Err(FieldError::new("bad_request", detail));
+        }
+        let question = DecisionQuestion {
+            channel: self.channel.clone(),
+            placement: self.placement.clone(),
+            direction: self.direction,
+            purpose: self.purpose.clone(),
+            context: self.context.clone(),
+            limit: self.limit,
+            request_id: None,
+            line: self.line.clone(),
+            deliver: None,
+            precomputed: None,
+            fallback: None,
+            look: Some(true),
+        };
+        question.into_request()
+    }
+}

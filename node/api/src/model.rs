@@ -1,0 +1,107 @@
+//! Models: the card of each, and one that was trained elsewhere on its way in.
+
+use crate::playbook::SentFileAnswer;
+use crate::strict;
+use crate::time::Time;
+use crate::words::Word;
+use actors::Name;
+use schemars::JsonSchema;
+use serde::{Deserialize, Deserializer, Serialize};
+use std::collections::BTreeMap;
+
+/// A model that was trained elsewhere.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ModelUpload {
+    /// The text of its file: LightGBM's, or XGBoost's JSON.
+    pub model: String,
+    /// The tag that has its answer, declared by itself where the playbook lacks it; `propensity_OFFER` when left out.
+    pub tag: Option<String>,
+    /// The offer whose propensity it gives.
+    #[serde(rename = "for")]
+    pub offer: Option<String>,
+    /// For features that are not named like a tag: `TAG` or `TAG=VALUE`.
+    #[serde(default, deserialize_with = "features_or_null")]
+    pub map: Option<BTreeMap<String, String>>,
+    /// Only check it, and answer with the file.
+    pub dry_run: Option<bool>,
+}
+
+/// A model as part of a playbook.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ImportedModelAnswer {
+    /// The model's id, which is that of its tag.
+    pub id: String,
+    /// The playbook in force.
+    pub playbook: Name,
+    /// Whether the model is part of it.
+    pub active: bool,
+    /// What it reads, feature by feature.
+    pub inputs: Vec<String>,
+    /// Its file, for the directory of the playbook.
+    pub file: SentFileAnswer,
+}
+
+/// All models.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ModelsAnswer {
+    /// The rungs of learning from the lowest, then those that were imported.
+    pub models: Vec<ModelCard>,
+}
+
+/// What people should know of a model.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct ModelCard {
+    /// The name of a rung, or the tag of an imported model.
+    pub id: Name,
+    /// Whether it was trained elsewhere.
+    pub imported: bool,
+    /// What it does, in a sentence.
+    pub does: String,
+    /// Whether decisions go by it now.
+    pub decides: bool,
+    /// The tags that it reads.
+    pub reads: Vec<Name>,
+    /// When it was learned or imported.
+    pub since: Option<Time>,
+    /// From how many outcomes; null: nobody here knows.
+    pub learned_from: Option<u64>,
+    /// How it was judged; null: it is not.
+    pub gate: Option<ModelGate>,
+    /// What decisions told and what came of it, by bands of probability: of all offers on the card of the rung that scores, of its own on
+    /// that of an offer's model.
+    pub calibration: Vec<CalibrationAnswer>,
+}
+
+/// A model beside the one below it, on outcomes that came after it was learned.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ModelGate {
+    /// What it is held against, beside the best offer for everybody.
+    pub against: Word,
+    /// On how many outcomes.
+    pub judged: u64,
+    /// For each of them, above 0 is better: log-likelihood; of the central policy, units of the active KPI.
+    pub gain: f64,
+    /// Whether it may decide by that.
+    pub passed: bool,
+}
+
+/// Outcomes of which about the same was told.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct CalibrationAnswer {
+    /// How many.
+    pub outcomes: u64,
+    /// The mean probability that was told.
+    pub told: f64,
+    /// The share that was accepted.
+    pub seen: f64,
+}
+
+fn features_or_null<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<BTreeMap<String, String>>, D::Error> {
+    #[derive(Deserialize)]
+    #[serde(transparent)]
+    struct MappedFeatures(#[serde(deserialize_with = "strict::typed_map")] BTreeMap<String, String>);
+    Ok(Option::<MappedFeatures>::deserialize(deserializer)?.map(|features| features.0))
+}

@@ -1,0 +1,32 @@
+//! Answers that come in pages.
+
+use crate::{audit, campaign, experiment, journey, plan, scan, tag_quality, waiting};
+
+/// One page of a paginated answer.
+pub trait Page {
+    /// The `cursor` of the next request; `None` on the last page.
+    fn next_cursor(&self) -> Option<String>;
+}
+
+macro_rules! pages {
+    ($($page:ty),+ $(,)?) => {$(
+        impl Page for $page {
+            fn next_cursor(&self) -> Option<String> {
+                self.next_cursor.clone()
+            }
+        }
+    )+};
+}
+
+pages![
+    audit::AuditPage,
+    campaign::ReachPage,
+    experiment::ExperimentReport,
+    journey::JourneyPositionsPage,
+    plan::LedgerPage,
+    scan::EngagedPage,
+    scan::SpellingsPage,
+    scan::UnsentPage,
+    tag_quality::TagQualityPage,
+    waiting::WaitingPage,
+];

@@ -1,0 +1,325 @@
+//! Playbooks, for operators.
+
+use crate::strict;
+use crate::time::Time;
+use crate::words::{MistakeWord, OfferKindWord, Word};
+use actors::Name;
+use actors::playbook::offer::Offer;
+use actors::playbook::source::Source;
+use actors::playbook::{Diagnostic, Playbook, Severity};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+
+/// A playbook to store.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PlaybookUpload {
+    /// Its files.
+    #[serde(deserialize_with = "strict::objects")]
+    pub files: Vec<PlaybookFile>,
+    /// Put it in force as well.
+    #[serde(default)]
+    pub activate: bool,
+    /// Put it in force at this time: RFC 3339, or without an offset as clocks show it in the playbook's zone.
+    pub at: Option<String>,
+    /// The playbook that its author began from. It is then not put in force over another one that its author has not seen.
+    #[schemars(length(min = 1, max = 256))]
+    pub began_from: Option<String>,
+}
+
+/// A playbook's files as their author sent them.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct PlaybookFilesAnswer {
+    /// The playbook.
+    pub id: String,
+    /// The playbook that its author began from; null: nobody said.
+    pub began_from: Option<String>,
+    /// Its files. Sent again they have the same id.
+    pub files: Vec<SentFileAnswer>,
+}
+
+/// One file as it was sent.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "SentPlaybookFile")]
+pub struct SentFileAnswer {
+    /// Its name.
+    pub name: String,
+    /// Its text, comments included.
+    pub text: String,
+}
+
+/// What to compare a playbook with.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ChangesQuery {
+    /// Another playbook. Left out: the one of whose files the first draft was made that led to this one.
+    pub from: Option<String>,
+}
+
+/// What a playbook changed in another one.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ChangesAnswer {
+    /// The playbook.
+    pub id: String,
+    /// The other one.
+    pub from: String,
+    /// Sections that differ, each with the ids of what is new, changed or gone.
+    pub changed: Vec<String>,
+    /// The change of the files, as `git apply` takes it; null: of one of them only the canonical form is kept.
+    pub patch: Option<String>,
+}
+
+/// A question about a playbook that comes with it.
+pub trait BringsPlaybook {
+    /// The playbook's files.
+    fn files(&self) -> &[PlaybookFile];
+}
+
+/// One file of a playbook.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PlaybookFile {
+    /// Its name, for messages.
+    pub name: String,
+    /// YAML or JSON.
+    pub text: String,
+}
+
+#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde calls it so")]
+fn is_zero(count: &usize) -> bool {
+    *count == 0
+}
+
+/// How to take an upload.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UploadQuery {
+    /// Only say whether it is valid; store nothing.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// Put a bare playbook object in force as well.
+    #[serde(default)]
+    pub activate: bool,
+}
+
+/// A playbook was accepted.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct PlaybookAnswer {
+    /// SHA-256 of its canonical form.
+    pub id: String,
+    /// Whether it was stored (not for a dry run).
+    pub stored: bool,
+    /// Whether it is in force now.
+    pub active: bool,
+    /// When it will be activated; left out when it is not scheduled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub scheduled_at: Option<Time>,
+    /// How many people besides its author have to approve it before it can be activated; left out when nobody has to.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub approvals_missing: usize,
+    /// How many offers it has.
+    pub offers: usize,
+    /// How many tags it declares.
+    pub tags: usize,
+    /// What the author may not have meant.
+    pub warnings: Vec<MistakeAnswer>,
+}
+
+/// When to activate a playbook.
+#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ActivateQuery {
+    /// RFC 3339, or without an offset as clocks show it in the playbook's zone; now when left out.
+    pub at: Option<String>,
+}
+
+/// Playbooks that are to be activated.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ScheduledAnswer {
+    /// In the order of time.
+    pub scheduled: Vec<ScheduledEntry>,
+}
+
+/// A playbook that is to be activated.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ScheduledEntry {
+    /// The playbook.
+    pub id: String,
+    /// When.
+    pub at: Time,
+    /// Why it could not be activated at its time; left out while it waits for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+    /// How many people have to approve it until then; left out when nobody has to.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub approvals_missing: usize,
+}
+
+/// Something wrong with a playbook.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct MistakeAnswer {
+    /// error or warning.
+    #[schemars(with = "MistakeWord")]
+    pub severity: Word,
+    /// The file, as named by its author.
+    pub file: String,
+    /// The line, from 1.
+    pub line: usize,
+    /// What is wrong.
+    pub what: String,
+    /// What to do about it.
+    pub fix: String,
+}
+
+impl MistakeAnswer {
+    /// As JSON.
+    #[must_use]
+    pub fn of(mistake: &Diagnostic) -> Self {
+        MistakeAnswer {
+            severity: match mistake.severity {
+                Severity::Error => "error",
+                Severity::Warning => "warning",
+            }
+            .into(),
+            file: mistake.file.clone(),
+            line: mistake.line,
+            what: mistake.what.clone(),
+            fix: mistake.fix.clone(),
+        }
+    }
+}
+
+/// All playbooks ever accepted.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct PlaybooksAnswer {
+    /// The one in force.
+    pub active: Option<String>,
+    /// How many people besides its author have to approve a playbook before it can follow that one.
+    pub approvals: usize,
+    /// Oldest first.
+    pub playbooks: Vec<PlaybookEntry>,
+    /// Which was put in force when, oldest first.
+    pub activations: Vec<ActivationEntry>,
+}
+
+/// A stored playbook.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct PlaybookEntry {
+    /// SHA-256 of its canonical form.
+    pub id: String,
+    /// When it was first stored.
+    pub stored_at: Time,
+    /// Whether it is in force.
+    pub active: bool,
+    /// Who handed it in; left out when nobody showed a token.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub handed_in_by: Option<Name>,
+    /// Who else has approved it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub approved_by: Vec<ApprovalEntry>,
+    /// How many more people have to approve it before it can be activated.
+    pub approvals_missing: usize,
+}
+
+/// Who has approved a playbook.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ApprovalEntry {
+    /// The name.
+    pub who: Name,
+    /// When.
+    pub at: Time,
+}
+
+/// When a playbook was put in force.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ActivationEntry {
+    /// The playbook's id.
+    pub id: String,
+    /// When it was put in force.
+    pub at: Time,
+}
+
+/// A stored playbook in short.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(bound = "")]
+pub struct PlaybookSummary<Document = Source> {
+    /// SHA-256 of its canonical form.
+    pub id: String,
+    /// Whether it is in force on this node.
+    pub active: bool,
+    /// The KPI in whose units values are given.
+    pub kpi: String,
+    /// ISO 4217 code.
+    pub currency: String,
+    /// Ids of its tags, sorted.
+    pub tags: Vec<String>,
+    /// Types of its events, sorted.
+    pub events: Vec<String>,
+    /// Its offers, sorted by id.
+    pub offers: Vec<OfferSummary>,
+    /// Ids of its caps.
+    pub caps: Vec<String>,
+    /// Names of its channels.
+    pub channels: Vec<String>,
+    /// What its author wrote, section by section.
+    #[schemars(with = "Json")]
+    pub document: Document,
+}
+
+/// An offer in short.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct OfferSummary {
+    /// Its id.
+    pub id: String,
+    /// Short plain name.
+    pub title: String,
+    /// offer, service, retention, info or survey.
+    #[schemars(with = "OfferKindWord")]
+    pub kind: Word,
+    /// Its family.
+    pub family: String,
+    /// Its purpose.
+    pub purpose: String,
+}
+
+impl PlaybookSummary {
+    /// As JSON.
+    #[must_use]
+    pub fn of(playbook: &Playbook, written: Source, active: bool) -> Self {
+        let mut tags: Vec<_> = playbook.tag_numbers.keys().map(ToString::to_string).collect();
+        let mut events: Vec<_> = playbook.events.keys().map(ToString::to_string).collect();
+        tags.sort();
+        events.sort();
+        PlaybookSummary {
+            id: playbook.id.to_string(),
+            active,
+            kpi: playbook.kpi.to_string(),
+            currency: playbook.tenant.currency.to_string(),
+            tags,
+            events,
+            offers: playbook.offers.iter().map(OfferSummary::of).collect(),
+            caps: playbook.caps.iter().map(|cap| cap.id.to_string()).collect(),
+            channels: playbook.channels.keys().map(ToString::to_string).collect(),
+            document: written,
+        }
+    }
+}
+
+impl OfferSummary {
+    fn of(offer: &Offer) -> Self {
+        OfferSummary {
+            id: offer.id.to_string(),
+            title: offer.title.to_string(),
+            kind: offer.kind.word().into(),
+            family: offer.family.to_string(),
+            purpose: offer.purpose.to_string(),
+        }
+    }
+}
+
+impl From<SentFileAnswer> for PlaybookFile {
+    fn from(SentFileAnswer { name, text }: SentFileAnswer) -> Self {
+        PlaybookFile { name, text }
+    }
+}

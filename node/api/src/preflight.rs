@@ -1,0 +1,192 @@
+//! A preflight: what is asked, how far it is, and what it found.
+
+use crate::playbook::{BringsPlaybook, PlaybookFile};
+use crate::strict;
+use crate::time::Time;
+use crate::words::{FindingWord, PreflightStateWord, Word};
+use actors::Name;
+use actors::decision::calendar::CalendarMeeting;
+use actors::decision::preflight::{Finding, OfferCount};
+use actors::playbook::Playbook;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// A playbook to look at with the stored customers.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PreflightQuestion {
+    /// Its files.
+    #[serde(deserialize_with = "strict::objects")]
+    pub files: Vec<PlaybookFile>,
+    /// Look at this many customers at most; all when left out. The report says whether all were looked at.
+    #[serde(default, deserialize_with = "strict::whole")]
+    pub customers_max: Option<u64>,
+    /// Look at this many customers in a second at most; 2000 when left out.
+    #[serde(default, deserialize_with = "strict::whole")]
+    pub customers_per_second: Option<u32>,
+    /// Fail when messages with some offer would reach fewer customers.
+    #[serde(default, deserialize_with = "strict::whole")]
+    pub reach_min: Option<u64>,
+    /// Fail when more offers than this are never shown though they fit.
+    #[serde(default, deserialize_with = "strict::whole")]
+    pub starved_max: Option<u64>,
+    /// Fail when decisions take longer than this on average, in microseconds.
+    #[serde(default, deserialize_with = "strict::whole")]
+    pub decision_us_max: Option<u64>,
+}
+
+impl BringsPlaybook for PreflightQuestion {
+    fn files(&self) -> &[PlaybookFile] {
+        &self.files
+    }
+}
+
+/// How far a preflight is, and what it found.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct PreflightAnswer {
+    /// Names it.
+    pub preflight: String,
+    /// The playbook looked at.
+    pub playbook: Name,
+    /// walking, done, stopped or failed.
+    #[schemars(with = "PreflightStateWord")]
+    pub state: Word,
+    /// Why it failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub detail: Option<String>,
+    /// Customers looked at so far.
+    pub customers: u64,
+    /// Those of them whose state could not be read.
+    pub unreadable: u64,
+    /// When it is done: what it found.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub report: Option<PreflightReport>,
+}
+
+/// What a preflight found.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct PreflightReport {
+    /// Whether nothing was found that should keep the playbook from becoming active.
+    pub passed: bool,
+    /// Whether every stored customer was looked at.
+    pub complete: bool,
+    /// Decisions taken: one for each customer and channel, as if the customer came to us.
+    pub decisions: u64,
+    /// Decisions without any offer.
+    pub empty_decisions: u64,
+    /// The mean time of a decision, in microseconds.
+    pub decision_us_mean: f64,
+    /// The longest mean time of one customer's decisions, in microseconds.
+    pub decision_us_max: f64,
+    /// What looks wrong, the gravest first.
+    pub findings: Vec<FindingAnswer>,
+    /// Every offer, by id.
+    pub offers: Vec<OfferAnswer>,
+    /// What exclusive entries of the calendar take from others, by people.
+    pub calendar: Vec<CalendarMeetingAnswer>,
+}
+
+/// Two things that want the same customers over the same days.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct CalendarMeetingAnswer {
+    /// The exclusive entry of the calendar.
+    pub campaign: Name,
+    /// The other entry; null: business as usual, which is marketing that belongs to no campaign.
+    pub other: Option<Name>,
+    /// Whether the offers of the other one rest for these customers; else they get both.
+    pub rests: bool,
+    /// The first moment of both.
+    pub from: Time,
+    /// The first moment after one of them.
+    pub to: Time,
+    /// Customers of both.
+    pub customers: u64,
+}
+
+/// Something that looks wrong.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct FindingAnswer {
+    /// fail, warn or note.
+    #[schemars(with = "FindingWord")]
+    pub severity: Word,
+    /// The kind of finding.
+    pub code: Word,
+    /// The offer it is about.
+    pub offer: Option<Name>,
+    /// What was found and what to do.
+    pub text: String,
+}
+
+/// What was counted of one offer.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct OfferAnswer {
+    /// The offer's id.
+    pub offer: Name,
+    /// Customers whom its rules, relations and fit let through.
+    pub audience: u64,
+    /// Customers for whom its eligible rule holds.
+    pub eligible: u64,
+    /// Customers for whom its applicable rule holds.
+    pub applicable: u64,
+    /// Customers for whom its suitable rule holds.
+    pub suitable: u64,
+    /// Decisions that list it.
+    pub shown: u64,
+    /// Decisions in which it has the highest priority.
+    pub first: u64,
+    /// Customers for whom its value or its plan is no number, so that decisions drop it.
+    pub not_finite: u64,
+    /// Customers who would get it in a message now, if its use case had reached everybody.
+    pub would_get: u64,
+    /// Customers who get it in a message now.
+    pub gets_now: u64,
+}
+
+impl FindingAnswer {
+    /// As JSON.
+    #[must_use]
+    pub fn of(finding: &Finding) -> Self {
+        FindingAnswer {
+            severity: finding.severity.word().into(),
+            code: finding.code.into(),
+            offer: finding.offer.clone(),
+            text: finding.text.clone(),
+        }
+    }
+}
+
+impl OfferAnswer {
+    /// As JSON.
+    #[must_use]
+    pub fn of(offer: &Name, count: &OfferCount) -> Self {
+        let [eligible, applicable, suitable] = count.holds;
+        OfferAnswer {
+            offer: Name::clone(offer),
+            audience: count.audience,
+            eligible,
+            applicable,
+            suitable,
+            shown: count.shown,
+            first: count.first,
+            not_finite: count.not_finite,
+            would_get: count.would_get,
+            gets_now: count.gets_now,
+        }
+    }
+}
+
+impl CalendarMeetingAnswer {
+    /// As JSON.
+    #[must_use]
+    pub fn of(meeting: &CalendarMeeting, playbook: &Playbook) -> Self {
+        let name = |place: usize| Name::clone(&playbook.calendar[place].id);
+        CalendarMeetingAnswer {
+            campaign: name(meeting.entry),
+            other: meeting.other.map(name),
+            rests: meeting.other.is_none_or(|other| !playbook.calendar[other].exclusive),
+            from: Time(meeting.from),
+            to: Time(meeting.to),
+            customers: meeting.customers,
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! What partners propose: offers of their own, which a publisher puts in force.
+
+use crate::playbook::{BringsPlaybook, MistakeAnswer, PlaybookFile};
+use crate::strict;
+use crate::time::Time;
+use actors::Name;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Offers that a partner would like to make.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ProposalBody {
+    /// All of its offers, in files of a playbook that have the section `offers` alone. They take the place of those it has.
+    #[schemars(length(min = 1))]
+    #[serde(deserialize_with = "strict::objects")]
+    pub files: Vec<PlaybookFile>,
+}
+
+impl BringsPlaybook for ProposalBody {
+    fn files(&self) -> &[PlaybookFile] {
+        &self.files
+    }
+}
+
+/// Why a proposal is not taken.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RefusalBody {
+    /// Why, for the partner, 1 to 256 bytes.
+    #[schemars(length(min = 1, max = 256))]
+    pub reason: Name,
+}
+
+/// What became of a proposal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ProposalState {
+    /// Nobody has decided yet.
+    Waiting,
+    /// A publisher does not take it.
+    Refused,
+    /// The partner's offers in force are these.
+    InForce,
+}
+
+/// What a partner proposes.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ProposalAnswer {
+    /// The partner, as behind `partner:` of its offers.
+    pub partner: Name,
+    /// When it was proposed.
+    pub at: Time,
+    /// What became of it.
+    pub state: ProposalState,
+    /// Why it is not taken; null: it is not refused.
+    pub reason: Option<Name>,
+    /// Its offers.
+    pub offers: Vec<Name>,
+    /// Its files, as they were sent.
+    pub files: Vec<ProposedFile>,
+    /// What its author may not have meant; told when it is proposed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<MistakeAnswer>,
+}
+
+/// A file of a proposal.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ProposedFile {
+    /// Its name.
+    pub name: String,
+    /// Its text.
+    pub text: String,
+}
+
+/// What partners propose.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ProposalsAnswer {
+    /// By partner.
+    pub proposals: Vec<ProposalAnswer>,
+}
+
+/// Whom a partner would like to reach.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AudienceQuery {
+    /// A rule over the tags that the partner may read.
+    #[serde(rename = "match")]
+    pub matches: String,
+}
+
+/// How many customers a rule holds for, never who.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AudienceAnswer {
+    /// About so many, in two digits; null: fewer than `smallest`, and nobody is told how many.
+    pub customers: Option<u64>,
+    /// Fewer than this are never told.
+    pub smallest: u64,
+    /// The share of all customers that were looked at, 0 to 1.
+    pub looked_at: f64,
+}

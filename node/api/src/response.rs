@@ -1,0 +1,234 @@
+//! Responses: what became of a contact or an offer.
+
+use crate::limits;
+use crate::limits::{FieldError, NAME_BYTES_MAX, NOTE_BYTES_MAX};
+use crate::order::OrderReceiptAnswer;
+use crate::time::Time;
+use crate::words::{ContactStateWord, NotAppliedWord, NotIssuedWord, Word};
+use actors::Name;
+use actors::base::response::{ResponseBy, ResponseKind};
+use actors::command::respond::{Response, ResponseOutcome};
+use actors::customer::plans::Acceptance;
+use actors::decision::clearance::Objection;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// What became of a contact or an offer. One of `contact_id` and `decision_id` is needed.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ResponseReport {
+    /// The contact it is about.
+    #[schemars(length(min = 1, max = 256))]
+    pub contact_id: Option<String>,
+    /// The decision it is about.
+    #[schemars(length(min = 1, max = 256))]
+    pub decision_id: Option<String>,
+    /// The offer it is about; the contact's when left out.
+    #[schemars(length(min = 1, max = 128))]
+    pub offer: Option<String>,
+    /// What happened.
+    pub response: ResponseWord,
+    /// When; the time of arrival when left out.
+    pub at: Option<Time>,
+    /// The same id has one effect.
+    #[schemars(length(min = 1, max = 256))]
+    pub response_id: Option<String>,
+    /// Why, in the customer's or agent's words.
+    #[schemars(length(max = 512))]
+    pub reason: Option<String>,
+    /// Who says so; the customer when left out.
+    pub by: Option<ByWord>,
+}
+
+/// What can become of a contact or an offer.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[allow(missing_docs, reason = "the words are the wire's")]
+pub enum ResponseWord {
+    Sent,
+    Delivered,
+    Seen,
+    Clicked,
+    Accepted,
+    Rejected,
+    Ignored,
+    Failed,
+    Expired,
+    Cancelled,
+}
+
+/// Who gives a response.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ByWord {
+    /// The customer.
+    Customer,
+    /// An agent, by their own judgement.
+    Agent,
+}
+
+impl ResponseReport {
+    /// A response to one offer of a decision. `response_id` makes it safe to repeat.
+    #[must_use]
+    pub fn for_offer(decision_id: &str, offer: &str, response: ResponseWord, response_id: String) -> Self {
+        ResponseReport {
+            contact_id: None,
+            decision_id: Some(decision_id.to_owned()),
+            offer: Some(offer.to_owned()),
+            response,
+            at: None,
+            response_id: Some(response_id),
+            reason: None,
+            by: None,
+        }
+    }
+
+    /// The response as the actors know it.
+    ///
+    /// # Errors
+    /// `bad_request` when it names neither contact nor decision, `bad_text`, `id_too_long`, `text_too_long`.
+    pub fn into_response(self) -> Result<Response, FieldError> {
+        if self.contact_id.is_none() && self.decision_id.is_none() {
+            return Err(FieldError::new("bad_request", "contact_id or decision_id is needed"));
+        }
+        for (field, id) in [
+            ("contact_id", &self.contact_id),
+            ("decision_id", &self.decision_id),
+            ("response_id", &self.response_id),
+        ] {
+            limits::check_optional_id(field, id.as_deref())?;
+        }
+        limits::check_optional_name("offer", self.offer.as_deref(), NAME_BYTES_MAX)?;
+        limits::check_text("reason", self.reason.as_deref().unwrap_or_default(), NOTE_BYTES_MAX)?;
+        Ok(Response {
+            contact_id: self.contact_id,
+            decision_id: self.decision_id,
+            offer: self.offer,
+            kind: self.response.into(),
+            at: self.at.map(|at| at.0),
+            response_id: self.response_id,
+            reason: self.reason,
+            by: self.by.map_or(ResponseBy::Customer, ResponseBy::from),
+            shown: None,
+            presentation: None,
+        })
+    }
+}
+
+impl From<ByWord> for ResponseBy {
+    fn from(word: ByWord) -> Self {
+        match word {
+            ByWord::Agent => ResponseBy::Agent,
+            ByWord::Customer => ResponseBy::Customer,
+        }
+    }
+}
+
+impl From<ResponseWord> for ResponseKind {
+    fn from(word: ResponseWord) -> Self {
+        match word {
+            ResponseWord::Sent => ResponseKind::Sent,
+            ResponseWord::Delivered => ResponseKind::Delivered,
+            ResponseWord::Seen => ResponseKind::Seen,
+            ResponseWord::Clicked => ResponseKind::Clicked,
+            ResponseWord::Accepted => ResponseKind::Accepted,
+            ResponseWord::Rejected => ResponseKind::Rejected,
+            ResponseWord::Ignored => ResponseKind::Ignored,
+            ResponseWord::Failed => ResponseKind::Failed,
+            ResponseWord::Expired => ResponseKind::Expired,
+            ResponseWord::Cancelled => ResponseKind::Cancelled,
+        }
+    }
+}
+
+/// What a response did.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ResponseAnswer {
+    /// False when it had been received before, or came after the offer's time to be answered.
+    pub applied: bool,
+    /// The contact's state afterwards.
+    #[schemars(with = "Option<ContactStateWord>")]
+    pub contact_state: Option<Word>,
+    /// What is suppressed from now on, as `scope:id`.
+    pub suppressed: Vec<String>,
+    /// Why it was not applied: repeated or expired.
+    #[schemars(with = "Option<NotAppliedWord>")]
+    pub code: Option<Word>,
+    /// The same, for people.
+    pub detail: Option<String>,
+    /// For an acceptance: what became of the plan that was offered; null where there was none.
+    pub plan: Option<AcceptanceAnswer>,
+    /// For an acceptance: the order that it made to another system; null where the offer has none.
+    pub order: Option<OrderReceiptAnswer>,
+}
+
+impl From<ResponseOutcome> for ResponseAnswer {
+    fn from(outcome: ResponseOutcome) -> Self {
+        ResponseAnswer {
+            applied: outcome.applied,
+            contact_state: outcome.contact_state.map(Into::into),
+            suppressed: outcome.suppressed,
+            code: outcome.code.map(Into::into),
+            detail: outcome.detail,
+            plan: outcome.plan.map(AcceptanceAnswer::from),
+            order: outcome.order.map(OrderReceiptAnswer::from),
+        }
+    }
+}
+
+/// What became of the plan that an accepted offer came with.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AcceptanceAnswer {
+    /// The plan; null when none of that offer is known.
+    pub instance: Option<Name>,
+    /// Whether it is issued, now or before.
+    pub issued: bool,
+    /// Why it is not: `too_late`, `not_told`, `too_many_plans` or `billing_behind`.
+    #[schemars(with = "Option<NotIssuedWord>")]
+    pub reason: Option<Word>,
+}
+
+impl From<Acceptance> for AcceptanceAnswer {
+    fn from(acceptance: Acceptance) -> Self {
+        let Acceptance { instance, issued, reason } = acceptance;
+        AcceptanceAnswer { instance, issued, reason: reason.map(Into::into) }
+    }
+}
+
+/// Whether a contact may leave now.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct ClearanceAnswer {
+    /// Which contact.
+    pub contact_id: String,
+    /// Whether nothing speaks against it.
+    pub allowed: bool,
+    /// Everything that does.
+    pub reasons: Vec<ObjectionAnswer>,
+}
+
+/// Why a contact may not leave now.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct ObjectionAnswer {
+    /// expired, not_reserved, offer_gone, journey_gone, not_rolled_out, not_yet_valid, no_longer_valid, channel,
+    /// not_eligible, not_applicable, consent, calendar, off_limits, paused, refused, suppressed, blocked, cap or
+    /// quiet_hours.
+    pub code: &'static str,
+    /// For people.
+    pub detail: String,
+    /// When it ends, if it does by itself.
+    pub until: Option<Time>,
+}
+
+impl ClearanceAnswer {
+    /// As JSON.
+    #[must_use]
+    pub fn of(contact_id: String, objections: &[Objection]) -> Self {
+        let reason = |one: &Objection| ObjectionAnswer {
+            code: one.code,
+            detail: one.detail.clone(),
+            until: one.until.map(Time),
+        };
+        let reasons = objections.iter().map(reason).collect();
+        ClearanceAnswer { contact_id, allowed: objections.is_empty(), reasons }
+    }
+}

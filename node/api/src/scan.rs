@@ -1,0 +1,164 @@
+//! Scans of all stored customers, page by page.
+
+use crate::cursor::read_place;
+use crate::lenient;
+use crate::limits::FieldError;
+use crate::outbound::UnsentAnswer;
+use crate::strict;
+use crate::time::Time;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use storage::WalkPlace;
+
+/// Customers read for a page when the query does not say.
+const PAGE_ROWS: i64 = 200;
+/// Customers read for a page at most: some megabytes, and tens of milliseconds of one core.
+const PAGE_ROWS_MAX: i64 = 1_000;
+
+/// Whom to look for.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SegmentQuery {
+    /// A rule over the customer; all customers when left out.
+    pub segment: Option<String>,
+    /// The channel for which it is asked: who has not consented to profiling by it is not looked at by tags.
+    pub channel: Option<String>,
+    /// Customers to look at, 1 to 1000; 200 when left out.
+    #[schemars(range(min = 1, max = 1000))]
+    #[serde(default, deserialize_with = "strict::whole_in_query")]
+    pub limit: Option<i64>,
+    /// `next_cursor` of the page before.
+    pub cursor: Option<String>,
+}
+
+/// Where to go on.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct EngagedQuery {
+    /// Customers to look at, 1 to 1000; 200 when left out.
+    #[schemars(range(min = 1, max = 1000))]
+    #[serde(default, deserialize_with = "strict::whole_in_query")]
+    pub limit: Option<i64>,
+    /// `next_cursor` of the page before.
+    pub cursor: Option<String>,
+}
+
+/// A page to read.
+pub struct ScanPage {
+    /// Where the page before ended.
+    pub after: Option<WalkPlace>,
+    /// Customers at most.
+    pub rows_max: usize,
+}
+
+impl SegmentQuery {
+    /// The page to read.
+    ///
+    /// # Errors
+    /// `bad_limit`, `bad_cursor`.
+    pub fn page(&self) -> Result<ScanPage, FieldError> {
+        read_page(self.limit, self.cursor.as_ref())
+    }
+}
+
+impl EngagedQuery {
+    /// The page to read.
+    ///
+    /// # Errors
+    /// `bad_limit`, `bad_cursor`.
+    pub fn page(&self) -> Result<ScanPage, FieldError> {
+        read_page(self.limit, self.cursor.as_ref())
+    }
+}
+
+/// A page to read.
+///
+/// # Errors
+/// `bad_limit`, `bad_cursor`.
+pub(super) fn read_page(limit: Option<i64>, cursor: Option<&String>) -> Result<ScanPage, FieldError> {
+    let limit = limit.unwrap_or(PAGE_ROWS);
+    if !(1..=PAGE_ROWS_MAX).contains(&limit) {
+        return Err(FieldError::new("bad_limit", format!("limit must be 1 to {PAGE_ROWS_MAX}")));
+    }
+    let after = cursor.map(|cursor| read_place(cursor)).transpose()?;
+    Ok(ScanPage { after, rows_max: limit as usize })
+}
+
+/// Customers of a segment.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct SegmentPage {
+    /// Their ids; none for who may only count them.
+    pub customers: Vec<String>,
+    /// How many they are.
+    pub count: usize,
+    /// Customers looked at for this page.
+    pub walked: usize,
+    /// Of those, customers whose tags the rule may not read: they have not consented to profiling.
+    pub not_looked_at: usize,
+    /// Where the next page goes on; null: this was the last.
+    pub next_cursor: Option<String>,
+}
+
+/// Customers whom our own contacts keep engaged.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct EngagedPage {
+    /// Each with the time until which it is engaged.
+    pub engaged: Vec<EngagedCustomer>,
+    /// Customers looked at for this page.
+    pub walked: usize,
+    /// Where the next page goes on; null: this was the last.
+    pub next_cursor: Option<String>,
+}
+
+/// A customer whom our own contacts keep engaged.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Engaged")]
+pub struct EngagedCustomer {
+    /// The customer's id.
+    pub customer: String,
+    /// The first moment at which the customer is not engaged any more.
+    pub engaged_until: Time,
+}
+
+/// Customers by the one spelling of their ids. Those who share one are one person, on this page or on another.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct SpellingsPage {
+    /// Those who have an id of a kind that the playbook declares.
+    pub customers: Vec<CustomerSpellings>,
+    /// Customers looked at for this page.
+    pub walked: usize,
+    /// Where the next page goes on; null: this was the last.
+    pub next_cursor: Option<String>,
+}
+
+/// A customer, and how its ids are spelled.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct CustomerSpellings {
+    /// The customer's id, as it is stored.
+    pub customer: String,
+    /// By id, its own or an alias: the one spelling of the e-mail address or phone number, such as `ann@example.com` or
+    /// `+491701234567`.
+    pub spellings: BTreeMap<String, String>,
+}
+
+/// Messages that were given up.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct UnsentPage {
+    /// Each with its customer.
+    pub unsent: Vec<UnsentMessage>,
+    /// Customers looked at for this page.
+    pub walked: usize,
+    /// Where the next page goes on; null: this was the last.
+    pub next_cursor: Option<String>,
+}
+
+/// A message that was given up.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct UnsentMessage {
+    /// The customer's id.
+    pub customer: String,
+    /// What was given up and why.
+    #[serde(flatten, deserialize_with = "lenient::flattened")]
+    pub unsent: UnsentAnswer,
+}

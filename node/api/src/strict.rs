@@ -1,0 +1,612 @@
+//! JSON read strictly: no key twice, no key that nobody reads, and errors that name the field.
+//!
+//! What nobody reads is a slip of the sender's: a misspelt `expires_at` must not become a consent for ever.
+//! Where anything goes (a context, an event's data) keys are free, but none may come twice: which of the two
+//! was meant is a guess. That is read straight into the [`Value`] that customers hear: every event has one,
+//! so no other form of it is made on the way. The place of an error is found only once there is one, so that
+//! what is right costs nothing more.
+
+use crate::limits::{VALUES_MAX, shortened};
+use actors::Value;
+use actors::base::value_map::{ShortText, ValueMap};
+use serde::de::{
+    DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Unexpected, Visitor,
+};
+use serde::{Deserialize, de};
+use serde_json::value::RawValue;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::marker::PhantomData;
+
+/// Why bytes can't be read as JSON of a given shape.
+#[derive(Debug)]
+pub struct JsonError {
+    /// Whether they are no JSON at all, rather than JSON of another shape.
+    pub is_malformed: bool,
+    /// What is wrong, with the field.
+    pub detail: String,
+}
+
+/// Bytes as JSON of the given shape.
+///
+/// # Errors
+/// The first thing that is wrong.
+pub fn read<'a, T: Deserialize<'a>>(text: &'a [u8]) -> Result<T, JsonError> {
+    serde_json::from_slice(text).map_err(|error| JsonError::of(&error, text, ""))
+}
+
+/// Bytes as an object, which lies at `within` of what was sent. A list of its values in their order is none.
+///
+/// # Errors
+/// As [`read`].
+pub fn object<'a, T: Deserialize<'a>>(text: &'a [u8], within: &str) -> Result<T, JsonError> {
+    let read = serde_json::from_slice(text).map_err(|error| JsonError::of(&error, text, within));
+    match (text.trim_ascii_start().first(), read) {
+        (Some(b'['), Ok(_)) => Err(JsonError {
+            is_malformed: false,
+            detail: join(within, "expected an object, not a list", ": "),
+        }),
+        (_, read) => read,
+    }
+}
+
+/// Bytes as an object, for whoever need not know what is wrong: to say so takes longer than to read.
+#[must_use]
+pub fn object_if_right<'a, T: Deserialize<'a>>(text: &'a [u8]) -> Option<T> {
+    let is_list = text.trim_ascii_start().first() == Some(&b'[');
+    if is_list { None } else { serde_json::from_slice(text).ok() }
+}
+
+/// Refuses an event or a request that is made of too many values, before any of them is made.
+///
+/// # Errors
+/// It has more than [`VALUES_MAX`].
+pub fn check_values(text: &[u8]) -> Result<(), JsonError> {
+    // A value takes a byte, and a comma another one.
+    match text.len() / 2 > VALUES_MAX && has_more_items(text, VALUES_MAX, usize::MAX) {
+        true => {
+            let detail = format!("more than {VALUES_MAX} values; send it in parts");
+            Err(JsonError { is_malformed: false, detail })
+        }
+        false => Ok(()),
+    }
+}
+
+/// The items of a list, as they were sent; `None` when there are more than `items_max`.
+///
+/// # Errors
+/// As [`read`].
+pub fn items(text: &[u8], items_max: usize) -> Result<Option<Vec<&RawValue>>, JsonError> {
+    match has_more_items(text, items_max, 1) {
+        true => Ok(None),
+        false => read(text).map(Some),
+    }
+}
+
+/// Whether more than `items_max` items lie in the lists and maps of a document, down to a depth. Only counts: makes
+/// nothing, and reads no further than it has to.
+fn has_more_items(text: &[u8], items_max: usize, depth_max: usize) -> bool {
+    let (mut at, mut depth, mut count) = (0, 0_usize, 1);
+    while let Some(byte) = text.get(at) {
+        at += 1;
+        match byte {
+            b'"' => at = string_end(text, at - 1),
+            b'[' | b'{' => depth += 1,
+            b']' | b'}' => depth = depth.saturating_sub(1),
+            b',' if depth <= depth_max => count += 1,
+            _ => {}
+        }
+        if count > items_max {
+            return true;
+        }
+    }
+    false
+}
+
+impl JsonError {
+    fn of(error: &serde_json::Error, text: &[u8], within: &str) -> Self {
+        let detail = error.to_string();
+        // A field that its own type refuses is reported when the object around it has ended.
+        let of_whole = detail.starts_with("missing field") || detail.starts_with("invalid length");
+        let mut end = offset(text, error);
+        if !of_whole && matches!(text[..end].last(), Some(b'}' | b']')) {
+            end -= 1;
+        }
+        let field = field_at(text, end);
+        let field = join(within, &field, if field.starts_with('[') { "" } else { "." });
+        JsonError { is_malformed: !error.is_data(), detail: join(&field, &shortened(detail), ": ") }
+    }
+}
+
+fn join(first: &str, second: &str, between: &str) -> String {
+    match (first, second) {
+        ("", other) | (other, "") => other.to_owned(),
+        (first, second) => format!("{first}{between}{second}"),
+    }
+}
+
+/// A list of objects.
+///
+/// # Errors
+/// Those of the format, and an item that is no [`object`].
+pub fn objects<'de, T: de::DeserializeOwned, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Vec<T>, D::Error> {
+    struct ObjectsVisitor<T>(PhantomData<T>);
+    impl<'de, T: de::DeserializeOwned> Visitor<'de> for ObjectsVisitor<T> {
+        type Value = Vec<T>;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("a sequence")
+        }
+
+        fn visit_seq<A: SeqAccess<'de>>(self, mut access: A) -> Result<Vec<T>, A::Error> {
+            let mut objects = Vec::new();
+            while let Some(item) = access.next_element::<Box<RawValue>>()? {
+                match object(item.get().as_bytes(), &format!("[{}]", objects.len())) {
+                    Ok(object) => objects.push(object),
+                    Err(unfit) => {
+                        // The reader says of the list as a whole what is wrong with it.
+                        while access.next_element::<IgnoredAny>()?.is_some() {}
+                        // In brackets, or the reader would take the place within the item for the place within the whole.
+                        return Err(A::Error::custom(format!("({})", unfit.detail)));
+                    }
+                }
+            }
+            Ok(objects)
+        }
+    }
+    deserializer.deserialize_seq(ObjectsVisitor(PhantomData))
+}
+
+/// [`objects`], or nothing.
+///
+/// # Errors
+/// As [`objects`].
+pub fn objects_or_null<'de, T: de::DeserializeOwned, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<Vec<T>>, D::Error> {
+    #[derive(Deserialize)]
+    #[serde(bound(deserialize = "T: de::DeserializeOwned"))]
+    struct Objects<T>(#[serde(deserialize_with = "objects")] Vec<T>);
+    Ok(Option::<Objects<T>>::deserialize(deserializer)?.map(|objects| objects.0))
+}
+
+/// A whole number, or nothing. Many languages write 2 as `2.0`.
+///
+/// # Errors
+/// Those of the format, and a number that is not whole, or does not fit.
+pub fn whole<'de, T: TryFrom<i64>, D: Deserializer<'de>>(deserializer: D) -> Result<Option<T>, D::Error> {
+    deserializer.deserialize_option(WholeVisitor { takes_text: false })?.map(fitting).transpose()
+}
+
+/// The same in a query, where everything is text.
+///
+/// # Errors
+/// As [`whole`].
+pub fn whole_in_query<'de, T: TryFrom<i64>, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<T>, D::Error> {
+    deserializer.deserialize_option(WholeVisitor { takes_text: true })?.map(fitting).transpose()
+}
+
+fn fitting<T: TryFrom<i64>, E: Error>(whole: i64) -> Result<T, E> {
+    T::try_from(whole).map_err(|_| E::custom(format!("{whole} is out of range")))
+}
+
+struct WholeVisitor {
+    takes_text: bool,
+}
+
+impl<'de> Visitor<'de> for WholeVisitor {
+    type Value = Option<i64>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a whole number")
+    }
+
+    fn visit_none<E: Error>(self) -> Result<Self::Value, E> {
+        Ok(None)
+    }
+
+    fn visit_unit<E: Error>(self) -> Result<Self::Value, E> {
+        Ok(None)
+    }
+
+    fn visit_some<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
+        match self.takes_text {
+            true => deserializer.deserialize_any(self),
+            false => deserializer.deserialize_f64(self),
+        }
+    }
+
+    fn visit_i64<E: Error>(self, whole: i64) -> Result<Self::Value, E> {
+        Ok(Some(whole))
+    }
+
+    fn visit_u64<E: Error>(self, whole: u64) -> Result<Self::Value, E> {
+        Ok(Some(i64::try_from(whole).unwrap_or(i64::MAX)))
+    }
+
+    fn visit_f64<E: Error>(self, number: f64) -> Result<Self::Value, E> {
+        // Above this not every whole number has a float of its own.
+        let is_whole = number.fract() == 0.0 && number.abs() <= (1_u64 << 53) as f64;
+        match is_whole {
+            true => Ok(Some(number as i64)),
+            false => Err(E::invalid_type(Unexpected::Float(number), &self)),
+        }
+    }
+
+    fn visit_str<E: Error>(self, text: &str) -> Result<Self::Value, E> {
+        let (whole, rest) = text.split_once('.').unwrap_or((text, "0"));
+        let is_whole = self.takes_text && !rest.is_empty() && rest.bytes().all(|digit| digit == b'0');
+        match whole.parse::<i64>() {
+            Ok(whole) if is_whole => Ok(Some(whole)),
+            _ => Err(E::invalid_type(Unexpected::Str(text), &self)),
+        }
+    }
+}
+
+/// A map with any keys, none of them twice.
+///
+/// # Errors
+/// Those of the format, and a key that is given twice.
+pub fn map<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<String, Value>, D::Error> {
+    struct MapVisitor;
+    impl<'de> Visitor<'de> for MapVisitor {
+        type Value = BTreeMap<String, Value>;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("a map")
+        }
+
+        fn visit_map<A: MapAccess<'de>>(self, access: A) -> Result<Self::Value, A::Error> {
+            entries(access).map(ValueMap::into_map)
+        }
+    }
+    deserializer.deserialize_map(MapVisitor)
+}
+
+/// A map whose keys and values have types of their own, none of the keys twice.
+///
+/// # Errors
+/// Those of the format and of the types, and a key that is given twice.
+pub fn typed_map<'de, D, K, V>(deserializer: D) -> Result<BTreeMap<K, V>, D::Error>
+where
+    D: Deserializer<'de>,
+    K: Deserialize<'de> + Ord,
+    V: Deserialize<'de>,
+{
+    struct TypedVisitor<K, V>(PhantomData<(K, V)>);
+    impl<'de, K: Deserialize<'de> + Ord, V: Deserialize<'de>> Visitor<'de> for TypedVisitor<K, V> {
+        type Value = BTreeMap<K, V>;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("a map")
+        }
+
+        fn visit_map<A: MapAccess<'de>>(self, mut access: A) -> Result<Self::Value, A::Error> {
+            let mut map = BTreeMap::new();
+            while let Some(key) = access.next_key::<K>()? {
+                if map.contains_key(&key) {
+                    return Err(A::Error::custom("the key is given twice; keep one of them"));
+                }
+                map.insert(key, access.next_value()?);
+            }
+            Ok(map)
+        }
+    }
+    deserializer.deserialize_map(TypedVisitor(PhantomData))
+}
+
+/// [`map`], or nothing.
+///
+/// # Errors
+/// As [`map`].
+pub fn map_or_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<ValueMap>, D::Error> {
+    match value(deserializer)? {
+        Value::Null => Ok(None),
+        Value::Map(fields) => Ok(Some(fields)),
+        other => {
+            let detail = format!("expected a map, not {}", super::value::to_json(&other));
+            Err(D::Error::custom(detail))
+        }
+    }
+}
+
+/// ValueVisitor, with no key twice. Whole numbers that do not fit 64 bits with a sign become other numbers.
+///
+/// # Errors
+/// As [`map`].
+pub fn value<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
+    ValueVisitor.deserialize(deserializer)
+}
+
+struct ValueVisitor;
+
+impl<'de> DeserializeSeed<'de> for ValueVisitor {
+    type Value = Value;
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
+        deserializer.deserialize_any(self)
+    }
+}
+
+impl<'de> Visitor<'de> for ValueVisitor {
+    type Value = Value;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("JSON")
+    }
+
+    fn visit_unit<E: de::Error>(self) -> Result<Value, E> {
+        Ok(Value::Null)
+    }
+
+    fn visit_bool<E: de::Error>(self, truth: bool) -> Result<Value, E> {
+        Ok(Value::Bool(truth))
+    }
+
+    fn visit_i64<E: de::Error>(self, whole: i64) -> Result<Value, E> {
+        Ok(Value::Int(whole))
+    }
+
+    fn visit_u64<E: de::Error>(self, whole: u64) -> Result<Value, E> {
+        Ok(i64::try_from(whole).map_or(Value::Number(whole as f64), Value::Int))
+    }
+
+    fn visit_f64<E: de::Error>(self, number: f64) -> Result<Value, E> {
+        Ok(if number.is_finite() { Value::Number(number) } else { Value::Null })
+    }
+
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<Value, E> {
+        Ok(Value::Text(text.to_owned()))
+    }
+
+    fn visit_string<E: de::Error>(self, text: String) -> Result<Value, E> {
+        Ok(Value::Text(text))
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut access: A) -> Result<Value, A::Error> {
+        let mut items = Vec::new();
+        while let Some(item) = access.next_element_seed(ValueVisitor)? {
+            items.push(item);
+        }
+        Ok(Value::List(items))
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, access: A) -> Result<Value, A::Error> {
+        entries(access).map(Value::Map)
+    }
+}
+
+/// So many keys of a map are compared one by one; a set of them would cost more.
+const KEYS_SCANNED_MAX: usize = 16;
+
+fn entries<'de, A: MapAccess<'de>>(mut access: A) -> Result<ValueMap, A::Error> {
+    let (mut entries, mut later_keys) = (Vec::<(ShortText, Value)>::new(), BTreeSet::new());
+    while let Some(key) = access.next_key::<ShortText>()? {
+        let is_among_first = entries.iter().take(KEYS_SCANNED_MAX).any(|(known, _)| *known == key);
+        if is_among_first || (entries.len() >= KEYS_SCANNED_MAX && !later_keys.insert(key.clone())) {
+            return Err(A::Error::custom("the key is given twice; keep one of them"));
+        }
+        entries.push((key, access.next_value_seed(ValueVisitor)?));
+    }
+    Ok(entries.into())
+}
+
+/// How many bytes had been read when the error was found.
+fn offset(text: &[u8], error: &serde_json::Error) -> usize {
+    let lines_before = error.line().saturating_sub(1);
+    let ends = text.iter().enumerate().filter(|(_, byte)| **byte == b'\n').map(|(at, _)| at + 1);
+    let line = if lines_before == 0 { 0 } else { ends.take(lines_before).last().unwrap_or(0) };
+    (line + error.column()).min(text.len())
+}
+
+/// Where in a document a reader is.
+enum JsonLevel {
+    /// In a map; the key it has read last.
+    Map(String),
+    /// In a list; the item it is at.
+    List(usize),
+}
+
+/// Letters of a key that an error repeats at most: whoever sends a book for a key need not read it again.
+const KEY_LETTERS_MAX: usize = 64;
+
+/// The field of a JSON text that is being read after so many bytes, as `context.place.lat` or `[1].purpose`;
+/// empty for the document itself.
+fn field_at(text: &[u8], offset: usize) -> String {
+    let mut levels: Vec<JsonLevel> = Vec::new();
+    let mut at = 0;
+    let mut key_follows = false;
+    while at < offset {
+        match text[at] {
+            b'{' => {
+                levels.push(JsonLevel::Map(String::new()));
+                key_follows = true;
+            }
+            b'[' => levels.push(JsonLevel::List(0)),
+            b'}' | b']' => {
+                levels.pop();
+            }
+            b',' => match levels.last_mut() {
+                Some(JsonLevel::List(item)) => *item += 1,
+                Some(JsonLevel::Map(key)) => {
+                    key.clear();
+                    key_follows = true;
+                }
+                None => {}
+            },
+            b'"' => {
+                let end = string_end(text, at);
+                if std::mem::take(&mut key_follows)
+                    && let Some(JsonLevel::Map(key)) = levels.last_mut()
+                {
+                    *key = serde_json::from_slice(&text[at..end]).unwrap_or_default();
+                }
+                at = end;
+                continue;
+            }
+            _ => {}
+        }
+        at += 1;
+    }
+    let mut path = String::new();
+    for level in &levels {
+        match level {
+            JsonLevel::List(item) => path += &format!("[{item}]"),
+            JsonLevel::Map(key) if key.is_empty() => {}
+            JsonLevel::Map(key) => {
+                if !path.is_empty() {
+                    path.push('.');
+                }
+                path.extend(key.chars().take(KEY_LETTERS_MAX));
+            }
+        }
+    }
+    path
+}
+
+/// Behind the closing quote of the string that opens at `at`, or the end of the text.
+fn string_end(text: &[u8], at: usize) -> usize {
+    let mut at = at + 1;
+    while let Some(byte) = text.get(at) {
+        match byte {
+            b'"' => return at + 1,
+            b'\\' => at += 2,
+            _ => at += 1,
+        }
+    }
+    text.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::value::to_json;
+    use serde_json::json;
+
+    #[derive(Debug, Deserialize)]
+    #[serde(deny_unknown_fields)]
+    #[allow(dead_code, reason = "only read")]
+    struct Question {
+        channel: String,
+        #[serde(default, deserialize_with = "whole")]
+        limit: Option<i64>,
+        #[serde(default, deserialize_with = "map_or_null")]
+        context: Option<ValueMap>,
+        #[serde(default)]
+        parts: Vec<Question>,
+    }
+
+    #[test]
+    fn an_error_names_its_field() {
+        let check = |text: &str, field: &str, what: &str| {
+            let detail = read::<Question>(text.as_bytes()).expect_err(text).detail;
+            let told = format!("{field}{}{what}", if field.is_empty() { "" } else { ": " });
+            assert!(detail.starts_with(&told), "{text}: {detail}");
+        };
+        check("{\"channel\": 7}", "channel", "invalid type: integer `7`");
+        check("{\"channel\": \"a\", \"limit\": \"x\"}", "limit", "invalid type: string \"x\"");
+        check("{\"channel\": \"a\",\n \"limit\":\n 1.5}", "limit", "invalid type");
+        check("{\"limit\": 1}", "", "missing field `channel`");
+        check("{\"channel\": \"a\", \"chanel\": 1}", "chanel", "unknown field `chanel`");
+        check("{\"channel\": \"a\", \"channel\": \"b\"}", "channel", "duplicate field `channel`");
+        check("{\"channel\": \"a\", \"context\": []}", "context", "expected a map");
+        check(
+            "{\"channel\": \"a\", \"context\": {\"a\": 1, \"a\": 1}}",
+            "context.a",
+            "the key is given twice",
+        );
+        check(
+            "{\"channel\": \"a\", \"context\": {\"a\": [{\"b\": 1, \"b\": 1}]}}",
+            "context.a[0].b",
+            "the key",
+        );
+        check("{\"channel\": \"\\\"},{\", \"limit\": []}", "limit", "invalid type: sequence");
+        check("{\"channel\": \"a\", \"limit\": {\"a\": 1}}", "limit", "invalid type: map");
+        check("{\"channel\": \"a\", \"parts\": [{\"channel\": \"b\"}, {}]}", "parts[1]", "missing field");
+        check("{\"channel\": \"a\", \"limit\": 1e999}", "limit", "number out of range");
+        check("{\"channel\": \"a\", \"limit\": }", "limit", "expected value");
+        check("{\"channel\": \"a\", \"context\": []}", "context", "expected a map");
+        check("{\"parts\": [{\"channel\": \"a\", \"context\": []}]}", "parts[0].context", "expected a map");
+        check("[]", "", "invalid");
+        check("", "", "EOF");
+    }
+
+    #[test]
+    fn a_key_that_is_given_twice_is_found_among_any_number_of_others() {
+        let keys: String = (0..3 * KEYS_SCANNED_MAX).map(|key| format!("\"k{key}\": 1, ")).collect();
+        for twice in 0..3 * KEYS_SCANNED_MAX {
+            let text = format!("{{\"channel\": \"a\", \"context\": {{{keys}\"k{twice}\": 2}}}}");
+            let detail = read::<Question>(text.as_bytes()).expect_err(&text).detail;
+            assert!(detail.starts_with(&format!("context.k{twice}: the key is given twice")), "{detail}");
+        }
+    }
+
+    #[test]
+    fn what_has_no_key_twice_is_read_as_it_is() {
+        let text = json!({"channel": "a", "context": {"a": [1, -2, 1.5, null, true, {"": {}}], "b": "x"}});
+        let question: Question = read(text.to_string().as_bytes()).expect("good");
+        let context = question.context.map(|context| to_json(&Value::Map(context)));
+        assert_eq!(context, Some(text["context"].clone()));
+        assert!(
+            read::<Question>(b"{\"channel\": \"a\", \"context\": null}").expect("good").context.is_none()
+        );
+    }
+
+    #[test]
+    fn a_whole_number_may_be_written_with_a_point() {
+        let limit = |limit: &str| {
+            let question = format!("{{\"channel\": \"a\", \"limit\": {limit}}}");
+            read::<Question>(question.as_bytes()).ok().map(|question| question.limit)
+        };
+        for (written, expected) in [("2", 2), ("2.0", 2), ("-3.0", -3), ("1e2", 100)] {
+            assert_eq!(limit(written), Some(Some(expected)), "{written}");
+        }
+        assert_eq!(limit("null"), Some(None));
+        for wrong in ["1.5", "1e300", "\"2\"", "true", "[2]"] {
+            assert_eq!(limit(wrong), None, "{wrong}");
+        }
+    }
+
+    #[test]
+    fn items_are_counted_before_they_are_read() {
+        let check = |text: &str, items_max: usize, expected: Option<usize>| {
+            let items = items(text.as_bytes(), items_max).expect(text);
+            assert_eq!(items.map(|items| items.len()), expected, "{text}, at most {items_max}");
+        };
+        check("[]", 1, Some(0));
+        check("[{\"a\": [1, 2, 3], \"b,\\\",\": 1}, 2]", 2, Some(2));
+        check("[1, 2, 3]", 2, None);
+        check("[1, 2, 3]", 3, Some(3));
+        assert!(items(b"[1, 2", 9).is_err());
+
+        let list = |count: usize| format!("[{}1]", "1,".repeat(count - 1));
+        assert!(check_values(list(VALUES_MAX).as_bytes()).is_ok());
+        assert!(check_values(list(VALUES_MAX + 1).as_bytes()).is_err_and(|error| !error.is_malformed));
+        assert!(check_values(format!("[\"{}\"]", ",".repeat(2 * VALUES_MAX)).as_bytes()).is_ok());
+    }
+
+    #[test]
+    fn an_object_within_a_list_says_where_it_lies() {
+        let told = |text: &str| object::<Question>(text.as_bytes(), "[2]").expect_err(text).detail;
+        assert!(told("{\"channel\": 7}").starts_with("[2].channel: invalid type"));
+        assert!(told("{}").starts_with("[2]: missing field"));
+        assert_eq!(told("[\"app\", 1, null, []]"), "[2]: expected an object, not a list");
+    }
+
+    #[test]
+    fn a_text_that_is_no_json_is_told_from_one_of_another_shape() {
+        let check = |text: &str, expected: bool| {
+            assert_eq!(read::<Question>(text.as_bytes()).expect_err(text).is_malformed, expected, "{text}");
+        };
+        for text in ["", "{", "{\"channel\": \"a", "{\"channel\": NaN}", "{\"channel\": \"\\", "\u{0}"] {
+            check(text, true);
+        }
+        for text in ["[]", "7", "{}", "{\"channel\": null}"] {
+            check(text, false);
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Messages that were decided and have not left, of all customers, page by page.
+
+use crate::limits::FieldError;
+use crate::scan::{ScanPage, read_page};
+use crate::strict;
+use crate::time::Time;
+use crate::words::{WaitWord, Word};
+use actors::Name;
+use actors::command::waiting::PendingDispatch;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Which messages are asked for.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct WaitingQuery {
+    /// Only those of this channel; `billing` for instructions to billing.
+    pub channel: Option<String>,
+    /// Customers to look at, 1 to 1000; 200 when left out.
+    #[schemars(range(min = 1, max = 1000))]
+    #[serde(default, deserialize_with = "strict::whole_in_query")]
+    pub limit: Option<i64>,
+    /// `next_cursor` of the page before.
+    pub cursor: Option<String>,
+}
+
+impl WaitingQuery {
+    /// The page to read.
+    ///
+    /// # Errors
+    /// `bad_limit`, `bad_cursor`.
+    pub fn page(&self) -> Result<ScanPage, FieldError> {
+        read_page(self.limit, self.cursor.as_ref())
+    }
+}
+
+/// Messages that wait.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct WaitingPage {
+    /// Each with its customer.
+    pub waiting: Vec<WaitingDispatch>,
+    /// Customers looked at for this page.
+    pub walked: usize,
+    /// Where the next page goes on; null: this was the last.
+    pub next_cursor: Option<String>,
+}
+
+/// A message that was decided and has not left.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct WaitingDispatch {
+    /// The customer's id.
+    pub customer: String,
+    /// Its contact; null for a question that is decided again, which has none yet. For an order, and an instruction
+    /// to billing, its key.
+    pub contact_id: Option<String>,
+    /// The channel.
+    pub channel: Name,
+    /// The purpose, `order` for an order to another system; null: whatever is best then.
+    pub purpose: Option<Name>,
+    /// The offer; null: a journey writes without one, or it is chosen when the message may leave.
+    pub offer: Option<Name>,
+    /// The journey that writes, or whose step offers this.
+    pub journey: Option<Name>,
+    /// When it was decided.
+    pub since: Time,
+    /// Why it waits: gateway_down, retry, in_hand, queue_full, quiet_hours, best_hour, in_order or held.
+    #[schemars(with = "WaitWord")]
+    pub reason: Word,
+    /// How often it was handed to its gateway.
+    pub attempts: u32,
+    /// When it is tried, or decided, again.
+    pub next_at: Time,
+    /// It is given up at this; null: never.
+    pub give_up_at: Option<Time>,
+    /// What was last heard of it.
+    pub last_error: Option<Name>,
+}
+
+impl WaitingDispatch {
+    /// As JSON.
+    #[must_use]
+    pub fn of(customer: &str, pending: PendingDispatch) -> Self {
+        WaitingDispatch {
+            customer: customer.to_owned(),
+            contact_id: pending.contact_id,
+            channel: pending.channel,
+            purpose: pending.purpose,
+            offer: pending.offer,
+            journey: pending.journey,
+            since: Time(pending.since),
+            reason: pending.reason.word().into(),
+            attempts: pending.attempts,
+            next_at: Time(pending.next_at),
+            give_up_at: pending.give_up_at.map(Time),
+            last_error: pending.last_error,
+        }
+    }
+}

@@ -1,0 +1,277 @@
+//! The registry of campaign runs: a document for each, and one that lists their names.
+
+use super::run::{CampaignRun, RunPace, RunState};
+use node_runtime::store::kv::Document;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+use storage::{Store, StoreError};
+
+/// The key of the list with the names of all runs.
+pub(crate) const LIST: &str = "campaigns";
+/// Runs that are not over, at most: each is looked after by some node all the time.
+pub const OPEN_MAX: usize = 64;
+/// Runs in the list at most; beyond that the oldest that are over are forgotten.
+const LISTED_MAX: usize = 200;
+/// Customers named of those whom a run could not decide for.
+pub const REJECTS_MAX: usize = 1_000;
+
+/// Why a run was not read or changed.
+#[derive(Debug, thiserror::Error)]
+pub enum RunError {
+    /// There is none of this name.
+    #[error("there is no campaign run {0}; `rapport campaign list` shows those there are")]
+    Unknown(String),
+    /// The name stands for another question.
+    #[error("run {0} asks another question; give this one a name of its own")]
+    Taken(String),
+    /// It has ended.
+    #[error("run {0} is over; begin one with another name")]
+    Over(String),
+    /// There are as many as there can be.
+    #[error("{OPEN_MAX} runs are not over yet; end one first")]
+    TooMany,
+    /// The store did not answer. The same again does no harm.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
+
+/// A run in the list.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct ListedRun {
+    run: String,
+    /// It has ended: nobody has to look after it.
+    #[serde(default)]
+    is_over: bool,
+}
+
+/// A customer for whom nothing was decided, and why.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RejectedCustomer {
+    /// The customer's id.
+    pub customer: String,
+    /// For programs.
+    pub code: String,
+    /// For people.
+    pub detail: String,
+}
+
+/// The runs of a store.
+#[derive(Clone)]
+pub struct RunRegistry(Arc<dyn Store>);
+
+impl RunRegistry {
+    /// Those of this store.
+    #[must_use]
+    pub fn new(store: Arc<dyn Store>) -> Self {
+        RunRegistry(store)
+    }
+
+    /// A run.
+    ///
+    /// # Errors
+    /// [`RunError::Unknown`], [`RunError::Store`].
+    pub async fn get(&self, run: &str) -> Result<CampaignRun, RunError> {
+        self.run(run).get().await?.ok_or_else(|| RunError::Unknown(run.to_owned()))
+    }
+
+    /// All runs, the newest first.
+    ///
+    /// # Errors
+    /// [`RunError::Store`].
+    pub async fn all(&self) -> Result<Vec<CampaignRun>, RunError> {
+        let mut runs = Vec::new();
+        for listed in self.list().await?.iter().rev() {
+            runs.extend(self.run(&listed.run).get().await?);
+        }
+        Ok(runs)
+    }
+
+    /// Names of the runs that somebody has to look after.
+    ///
+    /// # Errors
+    /// [`RunError::Store`].
+    pub async fn open(&self) -> Result<Vec<String>, RunError> {
+        Ok(self.list().await?.into_iter().filter(|one| !one.is_over).map(|one| one.run).collect())
+    }
+
+    /// Begins a run that `wanted` makes of its pace. One of the same name and question goes on at this pace, or stays paused; one that is
+    /// over stays as it is.
+    ///
+    /// # Errors
+    /// [`RunError::Taken`], [`RunError::TooMany`], [`RunError::Store`].
+    pub async fn begin(&self, wanted: CampaignRun, pace: &RunPace) -> Result<CampaignRun, RunError> {
+        let name = wanted.run.clone();
+        let known = self.run(&name).get().await?;
+        let open = self.open().await?;
+        if known.is_none() && open.len() >= OPEN_MAX {
+            return Err(RunError::TooMany);
+        }
+        let edit = |stored: &mut Option<CampaignRun>| {
+            let begun = match stored.take() {
+                None => wanted.clone(),
+                Some(known) if known.question != wanted.question => {
+                    return Err(RunError::Taken(name.clone()));
+                }
+                Some(known) if known.state == RunState::Ended => known,
+                Some(known) => known.at_pace(pace.clone(), wanted.created_at),
+            };
+            Ok(stored.insert(begun).clone())
+        };
+        let begun = self.run(&name).update_option(edit).await?;
+        // Also after a crash between the two writes: whoever begins the run again finds it missing in the list.
+        self.set_listed(&name, begun.state == RunState::Ended).await?;
+        Ok(begun)
+    }
+
+    /// Changes a run; `edit` may be asked several times.
+    ///
+    /// # Errors
+    /// Those of `edit`, [`RunError::Unknown`], [`RunError::Store`].
+    pub async fn change(
+        &self,
+        run: &str,
+        edit: impl Fn(&mut CampaignRun) -> Result<(), RunError> + Sync,
+    ) -> Result<CampaignRun, RunError> {
+        let change = |stored: &mut Option<CampaignRun>| {
+            let known = stored.as_mut().ok_or_else(|| RunError::Unknown(run.to_owned()))?;
+            edit(known).map(|()| known.clone())
+        };
+        let changed = self.run(run).update_option(change).await?;
+        if changed.state == RunState::Ended {
+            self.set_listed(run, true).await?;
+        }
+        Ok(changed)
+    }
+
+    /// Customers for whom nothing was decided, as many as are named.
+    ///
+    /// # Errors
+    /// [`RunError::Store`].
+    pub async fn rejects(&self, run: &str) -> Result<Vec<RejectedCustomer>, RunError> {
+        Ok(Document::new(&*self.0, &rejects_of(run)).get_or_default().await?)
+    }
+
+    /// Names more of them. One who is named already is not named twice.
+    ///
+    /// # Errors
+    /// [`RunError::Store`].
+    pub async fn reject(&self, run: &str, more: &[RejectedCustomer]) -> Result<(), RunError> {
+        if more.is_empty() {
+            return Ok(());
+        }
+        let edit = |known: &mut Vec<RejectedCustomer>| {
+            for one in more {
+                if known.len() < REJECTS_MAX && !known.contains(one) {
+                    known.push(one.clone());
+                }
+            }
+        };
+        Ok(Document::new(&*self.0, &rejects_of(run)).update(edit).await?)
+    }
+
+    async fn list(&self) -> Result<Vec<ListedRun>, RunError> {
+        Ok(Document::new(&*self.0, LIST).get_or_default().await?)
+    }
+
+    async fn set_listed(&self, run: &str, is_over: bool) -> Result<(), RunError> {
+        let listed = ListedRun { run: run.to_owned(), is_over };
+        let edit = |known: &mut Vec<ListedRun>| {
+            match known.iter_mut().find(|one| one.run == run) {
+                Some(known) => known.is_over = is_over,
+                None => known.push(listed.clone()),
+            }
+            let mut spare = known.len().saturating_sub(LISTED_MAX);
+            known.retain(|one| {
+                let is_forgotten = spare > 0 && one.is_over;
+                spare -= usize::from(is_forgotten);
+                !is_forgotten
+            });
+        };
+        Ok(Document::new(&*self.0, LIST).update(edit).await?)
+    }
+
+    fn run(&self, run: &str) -> Document<'_, CampaignRun> {
+        Document::new(&*self.0, &format!("campaign:{run}"))
+    }
+}
+
+fn rejects_of(run: &str) -> String {
+    format!("campaign rejects:{run}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::run::{RunEnd, RunQuestion};
+    use actors::Timestamp;
+    use storage::Memory;
+
+    async fn begin(book: &RunRegistry, run: CampaignRun) -> Result<CampaignRun, RunError> {
+        let pace = run.pace.clone();
+        book.begin(run, &pace).await
+    }
+
+    fn run(name: &str, segment: Option<&str>, per_second: u32) -> CampaignRun {
+        let segment = segment.map(str::to_owned);
+        let question =
+            RunQuestion { segment, channel: "sms".into(), purpose: "marketing".into(), about: None };
+        let pace = RunPace { per_second, ..RunPace::default() };
+        CampaignRun::new(name.to_owned(), question, pace, Timestamp::from_ms(0))
+    }
+
+    #[tokio::test]
+    async fn a_run_begun_again_goes_on_and_another_question_needs_another_name() {
+        let book = RunRegistry::new(Arc::new(Memory::default()));
+        begin(&book, run("spring", None, 10)).await.expect("begun");
+        let move_on = |run: &mut CampaignRun| {
+            run.counts.asked = 7;
+            Ok(())
+        };
+        book.change("spring", move_on).await.expect("changed");
+        let again = begin(&book, run("spring", None, 20)).await.expect("goes on");
+        assert_eq!((again.counts.asked, again.pace.per_second), (7, 20));
+        let other = begin(&book, run("spring", Some("t.age < 30"), 20)).await;
+        assert!(matches!(other, Err(RunError::Taken(_))), "{other:?}");
+        assert_eq!(book.open().await.expect("a list"), ["spring"]);
+        let end = |run: &mut CampaignRun| {
+            run.end(RunEnd::Stopped);
+            Ok(())
+        };
+        book.change("spring", end).await.expect("ended");
+        assert_eq!(begin(&book, run("spring", None, 30)).await.expect("told").state, RunState::Ended);
+        assert!(book.open().await.expect("a list").is_empty());
+        assert_eq!(book.all().await.expect("runs").len(), 1);
+        assert!(matches!(book.get("autumn").await, Err(RunError::Unknown(_))));
+    }
+
+    #[tokio::test]
+    async fn runs_are_bounded_and_the_oldest_that_are_over_are_forgotten() {
+        let book = RunRegistry::new(Arc::new(Memory::default()));
+        for number in 0..LISTED_MAX + 5 {
+            let name = format!("r{number}");
+            begin(&book, run(&name, None, 1)).await.expect("begun");
+            let end = |run: &mut CampaignRun| {
+                run.end(RunEnd::Done);
+                Ok(())
+            };
+            book.change(&name, end).await.expect("ended");
+        }
+        let listed = book.list().await.expect("a list");
+        assert_eq!((listed.len(), listed[0].run.as_str()), (LISTED_MAX, "r5"));
+        for number in 0..OPEN_MAX {
+            begin(&book, run(&format!("open{number}"), None, 1)).await.expect("begun");
+        }
+        assert!(matches!(begin(&book, run("more", None, 1)).await, Err(RunError::TooMany)));
+        begin(&book, run("open3", None, 2)).await.expect("it is one of them");
+    }
+
+    #[tokio::test]
+    async fn who_was_refused_is_named_once() {
+        let book = RunRegistry::new(Arc::new(Memory::default()));
+        let ann = RejectedCustomer { customer: "ann".into(), code: "corrupt".into(), detail: "x".into() };
+        for _ in 0..2 {
+            book.reject("spring", std::slice::from_ref(&ann)).await.expect("noted");
+        }
+        assert_eq!(book.rejects("spring").await.expect("a list"), [ann]);
+    }
+}

@@ -1,0 +1,58 @@
+//! Looking through customers page by page, for as long as somebody likes to wait.
+
+use crate::formatting::grouped;
+use crate::own_api::ApiRefusal;
+
+use node_api::cursor::read_place;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How far a look has come.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Looked {
+    /// Customers looked at.
+    pub walked: u64,
+    /// The part of everybody that they are; `None`: the store can't tell.
+    pub share: Option<f64>,
+}
+
+impl Looked {
+    /// Whether nobody is left.
+    #[must_use]
+    pub fn is_all(self) -> bool {
+        self.share == Some(1.0)
+    }
+
+    /// How many people there are of whom so many were seen.
+    #[must_use]
+    pub fn people(self, seen: u64) -> String {
+        let people = |count: u64| {
+            if count == 1 { "1 person".to_owned() } else { format!("{} people", grouped(count)) }
+        };
+        match self.share.filter(|share| *share > 0.0 && !self.is_all()) {
+            Some(share) => format!("about {}", people((seen as f64 / share).round() as u64)),
+            None => people(seen),
+        }
+    }
+}
+
+/// Reads pages from `cursor` on until the last one, or until `patience` is over. `read_page` returns how many customers a page
+/// scanned, and its next cursor. The cursor in the result continues an unfinished scan.
+///
+/// # Errors
+/// The refusal of the API.
+pub async fn scan(
+    patience: Duration,
+    mut cursor: Option<String>,
+    mut read_page: impl AsyncFnMut(Option<String>) -> Result<(usize, Option<String>), ApiRefusal>,
+) -> Result<(Looked, Option<String>), ApiRefusal> {
+    let (mut walked, begun) = (0, Instant::now());
+    loop {
+        let (scanned, next) = read_page(cursor).await?;
+        (walked, cursor) = (walked + scanned as u64, next);
+        if cursor.is_none() || begun.elapsed() > patience {
+            let share = cursor.as_deref().map_or(Some(1.0), |cursor| read_place(cursor).ok()?.share());
+            return Ok((Looked { walked, share }, cursor));
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! Signing in with a token or at the provider of single sign-on, and out again.
+
+use crate::layout;
+use crate::layout::bare_page;
+use crate::own_api::ApiRefusal;
+use crate::visit::Visit;
+use actix_web::http::StatusCode;
+use actix_web::http::header::SET_COOKIE;
+use actix_web::{HttpRequest, HttpResponse, web};
+use maud::{Markup, html};
+use node_api::url::encode;
+use node_web::access::sign_on::code_flow::{BroughtCode, challenge};
+use node_web::access::token::new_secret;
+use node_web::admission::{identify, refuse_token};
+use node_web::page_session::{PAGES, SESSION, cookie, is_page, set_cookie};
+use node_web::request::percent_decoded;
+use serde::Deserialize;
+
+/// Browsers keep no larger cookie.
+const TOKEN_BYTES_MAX: usize = 3_800;
+
+/// The cookie that tells the browser that went to the provider from others.
+const UNDER_WAY: &str = "rapport_sign_on";
+
+/// What the provider says through the browser.
+#[derive(Debug, Deserialize)]
+pub struct BackQuery {
+    code: Option<String>,
+    state: Option<String>,
+    error: Option<String>,
+}
+
+/// Where to go afterwards.
+#[derive(Debug, Deserialize)]
+pub struct SignInQuery {
+    to: Option<String>,
+}
+
+/// `GET /console/sign-in`
+///
+/// # Errors
+/// The system has no chance to give.
+pub async fn ask(request: HttpRequest, query: web::Query<SignInQuery>) -> Result<HttpResponse, ApiRefusal> {
+    let visit = Visit::of_anybody(&request)?;
+    Ok(visit.answer(&form(&visit, query.to.as_deref().unwrap_or_default(), None)))
+}
+
+/// `POST /console/sign-in`
+///
+/// # Errors
+/// The form is not ours.
+pub async fn sign_in(request: HttpRequest, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+    let visit = Visit::of_anybody(&request)?;
+    let form_sent = visit.read_form(payload).await?;
+    let (token, to) = (form_sent.text("token"), form_sent.text("to"));
+    let why = match token.len() {
+        0 => "Paste your token first.",
+        TOKEN_BYTES_MAX.. => {
+            "This token is too long for a browser to keep. Ask an admin for one of the node's own."
+        }
+        _ => match identify(&visit.core, token).await {
+            Ok(_) => return Ok(signed_in(&visit, token, to)),
+            Err(why) => {
+                refuse_token(&why).await;
+                "Nobody has this token, or it is over. Ask an admin for another one."
+            }
+        },
+    };
+    let mut response = visit.answer(&form(&visit, to, Some(why)));
+    *response.status_mut() = StatusCode::UNAUTHORIZED;
+    Ok(response)
+}
+
+/// `POST /console/sign-out`
+///
+/// # Errors
+/// The form is not ours.
+pub async fn sign_out(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+    visit.read_form(payload).await?;
+    Ok(with_session(&visit, "", layout::lead_to(&format!("{PAGES}/sign-in"))))
+}
+
+/// `GET /console/sign-in/provider`: sends the browser to the provider of single sign-on.
+///
+/// # Errors
+/// The system has no chance to give.
+pub async fn depart(
+    request: HttpRequest,
+    query: web::Query<SignInQuery>,
+) -> Result<HttpResponse, ApiRefusal> {
+    let visit = Visit::of_anybody(&request)?;
+    let to = query.to.as_deref().unwrap_or_default();
+    let Some(sign_on) = &visit.core.sign_on else {
+        return Ok(layout::lead_to(&format!("{PAGES}/sign-in")));
+    };
+    let secret = || new_secret().map_err(|why| ApiRefusal::ours(&why));
+    let (state, proof) = (secret()?, secret()?);
+    let entrance = match sign_on.entrance().await {
+        Ok(entrance) => entrance,
+        Err(why) => return Ok(visit.answer(&form(&visit, to, Some(&not_there(&why))))),
+    };
+    let (back_to, challenge) = (back_to(&visit), challenge(&proof));
+    let asked = [
+        ("response_type", "code"),
+        ("client_id", sign_on.client()),
+        ("redirect_uri", back_to.as_str()),
+        ("scope", "openid profile email"),
+        ("state", state.as_str()),
+        ("code_challenge", challenge.as_str()),
+        ("code_challenge_method", "S256"),
+    ];
+    let asked: Vec<String> = asked.iter().map(|(name, value)| format!("{name}={}", encode(value))).collect();
+    let sign = if entrance.contains('?') { '&' } else { '?' };
+    let response = layout::lead_to(&format!("{entrance}{sign}{}", asked.join("&")));
+    Ok(with_cookie(&visit, UNDER_WAY, &format!("{state}.{proof}.{}", encode(to)), response))
+}
+
+/// `GET /console/sign-in/back`: the browser comes from the provider.
+///
+/// # Errors
+/// The system has no chance to give.
+pub async fn arrive(request: HttpRequest, query: web::Query<BackQuery>) -> Result<HttpResponse, ApiRefusal> {
+    let visit = Visit::of_anybody(&request)?;
+    let under_way = cookie(request.headers(), UNDER_WAY).unwrap_or_default().to_owned();
+    let mut parts = under_way.splitn(3, '.');
+    let (state, proof) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+    let to = parts.next().and_then(percent_decoded).unwrap_or_default();
+    let BackQuery { code, state: brought, error } = query.into_inner();
+    let why = match (code, &visit.core.sign_on) {
+        (Some(code), Some(sign_on)) if !state.is_empty() && brought.as_deref() == Some(state) => {
+            let brought = BroughtCode { code, proof: proof.to_owned(), back_to: back_to(&visit) };
+            match sign_on.token_for(brought).await {
+                Ok(token) if token.len() < TOKEN_BYTES_MAX => {
+                    return Ok(with_cookie(&visit, UNDER_WAY, "", signed_in(&visit, &token, &to)));
+                }
+                Ok(_) => "its token is too long for a browser to keep; have it tell fewer claims".to_owned(),
+                Err(why) => why,
+            }
+        }
+        _ => error.unwrap_or_else(|| "the sign-in was begun in another browser, or too long ago".to_owned()),
+    };
+    Ok(visit.answer(&form(&visit, &to, Some(&not_there(&why)))))
+}
+
+fn not_there(why: &str) -> String {
+    format!("The provider of single sign-on did not let you in: {why}.")
+}
+
+/// Where the provider sends browsers, as they know this node.
+fn back_to(visit: &Visit) -> String {
+    let scheme = if visit.is_encrypted() { "https" } else { "http" };
+    format!("{scheme}://{}{PAGES}/sign-in/back", visit.request.connection_info().host())
+}
+
+fn signed_in(visit: &Visit, token: &str, to: &str) -> HttpResponse {
+    // Never to another site.
+    let to = if is_page(to.split('?').next().unwrap_or_default()) { to } else { PAGES };
+    with_session(visit, token, layout::lead_to(to))
+}
+
+fn with_session(visit: &Visit, token: &str, response: HttpResponse) -> HttpResponse {
+    with_cookie(visit, SESSION, token, response)
+}
+
+fn with_cookie(visit: &Visit, name: &str, value: &str, mut response: HttpResponse) -> HttpResponse {
+    if let Ok(cookie) = set_cookie(name, value, visit.is_encrypted()).parse() {
+        response.headers_mut().append(SET_COOKIE, cookie);
+    }
+    response
+}
+
+fn form(visit: &Visit, to: &str, wrong: Option<&str>) -> Markup {
+    let text = html! {
+        section.card.sign-in {
+            h1 { "Rapport" }
+            p { "Sign in to see customers, campaigns and what was said to whom." }
+            @if let Some(wrong) = wrong { div.notice.bad role="alert" { (wrong) } }
+            @if let Some(sign_on) = &visit.core.sign_on {
+                p { a.button href={ (PAGES) "/sign-in/provider?to=" (encode(to)) } { "Sign in with " (sign_on.host()) } }
+                p.quiet { "Or with a token:" }
+            }
+            form method="post" action={ (PAGES) "/sign-in" } {
+                (visit.form_fields())
+                input type="hidden" name="to" value=(to);
+                label for="token" { "Your token" }
+                input #token type="password" name="token" required autocomplete="current-password" autofocus;
+                button { "Sign in" }
+            }
+            p.quiet { "An admin hands out tokens, each with the role of its owner." }
+        }
+    };
+    bare_page("Sign in", &text)
+}

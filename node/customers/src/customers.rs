@@ -1,0 +1,185 @@
+//! A customer's data: the 360-degree view, consents, tags, overrides, journeys.
+
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::base::customer_id::CustomerId;
+use actors::command::tags::{PatchOutcome, TagPatch};
+use actors::command::{Command, Reply};
+use bytes::Bytes;
+use node_api::consent::{ConsentAnswer, ConsentBody, ConsentsAnswer, PutConsentsAnswer, StandingNoAnswer};
+use node_api::customer::{CustomerAnswer, TagsAnswer, TagsPatch};
+use node_api::journey::{JourneyMoveBody, MoveJourneyAnswer};
+use node_api::overrides::{OverrideBody, OverrideChangeAnswer, OverrideQuery};
+use node_api::understood::UnderstoodWord;
+use node_runtime::routing::Priority;
+use node_web::access::caller::Caller;
+use node_web::customer::{load_view, record_consents};
+use node_web::error::Problem;
+use node_web::masks::TagMask;
+use node_web::reply;
+use node_web::reply::Origin;
+use node_web::{Core, request};
+
+/// Consents in one request at most: all purposes in all channels fit.
+const CONSENTS_MAX: usize = 1000;
+
+/// `GET /v1/customers/{id}`
+///
+/// # Errors
+/// Those of the call.
+pub async fn show(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let (origin, view) = load_view(&core, &customer).await?;
+    let mask = TagMask::of(caller, core.node.playbook().map(|active| active.playbook));
+    Ok(reply::customer_json(origin, &mask.apply(CustomerAnswer::of(&view, origin.revision()))))
+}
+
+/// `GET /v1/customers/{id}/consents`
+///
+/// # Errors
+/// Those of the call.
+pub async fn consents(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let (origin, view) = load_view(&core, &customer).await?;
+    let answer = ConsentsAnswer {
+        consents: view.consents.iter().map(ConsentAnswer::of).collect(),
+        history: view.consent_history.iter().map(ConsentAnswer::of).collect(),
+    };
+    Ok(reply::customer_json(origin, &answer))
+}
+
+/// `PUT /v1/customers/{id}/consents`
+///
+/// # Errors
+/// 400 `bad_consents`, those of the request and the call, and a refusal of the customer's.
+pub async fn put_consents(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let body = request::read_body(&request, &core, payload, core.options.body_bytes_max).await?;
+    let read = |body: &Bytes| request::parse_list::<ConsentBody>(body, CONSENTS_MAX);
+    let notes = request::read_apart(&core, body, read).await?.filter(|notes| !notes.is_empty());
+    let Some(notes) = notes else {
+        return Err(Problem::bad("bad_consents", format!("expected 1 to {CONSENTS_MAX} consents")));
+    };
+    let now = (core.clock)();
+    let record = |(place, note): (usize, ConsentBody)| {
+        note.into_record(now)
+            .map_err(|error| Problem::bad("bad_consents", format!("[{place}].{}", error.detail)))
+    };
+    let records = notes.into_iter().enumerate().map(record).collect::<Result<Vec<_>, _>>()?;
+    let active = core.node.playbook();
+    let understood = active
+        .map(|active| UnderstoodWord::in_consents(&records, &active.playbook.vocabulary))
+        .unwrap_or_default();
+    let (origin, noted, outweighed) = record_consents(&core, &customer, records, Priority::Event).await?;
+    let not_undone = outweighed.iter().map(StandingNoAnswer::of).collect();
+    Ok(reply::customer_json(origin, &PutConsentsAnswer { noted, understood, not_undone }))
+}
+
+/// `PUT /v1/customers/{id}/overrides`
+///
+/// # Errors
+/// 400 `bad_text`, those of the request and the call, and a refusal of the customer's.
+pub async fn put_override(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let body: OverrideBody = request::read_object(&request, payload, &core).await?;
+    let wanted = body.into_override((core.clock)());
+    let wanted = wanted?;
+    change_override(&core, &customer, Command::PutOverride(wanted)).await
+}
+
+/// `DELETE /v1/customers/{id}/overrides`
+///
+/// # Errors
+/// 400 `bad_query`, and those of the call.
+pub async fn remove_override(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: web::Query<OverrideQuery>,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let Some(offer) = query.into_inner().offer else {
+        return Err(Problem::bad("bad_query", "offer is missing: name the offer whose override is to end"));
+    };
+    change_override(&core, &customer, Command::RemoveOverride(offer)).await
+}
+
+async fn change_override(
+    core: &Core,
+    customer: &CustomerId,
+    command: Command,
+) -> Result<HttpResponse, Problem> {
+    let answer = core.router.call(customer, command, Priority::Care).await?;
+    let origin = Origin::from(&answer);
+    match answer.reply {
+        Reply::Overridden { applied } => Ok(reply::customer_json(origin, &OverrideChangeAnswer { applied })),
+        Reply::Refused(refusal) => Err(refusal.into()),
+        _ => Err(reply::unexpected_reply()),
+    }
+}
+
+/// `PATCH /v1/customers/{id}/tags`
+///
+/// # Errors
+/// Those of the request and the call, and a refusal of the customer's.
+pub async fn patch_tags(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let patch: TagsPatch = request::read_object(&request, payload, &core).await?;
+    let patch = patch.into_patch()?;
+    let (origin, outcome) = patch_customer_tags(&core, &customer, patch).await?;
+    Ok(reply::customer_json(origin, &TagsAnswer::from(outcome)))
+}
+
+/// Sets and unsets tags of a customer.
+///
+/// # Errors
+/// Those of the call, and a refusal of the customer's.
+pub async fn patch_customer_tags(
+    core: &Core,
+    customer: &CustomerId,
+    patch: TagPatch,
+) -> Result<(Origin, PatchOutcome), Problem> {
+    let answer = core.router.call(customer, Command::PatchTags(patch), Priority::Event).await?;
+    let origin = Origin::from(&answer);
+    match answer.reply {
+        Reply::Tags(outcome) => Ok((origin, outcome)),
+        Reply::Refused(refusal) => Err(refusal.into()),
+        _ => Err(reply::unexpected_reply()),
+    }
+}
+
+/// `POST /v1/customers/{id}/journeys`: leads the customer out of an older version of a journey.
+///
+/// # Errors
+/// Those of the request, the call, and a refusal of the customer's: `unknown_journey`, `unknown_step`.
+pub async fn move_journey(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let body: JourneyMoveBody = request::read_object(&request, payload, &core).await?;
+    let wanted = body.into_move()?;
+    let command = Command::MoveJourney(Box::new(wanted));
+    let answer = core.router.call(&customer, command, Priority::Event).await?;
+    let origin = (&answer).into();
+    match answer.reply {
+        Reply::JourneyMoved { moved } => Ok(reply::customer_json(origin, &MoveJourneyAnswer { moved })),
+        Reply::Refused(refusal) => Err(refusal.into()),
+        _ => Err(reply::unexpected_reply()),
+    }
+}

@@ -1,0 +1,345 @@
+//! What channels send: questions for the next best action, responses, replies, contacts of other tools.
+
+use crate::fallback::{check_remembered, decide_or_fall_back};
+use crate::looks::look;
+use actix_web::http::StatusCode;
+use actix_web::http::header::HeaderValue;
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::base::customer_id::CustomerId;
+use actors::base::question::DecisionRequest;
+use actors::base::spelling::is_same_word;
+use actors::command::answer_time::Presentation;
+use actors::command::external_contact::ExternalContact;
+use actors::command::orders::OrderReceipt;
+use actors::command::respond::{Response, ResponseOutcome};
+use actors::command::{Command, Reply};
+use actors::customer::orders::OrderState;
+use actors::decision::Decision;
+use actors::decision::log::LoggedDecision;
+use actors::playbook::vouchers::pool_of;
+use node_api::decision::{DecisionAnswer, DecisionQuestion};
+use node_api::external_contact::{ContactReport, NoteContactAnswer};
+use node_api::outbound::ResendAnswer;
+use node_api::response::{ClearanceAnswer, ResponseAnswer, ResponseReport};
+use node_api::text_reply::{ReplyAnswer, ReplyReport};
+use node_api::understood::UnderstoodWord;
+use node_runtime::routing::Priority;
+use node_web::access::caller::Caller;
+use node_web::admission::{note_change, require_channel};
+use node_web::customer::load_view;
+use node_web::customer_rows::CustomerRows;
+use node_web::error::Problem;
+use node_web::own_channels::check_report;
+use node_web::reply::Origin;
+use node_web::{Core, reply, request};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// The channel whose questions are served before all others: an agent talks to the customer.
+const CARE_CHANNEL: &str = "desk";
+/// How long a yes waits for the code that it orders, look by look: at most 0.6 s.
+const CODE_PAUSES_MS: [u64; 7] = [5, 10, 20, 40, 80, 160, 320];
+
+/// `POST /v1/customers/{id}/decisions`
+///
+/// # Errors
+/// Those of the request, the call, and a refusal of the customer's.
+pub async fn decide(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let question: DecisionQuestion = request::read_object(&request, payload, &core).await?;
+    let (only_looks, may_fall_back) = (question.look == Some(true), question.fallback == Some(true));
+    let question = question.into_request()?;
+    require_channel(&caller, &question.channel)?;
+    if only_looks {
+        return look(&core, &customer, question).await;
+    }
+    match may_fall_back {
+        true => decide_or_fall_back(&core, &customer, question).await,
+        false => Ok(take_decision(&core, &customer, question).await?.response(&core)),
+    }
+}
+
+/// A customer's decision, taken now or for an earlier request with the same id.
+pub struct DecisionReply {
+    /// What was decided.
+    pub decision: Arc<Decision>,
+    /// Words of the question that the playbook spells in another way.
+    understood: Vec<UnderstoodWord>,
+    customer: CustomerId,
+    origin: Origin,
+    is_repeated: bool,
+}
+
+impl DecisionReply {
+    /// The answer to the caller.
+    #[must_use]
+    pub fn response(&self, core: &Core) -> HttpResponse {
+        let understood = self.understood.clone();
+        let answer = with_titles(core, DecisionAnswer::of(&self.customer, &self.decision));
+        let answer = DecisionAnswer { understood, ..answer };
+        let mut response = reply::customer_json(self.origin, &answer);
+        if self.is_repeated {
+            response.headers_mut().insert(reply::REPEATED, HeaderValue::from_static("true"));
+        }
+        response
+    }
+}
+
+/// The answer with the titles that its offers have in the playbook in force.
+#[must_use]
+pub fn with_titles(core: &Core, answer: DecisionAnswer) -> DecisionAnswer {
+    match core.node.playbook() {
+        Some(active) => answer.with_titles(&active.playbook),
+        None => answer,
+    }
+}
+
+/// Words of a question that the playbook spells in another way.
+#[must_use]
+pub fn understood_words(core: &Core, question: &DecisionRequest) -> Vec<UnderstoodWord> {
+    let active = core.node.playbook();
+    let words = active.map(|active| UnderstoodWord::in_question(question, &active.playbook.vocabulary));
+    words.unwrap_or_default()
+}
+
+/// Has a customer decide.
+///
+/// # Errors
+/// Those of the call, and a refusal of the customer's.
+pub async fn take_decision(
+    core: &Core,
+    customer: &CustomerId,
+    question: DecisionRequest,
+) -> Result<DecisionReply, Problem> {
+    let is_care = is_same_word(&question.channel, CARE_CHANNEL);
+    let priority = if is_care { Priority::Care } else { Priority::Decision };
+    let understood = understood_words(core, &question);
+    let answer = core.router.call(customer, Command::Decide(Box::new(question)), priority).await?;
+    let origin = (&answer).into();
+    let customer = answer.customer;
+    match answer.reply {
+        Reply::Decision(decision) => {
+            Ok(DecisionReply { decision, understood, customer, origin, is_repeated: false })
+        }
+        Reply::DecidedBefore { decision_id } => {
+            let (_, view) = load_view(core, &customer).await?;
+            let (_, logged) = find_decision(core, &CustomerRows::of_customer(&view), &decision_id).await?;
+            Ok(DecisionReply { decision: logged.decision, understood, customer, origin, is_repeated: true })
+        }
+        Reply::Refused(refusal) => Err(refusal.into()),
+        _ => Err(reply::unexpected_reply()),
+    }
+}
+
+/// A decision from the log, and the id it was taken for.
+///
+/// # Errors
+/// 404 `unknown_decision`, 422 `fallback_decision`, `only_looked`, and those of the store.
+pub async fn find_decision(
+    core: &Core,
+    rows: &CustomerRows,
+    decision_id: &str,
+) -> Result<(CustomerId, LoggedDecision), Problem> {
+    check_remembered(decision_id)?;
+    let found = rows.decision(&*core.store, decision_id).await?;
+    found.ok_or_else(|| Problem::missing("unknown_decision", "the customer has no such decision"))
+}
+
+/// `POST /v1/customers/{id}/responses`. A decision that the customer does not remember is looked up in the
+/// log.
+///
+/// # Errors
+/// Those of the request, the call and the store, 422 `unknown_decision`, `fallback_decision` and `only_looked`, and a
+/// refusal of the customer's.
+pub async fn respond(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let report: ResponseReport = request::read_object(&request, payload, &core).await?;
+    let response = report.into_response()?;
+    note_change(&request, None, Some(response.kind.word().to_owned()));
+    let (origin, mut outcome) = record_response(&core, &caller, &customer, response).await?;
+    if let Some(order) = &mut outcome.order {
+        wait_for_code(&core, &customer, order).await;
+    }
+    Ok(reply::customer_json(origin, &ResponseAnswer::from(outcome)))
+}
+
+/// Tells a customer what became of a contact or an offer.
+///
+/// # Errors
+/// As [`respond`], but for those of the request.
+pub async fn record_response(
+    core: &Core,
+    caller: &Caller,
+    customer: &CustomerId,
+    mut response: Response,
+) -> Result<(Origin, ResponseOutcome), Problem> {
+    response.decision_id.as_deref().map_or(Ok(()), check_remembered)?;
+    let about = (response.contact_id.as_deref(), response.decision_id.as_deref());
+    check_report(core, caller, customer, about.0, about.1).await?;
+    let send = |response| core.router.call(customer, Command::Respond(response), Priority::Event);
+    let mut answer = send(response.clone()).await?;
+    if let Reply::DecisionNotRemembered { taken_for } = answer.reply {
+        let decision_id = response.decision_id.as_deref().unwrap_or_default();
+        let logged = logged_decision(core, CustomerRows::of_ids(taken_for), decision_id).await?;
+        response.shown = Some(logged.decision.items.iter().map(|item| item.offer.clone()).collect());
+        response.presentation = Some(Presentation::from(&logged));
+        answer = send(response).await?;
+    }
+    let origin = (&answer).into();
+    match answer.reply {
+        Reply::Response(outcome) => Ok((origin, outcome)),
+        Reply::Refused(refusal) => Err(refusal.into()),
+        _ => Err(reply::unexpected_reply()),
+    }
+}
+
+/// Whoever accepts a voucher wants to see its code. It comes a moment after the yes; where it does not, the customer's view has it later.
+async fn wait_for_code(core: &Core, customer: &CustomerId, receipt: &mut OrderReceipt) {
+    let is_for_code = core.node.playbook().is_some_and(|active| {
+        let order = active.playbook.orders.get(&receipt.order);
+        order.is_some_and(|order| pool_of(&order.to).is_some())
+    });
+    if !is_for_code {
+        return;
+    }
+    for pause in CODE_PAUSES_MS {
+        if receipt.state != OrderState::Waiting {
+            return;
+        }
+        sleep(Duration::from_millis(pause)).await;
+        let Ok(answer) = core.router.call(customer, Command::View, Priority::Event).await else { return };
+        let Reply::View(view) = answer.reply else { return };
+        if let Some(order) = view.orders.iter().find(|order| order.key == receipt.order_id) {
+            *receipt = order.into();
+        }
+    }
+}
+
+/// A decision that a response is about.
+async fn logged_decision(
+    core: &Core,
+    rows: CustomerRows,
+    decision_id: &str,
+) -> Result<LoggedDecision, Problem> {
+    let Some((_, logged)) = rows.decision(&*core.store, decision_id).await? else {
+        let detail = format!("the customer has no decision {decision_id}, or its row was purged by age");
+        return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_decision", detail));
+    };
+    Ok(logged)
+}
+
+/// `POST /v1/customers/{id}/replies`: the customer has written back.
+///
+/// # Errors
+/// Those of the request, the call, and a refusal of the customer's: `unknown_contact`.
+pub async fn post_reply(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let report: ReplyReport = request::read_object(&request, payload, &core).await?;
+    let text = report.into_text()?;
+    require_channel(&caller, &text.channel)?;
+    let command = Command::HearText(Box::new(text));
+    let answer = core.router.call(&customer, command, Priority::Event).await?;
+    let origin = (&answer).into();
+    match answer.reply {
+        Reply::TextHeard(heard) => Ok(reply::customer_json(origin, &ReplyAnswer::from(heard))),
+        Reply::Refused(refusal) => Err(refusal.into()),
+        _ => Err(reply::unexpected_reply()),
+    }
+}
+
+/// `POST /v1/customers/{id}/contacts`: another tool has contacted the customer.
+///
+/// # Errors
+/// Those of the request, the call, and a refusal of the customer's.
+pub async fn note_contact(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let report: ContactReport = request::read_object(&request, payload, &core).await?;
+    let contact = report.into_contact()?;
+    let active = core.node.playbook();
+    let understood = active
+        .map(|active| UnderstoodWord::in_contact(&contact, &active.playbook.vocabulary))
+        .unwrap_or_default();
+    let (origin, contact_id, applied) = note_external(&core, &customer, contact).await?;
+    Ok(reply::customer_json(origin, &NoteContactAnswer { contact_id, applied, understood }))
+}
+
+/// Tells a customer of a contact that another tool made: the contact's id with us, and whether that was news.
+///
+/// # Errors
+/// Those of the call, and a refusal of the customer's.
+pub async fn note_external(
+    core: &Core,
+    customer: &CustomerId,
+    contact: ExternalContact,
+) -> Result<(Origin, String, bool), Problem> {
+    let command = Command::NoteContact(Box::new(contact));
+    let answer = core.router.call(customer, command, Priority::Event).await?;
+    let origin = (&answer).into();
+    match answer.reply {
+        Reply::ContactNoted { contact_id, applied } => Ok((origin, contact_id, applied)),
+        Reply::Refused(refusal) => Err(refusal.into()),
+        _ => Err(reply::unexpected_reply()),
+    }
+}
+
+/// `POST /v1/customers/{id}/contacts/{contact_id}/retry`: a message that was given up is sent anew, with a
+/// contact of its own.
+///
+/// # Errors
+/// Those of the call, and a refusal of the customer's: `unknown_message`, `may_have_been_sent`, what speaks
+/// against it.
+pub async fn retry(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let contact_id = request::path_id(&request, 5, "contact_id")?;
+    let answer = core.router.call(&customer, Command::SendAnew(contact_id), Priority::Event).await?;
+    let origin = (&answer).into();
+    match answer.reply {
+        Reply::SentAnew { contact_id } => Ok(reply::customer_json(origin, &ResendAnswer { contact_id })),
+        Reply::Refused(refusal) => Err(refusal.into()),
+        _ => Err(reply::unexpected_reply()),
+    }
+}
+
+/// `POST /v1/customers/{id}/contacts/{contact_id}/clearance`
+///
+/// # Errors
+/// Those of the call, and a refusal of the customer's: `unknown_contact`.
+pub async fn clearance(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let contact_id = request::path_id(&request, 5, "contact_id")?;
+    check_report(&core, &caller, &customer, Some(&contact_id), None).await?;
+    let command = Command::Clearance(contact_id.clone());
+    let answer = core.router.call(&customer, command, Priority::Event).await?;
+    let origin = (&answer).into();
+    match answer.reply {
+        Reply::Clearance(objections) => {
+            Ok(reply::customer_json(origin, &ClearanceAnswer::of(contact_id, &objections)))
+        }
+        Reply::Refused(refusal) => Err(refusal.into()),
+        _ => Err(reply::unexpected_reply()),
+    }
+}

@@ -1,0 +1,169 @@
+//! Everything known of a customer, as one document that is written while it is read.
+//!
+//! A page of rows is in memory at a time, however long the past is. When the store fails in the middle, the
+//! connection breaks off: what came is no JSON, and nobody takes a part for the whole.
+
+use crate::history::contact_answer;
+use crate::identity::ids_of;
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::base::customer_id::CustomerId;
+use actors::command::export::KeptState;
+use actors::command::{Command, Reply};
+use actors::decision::log::LoggedDecision;
+use bytes::Bytes;
+use futures_util::stream;
+use node_api::consent::ConsentAnswer;
+use node_api::customer::CustomerAnswer;
+use node_api::decision::DecisionAnswer;
+use node_api::history::{ExportHead, ExportedDecision};
+use node_api::plan::LedgerEntryAnswer;
+use node_api::time::Time;
+use node_api::value;
+use node_runtime::routing::Priority;
+use node_web::access::caller::Caller;
+use node_web::customer_rows::{CustomerRows, RowPage, first_page};
+use node_web::error::Problem;
+use node_web::masks::TagMask;
+use node_web::reply;
+use node_web::reply::Origin;
+use node_web::{Core, request};
+use serde::Serialize;
+use storage::{DecisionRow, Page};
+
+/// `GET /v1/customers/{id}/export`
+///
+/// # Errors
+/// Those of the call and the store.
+pub async fn export(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let answer = core.router.call(&customer, Command::Export, Priority::Care).await?;
+    let origin = Origin::from(&answer);
+    let export = match answer.reply {
+        Reply::Export(export) => export,
+        Reply::Refused(refusal) => return Err(refusal.into()),
+        _ => return Err(reply::unexpected_reply()),
+    };
+    let view = &export.view;
+    let mask = TagMask::of(caller, core.node.playbook().map(|active| active.playbook));
+    // Kept by numbers, private tags among the others.
+    let state = match mask.hides_something() {
+        true => serde_json::Value::Null,
+        false => kept_state(&export.state).map_err(|error| unwritable(&error))?,
+    };
+    let (ids, mut adapters) = (ids_of(&customer, view), serde_json::Map::new());
+    let hooks = core.routes.features().iter().filter_map(|feature| feature.export);
+    for (name, export) in hooks.filter(|_| !mask.hides_something()) {
+        adapters.insert(name.to_owned(), export(&core, &ids).await?);
+    }
+    let head = ExportHead {
+        customer: view.customer.as_str().to_owned(),
+        exported_at: Time((core.clock)()),
+        view: mask.apply(CustomerAnswer::of(view, origin.revision())),
+        consent_history: view.consent_history.iter().map(ConsentAnswer::of).collect(),
+        state,
+        adapters,
+    };
+    let export_stream = ExportStream {
+        rows: CustomerRows::of_customer(view),
+        customer: view.customer.clone(),
+        core,
+        next: NextPart::Head(json(&head)?),
+    };
+    let body = stream::try_unfold(export_stream, ExportStream::next_chunk);
+    Ok(reply::with_origin(origin, HttpResponse::Ok().content_type("application/json").streaming(body)))
+}
+
+/// An export while it is written.
+struct ExportStream {
+    rows: CustomerRows,
+    customer: CustomerId,
+    core: web::Data<Core>,
+    next: NextPart,
+}
+
+/// The part that is written next.
+enum NextPart {
+    Head(String),
+    Contacts(Page),
+    Decisions(Page),
+    Plans,
+    Nothing,
+}
+
+impl ExportStream {
+    async fn next_chunk(mut self) -> Result<Option<(Bytes, ExportStream)>, Problem> {
+        let (text, next) = match std::mem::replace(&mut self.next, NextPart::Nothing) {
+            NextPart::Nothing => return Ok(None),
+            NextPart::Head(head) => {
+                let open = head.strip_suffix('}').unwrap_or(&head);
+                (format!("{open},\"contacts\":["), NextPart::Contacts(first_page()))
+            }
+            NextPart::Contacts(page) => {
+                let found = self.rows.contacts(&*self.core.store, &page).await?;
+                let rows = found.rows.iter().map(|row| json(&contact_answer(&self.core, row)?));
+                let text = join_rows(&page, &rows.collect::<Result<Vec<_>, Problem>>()?);
+                match next_page(&found, &page) {
+                    Some(page) => (text, NextPart::Contacts(page)),
+                    None => (text + "],\"decisions\":[", NextPart::Decisions(first_page())),
+                }
+            }
+            NextPart::Decisions(page) => {
+                let found = self.rows.decisions(&*self.core.store, &page).await?;
+                let rows = found.rows.iter().map(|row| json(&exported_decision(&self.customer, row)?));
+                let text = join_rows(&page, &rows.collect::<Result<Vec<_>, Problem>>()?);
+                match next_page(&found, &page) {
+                    Some(page) => (text, NextPart::Decisions(page)),
+                    None => (text + "],\"plans\":[", NextPart::Plans),
+                }
+            }
+            NextPart::Plans => {
+                let entries = self.rows.ledger(&*self.core.store).await?;
+                let entries = entries.iter().map(|(id, entry)| json(&LedgerEntryAnswer::of(id, entry)));
+                (entries.collect::<Result<Vec<_>, Problem>>()?.join(",") + "]}", NextPart::Nothing)
+            }
+        };
+        self.next = next;
+        Ok(Some((Bytes::from(text), self)))
+    }
+}
+
+/// The page after a full one.
+fn next_page<R>(found: &RowPage<R>, page: &Page) -> Option<Page> {
+    found.next.as_ref().map(|next| Page { after: Some(next.clone()), ..page.clone() })
+}
+
+/// Rows of a list that goes on where an earlier page ended.
+fn join_rows(page: &Page, rows: &[String]) -> String {
+    let goes_on = if page.after.is_some() && !rows.is_empty() { "," } else { "" };
+    format!("{goes_on}{}", rows.join(","))
+}
+
+/// What is kept beyond what the view shows, as JSON.
+fn kept_state(state: &KeptState) -> serde_json::Result<serde_json::Value> {
+    match state {
+        KeptState::Here(state) => serde_json::to_value(state),
+        KeptState::Written(text) => serde_json::from_str(text),
+    }
+}
+
+fn exported_decision(customer: &CustomerId, row: &DecisionRow) -> Result<ExportedDecision, Problem> {
+    let logged = LoggedDecision::decode(&row.body)?;
+    Ok(ExportedDecision {
+        decision: DecisionAnswer::of(customer, &logged.decision),
+        placement: logged.request.placement.clone(),
+        context: value::to_json(&logged.request.context),
+        request_id: logged.request.request_id.clone(),
+    })
+}
+
+fn json(part: &impl Serialize) -> Result<String, Problem> {
+    serde_json::to_string(part).map_err(|error| unwritable(&error))
+}
+
+fn unwritable(error: &serde_json::Error) -> Problem {
+    Problem::ours("internal", error.to_string())
+}

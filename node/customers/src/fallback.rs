@@ -1,0 +1,110 @@
+//! `fallback: true`: a question that can't be decided in time is answered by what this node knows by itself.
+//!
+//! The customer's turn gets most of the deadline, the fallback the rest. A turn that ends after its caller was answered may have
+//! reserved a contact: it is given back, unless the caller can still ask for it by its `request_id`. Leaves out what a
+//! fallback shows ([`actors::decision::fallback`]).
+
+use crate::decisions::{DecisionReply, take_decision, understood_words, with_titles};
+use crate::metrics;
+use actix_web::http::StatusCode;
+use actix_web::{HttpResponse, rt, web};
+use actors::base::customer_id::CustomerId;
+use actors::base::question::DecisionRequest;
+use actors::base::response::ResponseKind;
+use actors::command::Command;
+use actors::command::look::LOOK_ID_PREFIX;
+use actors::command::respond::Response;
+use actors::decision::fallback::FALLBACK_ID_PREFIX;
+use node_api::decision::DecisionAnswer;
+use node_runtime::routing::Priority;
+use node_web::error::Problem;
+use node_web::{Core, reply};
+use std::time::Duration;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, timeout_at};
+use tracing::debug;
+
+/// Kept of the deadline for the fallback: a quarter, and 250 ms at most, in which any store that is well reads a customer.
+const KEPT_SHARE: u32 = 4;
+const KEPT_MAX: Duration = Duration::from_millis(250);
+
+/// Has the customer's turn taken, and answers without it when it can't be taken in time.
+///
+/// # Errors
+/// Those of a question that no time would help: it is wrong, the customer can't be read, or there is no playbook.
+pub async fn decide_or_fall_back(
+    core: &web::Data<Core>,
+    customer: &CustomerId,
+    question: DecisionRequest,
+) -> Result<HttpResponse, Problem> {
+    let deadline = Duration::from_millis(core.options.deadline_ms);
+    let until = Instant::now() + deadline;
+    let (heard, answer) = oneshot::channel();
+    rt::spawn(decide_for_whom_waits(core.clone(), customer.clone(), question.clone(), heard));
+    let problem = match timeout_at(until - (deadline / KEPT_SHARE).min(KEPT_MAX), answer).await {
+        Ok(Ok(Ok(taken))) => return Ok(taken.response(core)),
+        Ok(Ok(Err(problem))) if !problem.passes_by_itself() => return Err(problem),
+        Ok(Ok(Err(problem))) => problem,
+        Ok(Err(_)) => return Err(Problem::ours("internal", "the decision ended without an answer")),
+        Err(_) => Problem::new(StatusCode::SERVICE_UNAVAILABLE, "deadline_passed", "no decision in time"),
+    };
+    let decided = core.node.decide_without_turn(customer, &question, until).await;
+    let Some(decided) = decided else { return Err(problem) };
+    let (customer, decision) = decided?;
+    debug!(code = problem.code(), "answered a question without a turn");
+    metrics::count_fallback();
+    let understood = understood_words(core, &question);
+    let answer = with_titles(core, DecisionAnswer::without_turn(&customer, &decision));
+    Ok(reply::json(&DecisionAnswer { understood, ..answer }))
+}
+
+async fn decide_for_whom_waits(
+    core: web::Data<Core>,
+    customer: CustomerId,
+    question: DecisionRequest,
+    caller: oneshot::Sender<Result<DecisionReply, Problem>>,
+) {
+    let may_be_asked_again = question.request_id.is_some();
+    let taken = take_decision(&core, &customer, question).await;
+    if let Err(Ok(late)) = caller.send(taken)
+        && !may_be_asked_again
+    {
+        give_back(&core, &customer, &late).await;
+    }
+}
+
+/// Nobody has heard of the decision: what it reserved was and will not be sent.
+async fn give_back(core: &Core, customer: &CustomerId, late: &DecisionReply) {
+    for contact_id in late.decision.items.iter().filter_map(|item| item.contact_id.as_ref()) {
+        let cancelled = Response {
+            response_id: Some(format!("late-{contact_id}")),
+            ..Response::to_contact(contact_id, ResponseKind::Cancelled, (core.clock)())
+        };
+        let given_back = core.router.call(customer, Command::Respond(cancelled), Priority::Event).await;
+        if let Err(error) = given_back {
+            debug!(%error, "a contact that was reserved too late keeps its slot");
+        }
+    }
+}
+
+/// Refuses responses to, and questions about, a decision that nobody remembers.
+///
+/// # Errors
+/// 422 `fallback_decision`, `only_looked`.
+pub fn check_remembered(decision_id: &str) -> Result<(), Problem> {
+    if decision_id.starts_with(LOOK_ID_PREFIX) {
+        let detail =
+            format!("{decision_id} was only a look, and nothing was decided: ask again without look");
+        return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "only_looked", detail));
+    }
+    if !decision_id.starts_with(FALLBACK_ID_PREFIX) {
+        return Ok(());
+    }
+    let detail = format!(
+        "decision {decision_id} was a fallback, of which nothing is kept: name the decision of its lineage, or decide anew"
+    );
+    Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "fallback_decision", detail))
+}
+
+#[cfg(test)]
+mod tests;

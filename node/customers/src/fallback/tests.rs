@@ -1,0 +1,105 @@
+//! Answers over a store that takes its time, on a clock that stands still while anybody works.
+
+use super::*;
+use actix_web::body::to_bytes;
+use actors::Timestamp;
+use actors::base::consent::{ConsentRecord, ConsentState};
+use actors::base::question::Direction;
+use actors::command::Reply;
+use actors::serving::options::Clock;
+use node_runtime::jobs::Jobs;
+use node_runtime::options::NodeOptions;
+use node_runtime::routing::test_node;
+use node_web::Parts;
+use node_web::feature::States;
+use node_web::routes::RouteTable;
+use serde_json::Value as Json;
+use std::sync::Arc;
+use storage::faulty::{Fault, Faulty, Gate, Operation};
+use storage::{Memory, Store};
+
+const PLAYBOOK: &str = r#"
+tags: [{id: age, type: int}]
+offers:
+  - {id: data-xl, family: data, group: growth, value: {clv: "240"}, prior: {default: 0.03}}
+  - {id: bill-help, family: help, group: service, kind: service, purpose: service, value: {clv: "1"}, prior: {default: 0.1}}
+kpi: {active: clv}
+caps: [{id: month4, match: "c.purpose == 'marketing'", subject: customer, limit: 4, window: {calendar: month}, counts: reserved}]
+"#;
+
+fn core(store: &Arc<Faulty>) -> web::Data<Core> {
+    let options = NodeOptions::default();
+    let now = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
+    let clock: Clock = Arc::new(move || now);
+    let shared: Arc<dyn Store> = Arc::clone(store) as _;
+    let node = test_node::serving(&shared, &clock, PLAYBOOK);
+    let (jobs, routes, states) = (Jobs::default(), Arc::new(RouteTable::new(&[])), States::default());
+    let parts = Parts { options, node, store: shared, clock, jobs, routes, states, is_loopback: true };
+    web::Data::new(Core::new(parts).expect("default options").0)
+}
+
+async fn ask_customer(core: &Core, customer: &CustomerId, command: Command) -> Reply {
+    core.router.call(customer, command, Priority::Event).await.expect("answered").reply
+}
+
+async fn contact_state(core: &Core, customer: &CustomerId) -> String {
+    let Reply::View(view) = ask_customer(core, customer, Command::View).await else { panic!("a view") };
+    view.contacts.first().map_or_else(String::new, |contact| contact.state.to_string())
+}
+
+/// Asks for a text message while the store holds the decision back, and lets it go once the caller has its answer.
+async fn decided_too_late(core: &web::Data<Core>, store: &Faulty, question: DecisionRequest) -> CustomerId {
+    let customer = CustomerId::new(question.request_id.as_deref().unwrap_or("ann")).expect("an id");
+    let granted = ConsentRecord {
+        purpose: "marketing".into(),
+        channel: "any".into(),
+        state: ConsentState::Granted,
+        basis: None,
+        source: None,
+        text_version: None,
+        at: (core.clock)(),
+        expires_at: None,
+    };
+    ask_customer(core, &customer, Command::PutConsents(vec![granted])).await;
+    let gate = Gate::new();
+    store.queue(Operation::Save, Fault::HoldBefore(gate.clone()));
+    let answer = decide_or_fall_back(core, &customer, question).await.expect("an answer");
+    let body = to_bytes(answer.into_body()).await.unwrap_or_else(|_| panic!("a body"));
+    let answer: Json = serde_json::from_slice(&body).expect("JSON");
+    assert_eq!(answer["basis"], "fallback", "{answer}");
+    assert_eq!(answer["items"][0]["offer"], "bill-help", "{answer}");
+    assert!(answer["items"][0]["contact_id"].is_null());
+    gate.open();
+    customer
+}
+
+#[actix_web::test]
+async fn a_contact_that_was_reserved_too_late_is_given_back_unless_it_can_be_asked_for_again() {
+    tokio::time::pause();
+    let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
+    let core = core(&store);
+    let question = DecisionRequest::plain("sms", Direction::Outbound);
+    let ann = decided_too_late(&core, &store, question.clone()).await;
+    while contact_state(&core, &ann).await != "cancelled" {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+
+    let again = DecisionRequest { request_id: Some("bob".into()), ..question };
+    let bob = decided_too_late(&core, &store, again.clone()).await;
+    let taken = take_decision(&core, &bob, again).await.expect("decided before");
+    assert!(taken.decision.items[0].contact_id.is_some());
+    assert_eq!(contact_state(&core, &bob).await, "reserved");
+}
+
+#[actix_web::test]
+async fn a_wrong_question_is_refused_as_ever() {
+    let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
+    let core = core(&store);
+    let question = DecisionRequest {
+        delivery: actors::base::question::Delivery::Outbox,
+        ..DecisionRequest::plain("sms", Direction::Inbound)
+    };
+    let ann = CustomerId::new("ann").expect("an id");
+    let refused = decide_or_fall_back(&core, &ann, question).await.expect_err("refused");
+    assert_eq!(refused.code(), "not_outbound");
+}

@@ -1,0 +1,139 @@
+//! A customer's past: contacts, decisions, and why a decision was taken.
+
+use crate::decisions::{find_decision, with_titles};
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::base::customer_id::CustomerId;
+use actors::command::view::CustomerView;
+use actors::customer::trace::view_of_row;
+use actors::decision::log::LoggedDecision;
+use actors::learning::PriorTable;
+use actors::learning::priors::LearnedRungs;
+use actors::learning::rungs::Scorer;
+use actors::playbook::Playbook;
+use actors::serving::evidence::evidence_table;
+use node_api::cursor::write_row_cursor;
+use node_api::customer::ContactAnswer;
+use node_api::decision::DecisionAnswer;
+use node_api::explanation::ExplanationAnswer;
+use node_api::history::{ContactsPage, DecisionsPage, OfferQuery, PageQuery};
+use node_playbooks::Playbooks;
+use node_runtime::store::model_tables::read_table;
+use node_web::customer::load_view;
+use node_web::customer_rows::CustomerRows;
+use node_web::error::Problem;
+use node_web::{Core, reply, request};
+use std::sync::Arc;
+use storage::{ContactRow, DecisionRow};
+
+/// `GET /v1/customers/{id}/contacts`
+///
+/// # Errors
+/// 400 `bad_limit`, `bad_cursor`, those of the call and the store.
+pub async fn contacts(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: web::Query<PageQuery>,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let page = query.page()?;
+    let (origin, view) = load_view(&core, &customer).await?;
+    let found = CustomerRows::of_customer(&view).contacts(&*core.store, &page).await?;
+    let next_cursor = found.next.map(|(at_ms, id)| write_row_cursor(at_ms, &id));
+    let contacts = found.rows.iter().map(|row| contact_answer(&core, row)).collect::<Result<_, _>>()?;
+    Ok(reply::customer_json(origin, &ContactsPage { contacts, next_cursor }))
+}
+
+/// `GET /v1/customers/{id}/decisions`
+///
+/// # Errors
+/// As [`contacts`].
+pub async fn decisions(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: web::Query<PageQuery>,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let page = query.page()?;
+    let (origin, view) = load_view(&core, &customer).await?;
+    let found = CustomerRows::of_customer(&view).decisions(&*core.store, &page).await?;
+    let next_cursor = found.next.map(|(at_ms, id)| write_row_cursor(at_ms, &id));
+    let decisions = found.rows.iter().map(|row| Ok(with_titles(&core, decision_answer(&view, row)?)));
+    let decisions = decisions.collect::<Result<_, Problem>>()?;
+    Ok(reply::customer_json(origin, &DecisionsPage { decisions, next_cursor }))
+}
+
+/// `GET /v1/customers/{id}/decisions/{decision_id}`: taken again from the log, with what became of every
+/// offer.
+///
+/// # Errors
+/// 404 `unknown_decision`, `unknown_offer`, those of the call and the store.
+pub async fn explain(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: web::Query<OfferQuery>,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let decision_id = request::path_id(&request, 5, "decision_id")?;
+    let (origin, view) = load_view(&core, &customer).await?;
+    let (customer, logged) = find_decision(&core, &CustomerRows::of_customer(&view), &decision_id).await?;
+    let answer = explain_logged(&core, customer, logged, query.into_inner().offer).await?;
+    Ok(reply::customer_json(origin, &answer))
+}
+
+/// A decision from the log, taken again; with `offer` only what became of that one.
+///
+/// # Errors
+/// 404 `unknown_offer`, those of the store, 500 for what can't be read.
+pub(super) async fn explain_logged(
+    core: &Core,
+    customer: CustomerId,
+    logged: LoggedDecision,
+    offer: Option<String>,
+) -> Result<ExplanationAnswer, Problem> {
+    let playbook = core.state::<Playbooks>().by_id(&logged.decision.playbook).await?;
+    let priors = load_priors(core, &playbook, &logged).await?;
+    // Explaining every offer of a large catalogue takes a while: not on the thread that serves others.
+    let explained = web::block(move || {
+        let explanation = logged.explain(&customer, &playbook, &priors)?;
+        let answer = ExplanationAnswer::of(&customer, &logged.request, &explanation, offer.as_deref());
+        let answer =
+            answer.map(|answer| ExplanationAnswer { time_zones: logged.time_zones.clone(), ..answer });
+        answer.ok_or_else(|| Problem::missing("unknown_offer", "the decision's playbook has no such offer"))
+    });
+    explained.await.map_err(|error| Problem::ours("internal", error.to_string()))?
+}
+
+/// The priors that a decision was taken with.
+async fn load_priors(
+    core: &Core,
+    playbook: &Playbook,
+    logged: &LoggedDecision,
+) -> Result<Arc<PriorTable>, Problem> {
+    let priors = match logged.evidence.as_deref() {
+        None => PriorTable::written(playbook),
+        Some(id) => PriorTable::learned(playbook, &evidence_table(&*core.store, id).await?),
+    };
+    let learned = match logged.interactions.as_deref() {
+        None => LearnedRungs::default(),
+        Some(name) => {
+            let (id, scorer) = Scorer::read(name);
+            LearnedRungs::new(playbook, &Arc::new(read_table(&*core.store, id).await?), scorer)
+        }
+    };
+    Ok(Arc::new(priors.with_learned(learned)))
+}
+
+/// A stored contact as the API shows it.
+///
+/// # Errors
+/// 500 `corrupt`.
+pub fn contact_answer(core: &Core, row: &ContactRow) -> Result<ContactAnswer, Problem> {
+    let view = view_of_row(&row.body, (core.clock)())?;
+    let active = core.node.playbook().filter(|_| view.journey.is_none());
+    let offer = active.as_ref().and_then(|active| active.playbook.offer(&view.offer));
+    Ok(ContactAnswer { title: offer.map(|offer| offer.title.clone()), ..ContactAnswer::of(&view) })
+}
+
+fn decision_answer(view: &CustomerView, row: &DecisionRow) -> Result<DecisionAnswer, Problem> {
+    Ok(DecisionAnswer::of(&view.customer, &LoggedDecision::decode(&row.body)?.decision))
+}

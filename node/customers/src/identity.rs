@@ -1,0 +1,200 @@
+//! The identity of a customer: aliases, merging two customers and undoing it, and erasure under all ids.
+
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::base::customer_id::CustomerId;
+use actors::command::view::CustomerView;
+use actors::command::{Receipt, Reply};
+use actors::serving::identity::{Aliased, IdentityChange, MergeOutcome};
+use actors::{Name, Timestamp};
+use bytes::Bytes;
+use node_api::customer::ReceiptAnswer;
+use node_api::identity::{AliasAnswer, AliasBody, MergeAnswer, MergeBody, UnmergeBody};
+use node_runtime::call_error::CallError;
+use node_runtime::routing::Priority;
+use node_runtime::routing::router::AdmittedCall;
+use node_web::customer::load_view;
+use node_web::error::Problem;
+use node_web::reply;
+use node_web::reply::Origin;
+use node_web::{Core, request};
+
+/// `PUT /v1/customers/{id}/aliases/{alias}`
+///
+/// # Errors
+/// 400 `bad_alias`, those of the request and the call, and a refusal of either entry's.
+pub async fn add_alias(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let (customer, alias) = (request::customer_id(&request)?, request::alias_id(&request)?);
+    let body = request::read_body(&request, &core, payload, core.options.body_bytes_max).await?;
+    let read = |body: &Bytes| match body.is_empty() {
+        true => Ok(AliasBody::default()),
+        false => request::parse_object(body),
+    };
+    let body = request::read_apart(&core, body, read).await?;
+    let line = body.into_line()?;
+    let admitted = core.router.admit(Priority::Event)?;
+    let (customer, alias) = (admitted.find_id(&customer).await?, admitted.find_id(&alias).await?);
+    let added = actors::serving::identity::add_alias(&admitted, &customer, &alias, line).await??;
+    Ok(alias_answer(&added, &alias))
+}
+
+/// `DELETE /v1/customers/{id}/aliases/{alias}`
+///
+/// # Errors
+/// As [`add_alias`].
+pub async fn remove_alias(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let (customer, alias) = (request::customer_id(&request)?, request::alias_id(&request)?);
+    let admitted = core.router.admit(Priority::Event)?;
+    let removed = end_alias(&admitted, &customer, &alias, None).await??;
+    Ok(alias_answer(&removed, &alias))
+}
+
+/// `POST /v1/customers/{id}/aliases/{alias}/retire`
+///
+/// # Errors
+/// As [`add_alias`]; 422 `alias_is_the_customer`, `alias_leads_on`.
+pub async fn retire_alias(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let (customer, alias) = (request::customer_id(&request)?, request::alias_id(&request)?);
+    let admitted = core.router.admit(Priority::Event)?;
+    // Whoever asks means the link that there is now, whatever the nodes' clocks say.
+    let at = Timestamp::MAX;
+    let retired = end_alias(&admitted, &customer, &alias, Some(at)).await??;
+    Ok(alias_answer(&retired, &alias))
+}
+
+/// Ends an alias of a customer in all of its spellings: it is only taken away, or belongs to somebody else since a moment.
+///
+/// # Errors
+/// Those of [`retire_alias()`](actors::serving::identity::retire_alias).
+pub async fn end_alias(
+    admitted: &AdmittedCall<'_>,
+    customer: &CustomerId,
+    alias: &CustomerId,
+    given_on_at: Option<Timestamp>,
+) -> IdentityChange<Aliased, CallError> {
+    let ids = admitted.ids_to_end(customer, alias, given_on_at).await?;
+    let mut all: Option<Aliased> = None;
+    for id in &ids.aliases {
+        let ended = match ids.given_on_at {
+            Some(at) => actors::serving::identity::retire_alias(admitted, &ids.customer, id, at).await?,
+            None => actors::serving::identity::remove_alias(admitted, &ids.customer, id).await?,
+        };
+        let ended = match ended {
+            Ok(ended) => ended,
+            Err(refusal) => return Ok(Err(refusal)),
+        };
+        let applied = ended.applied || all.is_some_and(|all| all.applied);
+        all = Some(Aliased { applied, ..ended });
+    }
+    Ok(Ok(all.expect("at least the alias that was named")))
+}
+
+fn alias_answer(aliased: &Aliased, alias: &CustomerId) -> HttpResponse {
+    let answer = AliasAnswer {
+        customer: aliased.answer.customer.as_str().to_owned(),
+        alias: alias.as_str().to_owned(),
+        applied: aliased.applied,
+    };
+    reply::customer_json(Origin::from(&aliased.answer), &answer)
+}
+
+/// `POST /v1/customers/{id}/merge`
+///
+/// # Errors
+/// 400 `bad_request`, those of the request and the call, and a refusal of either customer's.
+pub async fn merge(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let body: MergeBody = request::read_object(&request, payload, &core).await?;
+    let (from, merge_id) = body.into_merge()?;
+    let admitted = core.router.admit(Priority::Event)?;
+    let (customer, from) = (admitted.find_id(&customer).await?, admitted.find_id(&from).await?);
+    let merged = actors::serving::identity::merge(&admitted, &customer, &from, merge_id.clone()).await??;
+    Ok(merge_answer(&merged, merge_id))
+}
+
+/// `POST /v1/customers/{id}/unmerge`
+///
+/// # Errors
+/// As [`merge`].
+pub async fn unmerge(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let body: UnmergeBody = request::read_object(&request, payload, &core).await?;
+    let merge_id = body.into_merge_id()?;
+    let admitted = core.router.admit(Priority::Event)?;
+    let customer = admitted.find_id(&customer).await?;
+    let unmerged = actors::serving::identity::unmerge(&admitted, &customer, merge_id.clone()).await??;
+    Ok(merge_answer(&unmerged, merge_id))
+}
+
+fn merge_answer(outcome: &MergeOutcome, merge_id: Name) -> HttpResponse {
+    let answer = MergeAnswer {
+        customer: outcome.answer.customer.as_str().to_owned(),
+        from: outcome.from.as_str().to_owned(),
+        merge_id,
+        applied: outcome.applied,
+    };
+    reply::customer_json(Origin::from(&outcome.answer), &answer)
+}
+
+/// `DELETE /v1/customers/{id}`, and what other places of this node know: files of channels and feeds, latest resources.
+///
+/// # Errors
+/// Those of the call, and 500 when a file can't be written.
+pub async fn erase(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let (origin, receipt) = erase_customer(&core, &customer).await?;
+    Ok(reply::customer_json(origin, &ReceiptAnswer::from(receipt)))
+}
+
+/// Erases a customer under all ids.
+///
+/// # Errors
+/// As [`erase`].
+pub async fn erase_customer(core: &Core, customer: &CustomerId) -> Result<(Origin, Receipt), Problem> {
+    let ids = all_ids(core, customer).await?;
+    // First, while the other ids are known: whoever repeats a call that was cut short names one of them.
+    erase_in_features(core, &ids).await?;
+    let admitted = core.router.admit(Priority::Event)?;
+    let customer = admitted.find_id(customer).await?;
+    let answer = actors::serving::identity::erase(&admitted, &customer).await??;
+    // What left meanwhile.
+    erase_in_features(core, &ids).await?;
+    let origin = Origin::from(&answer);
+    match answer.reply {
+        Reply::Erased(receipt) => Ok((origin, receipt)),
+        _ => Err(reply::unexpected_reply()),
+    }
+}
+
+/// Calls the erase hook of every feature.
+async fn erase_in_features(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
+    for erase in core.routes.features().iter().filter_map(|feature| feature.erase) {
+        erase(core, ids).await?;
+    }
+    Ok(())
+}
+
+/// The customer's id and all others that stand for it. A customer that can't be read is erased under the id that was named.
+async fn all_ids(core: &Core, customer: &CustomerId) -> Result<Vec<CustomerId>, Problem> {
+    match load_view(core, customer).await {
+        Ok((_, view)) => Ok(ids_of(customer, &view)),
+        Err(problem) if !problem.passes_by_itself() => Ok(vec![customer.clone()]),
+        Err(problem) => Err(problem),
+    }
+}
+
+/// The id that a caller has named, and all ids in its customer's view.
+pub(crate) fn ids_of(named: &CustomerId, view: &CustomerView) -> Vec<CustomerId> {
+    view.links.iter().map(|link| link.alias.clone()).chain([named.clone(), view.customer.clone()]).collect()
+}

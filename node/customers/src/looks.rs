@@ -1,0 +1,167 @@
+//! Looks: what a customer would get now, by the active playbook or by a draft, and why. Nothing is decided by it.
+//!
+//! By the active playbook the customer's own turn looks. A draft is known to this node alone, so it looks here, at the customer as
+//! saved last. Leaves out how a look leaves no trace ([`actors::command::look`]).
+
+use crate::decisions::{understood_words, with_titles};
+use crate::history::explain_logged;
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::Timestamp;
+use actors::base::customer_id::CustomerId;
+use actors::base::question::DecisionRequest;
+use actors::command::entry::StoredEntry;
+use actors::command::outcome::Turn;
+use actors::command::{Command, Reply};
+use actors::customer::snapshot::Snapshot;
+use actors::decision::log::LoggedDecision;
+use actors::learning::active::{Active, ActivePlaybook};
+use actors::playbook::Playbook;
+use actors::serving::error::TurnError;
+use bytes::Bytes;
+use node_api::decision::DecisionAnswer;
+use node_api::explanation::ExplanationAnswer;
+use node_api::look::LookQuestion;
+use node_api::strict;
+use node_playbooks::PlaybookFiles;
+use node_playbooks::Playbooks;
+use node_runtime::call_error::CallError;
+use node_runtime::routing::Priority;
+use node_web::access::caller::Caller;
+use node_web::access::rights::Right;
+use node_web::admission::require;
+use node_web::customer::load_view;
+use node_web::customer_rows::key;
+use node_web::error::Problem;
+use node_web::reply::Origin;
+use node_web::{Core, reply, request};
+use std::sync::Arc;
+use tokio::sync::Semaphore;
+
+/// Drafts looked at side by side: a large one takes a second to compile, and some 20 MB.
+static DRAFTS: Semaphore = Semaphore::const_new(4);
+/// When a caller who found no place is asked to come back.
+const RETRY_AFTER_MS: u64 = 1_000;
+
+/// `POST /v1/customers/{id}/decisions` with `look: true`.
+///
+/// # Errors
+/// Those of the call, and a refusal of the customer's.
+pub async fn look(
+    core: &Core,
+    customer: &CustomerId,
+    question: DecisionRequest,
+) -> Result<HttpResponse, Problem> {
+    let understood = understood_words(core, &question);
+    let (origin, customer, looked) = look_in_turn(core, customer, question).await?;
+    let answer = with_titles(core, DecisionAnswer::of(&customer, &looked.decision).into_look());
+    let answer = DecisionAnswer { understood, ..answer };
+    Ok(reply::customer_json(origin, &answer))
+}
+
+/// `POST /v1/customers/{id}/looks`: with what became of every offer, and by a draft where one is sent along.
+///
+/// # Errors
+/// 404 `unknown_offer`, 422 `invalid_playbook` with every mistake, `not_built`, 429 `overloaded`, those of the request, the
+/// call and the store, and a refusal of the customer's.
+pub async fn look_and_explain(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let read = |body: &Bytes| {
+        strict::check_values(body)?;
+        let asked: LookQuestion = request::parse_object(body)?;
+        let bytes = asked.files.iter().flatten().map(|file| file.text.len()).sum();
+        Ok((asked, bytes))
+    };
+    let asked = request::read_playbook(&request, &core, payload, read).await?;
+    let question = asked.to_request()?;
+    let offer = asked.offer.map(|offer| offer.to_string());
+    let (origin, explained) = match asked.files {
+        None => {
+            let (origin, customer, looked) = look_in_turn(&core, &customer, question).await?;
+            (origin, explain_logged(&core, customer, looked, offer).await?)
+        }
+        Some(files) => {
+            // A draft may say of a private tag that it is none.
+            require(&caller, Right::Draft)?;
+            let files = files.into_iter().map(|file| (file.name, file.text)).collect();
+            look_by_draft(&core, &customer, question, files, offer).await?
+        }
+    };
+    let explained = ExplanationAnswer { decision: explained.decision.into_look(), ..explained };
+    Ok(reply::customer_json(origin, &explained))
+}
+
+/// What the customer's own turn would decide, and the customer's id.
+///
+/// # Errors
+/// As [`look`].
+pub async fn look_in_turn(
+    core: &Core,
+    customer: &CustomerId,
+    question: DecisionRequest,
+) -> Result<(Origin, CustomerId, LoggedDecision), Problem> {
+    let command = Command::Look(Box::new(question));
+    let answer = core.router.call(customer, command, Priority::Decision).await?;
+    let origin = (&answer).into();
+    Ok((origin, answer.customer, looked(answer.reply)?))
+}
+
+fn looked(reply: Reply) -> Result<LoggedDecision, Problem> {
+    match reply {
+        Reply::Looked(looked) => Ok(*looked),
+        Reply::Refused(refusal) => Err(refusal.into()),
+        _ => Err(reply::unexpected_reply()),
+    }
+}
+
+/// Totals over all customers are counted for the active playbook alone: a draft is looked at as if none had run out.
+async fn look_by_draft(
+    core: &Core,
+    asked: &CustomerId,
+    question: DecisionRequest,
+    files: PlaybookFiles,
+    offer: Option<String>,
+) -> Result<(Origin, ExplanationAnswer), Problem> {
+    let Ok(_place) = DRAFTS.try_acquire() else {
+        let overloaded = TurnError::Overloaded { what: "drafts", retry_after_ms: RETRY_AFTER_MS };
+        return Err(CallError::from(overloaded).into());
+    };
+    let draft = core.state::<Playbooks>().try_out(files).await?.playbook;
+    let (origin, view) = load_view(core, asked).await?;
+    let link = view.links.iter().find(|link| link.alias == *asked);
+    let line = question.line.clone().or_else(|| link?.pointer.line.clone());
+    let question = DecisionRequest { line, ..question };
+    let customer = view.customer;
+    // Its last turn was saved before its view was given out.
+    let stored = core.store.load(&key(&customer)).await?;
+    let now = (core.clock)();
+    let in_force = core.node.playbook();
+    let look = move || {
+        let snapshot = match stored {
+            Some(stored) => Snapshot::check_entry(stored.snapshot)?,
+            None => Snapshot::none(),
+        };
+        let active = as_if_active(draft, in_force, now);
+        let turn = Turn { active: &active, now, before: snapshot.bytes(), left: &[] };
+        let command = Command::Look(Box::new(question));
+        let (outcome, _) = StoredEntry::open(&customer, &snapshot).apply(&customer, &command, None, turn);
+        let looked = looked(outcome.reply)?;
+        let explanation = looked.explain(&customer, &active.playbook, &active.priors)?;
+        ExplanationAnswer::of(&customer, &looked.request, &explanation, offer.as_deref())
+            .ok_or_else(|| Problem::missing("unknown_offer", "the draft has no such offer"))
+    };
+    Ok((origin, core.long_work.run(look).await??))
+}
+
+/// A draft as it would be in force: with what was learned, what is held, and the journeys that customers are on.
+fn as_if_active(draft: Arc<Playbook>, in_force: Option<Active>, now: Timestamp) -> Active {
+    let Some(in_force) = in_force else { return Active::new(draft, now) };
+    let learning_since = in_force.learning_since;
+    let trial = ActivePlaybook::new(in_force);
+    trial.switch(Active::new(draft, learning_since));
+    trial.current()
+}

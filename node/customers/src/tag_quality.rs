@@ -1,0 +1,112 @@
+//! `GET /v1/tags/quality`: for each tag, how many customers have it, fresh, stale or outside its range, and how many values it
+//! refused.
+//!
+//! Refused values are stored nowhere, so each node counts its own, and begins anew when it starts.
+
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::Name;
+use actors::command::tags::declared_tag;
+use actors::customer::Customer;
+use actors::playbook::{Playbook, Tag, TagNumber};
+use node_api::scan::EngagedQuery;
+use node_api::tag_quality::{RefusedValuesBody, TagQualityAnswer, TagQualityPage};
+use node_web::error::Problem;
+use node_web::scan::scan_page;
+use node_web::{Core, reply, request};
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// One page of customers, counted.
+///
+/// # Errors
+/// 400 `bad_limit`, `bad_cursor`, those of the store.
+pub async fn tag_quality(
+    core: web::Data<Core>,
+    query: web::Query<EngagedQuery>,
+) -> Result<HttpResponse, Problem> {
+    let query = query.into_inner();
+    let active = core.node.require_playbook()?;
+    let (now, playbook) = ((core.clock)(), Arc::clone(&active.playbook));
+    let found = scan_page(&core, query.page()?, move |mut customer: Customer| {
+        customer.refresh(&playbook, now);
+        Some(customer.tag_quality(&playbook, now))
+    });
+    let (customers, walked, next_cursor) = found.await?;
+    let playbook = &active.playbook;
+    let mut counts: HashMap<TagNumber, TagCounts> = HashMap::new();
+    if query.cursor.is_none() {
+        let refused = core.node.refused_values();
+        let refused = |number: &TagNumber| refused.get(number).copied().unwrap_or_default();
+        let count =
+            |number: &TagNumber| (*number, TagCounts { refused: refused(number), ..TagCounts::default() });
+        counts.extend(playbook.tags.keys().map(count));
+    }
+    for quality in customers.into_iter().flatten() {
+        let counts = counts.entry(quality.number).or_default();
+        counts.fresh += usize::from(!quality.is_stale);
+        counts.stale += usize::from(quality.is_stale);
+        counts.out_of_range += usize::from(quality.is_out_of_range);
+    }
+    let needed_by = needed_by(playbook);
+    let answer = |(number, counts): (TagNumber, TagCounts)| {
+        let use_cases = needed_by.get(&number).cloned().unwrap_or_default();
+        Some(counts.of(playbook.tags.get(&number)?, use_cases))
+    };
+    let mut tags: Vec<TagQualityAnswer> = counts.into_iter().filter_map(answer).collect();
+    tags.sort_by(|a, b| a.tag.cmp(&b.tag));
+    Ok(reply::json(&TagQualityPage { tags, walked, next_cursor }))
+}
+
+/// `POST /v1/tags/refused`: an import counts values that it could not read as their tags take them.
+///
+/// # Errors
+/// Those of the request; 422 `unknown_tag`: nothing is counted then.
+pub async fn note_refused(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let body: RefusedValuesBody = request::read_object(&request, payload, &core).await?;
+    let playbook = core.node.require_playbook()?.playbook;
+    body.values.keys().try_for_each(|tag| declared_tag(&playbook, tag).map(drop))?;
+    body.values.iter().for_each(|(tag, count)| core.node.note_refused(tag, *count));
+    Ok(HttpResponse::NoContent().finish())
+}
+
+#[derive(Clone, Copy, Default)]
+struct TagCounts {
+    fresh: usize,
+    stale: usize,
+    out_of_range: usize,
+    refused: u64,
+}
+
+impl TagCounts {
+    fn of(self, tag: &Tag, use_cases: Vec<Name>) -> TagQualityAnswer {
+        let governance = tag.governance.as_deref();
+        TagQualityAnswer {
+            tag: tag.id.clone(),
+            group: governance.and_then(|it| it.group.clone()),
+            owner_team: governance.and_then(|it| it.owner_team.clone()),
+            use_cases,
+            fresh: self.fresh,
+            stale: self.stale,
+            out_of_range: self.out_of_range,
+            refused: self.refused,
+        }
+    }
+}
+
+/// The use cases that name each tag, sorted.
+fn needed_by(playbook: &Playbook) -> HashMap<TagNumber, Vec<Name>> {
+    let mut needed_by: HashMap<TagNumber, Vec<Name>> = HashMap::new();
+    for use_case in &playbook.use_cases {
+        for tag in &*use_case.tags {
+            let use_cases = needed_by.entry(*tag).or_default();
+            if use_cases.last() != Some(&use_case.id) {
+                use_cases.push(use_case.id.clone());
+            }
+        }
+    }
+    needed_by
+}

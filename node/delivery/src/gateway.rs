@@ -1,0 +1,239 @@
+//! Outbound messages: from customers' turns to the gateways of their channels, and reports of what became of
+//! them back to the customers.
+//!
+//! A message is tried once here. The customer decides whether and when it is tried again, and checks first
+//! whether it may still leave; nothing is kept in this module that may not be lost. Each channel has a lane
+//! of its own, so that a gateway which is slow or down holds up no other channel, nor any decision.
+//!
+//! Reading order: [`holds`], who is next (`priority_queue`), a channel's lane (`lane`), its circuit [`breaker`] and [`health`], messages that find
+//! no room ([`queue_full`]), and test messages ([`trial`]). One attempt is made by [`node_outbound`].
+
+pub mod holds;
+pub(crate) mod links;
+mod priority_queue;
+mod lane;
+pub(crate) mod breaker;
+pub mod health;
+pub(crate) mod queue_full;
+pub(crate) mod trial;
+
+use crate::metrics;
+use crate::vouchers::VoucherPools;
+use actors::Name;
+use actors::base::customer_id::CustomerId;
+use actors::command::send_and_retry::OutboundMessage;
+use actors::serving::options::{Clock, MessageSink};
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use health::GatewayStatus;
+use health::{GatewayChange, GatewayHealth};
+use holds::HoldRegistry;
+use holds::MessagesUnderWay;
+use lane::Lane;
+use links::MessageLinks;
+use node_outbound::transport::TransportSettings;
+use node_runtime::jobs::{Job, JobContext, JobResult};
+use node_runtime::routing::Router;
+use node_web::error::Problem;
+use node_web::feature::Setup;
+use node_web::{Core, customer};
+use priority_queue::{MessageQueue, line};
+use queue_full::{UnsentInbox, UnsentQueue};
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use tokio::sync::Mutex;
+use tokio::time::{Duration, sleep};
+use tracing::{info, warn};
+use trial::{TestSender, Trial};
+
+/// Messages of each kind between the turns and the lanes at most: about a second of the fastest node. Their customers hand
+/// out those beyond again.
+const INBOX_MAX: usize = 4_096;
+/// How often a stop looks whether attempts are left.
+const POLL_EVERY: Duration = Duration::from_millis(10);
+/// How often the node looks whether a gateway went down or came back.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// A message on its way, with the epoch of the owner that handed it out.
+#[derive(Clone, Debug)]
+pub struct QueuedMessage {
+    /// What is to be sent.
+    pub message: OutboundMessage,
+    /// The epoch of the shard's owner.
+    pub epoch: u64,
+    /// For a message that is only tried out; its customer is then the address.
+    pub trial: Option<Trial>,
+}
+
+/// Counts the attempts of all lanes, and ends them at the stop.
+#[derive(Clone, Default)]
+struct AttemptCounter {
+    count: Arc<AtomicUsize>,
+    is_stopping: Arc<AtomicBool>,
+}
+
+impl AttemptCounter {
+    /// Counts an attempt while it lasts; `None` when no attempt is to begin any more.
+    fn begin_attempt(&self) -> Option<CountedAttempt> {
+        self.count.fetch_add(1, Ordering::AcqRel);
+        let attempt = CountedAttempt(Arc::clone(&self.count));
+        (!self.is_stopping.load(Ordering::Acquire)).then_some(attempt)
+    }
+}
+
+/// An attempt under way, until dropped.
+struct CountedAttempt(Arc<AtomicUsize>);
+
+impl Drop for CountedAttempt {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::AcqRel);
+    }
+}
+
+/// The queues between turns and lanes, and what is known of the channels' gateways.
+pub struct Gateway {
+    /// The state of each gateway.
+    pub health: Arc<GatewayHealth>,
+    /// Links in messages.
+    pub links: Arc<MessageLinks>,
+    /// Sends test messages.
+    pub trials: TestSender,
+    /// Where turns put their messages.
+    pub sink: MessageSink,
+    inbox: Mutex<MessageQueue>,
+    unsent: UnsentQueue,
+    unsent_inbox: Mutex<UnsentInbox>,
+}
+
+/// What all lanes work with.
+struct GatewayContext {
+    /// Takes reports to the customers.
+    router: Arc<Router>,
+    clock: Clock,
+    settings: Arc<TransportSettings>,
+    unsent: UnsentQueue,
+    attempts: AttemptCounter,
+    under_way: Arc<MessagesUnderWay>,
+    health: Arc<GatewayHealth>,
+    vouchers: VoucherPools,
+    links: Arc<MessageLinks>,
+}
+
+impl Gateway {
+    pub(crate) fn new(setup: &Setup<'_>) -> Gateway {
+        let (entrance, inbox) = line(INBOX_MAX);
+        let (unsent, unsent_inbox) = queue_full::queue();
+        let (trials, without_room) = (TestSender(entrance.clone()), unsent.clone());
+        let sink = MessageSink::new(move |message, epoch| {
+            if let Err(refused) = entrance.push(QueuedMessage { message, epoch, trial: None }) {
+                metrics::count_message("dropped");
+                without_room.push(&refused.message);
+            }
+        });
+        let links = Arc::new(MessageLinks::new(Arc::clone(setup.store), setup.options.links_url.clone()));
+        let (inbox, unsent_inbox) = (Mutex::new(inbox), Mutex::new(unsent_inbox));
+        Gateway { health: Arc::default(), links, trials, sink, inbox, unsent, unsent_inbox }
+    }
+
+    /// The state of the gateways of the active playbook's channels.
+    #[must_use]
+    pub fn statuses(core: &Core) -> BTreeMap<Name, GatewayStatus> {
+        let health = &core.state::<Gateway>().health;
+        core.node.playbook().map_or_else(BTreeMap::new, |it| health.statuses(&it.playbook, (core.clock)()))
+    }
+
+    /// Sets the gauges of the gateways.
+    pub fn update_metrics(core: &Core) {
+        for (channel, gateway) in Gateway::statuses(core) {
+            let wait_ms = gateway.waiting_since.map_or(0, |since| (core.clock)().since_ms(since).max(0));
+            metrics::set_gateway_gauges(&channel, gateway.down_since.is_none(), gateway.waiting, wait_ms);
+        }
+    }
+}
+
+pub(crate) fn start_jobs(core: &Arc<Core>) {
+    core.on_every_node(Job::continuous("delivery").draining(), deliver);
+    let last_warning = RefCell::new(None);
+    core.on_every_node(Job::periodic("gateway_health", LOOK_EVERY), async move |core, _| {
+        core.state::<Gateway>().health.take_changes((core.clock)()).iter().for_each(log_change);
+        let authorities = &core.outbound.options().authorities;
+        let warning = core.node.playbook().and_then(|active| authorities.warning(&active.playbook));
+        if let Some(new) = warning.as_ref().filter(|_| warning != *last_warning.borrow()) {
+            warn!("{new}");
+        }
+        last_warning.replace(warning);
+        Ok(())
+    });
+}
+
+/// Sends until the node stops, and then waits for the attempts in flight. Customers hand out the other messages again.
+async fn deliver(core: &Core, job: &JobContext) -> JobResult {
+    let (gateway, attempts) = (core.state::<Gateway>(), AttemptCounter::default());
+    let context = Arc::new(GatewayContext {
+        router: Arc::clone(&core.router),
+        clock: Arc::clone(&core.clock),
+        settings: Arc::clone(&core.outbound),
+        unsent: gateway.unsent.clone(),
+        attempts: attempts.clone(),
+        under_way: Arc::clone(&core.state::<HoldRegistry>().under_way),
+        health: Arc::clone(&gateway.health),
+        vouchers: VoucherPools::new(Arc::clone(&core.store)),
+        links: Arc::clone(&gateway.links),
+    });
+    let drained = async {
+        job.stopping().await;
+        attempts.is_stopping.store(true, Ordering::Release);
+        while attempts.count.load(Ordering::Acquire) > 0 {
+            sleep(POLL_EVERY).await;
+        }
+    };
+    let (mut inbox, mut unsent) = (gateway.inbox.lock().await, gateway.unsent_inbox.lock().await);
+    tokio::select! {
+        () = drained => {}
+        () = fill_lanes(&mut inbox, &context) => {}
+        () = unsent.report_all(Arc::clone(&core.router), Arc::clone(&core.clock)) => {}
+    }
+    Ok(())
+}
+
+/// Erases a customer's messages from the files into which channels write on this node.
+pub(crate) async fn erase_from_files(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
+    let Some(active) = core.node.playbook() else { return Ok(()) };
+    let destinations = active.playbook.adapters().filter_map(|(_, adapter)| adapter.reach.as_ref());
+    customer::erase_from_files(core, destinations.collect(), ids).await
+}
+
+/// Brings every message to its channel's lane, which begins with its first message. Lanes run within this future, so that the
+/// supervisor sees a panic in one of them.
+async fn fill_lanes(inbox: &mut MessageQueue, context: &Arc<GatewayContext>) {
+    let (mut lanes, mut sending) = (HashMap::<Name, Lane>::new(), FuturesUnordered::new());
+    loop {
+        tokio::select! {
+            queued = inbox.next() => {
+                let Some(queued) = queued else { return };
+                let lane = lanes.entry(Name::clone(&queued.message.channel)).or_insert_with_key(|channel| {
+                    let (lane, send_all) = Lane::begin(Name::clone(channel), Arc::clone(context));
+                    sending.push(send_all);
+                    lane
+                });
+                lane.push(queued);
+            }
+            Some(()) = sending.next() => {}
+        }
+    }
+}
+
+fn log_change(change: &GatewayChange) {
+    let GatewayChange { channel, status } = change;
+    match status.down_since {
+        Some(since) => warn!(
+            %channel, %since, waiting = status.waiting, error = status.last_error,
+            "the gateway takes no messages: check that it runs and that the playbook has its address; \
+             `rapport message waiting` lists what waits"
+        ),
+        None => info!(%channel, waiting = status.waiting, "the gateway takes messages again"),
+    }
+}

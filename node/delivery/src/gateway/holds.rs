@@ -1,0 +1,427 @@
+//! The switch that stops sending: which holds there are, agreed on through the store, and followed by every node.
+//!
+//! Holds are one key-value document. They are in the shared store and not in the Raft log, so that the switch works without a
+//! leader. Leaves out what a held message does ([`actors::command::send_and_retry`]).
+
+use actors::base::held_customers::HeldCustomers;
+use actors::base::hold::{HOLDS_MAX, Hold, HoldMarks, Holds};
+use node_runtime::jobs::{Job, StopPhase};
+use node_runtime::routing::NodeState;
+use node_runtime::store::kv::{Document, Format};
+use node_web::Core;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use storage::key_value::HOLDS_KEY;
+use storage::{Store, StoreError};
+use tracing::info;
+
+/// How often a node of a cluster looks whether another has changed the holds: sending stops everywhere within a second.
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// Customers whom a hold can name: 16 million take 128 MB.
+const HELD_CUSTOMERS_MAX: usize = 16_000_000;
+
+/// Why holds were not changed or read.
+#[derive(Debug, thiserror::Error)]
+pub enum HoldError {
+    /// There is none of this name.
+    #[error("nothing is held as {id}; {there_are}")]
+    Unknown {
+        /// What was to be released.
+        id: String,
+        /// Those there are.
+        there_are: String,
+    },
+    /// There are as many as there can be.
+    #[error("{HOLDS_MAX} holds are in force already: release one, or hold everything")]
+    TooMany,
+    /// Whom a hold concerns was told with a gap; it concerns everybody.
+    #[error(
+        "{count} customers of this hold are known, and others are to follow them; begin anew with after=0"
+    )]
+    PartMissing {
+        /// How many are known.
+        count: u64,
+    },
+    /// There is no room for them; the hold concerns everybody.
+    #[error("a hold can name {HELD_CUSTOMERS_MAX} customers at most; it concerns everybody")]
+    TooManyCustomers,
+    /// The store did not answer. The same again does no harm.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
+
+/// The document with all holds.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+struct StoredHolds {
+    /// Counts the changes.
+    version: u64,
+    holds: Holds,
+}
+
+/// Format version 1 is what the store's migration makes of the holds of earlier releases: MessagePack in hexadecimal.
+const FORMAT: Format<StoredHolds> = Format {
+    version: 2,
+    encode: Format::JSON.encode,
+    decode: |version, text| match version {
+        1 => {
+            let bytes = hex::decode(text).map_err(|error| error.to_string())?;
+            Ok(StoredHolds { version: 1, holds: Holds::decode(&bytes).map_err(|error| error.to_string())? })
+        }
+        _ => (Format::JSON.decode)(version, text),
+    },
+};
+
+/// Applies the holds that other nodes set and release. A node that is alone knows them all.
+pub(crate) fn start_job(core: &Arc<Core>) {
+    if core.router.peers().is_some() {
+        let job = Job::periodic("holds", LOOK_EVERY).watching(HOLDS_KEY).stops(StopPhase::AfterRequests);
+        core.on_every_node(job, async |core, _| {
+            core.state::<HoldRegistry>().look(&core.node).await?;
+            Ok(())
+        });
+    }
+}
+
+/// The holds of a store, as this node knows them.
+pub struct HoldRegistry {
+    store: Arc<dyn Store>,
+    /// What this node goes by.
+    known: Mutex<KnownHolds>,
+    /// What gateways are being handed.
+    pub under_way: Arc<MessagesUnderWay>,
+}
+
+/// What a node knows beside the holds themselves.
+#[derive(Default)]
+struct KnownHolds {
+    /// Their version in the store.
+    version: u64,
+    /// Whom alone some of them concern.
+    only: BTreeMap<String, Arc<HeldCustomers>>,
+    /// The same of the hold whose customers are being told, or were told last.
+    named: Option<NamedCustomers>,
+}
+
+/// Customers of a hold, as far as they were told.
+#[derive(Default)]
+struct NamedCustomers {
+    hold: String,
+    customers: HeldCustomers,
+    ids: u64,
+    /// No others follow: the hold concerns these alone.
+    is_complete: bool,
+}
+
+/// Some of the customers whom alone a hold concerns.
+#[derive(Debug)]
+pub struct HeldPart {
+    /// How many ids came before.
+    pub after: u64,
+    /// How many there are.
+    pub ids: u64,
+    /// By which they are known.
+    pub keys: Vec<u64>,
+    /// Whether they are the last.
+    pub is_last: bool,
+}
+
+impl HoldRegistry {
+    /// The holds of this store; none is known before [`HoldRegistry::look`].
+    #[must_use]
+    pub fn new(store: Arc<dyn Store>) -> Self {
+        HoldRegistry { store, known: Mutex::default(), under_way: Arc::default() }
+    }
+
+    /// Reads the holds and lets this node go by them.
+    ///
+    /// # Errors
+    /// [`HoldError::Store`].
+    pub async fn look(&self, node: &NodeState) -> Result<Arc<Holds>, HoldError> {
+        Ok(self.go_by(self.document().get_or_default().await?, node))
+    }
+
+    /// Stops some sending. What is held already stays as it was: the first who held it is told.
+    ///
+    /// # Errors
+    /// [`HoldError`]; whether it is held is not known then, and the same call again settles it.
+    pub async fn hold(&self, hold: &Hold, node: &NodeState) -> Result<Hold, HoldError> {
+        let id = hold.id();
+        let mut edit = |holds: &mut Holds| match holds.get(&id) {
+            Some(known) => Ok(known.clone()),
+            None if holds.is_full() => Err(HoldError::TooMany),
+            None => {
+                holds.add(hold.clone());
+                Ok(hold.clone())
+            }
+        };
+        let held = self.change(&mut edit, node).await?;
+        info!(hold = id, by = &*held.by, reason = &*held.reason, "sending is held");
+        Ok(held)
+    }
+
+    /// Lets what a hold stopped go on.
+    ///
+    /// # Errors
+    /// As [`HoldRegistry::hold`]; [`HoldError::Unknown`].
+    pub async fn release(&self, id: &str, node: &NodeState) -> Result<Hold, HoldError> {
+        let mut edit = |holds: &mut Holds| {
+            holds
+                .release(id)
+                .ok_or_else(|| HoldError::Unknown { id: id.to_owned(), there_are: listed(holds) })
+        };
+        let released = self.change(&mut edit, node).await?;
+        info!(hold = id, "sending is released");
+        Ok(released)
+    }
+
+    async fn change(
+        &self,
+        edit: &mut (dyn FnMut(&mut Holds) -> Result<Hold, HoldError> + Send),
+        node: &NodeState,
+    ) -> Result<Hold, HoldError> {
+        let change = |stored: &mut StoredHolds| {
+            let before = stored.holds.clone();
+            let hold = edit(&mut stored.holds)?;
+            stored.version += u64::from(stored.holds != before);
+            Ok::<_, HoldError>((hold, stored.clone()))
+        };
+        let (hold, stored) = self.document().try_update(change).await?;
+        self.go_by(stored, node);
+        Ok(hold)
+    }
+
+    fn document(&self) -> Document<'_, StoredHolds> {
+        Document::with_format(&*self.store, HOLDS_KEY, FORMAT)
+    }
+
+    /// What was read earlier and arrives later changes nothing.
+    fn go_by(&self, StoredHolds { version, holds }: StoredHolds, node: &NodeState) -> Arc<Holds> {
+        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        if version > known.version {
+            known.version = version;
+            known.only.retain(|id, _| holds.get(id).is_some());
+            known.named.take_if(|named| holds.get(&named.hold).is_none());
+            node.hold(Arc::new(holds.only_for(known.only.clone())));
+        }
+        node.holds()
+    }
+
+    /// Hears whom alone a hold concerns, part after part; with the last one it lets go of everybody else. Says how many ids it has.
+    /// Only for a node that serves all customers itself. After a restart the hold concerns everybody again.
+    ///
+    /// # Errors
+    /// [`HoldError::Unknown`], [`HoldError::PartMissing`], [`HoldError::TooManyCustomers`]: the hold concerns everybody.
+    pub fn narrow(&self, id: &str, part: HeldPart, node: &NodeState) -> Result<u64, HoldError> {
+        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let holds = Holds::clone(&node.holds());
+        if holds.get(id).is_none() {
+            return Err(HoldError::Unknown { id: id.to_owned(), there_are: listed(&holds) });
+        }
+        if part.after == 0 {
+            known.named = Some(NamedCustomers { hold: id.to_owned(), ..NamedCustomers::default() });
+        }
+        let Some(named) = known.named.as_mut().filter(|named| named.hold == id) else {
+            return Err(HoldError::PartMissing { count: 0 });
+        };
+        let is_known = part.after + part.ids == named.ids && (part.ids > 0 || named.is_complete);
+        if is_known && part.after > 0 {
+            // Its answer was lost, and it comes again.
+            return Ok(named.ids);
+        }
+        if part.after != named.ids || named.is_complete {
+            return Err(HoldError::PartMissing { count: named.ids });
+        }
+        if named.customers.len() + part.keys.len() > HELD_CUSTOMERS_MAX {
+            known.named = None;
+            return Err(HoldError::TooManyCustomers);
+        }
+        named.ids += part.ids;
+        named.customers.extend(part.keys);
+        let ids = named.ids;
+        if part.is_last {
+            named.is_complete = true;
+            let customers = std::mem::take(&mut named.customers);
+            known.only.insert(id.to_owned(), Arc::new(customers));
+            node.hold(Arc::new(holds.only_for(known.only.clone())));
+        }
+        Ok(ids)
+    }
+}
+
+fn listed(holds: &Holds) -> String {
+    if holds.is_empty() {
+        return "nothing is held at all".to_owned();
+    }
+    format!("held are {}", holds.iter().map(Hold::id).collect::<Vec<_>>().join(", "))
+}
+
+/// Messages that a gateway is being handed at this moment: no hold can call them back.
+#[derive(Default)]
+pub struct MessagesUnderWay(Mutex<HashMap<(String, u32), HoldMarks>>);
+
+impl MessagesUnderWay {
+    /// Counts an attempt until what this returns is dropped. Begun before the holds are asked, so that every message is either counted
+    /// or stopped.
+    #[must_use]
+    pub fn begin(self: &Arc<Self>, contact_id: &str, attempt: u32, marks: &HoldMarks) -> MessageUnderWay {
+        let key = (contact_id.to_owned(), attempt);
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(key.clone(), marks.clone());
+        MessageUnderWay { key, all: Arc::clone(self) }
+    }
+
+    /// How many there are that a hold came too late for.
+    #[must_use]
+    pub fn count(&self, hold: &Hold) -> usize {
+        let holds = Holds::of(vec![hold.clone()]);
+        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.values().filter(|marks| holds.against(marks).is_some()).count()
+    }
+}
+
+/// One of them.
+pub struct MessageUnderWay {
+    key: (String, u32),
+    all: Arc<MessagesUnderWay>,
+}
+
+impl Drop for MessageUnderWay {
+    fn drop(&mut self) {
+        self.all.0.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.key);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use actors::Timestamp;
+    use actors::base::hold::HoldScope;
+    use actors::serving::options::Uptime;
+    use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
+    use storage::Memory;
+    use storage::faulty::{Fault, Faulty, Operation};
+
+    fn node() -> NodeState {
+        let (name, shards) =
+            (NodeId::new("n1").expect("a name"), ShardCount::new(4).expect("a power of two"));
+        let handle = Handle::new(name.clone(), Placement::all_on(&name, Epoch(1), shards), Lease::unshared());
+        NodeState::new(handle, Uptime::new(|| 0), Box::new(|_| unreachable!("nobody is served")))
+    }
+
+    fn hold(subject: &str, by: &str) -> Hold {
+        let (reason, at) = ("wrong price".into(), Timestamp::from_ms(0));
+        Hold {
+            scope: HoldScope::Channel,
+            subject: subject.into(),
+            reason,
+            by: by.into(),
+            at,
+            of_marketing: false,
+            of_experiment: false,
+        }
+    }
+
+    #[tokio::test]
+    async fn two_nodes_agree_on_what_is_held() {
+        let store: Arc<dyn Store> = Arc::new(Memory::default());
+        let (first, second) = (HoldRegistry::new(Arc::clone(&store)), HoldRegistry::new(store));
+        let (n1, n2) = (node(), node());
+        first.hold(&hold("sms", "ann"), &n1).await.expect("held");
+        second.hold(&hold("email", "bob"), &n2).await.expect("held");
+        let again = second.hold(&hold("sms", "bob"), &n2).await.expect("held already");
+        assert_eq!(&*again.by, "ann", "the same thing is held once, by who was first");
+        assert_eq!(first.look(&n1).await.expect("read"), n2.holds());
+        first.release("channel:sms", &n1).await.expect("released");
+        let left = second.look(&n2).await.expect("read");
+        assert_eq!(left.iter().map(Hold::id).collect::<Vec<_>>(), ["channel:email"]);
+        let unknown = second.release("channel:sms", &n2).await.expect_err("it is gone").to_string();
+        assert!(unknown.contains("channel:sms; held are channel:email"), "{unknown}");
+    }
+
+    #[tokio::test]
+    async fn holds_of_an_earlier_release_stay_active_and_damage_lifts_none() {
+        let store: Arc<dyn Store> = Arc::new(Memory::default());
+        // `[{scope: Channel, subject: sms, reason: "wrong price", by: ann, at: 0}]`, as the releases encoded it.
+        let migrated = "9185A573636F7065A74368616E6E656CA77375626A656374A3736D73A6726561736F6EAB77726F6E67207072696365A26279A3616E6EA2617400";
+        assert_eq!(store.compare_and_set(HOLDS_KEY, None, migrated).await, Ok(true));
+        let (book, n1) = (HoldRegistry::new(Arc::clone(&store)), node());
+        assert_eq!(*book.look(&n1).await.expect("read"), Holds::of(vec![hold("sms", "ann")]));
+        book.hold(&hold("email", "bob"), &n1).await.expect("held");
+        assert_eq!(
+            HoldRegistry::new(Arc::clone(&store)).look(&node()).await.expect("read").iter().count(),
+            2
+        );
+
+        let stored = store.value(HOLDS_KEY).await.expect("read");
+        assert_eq!(store.compare_and_set(HOLDS_KEY, stored.as_deref(), "91").await, Ok(true));
+        assert!(book.look(&n1).await.is_err() && book.hold(&hold("push", "bob"), &n1).await.is_err());
+        assert_eq!(n1.holds().iter().count(), 2);
+    }
+
+    #[tokio::test]
+    async fn a_change_whose_answer_was_lost_has_one_effect() {
+        let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
+        let (book, node) = (HoldRegistry::new(Arc::clone(&store) as _), node());
+        for fault in [Fault::ApplyThenUnknown, Fault::SkipThenUnknown] {
+            store.queue(Operation::WriteRecord, fault.clone());
+            book.hold(&hold("sms", "ann"), &node).await.expect("held");
+            assert_eq!(node.holds().iter().count(), 1, "{fault:?}");
+            store.queue(Operation::WriteRecord, fault.clone());
+            book.release("channel:sms", &node).await.expect("released");
+            assert!(node.holds().is_empty(), "{fault:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_hold_concerns_everybody_until_all_its_customers_are_told() {
+        let (book, node) = (HoldRegistry::new(Arc::new(Memory::default())), node());
+        let import = Hold { scope: HoldScope::All, of_marketing: true, ..hold("import-1", "ops") };
+        let id = import.id();
+        let part = |after, keys: &[u64], is_last| HeldPart {
+            after,
+            ids: keys.len() as u64,
+            keys: keys.to_vec(),
+            is_last,
+        };
+        let is_held = |key: u64| {
+            let marks = HoldMarks {
+                needs_consent: true,
+                customer: vec![key],
+                ..HoldMarks::of_channel(&"sms".into())
+            };
+            node.holds().against(&marks).is_some()
+        };
+        assert!(matches!(book.narrow(&id, part(0, &[1], true), &node), Err(HoldError::Unknown { .. })));
+        book.hold(&import, &node).await.expect("held");
+        assert_eq!(book.narrow(&id, part(0, &[1, 2], false), &node).expect("heard"), 2);
+        assert!(is_held(1) && is_held(9), "others are to follow");
+        assert_eq!(book.narrow(&id, part(0, &[1, 2], false), &node).expect("heard again"), 2);
+        assert_eq!(book.narrow(&id, part(2, &[3], false), &node).expect("heard"), 3);
+        assert_eq!(book.narrow(&id, part(2, &[3], false), &node).expect("heard again"), 3);
+        for _ in 0..2 {
+            assert_eq!(book.narrow(&id, part(3, &[4], true), &node).expect("heard"), 4);
+        }
+        assert!(is_held(1) && is_held(4) && !is_held(9));
+        book.hold(&hold("sms", "ann"), &node).await.expect("held");
+        book.release("channel:sms", &node).await.expect("released");
+        assert!(is_held(4) && !is_held(9), "other holds come and go");
+        assert!(matches!(
+            book.narrow(&id, part(7, &[9], true), &node),
+            Err(HoldError::PartMissing { count: 4 })
+        ));
+        book.release(&id, &node).await.expect("released");
+        book.hold(&import, &node).await.expect("held");
+        assert!(is_held(9), "a new one begins with everybody");
+    }
+
+    #[test]
+    fn what_is_under_way_is_counted_until_it_ends() {
+        let all = Arc::new(MessagesUnderWay::default());
+        let marks = HoldMarks::of_channel(&"sms".into());
+        let one = all.begin("m-1", 1, &marks);
+        assert_eq!((all.count(&hold("sms", "ann")), all.count(&hold("push", "ann"))), (1, 0));
+        drop(one);
+        assert_eq!(all.count(&hold("sms", "ann")), 0);
+    }
+}

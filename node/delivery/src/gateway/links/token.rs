@@ -1,0 +1,160 @@
+//! A signed link: whose it is, of which contact and what it is for, in as few letters as can be.
+//!
+//! A customer's id of digits takes half a byte a digit. The signature is eight bytes: who guesses is slowed by the network alone, and a hit
+//! ends one customer's marketing.
+
+use actors::base::customer_id::CustomerId;
+use actors::command::send_and_retry::OutboundMessage;
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
+use node_outbound::signature::hmac_sha256;
+use subtle::ConstantTimeEq;
+
+/// Bytes of the signature.
+const SIGNATURE: usize = 8;
+/// How ids of contacts begin; sixteen hexadecimal digits follow.
+const CONTACT: &str = "c-";
+/// In the first byte: the id is of digits alone, the first a `+`, their number odd.
+const DIGITS: u8 = 0x10;
+const PLUS: u8 = 0x20;
+const ODD: u8 = 0x40;
+
+/// What a link is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LinkPurpose {
+    /// It leads to the address with this number.
+    Click {
+        /// The number.
+        to: u32,
+    },
+    /// It leads to what the customer agrees to, and ends marketing.
+    Preferences,
+}
+
+/// What a link says.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SignedLink {
+    /// Whose it is.
+    pub customer: CustomerId,
+    /// The message that it stands in.
+    pub contact: u64,
+    /// What it is for.
+    pub purpose: LinkPurpose,
+}
+
+impl SignedLink {
+    /// A link in a message; `None`: its contact has an id of another kind.
+    #[must_use]
+    pub fn to(message: &OutboundMessage, purpose: LinkPurpose) -> Option<SignedLink> {
+        let digits = message.contact_id.strip_prefix(CONTACT).filter(|digits| digits.len() == 16)?;
+        let contact = u64::from_str_radix(digits, 16).ok()?;
+        Some(SignedLink { customer: message.customer.clone(), contact, purpose })
+    }
+
+    /// The id of the message's contact.
+    #[must_use]
+    pub fn contact_id(&self) -> String {
+        format!("{CONTACT}{:016x}", self.contact)
+    }
+
+    /// The end of the link's address.
+    #[must_use]
+    pub fn sign(&self, key: &[u8]) -> String {
+        let (form, id) = packed(self.customer.as_str());
+        let mut bytes = Vec::with_capacity(24 + id.len());
+        match self.purpose {
+            LinkPurpose::Preferences => bytes.push(form),
+            LinkPurpose::Click { to } => {
+                bytes.push(form | 1);
+                bytes.extend(to.to_be_bytes());
+            }
+        }
+        bytes.extend(self.contact.to_be_bytes());
+        bytes.extend(id);
+        let signature = hmac_sha256(key, &[&bytes]);
+        bytes.extend(&signature.as_ref()[..SIGNATURE]);
+        BASE64_URL_SAFE_NO_PAD.encode(bytes)
+    }
+
+    /// Reads what [`SignedLink::sign`] wrote; `None`: somebody else wrote it.
+    #[must_use]
+    pub fn read(text: &str, key: &[u8]) -> Option<SignedLink> {
+        let bytes = BASE64_URL_SAFE_NO_PAD.decode(text).ok()?;
+        let (said, signature) = bytes.split_at_checked(bytes.len().checked_sub(SIGNATURE)?)?;
+        let is_ours: bool = hmac_sha256(key, &[said]).as_ref()[..SIGNATURE].ct_eq(signature).into();
+        let (form, mut rest) = said.split_first().filter(|_| is_ours)?;
+        let purpose = match form & 0x0f {
+            0 => LinkPurpose::Preferences,
+            1 => {
+                let (to, others) = rest.split_first_chunk::<4>()?;
+                rest = others;
+                LinkPurpose::Click { to: u32::from_be_bytes(*to) }
+            }
+            _ => return None,
+        };
+        let (contact, id) = rest.split_first_chunk::<8>()?;
+        let customer = CustomerId::new(&unpacked(*form, id)?)?;
+        Some(SignedLink { customer, contact: u64::from_be_bytes(*contact), purpose })
+    }
+}
+
+fn packed(id: &str) -> (u8, Vec<u8>) {
+    let digits = id.strip_prefix('+').unwrap_or(id).as_bytes();
+    if digits.is_empty() || !digits.iter().all(u8::is_ascii_digit) {
+        return (0, id.as_bytes().to_vec());
+    }
+    let plus = if id.starts_with('+') { PLUS } else { 0 };
+    let odd = if digits.len() % 2 == 1 { ODD } else { 0 };
+    let pair = |pair: &[u8]| (pair[0] - b'0') << 4 | pair.get(1).map_or(0, |digit| digit - b'0');
+    (DIGITS | plus | odd, digits.chunks(2).map(pair).collect())
+}
+
+fn unpacked(form: u8, bytes: &[u8]) -> Option<String> {
+    if form & DIGITS == 0 {
+        return String::from_utf8(bytes.to_vec()).ok();
+    }
+    let digits = bytes.iter().flat_map(|pair| [pair >> 4, pair & 0x0f]);
+    let mut id: String = digits.map(|digit| char::from(b'0' + digit)).collect();
+    if form & ODD != 0 {
+        id.pop();
+    }
+    Some(if form & PLUS != 0 { format!("+{id}") } else { id })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(200) })]
+
+        #[test]
+        fn a_link_says_what_it_said_and_no_other_is_believed(
+            id in r"\+?[0-9]{1,15}|[a-z@.é ]{1,20}",
+            contact: u64,
+            to in proptest::option::of(any::<u32>()),
+            broken in 0_usize..20,
+        ) {
+            let purpose = to.map_or(LinkPurpose::Preferences, |to| LinkPurpose::Click { to });
+            let link = SignedLink { customer: CustomerId::new(&id).expect("an id"), contact, purpose };
+            let text = link.sign(b"key");
+            prop_assert_eq!(SignedLink::read(&text, b"key"), Some(link));
+            prop_assert_eq!(SignedLink::read(&text, b"other"), None);
+            let mut slip = text.into_bytes();
+            slip[broken] = if slip[broken] == b'A' { b'B' } else { b'A' };
+            prop_assert_eq!(SignedLink::read(&String::from_utf8(slip).expect("letters"), b"key"), None);
+        }
+    }
+
+    #[test]
+    fn a_number_makes_a_short_link() {
+        let customer = CustomerId::new("+491700000001").expect("an id");
+        let link = SignedLink { customer, contact: u64::MAX, purpose: LinkPurpose::Click { to: 7 } };
+        assert_eq!(link.sign(b"key").len(), 36);
+        assert_eq!(
+            link.sign(b"key"),
+            "MQAAAAf__________0kXAAAAAXnJzn83iA8y",
+            "links that were sent stay valid"
+        );
+    }
+}

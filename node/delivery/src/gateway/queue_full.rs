@@ -1,0 +1,74 @@
+//! Messages that found no room on their way out: their customers are told that they were certainly not sent,
+//! so that a full queue never leaves a doubt.
+
+use crate::metrics;
+use actors::base::customer_id::CustomerId;
+use actors::command::Command;
+use actors::command::dispatch_report::{DispatchReport, DispatchResult};
+use actors::command::send_and_retry::OutboundMessage;
+use actors::command::waiting::KeptBack;
+use actors::serving::options::Clock;
+use futures_util::StreamExt;
+use futures_util::stream::poll_fn;
+use node_runtime::routing::{Priority, Router};
+use std::sync::Arc;
+use tokio::sync::mpsc;
+
+/// Messages that wait for their report at most, about a hundred bytes each: what sixteen full lanes can
+/// refuse at once. Messages beyond get no report, and count as doubtful.
+const UNSENT_MAX: usize = 16_384;
+/// Customers told at once: enough to share the store's commits.
+const REPORTS_IN_PARALLEL: usize = 16;
+
+/// The entrance for messages that found no room.
+#[derive(Clone)]
+pub struct UnsentQueue(mpsc::Sender<UnsentAttempt>);
+
+/// The other end of the queue, before anybody reads it.
+pub struct UnsentInbox(mpsc::Receiver<UnsentAttempt>);
+
+struct UnsentAttempt {
+    customer: CustomerId,
+    contact_id: String,
+    attempt: u32,
+}
+
+/// A queue, and its other end.
+#[must_use]
+pub fn queue() -> (UnsentQueue, UnsentInbox) {
+    let (sender, receiver) = mpsc::channel(UNSENT_MAX);
+    (UnsentQueue(sender), UnsentInbox(receiver))
+}
+
+impl UnsentQueue {
+    /// Reports to the customer of a message that it was not sent.
+    pub fn push(&self, message: &OutboundMessage) {
+        let (customer, contact_id) = (message.customer.clone(), message.contact_id.clone());
+        if self.0.try_send(UnsentAttempt { customer, contact_id, attempt: message.attempt }).is_err() {
+            metrics::count_message("unheard");
+        }
+    }
+}
+
+impl UnsentInbox {
+    /// Tells each customer, until the queue is closed.
+    pub async fn report_all(&mut self, router: Arc<Router>, clock: Clock) {
+        let attempts = poll_fn(|context| self.0.poll_recv(context));
+        let reports = attempts.map(|attempt| report(Arc::clone(&router), Arc::clone(&clock), attempt));
+        reports.buffer_unordered(REPORTS_IN_PARALLEL).for_each(async |()| {}).await;
+    }
+}
+
+async fn report(router: Arc<Router>, clock: Clock, unsent: UnsentAttempt) {
+    let why = KeptBack::QueueFull.sentence().to_owned();
+    let report = DispatchReport {
+        contact_id: unsent.contact_id,
+        attempt: unsent.attempt,
+        result: DispatchResult::NotSent { why, not_before: None },
+        at: clock(),
+    };
+    let reported = router.call(&unsent.customer, Command::Dispatched(report), Priority::Event).await;
+    if reported.is_err() {
+        metrics::count_message("unheard");
+    }
+}

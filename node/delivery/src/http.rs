@@ -1,0 +1,56 @@
+//! The routes of this crate, and their handlers.
+
+pub mod holds;
+pub mod links;
+pub mod message_tests;
+pub mod vouchers;
+
+use node_api::hold::{HeldAnswer, HeldCustomersAnswer, HeldCustomersBody, HoldAnswer, HoldBody, HoldsAnswer};
+use node_api::message_test::{MessageTest, MessageTestAnswer};
+use node_api::voucher::{AddedCodesAnswer, VoucherCodes, VoucherPoolsAnswer};
+use node_web::route;
+use node_web::routes::Route;
+
+pub(crate) const ROUTES: &[Route] = &[
+    route!(Post, "/v1/customers/{id}/test-messages", "sendTestMessage", Publish, message_tests::send)
+        .summary(
+            "Send an offer's message, filled for a customer, to another address: marked as a test, \
+             counted nowhere.",
+        )
+        .takes::<MessageTest>()
+        .gives::<MessageTestAnswer>()
+        .errors(&[400, 404, 413, 422, 429, 503]),
+    route!(Get, "/v1/holds", "listHolds", Hold, holds::list)
+        .summary("Which sending is stopped by hand, since when, by whom and why.")
+        .gives::<HoldsAnswer>()
+        .errors(&[503]),
+    route!(Post, "/v1/holds", "holdSending", Hold, holds::hold)
+        .summary(
+            "Stop sending at once, on every node: all, or a channel, a campaign, an offer, a journey. \
+             Messages wait.",
+        )
+        .takes::<HoldBody>()
+        .gives::<HeldAnswer>()
+        .errors(&[400, 409, 413, 422, 503]),
+    route!(Post, "/v1/holds/{hold}/customers", "nameHeldCustomers", Release, holds::name_customers)
+        .summary(
+            "While consents are imported: say whom alone the hold concerns. A node that serves alone then \
+             lets go of all others.",
+        )
+        .takes::<HeldCustomersBody>()
+        .gives::<HeldCustomersAnswer>()
+        .errors(&[400, 404, 409, 413, 503]),
+    route!(Delete, "/v1/holds/{hold}", "releaseSending", Release, holds::release)
+        .summary("Release what was held. Messages that waited are decided again before they leave.")
+        .gives::<HoldAnswer>()
+        .errors(&[400, 404, 503]),
+    route!(Get, "/v1/vouchers", "listVouchers", Report, vouchers::list)
+        .summary("The playbook's pools of voucher codes: how many each has left.")
+        .gives::<VoucherPoolsAnswer>()
+        .errors(&[429, 503]),
+    route!(Post, "/v1/vouchers/{id}/codes", "addVoucherCodes", Publish, vouchers::add)
+        .summary("Put codes into a pool. Those that it had already are left out.")
+        .takes::<VoucherCodes>()
+        .gives::<AddedCodesAnswer>()
+        .errors(&[400, 404, 413, 422, 429, 503]),
+];

@@ -1,0 +1,137 @@
+//! The switch that stops sending: all of it, a channel, a campaign, an offer or a journey.
+
+use crate::gateway::holds::HoldRegistry;
+use crate::gateway::holds::{HeldPart, HoldError};
+use actix_web::http::StatusCode;
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::Name;
+use actors::base::customer_id::CustomerId;
+use actors::base::hold::{Hold, HoldScope};
+use actors::decision::holds::keys_of_id;
+use actors::playbook::Playbook;
+use actors::playbook::text::or_nearest;
+use node_api::hold::{HeldAnswer, HeldCustomersAnswer, HeldCustomersBody, HoldAnswer, HoldBody, HoldsAnswer};
+use node_web::admission::note_change;
+use node_web::error::Problem;
+use node_web::{Core, reply, request};
+use std::collections::BTreeSet;
+
+/// `GET /v1/holds`
+///
+/// # Errors
+/// Those of the store.
+pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    Ok(reply::json(&HoldsAnswer::of(&*core.state::<HoldRegistry>().look(&core.node).await?)))
+}
+
+/// `POST /v1/holds`
+///
+/// # Errors
+/// Those of the request and the store; 422 `unknown_channel`, `unknown_campaign`, `unknown_offer`, `unknown_journey`, `unknown_experiment` for what the
+/// playbook in force does not have; 409 `too_many_holds`.
+pub async fn hold(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let body: HoldBody = request::read_object(&request, payload, &core).await?;
+    let wanted = body.into_hold((core.clock)())?;
+    if wanted.scope != HoldScope::All {
+        check_subject(&wanted, &core.node.require_playbook()?.playbook)?;
+    }
+    let held = core.state::<HoldRegistry>().hold(&wanted, &core.node).await?;
+    note_change(&request, None, Some(held.id()));
+    let is_alone = core.node.ownership().decides_alone();
+    let in_flight = is_alone.then(|| core.state::<HoldRegistry>().under_way.count(&held));
+    Ok(reply::json(&HeldAnswer { hold: HoldAnswer::of(&held), in_flight }))
+}
+
+/// `POST /v1/holds/{hold}/customers`: lets go of everybody else, while consents are imported.
+///
+/// # Errors
+/// Those of the request; 404 `unknown_hold`, 409 `part_missing`, `serves_not_alone`, 413 `too_many_customers`: the hold goes on
+/// concerning everybody.
+pub async fn name_customers(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let hold = request::path_id(&request, 3, "hold")?;
+    let body: HeldCustomersBody = request::read_object(&request, payload, &core).await?;
+    if let Some(place) = body.customers.iter().position(|id| CustomerId::new(id.as_str()).is_none()) {
+        let detail = format!("customers[{place}] must be 1 to 128 bytes without control characters");
+        return Err(Problem::bad("bad_customer_id", detail));
+    }
+    if !core.node.ownership().decides_alone() {
+        let detail = "other nodes send as well and would not know these customers; in a cluster the hold concerns everybody";
+        return Err(Problem::new(StatusCode::CONFLICT, "serves_not_alone", detail));
+    }
+    let playbook = core.node.require_playbook()?.playbook;
+    let part = core.long_work.run(move || HeldPart {
+        after: body.after,
+        ids: body.customers.len() as u64,
+        keys: body.customers.iter().flat_map(|id| keys_of_id(id, &playbook)).collect(),
+        is_last: body.last,
+    });
+    let customers = core.state::<HoldRegistry>().narrow(&hold, part.await?, &core.node)?;
+    Ok(reply::json(&HeldCustomersAnswer { hold, customers }))
+}
+
+/// `DELETE /v1/holds/{hold}`
+///
+/// # Errors
+/// 404 `unknown_hold`, and those of the store.
+pub async fn release(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let hold = request::path_id(&request, 3, "hold")?;
+    let released = core.state::<HoldRegistry>().release(&hold, &core.node).await?;
+    Ok(reply::json(&HoldAnswer::of(&released)))
+}
+
+/// Refuses what the playbook does not have: a slip of the pen would stop nothing, and nobody would notice.
+fn check_subject(hold: &Hold, playbook: &Playbook) -> Result<(), Problem> {
+    let of_offers = || playbook.offers.iter();
+    let known: BTreeSet<&Name> = match hold.scope {
+        HoldScope::All => return Ok(()),
+        HoldScope::Channel => {
+            playbook.channels.keys().chain(of_offers().flat_map(|offer| offer.channels.iter())).collect()
+        }
+        HoldScope::Campaign => {
+            let named = of_offers().filter_map(|offer| offer.campaign());
+            playbook.calendar.iter().map(|entry| &entry.id).chain(named).collect()
+        }
+        HoldScope::Offer => of_offers().map(|offer| &offer.id).collect(),
+        HoldScope::Journey if hold.of_experiment => playbook.experiments.iter().map(|one| &one.id).collect(),
+        HoldScope::Journey => playbook.journeys.iter().map(|one| &one.id).collect(),
+    };
+    if known.contains(&hold.subject) {
+        return Ok(());
+    }
+    let meant = or_nearest(&hold.subject, known.iter().map(|name| &***name));
+    let detail = format!("the playbook has no {} {}{meant}", hold.word(), hold.subject);
+    Err(match hold.scope {
+        HoldScope::Journey if hold.of_experiment => {
+            Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_experiment", detail)
+        }
+        HoldScope::Journey => Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_journey", detail),
+        HoldScope::Campaign => Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_campaign", detail),
+        HoldScope::Offer => Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_offer", detail),
+        HoldScope::Channel | HoldScope::All => {
+            Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_channel", detail)
+        }
+    })
+}
+
+impl From<HoldError> for Problem {
+    fn from(error: HoldError) -> Self {
+        let text = error.to_string();
+        match error {
+            HoldError::Unknown { .. } => Problem::missing("unknown_hold", text),
+            HoldError::TooMany => Problem::new(StatusCode::CONFLICT, "too_many_holds", text),
+            HoldError::PartMissing { .. } => Problem::new(StatusCode::CONFLICT, "part_missing", text),
+            HoldError::TooManyCustomers => {
+                Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "too_many_customers", text)
+            }
+            HoldError::Store(error) => error.into(),
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! Pools of voucher codes: filled by operators, and how full they are.
+
+use crate::vouchers::{FillError, POOL_CODES_MAX, PoolLevel, VoucherPools};
+use actix_web::http::StatusCode;
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::playbook::VoucherPool;
+use actors::playbook::text::or_nearest;
+use node_api::voucher::{AddedCodesAnswer, VoucherCodes, VoucherPoolAnswer, VoucherPoolsAnswer};
+use node_web::error::Problem;
+use node_web::{Core, reply, request};
+use std::sync::Arc;
+
+/// `GET /v1/vouchers`
+///
+/// # Errors
+/// Those of the store; 503 without a playbook.
+pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let playbook = core.node.require_playbook()?.playbook;
+    let stored = VoucherPools::new(Arc::clone(&core.store));
+    let mut pools = Vec::with_capacity(playbook.vouchers.len());
+    for (id, pool) in &playbook.vouchers {
+        pools.push(answer(id, pool, stored.level(id).await?));
+    }
+    Ok(reply::json(&VoucherPoolsAnswer { pools }))
+}
+
+/// `POST /v1/vouchers/{pool}/codes`
+///
+/// # Errors
+/// Those of the request and the store; 404 `unknown_pool`, 422 `pool_full`.
+pub async fn add(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let id = request::path_id(&request, 3, "the pool's id")?;
+    let body: VoucherCodes = request::read_object(&request, payload, &core).await?;
+    let codes = body.into_codes()?;
+    let playbook = core.node.require_playbook()?.playbook;
+    let Some(pool) = playbook.vouchers.get(&*id) else {
+        let meant = or_nearest(&id, playbook.vouchers.keys().map(|known| &**known));
+        let detail = format!("the playbook has no pool of vouchers {id}{meant}");
+        return Err(Problem::missing("unknown_pool", detail));
+    };
+    let stored = VoucherPools::new(Arc::clone(&core.store));
+    let added = stored.add(&id, codes).await.map_err(|error| match error {
+        FillError::Store(error) => Problem::from(error),
+        FillError::Full => {
+            let detail = format!("pool {id} would hold more than {POOL_CODES_MAX} codes; none was added");
+            Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "pool_full", detail)
+        }
+    })?;
+    let pool = answer(&id, pool, stored.level(&id).await?);
+    Ok(reply::json(&AddedCodesAnswer { added: added.added, known: added.known, pool }))
+}
+
+fn answer(id: &str, pool: &VoucherPool, level: PoolLevel) -> VoucherPoolAnswer {
+    let PoolLevel { codes, given } = level;
+    let (left, warn_below) = (level.left(), pool.warn_below);
+    VoucherPoolAnswer { id: id.to_owned(), codes, given, left, warn_below, low: pool.is_low(left) }
+}

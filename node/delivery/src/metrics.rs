@@ -1,0 +1,49 @@
+//! Metrics of messages, gateways and voucher pools.
+
+use metrics::{Unit, counter, describe_counter, describe_gauge, gauge};
+
+const MESSAGES: &str = "node_messages_total";
+const GATEWAY_UP: &str = "node_gateway_up";
+const GATEWAY_WAITING: &str = "node_gateway_waiting_messages";
+const GATEWAY_WAIT: &str = "node_gateway_longest_wait_seconds";
+const VOUCHERS_LEFT: &str = "node_vouchers_left";
+
+/// Describes these metrics to the recorder.
+pub(crate) fn describe() {
+    describe_counter!(
+        MESSAGES,
+        "attempts to send a message, by outcome: sent, refused, not_sent, doubtful, held, held_back, too_late, \
+         dropped or unheard"
+    );
+    describe_gauge!(
+        GATEWAY_UP,
+        "1 while the gateway of a channel takes messages, 0 while it is down; by the playbook's channels, and billing"
+    );
+    describe_gauge!(
+        GATEWAY_WAITING,
+        "messages that the node has tried to hand to the gateway and that wait for it, up to 100,000"
+    );
+    describe_gauge!(
+        GATEWAY_WAIT,
+        Unit::Seconds,
+        "how long the first of them has waited, counted from the start of the node at the earliest"
+    );
+    describe_gauge!(VOUCHERS_LEFT, "codes that a pool of vouchers can still give; by the playbook's pools");
+}
+
+/// An attempt to send a message has ended.
+pub(crate) fn count_message(outcome: &'static str) {
+    counter!(MESSAGES, "outcome" => outcome).increment(1);
+}
+
+/// The state of one channel's gateway at this moment.
+pub(crate) fn set_gateway_gauges(channel: &str, is_up: bool, waiting: usize, longest_wait_ms: i64) {
+    gauge!(GATEWAY_UP, "channel" => channel.to_owned()).set(f64::from(u8::from(is_up)));
+    gauge!(GATEWAY_WAITING, "channel" => channel.to_owned()).set(waiting as f64);
+    gauge!(GATEWAY_WAIT, "channel" => channel.to_owned()).set(longest_wait_ms as f64 / 1_000.0);
+}
+
+/// What a pool of vouchers has left.
+pub(crate) fn set_vouchers_left(pool: &str, left: u64) {
+    gauge!(VOUCHERS_LEFT, "pool" => pool.to_owned()).set(left as f64);
+}

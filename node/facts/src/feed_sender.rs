@@ -1,0 +1,369 @@
+//! Sends facts to one receiver, in their order, and moves the feed's position when they were taken.
+//!
+//! A receiver that is away is tried again, after longer and longer pauses. One that refuses facts for good gets fewer at a time, until
+//! the first of them is known; there the feed stops and waits for an operator. Only one batch is in memory. Whenever somebody else has
+//! moved the position, the sender begins again from there. Leaves out which node sends ([`crate`]).
+
+use crate::delivery::{Delivery, FactLine, FeedAttempt, PostForm};
+use crate::feed_state;
+use crate::feed_state::{FeedFailure, FeedState};
+use crate::hubs::Hub;
+use crate::metrics;
+use crate::reader::{FactReadError, FactReader};
+use actors::base::timestamp::Timestamp;
+use actors::playbook::{Destination, Feed};
+use actors::serving::options::Clock;
+use node_api::fact::{FactPosition, WantedFacts};
+use node_outbound::transport::Transport;
+use node_runtime::jobs::JobContext;
+use node_runtime::store::kv::{Document, Revision};
+use std::convert::Infallible;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use storage::{Store, StoreError};
+use tokio::time::{Instant, sleep};
+use tracing::{info, warn};
+
+/// Turns read from the store at once.
+const TURNS_AT_ONCE: usize = 250;
+/// Facts of a batch at most.
+const FACTS_MAX: usize = 500;
+/// Bytes of a batch, but for a single fact that is larger: many servers take no body of more than a megabyte.
+const BYTES_MAX: usize = 512 << 10;
+/// How often a feed that waits looks whether somebody has moved it.
+const STATE_EVERY: Duration = Duration::from_secs(1);
+/// How often a position is kept that moved over facts nobody wants.
+const KEEP_EVERY: Duration = Duration::from_secs(60);
+
+/// Held while a file gets facts that were read, and while a customer is erased from files: what was read before the erasure is in the file
+/// by then, and what is read later names nobody.
+pub static WRITING_FILES: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+
+/// Since when the first fact has waited that the receiver has not taken.
+pub type WaitingSince = Arc<Mutex<Option<Timestamp>>>;
+
+/// What a feed works with.
+pub struct FeedSender {
+    /// To whom, and how patiently.
+    pub feed: Arc<Feed>,
+    /// Whose feed it is, if a client has asked for it: then facts are told as notifications.
+    pub hub: Option<Hub>,
+    /// The job that sends it, with the epoch of the feed's owner: this node.
+    pub job: JobContext,
+    /// Has the facts, and the feed's state.
+    pub store: Arc<dyn Store>,
+    /// Tells the time.
+    pub clock: Clock,
+    /// The way out.
+    pub transport: Arc<Transport>,
+    /// For the metric.
+    pub waiting_since: WaitingSince,
+}
+
+/// Why sending from one position has ended.
+enum Interruption {
+    /// Somebody else has moved the feed.
+    Moved,
+    /// The node itself is in trouble: its store does not answer, say.
+    Troubled(String),
+    /// Only an operator can help.
+    Stopped(String),
+}
+
+impl From<StoreError> for Interruption {
+    fn from(error: StoreError) -> Self {
+        Interruption::Troubled(error.to_string())
+    }
+}
+
+impl FeedSender {
+    /// Sends until it is dropped.
+    pub async fn run(&self) {
+        let mut pause = self.pause();
+        loop {
+            let Err(why) = self.send_from_stored(&mut pause).await;
+            match why {
+                Interruption::Moved => {
+                    info!(feed = %self.feed.id, "a feed goes on from another position");
+                    pause = self.pause();
+                }
+                Interruption::Troubled(error) | Interruption::Stopped(error) => {
+                    warn!(feed = %self.feed.id, error, "a feed can't go on by now");
+                    sleep(pause.next()).await;
+                }
+            }
+        }
+    }
+
+    async fn send_from_stored(&self, pause: &mut GrowingPause) -> Result<Infallible, Interruption> {
+        let (state, revision) = self.document().read().await?;
+        let mut run = FeedRun {
+            sender: self,
+            reader: self.reader(None),
+            known: KnownState { revision, state: state.unwrap_or_default() },
+            batch: Vec::new(),
+            facts_max: FACTS_MAX,
+            attempts: 0,
+            is_at_end: false,
+            looked_at: Instant::now(),
+            kept_at: Instant::now(),
+        };
+        match run.send_on(pause).await {
+            Err(Interruption::Stopped(error)) => run.stand_still(error).await,
+            ended => ended,
+        }
+    }
+
+    fn document(&self) -> Document<'_, FeedState> {
+        feed_state::document(&*self.store, &self.feed.id)
+    }
+
+    fn reader(&self, position: Option<FactPosition>) -> FactReader {
+        FactReader::new(Arc::clone(&self.store), position, WantedFacts::of(&self.feed.types))
+    }
+
+    /// One attempt. Marks the facts that the receiver accepted.
+    pub(super) async fn deliver(&self, facts: &mut [FactLine], number: u32) -> Delivery {
+        let form = if self.hub.is_some() { PostForm::Notifications } else { PostForm::Lines };
+        let attempt =
+            FeedAttempt { feed: &self.feed, form, epoch: self.job.epoch(), number, now: (self.clock)() };
+        attempt.deliver(&self.transport, facts).await
+    }
+
+    pub(super) fn pause(&self) -> GrowingPause {
+        GrowingPause::new(self.feed.retry_first_ms, self.feed.retry_most_ms)
+    }
+}
+
+/// The state as this node has read or written it last.
+struct KnownState {
+    revision: Revision,
+    state: FeedState,
+}
+
+/// The way from one stored position on.
+struct FeedRun<'a> {
+    sender: &'a FeedSender,
+    reader: FactReader,
+    known: KnownState,
+    /// Facts that were read and not taken yet.
+    batch: Vec<FactLine>,
+    /// So many of them are sent together.
+    facts_max: usize,
+    /// With this batch.
+    attempts: u32,
+    /// Whether there was nothing more to read.
+    is_at_end: bool,
+    looked_at: Instant,
+    kept_at: Instant,
+}
+
+impl FeedRun<'_> {
+    async fn send_on(&mut self, pause: &mut GrowingPause) -> Result<Infallible, Interruption> {
+        self.begin_at_stored()?;
+        loop {
+            let writing = match self.sender.feed.reach {
+                Destination::File { .. } => Some(WRITING_FILES.lock().await),
+                Destination::Webhook { .. } | Destination::Kafka { .. } => None,
+            };
+            if writing.is_some() && !self.batch.is_empty() {
+                // A customer may have been erased since these were read.
+                self.begin_at_stored()?;
+            }
+            if self.batch.is_empty() {
+                self.read_on().await?;
+            }
+            self.note_waiting();
+            if self.batch.is_empty() {
+                drop(writing);
+                self.look_around().await?;
+                continue;
+            }
+            let delivery = self.deliver().await;
+            drop(writing);
+            self.keep_taken().await?;
+            match delivery {
+                Delivery::Taken => {
+                    self.facts_max = (self.facts_max * 2).min(FACTS_MAX);
+                    *pause = self.sender.pause();
+                }
+                Delivery::Refused { count, .. } if count > 1 => self.facts_max = count / 2,
+                Delivery::Refused { why, .. } => return Err(Interruption::Stopped(self.refusal(&why))),
+                Delivery::Later { why, not_before } => {
+                    self.note_trouble(why, false).await?;
+                    let asked_ms = not_before.map_or(0, |until| until.since_ms((self.sender.clock)()));
+                    let asked = Duration::from_millis(u64::try_from(asked_ms).unwrap_or(0));
+                    self.wait(pause.next().max(asked)).await?;
+                }
+            }
+        }
+    }
+
+    fn begin_at_stored(&mut self) -> Result<(), Interruption> {
+        let position = self.known.state.position().map_err(Interruption::Stopped)?;
+        let position = self.sender.hub.as_ref().map_or(position, |hub| hub.resume_at(position));
+        (self.reader, self.batch) = (self.sender.reader(position), Vec::new());
+        Ok(())
+    }
+
+    /// Reads the next facts that fit into a batch.
+    async fn read_on(&mut self) -> Result<(), Interruption> {
+        let before = self.reader.position();
+        let facts = self.reader.read_on(TURNS_AT_ONCE, FACTS_MAX).await.map_err(|error| match error {
+            FactReadError::Store(error) => error.into(),
+            FactReadError::Expired => Interruption::Stopped(format!("{error}; replay with --from-start")),
+            FactReadError::Damaged(error) => Interruption::Stopped(error.to_string()),
+        })?;
+        self.is_at_end = self.reader.position() == before;
+        self.attempts = 0;
+        let mut bytes = 0;
+        for fact in &facts {
+            let line = self.sender.hub.as_ref().map_or_else(|| FactLine::of(fact), |hub| hub.line(fact));
+            let line = line.map_err(|error| Interruption::Stopped(error.to_string()))?;
+            bytes += line.json.len();
+            if let Some(last) = self.batch.last().filter(|_| bytes > BYTES_MAX) {
+                self.reader = self.sender.reader(FactPosition::read_text(&last.position).ok());
+                break;
+            }
+            self.batch.push(line);
+        }
+        Ok(())
+    }
+
+    /// With nothing to send.
+    async fn look_around(&mut self) -> Result<(), Interruption> {
+        if self.kept_at.elapsed() >= KEEP_EVERY {
+            self.kept_at = Instant::now();
+            self.keep(FeedState::after(self.reader.position())).await?;
+        }
+        if self.looked_at.elapsed() >= STATE_EVERY || self.sender.job.is_awaited() {
+            self.looked_at = Instant::now();
+            self.check_unmoved().await?;
+        }
+        if self.is_at_end {
+            self.sender.job.idle().await;
+        }
+        Ok(())
+    }
+
+    /// Tries the first facts of the batch.
+    async fn deliver(&mut self) -> Delivery {
+        self.attempts += 1;
+        let count = self.batch.len().min(self.facts_max);
+        self.sender.deliver(&mut self.batch[..count], self.attempts).await
+    }
+
+    /// Moves the position behind all facts that were taken, up to the first that was not.
+    async fn keep_taken(&mut self) -> Result<(), Interruption> {
+        let count = self.batch.iter().take_while(|fact| fact.is_taken).count();
+        let Some(last) = self.batch.drain(..count).next_back() else { return Ok(()) };
+        if self.known.state.trouble.is_some() {
+            info!(feed = %self.sender.feed.id, "the receiver of a feed takes facts again");
+        }
+        metrics::count_feed_facts(&self.sender.feed.id, count);
+        self.note_waiting();
+        self.keep(FeedState { after: Some(last.position), ..FeedState::default() }).await
+    }
+
+    /// Keeps a state. Tries until the store answers: to send the facts once more would help nobody.
+    async fn keep(&mut self, state: FeedState) -> Result<(), Interruption> {
+        let mut pause = self.sender.pause();
+        loop {
+            match self.sender.document().replace(&mut self.known.revision, &state).await {
+                Ok(true) => break,
+                Ok(false) => return Err(Interruption::Moved),
+                Err(error) => {
+                    warn!(feed = %self.sender.feed.id, %error, "the position of a feed can't be kept by now");
+                    sleep(pause.next()).await;
+                }
+            }
+        }
+        self.known.state = state;
+        Ok(())
+    }
+
+    /// Has every node tell why the feed does not go on.
+    async fn note_trouble(&mut self, error: String, is_stopped: bool) -> Result<(), Interruption> {
+        let known = self.known.state.trouble.as_ref();
+        if known.is_some_and(|known| known.error == error && known.is_stopped == is_stopped) {
+            return Ok(());
+        }
+        let feed = &self.sender.feed.id;
+        if is_stopped {
+            warn!(%feed, error, "a feed has stopped: see `rapport feed list`");
+        } else if known.is_none() {
+            warn!(%feed, error, "the receiver of a feed takes no facts");
+        }
+        let since_ms = known.map_or_else(|| (self.sender.clock)().ms(), |known| known.since_ms);
+        let trouble = Some(FeedFailure { error, since_ms, is_stopped });
+        self.keep(FeedState { trouble, ..self.known.state.clone() }).await
+    }
+
+    /// Says which fact it is, and how to go on.
+    fn refusal(&self, why: &str) -> String {
+        let position = self.batch.first().map_or("", |fact| &fact.position);
+        format!(
+            "{why} to the fact at {position}. Correct the receiver and replay from the feed's position, or pass over this fact \
+             with --after {position}"
+        )
+    }
+
+    /// Waits, unless somebody moves the feed.
+    async fn wait(&self, pause: Duration) -> Result<(), Interruption> {
+        let until = Instant::now() + pause;
+        while Instant::now() < until {
+            sleep(until.saturating_duration_since(Instant::now()).min(STATE_EVERY)).await;
+            self.check_unmoved().await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until somebody says where to go on.
+    async fn stand_still(&mut self, error: String) -> Result<Infallible, Interruption> {
+        self.note_trouble(error, true).await?;
+        loop {
+            self.wait(STATE_EVERY).await?;
+        }
+    }
+
+    async fn check_unmoved(&self) -> Result<(), Interruption> {
+        let (_, now) = self.sender.document().read().await?;
+        if now == self.known.revision { Ok(()) } else { Err(Interruption::Moved) }
+    }
+
+    fn note_waiting(&self) {
+        let since = self.batch.first().map(|fact| fact.at);
+        *self.sender.waiting_since.lock().unwrap_or_else(PoisonError::into_inner) = since;
+    }
+}
+
+/// Pauses that double up to a bound.
+pub(super) struct GrowingPause {
+    next_ms: u64,
+    most_ms: u64,
+}
+
+impl GrowingPause {
+    fn new(first_ms: i64, most_ms: i64) -> Self {
+        let [next_ms, most_ms] = [first_ms, most_ms].map(|ms| u64::try_from(ms).unwrap_or(1));
+        GrowingPause { next_ms, most_ms }
+    }
+
+    pub(super) fn next(&mut self) -> Duration {
+        let pause = Duration::from_millis(self.next_ms);
+        self.next_ms = (self.next_ms * 2).min(self.most_ms);
+        pause
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pauses_double_up_to_their_bound() {
+        let mut pause = GrowingPause::new(1_000, 5_000);
+        let told: Vec<u64> = (0..5).map(|_| pause.next().as_secs()).collect();
+        assert_eq!(told, [1, 2, 4, 5, 5]);
+    }
+}

@@ -1,0 +1,130 @@
+//! How far a feed has come, as the store keeps it: its position, and why it does not go on.
+//!
+//! Both stand in one text, which is changed by compare-and-set. So every node can tell how a feed is, whoever sends it back is noticed
+//! by the node that sends, and of two nodes that send at once only one moves the position.
+
+use actors::base::timestamp::Timestamp;
+use node_api::fact::FactPosition;
+use node_runtime::store::kv::Document;
+use serde::{Deserialize, Serialize};
+use storage::key_value::UPDATE_ATTEMPTS_MAX;
+use storage::{Store, StoreError};
+
+/// What is known of a feed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct FeedState {
+    /// Behind the last fact that the receiver has taken; `None`: before the first that is kept.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub after: Option<String>,
+    /// Why it does not go on; `None`: it does.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trouble: Option<FeedFailure>,
+    /// Replays since the sender wrote last. By it the sender notices one to the position that is stored, too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replays: Option<u64>,
+}
+
+/// Why a feed does not go on.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct FeedFailure {
+    /// What the last attempt heard.
+    pub error: String,
+    /// When the first of these attempts failed, in milliseconds since 1970.
+    pub since_ms: i64,
+    /// Whether only an operator can help.
+    pub is_stopped: bool,
+}
+
+impl FeedFailure {
+    /// When the first of these attempts failed.
+    #[must_use]
+    pub fn since(&self) -> Timestamp {
+        Timestamp::from_ms(self.since_ms)
+    }
+}
+
+impl FeedState {
+    /// Goes on behind a fact, without a trouble.
+    #[must_use]
+    pub fn after(position: Option<FactPosition>) -> Self {
+        FeedState { after: position.map(FactPosition::text), ..FeedState::default() }
+    }
+
+    /// Where the feed goes on.
+    ///
+    /// # Errors
+    /// When the text is none of ours.
+    pub fn position(&self) -> Result<Option<FactPosition>, String> {
+        let read = self.after.as_deref().map(FactPosition::read_text).transpose();
+        read.map_err(|_| format!("the stored position {:?} can't be read", self.after))
+    }
+}
+
+/// The stored state of a feed.
+#[must_use]
+pub fn document<'a>(store: &'a dyn Store, feed: &str) -> Document<'a, FeedState> {
+    Document::new(store, &reader_name(feed))
+}
+
+/// Under which name the store keeps a feed's state.
+#[must_use]
+pub fn reader_name(feed: &str) -> String {
+    format!("feed:{feed}")
+}
+
+/// Has a feed go on from another position. Whether it does: a feed that moves without a pause may be missed every time.
+///
+/// # Errors
+/// Those of the store.
+pub async fn replay(
+    store: &dyn Store,
+    feed: &str,
+    position: Option<FactPosition>,
+) -> Result<bool, StoreError> {
+    let mut attempts = 0;
+    let replay = |state: &mut FeedState| {
+        attempts += 1;
+        *state = FeedState {
+            replays: Some(state.replays.unwrap_or(0).wrapping_add(1)),
+            ..FeedState::after(position)
+        };
+    };
+    match document(store, feed).update(replay).await {
+        Err(StoreError::Unavailable(_)) if attempts == UPDATE_ATTEMPTS_MAX => Ok(false),
+        replayed => replayed.map(|()| true),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use storage::{KeyValueStore, Memory};
+
+    #[tokio::test]
+    async fn a_replay_ends_a_failure_but_overwrites_no_unreadable_state() {
+        let store = Memory::default();
+        let stopped = r#"{"trouble":{"error":"no","since_ms":7,"is_stopped":true}}"#;
+        store.compare_and_set("feed:dwh", None, stopped).await.unwrap();
+        assert!(document(&store, "dwh").get_or_default().await.unwrap().trouble.unwrap().is_stopped);
+        assert_eq!(replay(&store, "dwh", Some(FactPosition::default())).await, Ok(true));
+        let now = document(&store, "dwh").get_or_default().await.unwrap();
+        assert_eq!((now.position(), now.trouble), (Ok(Some(FactPosition::default())), None));
+
+        store.compare_and_set("feed:crm", None, "17").await.unwrap();
+        assert!(matches!(replay(&store, "crm", None).await, Err(StoreError::Corrupt(_))));
+        assert_eq!(store.value("feed:crm").await.unwrap().as_deref(), Some("17"));
+    }
+
+    #[tokio::test]
+    async fn a_sender_can_not_keep_its_position_over_a_replay_to_the_stored_one() {
+        let store = Memory::default();
+        for _ in 0..3 {
+            let (_, mut known) = document(&store, "dwh").read().await.unwrap();
+            assert_eq!(replay(&store, "dwh", None).await, Ok(true));
+            let next = FeedState::after(Some(FactPosition::default()));
+            assert_eq!(document(&store, "dwh").replace(&mut known, &next).await, Ok(false));
+        }
+    }
+}

@@ -1,0 +1,29 @@
+//! The routes of this crate, and their handlers.
+
+pub mod facts;
+pub(crate) mod feeds;
+
+use node_api::fact::{FactAnswer, FactsQuery};
+use node_api::feed::{FeedAnswer, FeedsAnswer, ReplayBody};
+use node_web::route;
+use node_web::routes::{LINES, Route};
+
+pub(crate) const ROUTES: &[Route] = &[
+    route!(Get, "/v1/facts", "listFacts", Facts, facts::facts)
+        .summary(
+            "What happened to all customers, in order from a position on: decisions, contacts, responses, \
+             consents, journeys. One CloudEvent a line.",
+        )
+        .query::<FactsQuery>()
+        .gives_as::<FactAnswer>(LINES)
+        .errors(&[400, 410, 429, 503]),
+    route!(Get, "/v1/feeds", "listFeeds", Operate, feeds::list)
+        .summary("The playbook's feeds: how far each receiver of facts has come, and why one does not go on.")
+        .gives::<FeedsAnswer>()
+        .errors(&[429, 503]),
+    route!(Post, "/v1/feeds/{id}/replay", "replayFeed", Operate, feeds::replay_from)
+        .summary("Have a feed go on behind another position, or begin with the first fact that is kept.")
+        .takes::<ReplayBody>()
+        .gives::<FeedAnswer>()
+        .errors(&[400, 404, 409, 410, 413, 429, 503]),
+];

@@ -1,0 +1,125 @@
+//! The playbook's feeds: how far each has come, and where it is to go on.
+//!
+//! Every node tells of all feeds: their positions and troubles stand in the store.
+
+use crate::feed_state;
+use crate::feed_state::reader_name;
+use crate::feed_state::{FeedFailure, FeedState, replay};
+use crate::http::facts::read_problem;
+use crate::reader::FactReader;
+use actix_web::http::StatusCode;
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::Timestamp;
+use actors::playbook::text::or_nearest;
+use actors::playbook::{Destination, Feed, Playbook};
+use node_api::fact::{FactPosition, WantedFacts};
+use node_api::feed::{FeedAnswer, FeedKind, FeedsAnswer, ReplayBody};
+use node_api::time::Time;
+use node_runtime::jobs;
+use node_web::error::Problem;
+use node_web::{Core, reply, request};
+use std::sync::Arc;
+use storage::StoreError;
+
+/// Turns that are looked through at once for the first fact that a feed wants.
+const TURNS_AT_ONCE: usize = 500;
+/// So often at most: a feed that wants rare facts is then at least as far behind as was looked.
+const LOOKS_MAX: usize = 4;
+
+/// `GET /v1/feeds`
+///
+/// # Errors
+/// Those of the store; 503 without a playbook.
+pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let playbook = core.node.require_playbook()?.playbook;
+    let mut feeds = Vec::with_capacity(playbook.feeds.len());
+    for feed in &playbook.feeds {
+        feeds.push(answer(feed, &core).await?);
+    }
+    Ok(reply::json(&FeedsAnswer { feeds }))
+}
+
+/// `POST /v1/feeds/{id}/replay`
+///
+/// # Errors
+/// Those of the request and the store; 404 `unknown_feed`, 410 `position_expired`, 409 `feed_moves`.
+pub async fn replay_from(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let id = request::path_id(&request, 3, "the feed's id")?;
+    let body: ReplayBody = request::read_object(&request, payload, &core).await?;
+    let position = body.after.as_deref().map(FactPosition::read_text).transpose()?;
+    let playbook = core.node.require_playbook()?.playbook;
+    let feed = find(&id, &playbook)?;
+    // Whether facts after the position are gone is said now, and not by a feed that has stopped.
+    first_waiting(feed, position, &core).await?;
+    if !replay(&*core.store, &feed.id, position).await? {
+        let detail = format!("feed {id} moved on each time; send the call again");
+        return Err(Problem::new(StatusCode::CONFLICT, "feed_moves", detail));
+    }
+    Ok(reply::json(&answer(feed, &core).await?))
+}
+
+fn find<'a>(id: &str, playbook: &'a Playbook) -> Result<&'a Feed, Problem> {
+    playbook.feeds.iter().find(|feed| *feed.id == *id).ok_or_else(|| {
+        let meant = or_nearest(id, playbook.feeds.iter().map(|feed| &*feed.id));
+        Problem::missing("unknown_feed", format!("the playbook has no feed {id}{meant}"))
+    })
+}
+
+async fn answer(feed: &Feed, core: &Core) -> Result<FeedAnswer, Problem> {
+    let state = match feed_state::document(&*core.store, &feed.id).get_or_default().await {
+        // One damaged feed must not hide the others.
+        Err(StoreError::Corrupt(error)) => FeedState {
+            trouble: Some(FeedFailure { error, since_ms: 0, is_stopped: true }),
+            ..FeedState::default()
+        },
+        state => state?,
+    };
+    let waiting_since = match state.position() {
+        Ok(position) => match first_waiting(feed, position, core).await {
+            // Its trouble says so.
+            Err(problem) if problem.code() == "position_expired" => position.map(FactPosition::at),
+            waiting => waiting?,
+        },
+        Err(_) => None,
+    };
+    let behind_ms = waiting_since.map_or(0, |since| (core.clock)().since_ms(since).max(0));
+    Ok(FeedAnswer {
+        id: feed.id.to_string(),
+        kind: match feed.reach {
+            Destination::Webhook { .. } => FeedKind::Webhook,
+            Destination::File { .. } => FeedKind::File,
+            Destination::Kafka { .. } => FeedKind::Kafka,
+        },
+        position: state.after,
+        behind_seconds: behind_ms as f64 / 1_000.0,
+        stopped: state.trouble.as_ref().is_some_and(|trouble| trouble.is_stopped),
+        failing_since: state.trouble.as_ref().map(|trouble| Time(trouble.since())),
+        last_error: state.trouble.map(|trouble| trouble.error),
+        node: jobs::owner(&reader_name(&feed.id), core.node.ownership()).node.to_string(),
+    })
+}
+
+/// When the first fact was written that a feed at this position still has to send.
+async fn first_waiting(
+    feed: &Feed,
+    position: Option<FactPosition>,
+    core: &Core,
+) -> Result<Option<Timestamp>, Problem> {
+    let mut reader = FactReader::new(Arc::clone(&core.store), position, WantedFacts::of(&feed.types));
+    for _ in 0..LOOKS_MAX {
+        let before = reader.position();
+        let facts = reader.read_on(TURNS_AT_ONCE, 1).await;
+        let facts = facts.map_err(|error| read_problem(error, core.options.facts_days))?;
+        if let Some(fact) = facts.first() {
+            return Ok(Some(FactPosition::read_text(&fact.position)?.at()));
+        }
+        if reader.position() == before {
+            return Ok(None);
+        }
+    }
+    Ok(reader.position().map(FactPosition::at))
+}

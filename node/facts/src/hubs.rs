@@ -1,0 +1,234 @@
+//! Hubs: addresses of clients of the TM Forum's APIs that want to be told of what happens.
+//!
+//! To the sender of facts a hub is a feed, which a request has made and not the playbook: it gets a notification for each fact, from its
+//! beginning on. All nodes share the list, which is a document of the store. Leaves out who may have one.
+
+use crate::delivery::FactLine;
+use crate::notices;
+use actors::base::timestamp::Timestamp;
+use actors::playbook::{Destination, Feed};
+use node_api::fact::{FactAnswer, FactPosition};
+use node_api::time::Time;
+use node_runtime::store::kv::Document;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value as Json, json};
+use storage::{FactPlace, Store, StoreError};
+
+/// Each is a sender with a thread now and then, on one of the nodes.
+pub const HUBS_MAX: usize = 32;
+pub(crate) const KEY: &str = "tmf-hubs";
+/// How long a client may take for a notification.
+const TIMEOUT_MS: i64 = 5_000;
+const RETRY_FIRST_MS: i64 = 1_000;
+const RETRY_MOST_MS: i64 = 60_000;
+
+/// What may become of a resource.
+pub const CHANGES: [&str; 4] = ["Create", "AttributeValueChange", "StateChange", "Delete"];
+/// What can be told: the API, a resource, and what becomes of it.
+const TOLD: [(&str, &str, &[&str]); 10] = [
+    ("recommendationManagement", "QueryProductRecommendation", &["Create", "StateChange"]),
+    ("privacyManagement", "PartyPrivacyProfile", &["AttributeValueChange"]),
+    ("communicationManagement", "CommunicationMessage", &CHANGES),
+    ("customerManagement", "Customer", &CHANGES),
+    ("productInventory", "Product", &CHANGES),
+    ("productCatalogManagement", "ProductOffering", &CHANGES),
+    ("productCatalogManagement", "ProductOfferingPrice", &CHANGES),
+    ("productCatalogManagement", "ProductSpecification", &CHANGES),
+    ("productCatalogManagement", "Category", &CHANGES),
+    ("productCatalogManagement", "Catalog", &["Batch"]),
+];
+/// Events that tell a kind of fact. A hub is told a fact once, as the first of these that it wants.
+const OF_FACTS: [(&str, &str); 4] = [
+    ("QueryProductRecommendationCreateEvent", "decision"),
+    ("QueryProductRecommendationStateChangeEvent", "decision"),
+    ("PartyPrivacyProfileAttributeValueChangeEvent", "consent"),
+    ("CommunicationMessageStateChangeEvent", "contact"),
+];
+
+/// An address that wants to be told.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Hub {
+    /// Names it to its client.
+    pub id: String,
+    /// Its place in the list, under which its position is kept.
+    pub slot: usize,
+    /// Of which API it is told.
+    pub api: String,
+    /// The events that it wants.
+    pub event_types: Vec<String>,
+    /// Where notifications are posted.
+    pub callback: String,
+    /// Scheme and host under which its client knows the node.
+    pub origin: String,
+    /// When it was registered: it gets no earlier facts. `None` for hubs of earlier releases, which set the feed's position instead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since: Option<Timestamp>,
+}
+
+/// The names of the events that an API tells; none: there is no such API.
+#[must_use]
+pub fn event_types(api: &str) -> Vec<String> {
+    let told = TOLD.iter().filter(|(known, ..)| *known == api);
+    told.flat_map(|(_, resource, changes)| changes.iter().map(move |what| format!("{resource}{what}Event")))
+        .collect()
+}
+
+/// All hubs.
+///
+/// # Errors
+/// Those of the store.
+pub async fn all(store: &dyn Store) -> Result<Vec<Hub>, StoreError> {
+    Document::new(store, KEY).get_or_default().await
+}
+
+/// Adds a hub that is told of what happens from now on. `None`: there are too many. Its slot is found here.
+///
+/// # Errors
+/// Those of the store.
+pub async fn add(store: &dyn Store, hub: Hub, now: Timestamp) -> Result<Option<Hub>, StoreError> {
+    let add = |hubs: &mut Vec<Hub>| {
+        let slot = (0..HUBS_MAX).find(|slot| hubs.iter().all(|hub| hub.slot != *slot))?;
+        hubs.push(Hub { slot, since: Some(now), ..hub.clone() });
+        hubs.last().cloned()
+    };
+    Document::new(store, KEY).update(add).await
+}
+
+/// Ends a hub. Whether there was one.
+///
+/// # Errors
+/// Those of the store.
+pub async fn remove(store: &dyn Store, api: &str, id: &str) -> Result<bool, StoreError> {
+    let take = |hubs: &mut Vec<Hub>| {
+        hubs.iter().position(|hub| hub.id == id && hub.api == api).map(|place| hubs.remove(place))
+    };
+    let Some(hub) = Document::new(store, KEY).update(take).await? else { return Ok(false) };
+    notices::remove(store, &hub, |notice| notice.hub == id).await.map(|()| true)
+}
+
+impl Hub {
+    /// Where its feed resumes. The stored position may be that of an earlier hub in the same slot.
+    #[must_use]
+    pub fn resume_at(&self, stored: Option<FactPosition>) -> Option<FactPosition> {
+        let since = self.since.map(|since| FactPlace { at_us: since.ms() * 1_000, log: 0 });
+        if since > stored.map(FactPosition::after) { since.map(FactPosition::behind) } else { stored }
+    }
+
+    /// The same to the sender of facts.
+    #[must_use]
+    pub fn feed(&self) -> Feed {
+        let kind = self.facts().map(|(_, kind)| kind.into());
+        Feed {
+            id: format!("tmf-hub-{}", self.slot).into(),
+            types: kind.into_iter().collect(),
+            reach: Destination::Webhook { url: self.callback.as_str().into() },
+            timeout_ms: TIMEOUT_MS,
+            retry_first_ms: RETRY_FIRST_MS,
+            retry_most_ms: RETRY_MOST_MS,
+        }
+    }
+
+    /// The notification of a fact. There is none of a customer who was erased since.
+    ///
+    /// # Errors
+    /// As [`FactLine::of`].
+    pub fn line(&self, fact: &FactAnswer) -> Result<FactLine, serde_json::Error> {
+        let line = FactLine::of(fact)?;
+        Ok(match self.notification(fact) {
+            Some(told) => FactLine { json: serde_json::to_vec(&told)?, ..line },
+            None => FactLine { is_taken: true, ..line },
+        })
+    }
+
+    /// Whether it is also told of what is no fact ([`notices`]).
+    #[must_use]
+    pub fn gets_notices(&self) -> bool {
+        !matches!(self.facts(), Some((_, "decision" | "consent")))
+    }
+
+    /// As which event it is told which kind of fact.
+    fn facts(&self) -> Option<(&'static str, &'static str)> {
+        OF_FACTS.into_iter().find(|(name, _)| self.event_types.iter().any(|wanted| wanted == name))
+    }
+
+    fn notification(&self, fact: &FactAnswer) -> Option<Json> {
+        let (customer, (event_type, kind)) = (fact.subject.as_deref()?, self.facts()?);
+        let text = |name: &str| fact.data.get(name)?.as_str();
+        let (resource, name, state) = match kind {
+            "consent" => ("partyPrivacyProfile", "consent", ("status", "agreed")),
+            "decision" => ("queryProductRecommendation", text("decision_id")?, ("state", "done")),
+            _ if text("direction")? == "inbound" => return None,
+            _ => ("communicationMessage", text("contact_id")?, ("state", message_state(text("state")?))),
+        };
+        let id = format!("{customer}.{name}");
+        let href = format!("{}/tmf-api/{}/v4/{resource}/{}", self.origin, self.api, percent_encoded(&id));
+        let mut told = json!({"id": id, "href": href, (state.0): state.1});
+        if kind == "consent" {
+            told["agreedByParty"] = json!({"id": customer, "@referredType": "Customer"});
+        }
+        Some(notification((&fact.id, fact.time.0), event_type, (resource, &told)))
+    }
+}
+
+/// What is posted to a hub: an event with its id and time, about a resource of a kind.
+#[must_use]
+pub fn notification((id, at): (&str, Timestamp), event_type: &str, (kind, resource): (&str, &Json)) -> Json {
+    json!({
+        "eventId": id,
+        "eventTime": Time(at),
+        "eventType": event_type,
+        "correlationId": resource["id"],
+        "event": {(kind): resource},
+    })
+}
+
+/// The state of a contact as that of a message.
+#[must_use]
+pub fn message_state(state: &str) -> &'static str {
+    match state {
+        "reserved" => "inProgress",
+        "failed" => "failed",
+        "expired" | "cancelled" => "cancelled",
+        _ => "completed",
+    }
+}
+
+/// Text as a part of an address.
+#[must_use]
+pub fn percent_encoded(text: &str) -> String {
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+    utf8_percent_encode(text, RESERVED).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use storage::{KeyValueStore, Memory};
+
+    fn hub() -> Hub {
+        let released =
+            json!({"id": "h", "slot": 0, "api": "a", "event_types": [], "callback": "c", "origin": "o"});
+        serde_json::from_value(released).unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_new_hub_gets_no_facts_from_before_its_registration() {
+        let added = add(&Memory::new(), hub(), Timestamp::from_ms(5)).await.unwrap().unwrap();
+        let at = |at_us| Some(FactPosition::behind(FactPlace { at_us, log: 0 }));
+        assert_eq!(
+            [None, at(1), at(9_000)].map(|stored| added.resume_at(stored)),
+            [at(5_000), at(5_000), at(9_000)]
+        );
+        assert_eq!(hub().resume_at(at(1)), at(1));
+    }
+
+    #[tokio::test]
+    async fn an_unreadable_list_of_hubs_is_not_overwritten() {
+        let store = Memory::new();
+        store.compare_and_set(KEY, None, "[{").await.unwrap();
+        assert!(all(&store).await.is_err() && remove(&store, "a", "h").await.is_err());
+        assert!(add(&store, hub(), Timestamp::from_ms(0)).await.is_err());
+        assert_eq!(store.value(KEY).await.unwrap().as_deref(), Some("[{"));
+    }
+}

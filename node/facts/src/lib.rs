@@ -1,0 +1,55 @@
+//! Facts on their way out: read from the log ([`node_runtime::consumer`]) by whoever asks ([`reader`]), and sent on to the playbook's feeds.
+//!
+//! Each feed is sent by one node, the owner of the shard that the feed's name falls into. When that changes, the next one goes on from the
+//! stored position ([`feed_state`]); for a moment two may send, and then some facts come twice. A feed has a reader, a thread and a
+//! connection of its own ([`feed_sender`], [`delivery`]), so that a receiver that hangs holds up neither another feed nor a decision.
+//! Leaves out who writes facts, and how the store keeps them.
+
+pub mod reader;
+mod feed_state;
+pub mod hubs;
+mod delivery;
+mod feed_sender;
+pub mod notices;
+pub mod http;
+mod jobs;
+mod metrics;
+
+use actors::base::customer_id::CustomerId;
+use node_web::error::Problem;
+use node_web::feature::Feature;
+use node_web::{Core, customer};
+
+/// The fact log's routes, feeds and hubs.
+pub const FEATURE: Feature = Feature {
+    routes: http::ROUTES,
+    start_jobs: jobs::start,
+    describe_metrics: metrics::describe,
+    erase: Some(|core, ids| Box::pin(erase(core, ids))),
+    ..Feature::NONE
+};
+
+/// Erases a customer from the notifications that wait for hubs, and from the files into which feeds write on this node.
+async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
+    let is_about = |notice: &notices::HubNotice| {
+        ids.iter().any(|id| notice.customers.iter().any(|it| it == id.as_str()))
+    };
+    for hub in hubs::all(&*core.store).await? {
+        notices::remove(&*core.store, &hub, is_about).await?;
+    }
+    let Some(active) = core.node.playbook() else { return Ok(()) };
+    let _writing = feed_sender::WRITING_FILES.lock().await;
+    customer::erase_from_files(core, active.playbook.feeds.iter().map(|feed| &feed.reach).collect(), ids)
+        .await
+}
+
+#[cfg(test)]
+mod tests {
+    use actors::customer::fact::FactKind;
+    use actors::playbook::feeds::FACT_KINDS;
+
+    #[test]
+    fn a_feed_may_choose_every_kind_of_fact() {
+        assert_eq!(FactKind::ALL.map(FactKind::word), FACT_KINDS);
+    }
+}

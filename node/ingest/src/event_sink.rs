@@ -1,0 +1,107 @@
+//! `/v1/cloudevents`: a sink for senders that know nothing of Rapport, by the letter of CloudEvents and its webhooks.
+//!
+//! They read the status alone: 2xx says that every event is durable, 429 and 503 ask for the same again, any other 4xx tells what to
+//! mend. `/v1/events` answers with counts instead.
+
+use crate::content_modes::{ContentMode, read_binary};
+use crate::events::{BodyEvent, EventTally, apply_batch, read_structured};
+use crate::metrics;
+use crate::recent_events::RecentEvents;
+use crate::retirements::{RETIRED_EVENT, retire};
+use actix_web::http::header::{ALLOW, HeaderName, HeaderValue};
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::base::customer_id::CustomerId;
+use actors::command::event::{Event, EventOutcome};
+use actors::command::{Command, Reply};
+use node_runtime::routing::Priority;
+use node_web::error::Problem;
+use node_web::{Core, reply, request};
+
+const REQUEST_ORIGIN: HeaderName = HeaderName::from_static("webhook-request-origin");
+const ALLOWED_ORIGIN: HeaderName = HeaderName::from_static("webhook-allowed-origin");
+const ALLOWED_RATE: HeaderName = HeaderName::from_static("webhook-allowed-rate");
+
+/// `POST /v1/cloudevents`: one event, or a batch. Answered without a body: some senders take one for an event.
+///
+/// # Errors
+/// 415 for formats that are not read, 400 and 422 for an event that has to be mended, and those of the call. Of a batch `rejected`
+/// lists the events; the others are durable.
+pub async fn post(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let mode = ContentMode::of_standard(request.headers())?;
+    let body = request::read_body(&request, &core, payload, core.options.body_bytes_max).await?;
+    let event = match mode {
+        ContentMode::Binary => BodyEvent::from_event(0, read_binary(&core, request.headers(), body).await?),
+        ContentMode::Structured | ContentMode::Stream => {
+            request::read_apart(&core, body, |body| read_structured(body)).await?
+        }
+        ContentMode::Batch => {
+            let mut tally = EventTally::default();
+            apply_batch(&core, body, &mut tally).await?;
+            tally.count();
+            return batch_answer(tally);
+        }
+    };
+    let (recent, now) = (core.state::<RecentEvents>(), (core.clock)());
+    let heard = match event.event {
+        Ok((customer, event)) => {
+            let (id, kind) = (event.id.clone(), event.kind.clone());
+            let heard = hear(&core, &customer, event).await;
+            match &heard {
+                Ok(_) => recent.note_accepted(now, &customer, &id, &kind),
+                Err(why) => recent.note_refused(now, &customer, (&id, &kind), (why.code(), &why.to_string())),
+            }
+            heard
+        }
+        Err((id, unfit)) => {
+            recent.note_unread(now, id.as_deref(), unfit.code, &unfit.detail);
+            Err(unfit.into())
+        }
+    };
+    match &heard {
+        Ok(EventOutcome::Accepted) => metrics::count_events(1, 0, 0),
+        Ok(_) => metrics::count_events(0, 1, 0),
+        Err(_) => metrics::count_events(0, 0, 1),
+    }
+    heard.map(|_| HttpResponse::NoContent().finish())
+}
+
+/// Has one event heard: now, or before.
+async fn hear(core: &Core, customer: &CustomerId, event: Event) -> Result<EventOutcome, Problem> {
+    let reply = match event.kind == RETIRED_EVENT {
+        true => retire(core, customer, &event).await?,
+        false => core.router.call(customer, Command::Events(vec![event]), Priority::Event).await?.reply,
+    };
+    match reply {
+        Reply::Events(outcomes) => match outcomes.into_iter().next() {
+            Some(EventOutcome::Rejected(refusal)) => Err(refusal.into()),
+            Some(heard) => Ok(heard),
+            None => Err(reply::unexpected_reply()),
+        },
+        Reply::Refused(refusal) => Err(refusal.into()),
+        _ => Err(reply::unexpected_reply()),
+    }
+}
+
+/// Whoever is asked to send a batch again sends all of it: what was heard before has no second effect.
+fn batch_answer(tally: EventTally) -> Result<HttpResponse, Problem> {
+    match tally.first_failure {
+        Some(error) => Err(error.into()),
+        None if tally.answer.rejected_count == 0 => Ok(HttpResponse::NoContent().finish()),
+        None => Err(Problem::refused_events(tally.answer)),
+    }
+}
+
+/// `OPTIONS /v1/cloudevents`: lets a sender of webhooks send, as fast as it likes. A node that is too busy says so.
+pub async fn admit_sender(request: HttpRequest) -> HttpResponse {
+    let mut response = HttpResponse::NoContent();
+    response.insert_header((ALLOW, "POST, OPTIONS"));
+    if let Some(origin) = request.headers().get(REQUEST_ORIGIN) {
+        response.insert_header((ALLOWED_ORIGIN, origin.clone()));
+        response.insert_header((ALLOWED_RATE, HeaderValue::from_static("*")));
+    }
+    response.finish()
+}

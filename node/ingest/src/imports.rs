@@ -1,0 +1,532 @@
+//! Imports of tags, of contacts that other tools made, of consents and of events: lines or rows of a table.
+//!
+//! Leaves out what is held while consents are noted ([`super::import_hold`]).
+
+use crate::batches;
+use crate::batches::CommandQueue;
+use crate::events::{EventTally, REJECTED_LISTED_MAX};
+use crate::import_body::BegunBody;
+use crate::import_hold::{hold_marketing, release_others};
+use crate::import_rows::unclear_table;
+use crate::import_rows::{ImportRows, RowsPart};
+use crate::lines;
+use crate::lines::{Line, LineFormat};
+use actix_web::http::header::CONTENT_TYPE;
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::base::customer_id::CustomerId;
+use actors::command::{Command, Reply};
+use actors::learning::active::Active;
+use actors::playbook::{TagKind, Vocabulary};
+use actors::{Timestamp, Value};
+use futures_util::future::join;
+use node_api::customer::TagsPatch;
+use node_api::import::{ConsentLine, ContactLine, ImportAnswer, ImportQuery, RejectedLine, TagLine};
+use node_api::limits::shortened;
+use node_api::strict;
+use node_api::understood::UnderstoodWord;
+use node_delivery::gateway::holds::HoldRegistry;
+use node_runtime::call_error::CallError;
+use node_tables::column_plan::TableSubject;
+use node_tables::fields::{FieldKind, FieldList, RowKind};
+use node_tables::mapping::Mapping;
+use node_tables::row::{Reject, lost_digits};
+use node_tables::words::was_taken_for_number;
+use node_web::error::Problem;
+use node_web::{Core, reply, request};
+use serde::de::DeserializeOwned;
+use std::sync::Arc;
+
+/// `POST /v1/imports/tags`
+///
+/// # Errors
+/// 400 `unclear_table` for a table that leaves two readings; the reason of the failed calls when not one line could be handed over.
+pub async fn tags(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+    query: web::Query<ImportQuery>,
+) -> Result<HttpResponse, Problem> {
+    let mut tally = ImportTally::of(TagLines { active: core.node.playbook() });
+    import_rows(&request, &core, payload, &query, RowKind::Tags, &mut tally).await?;
+    tally.answer()
+}
+
+/// `POST /v1/imports/contacts`
+///
+/// # Errors
+/// As [`tags`].
+pub async fn contacts(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+    query: web::Query<ImportQuery>,
+) -> Result<HttpResponse, Problem> {
+    let mut tally = ImportTally::of(ContactLines);
+    import_rows(&request, &core, payload, &query, RowKind::Contacts, &mut tally).await?;
+    tally.answer()
+}
+
+/// `POST /v1/imports/events`: as `POST /v1/events` takes a stream of lines, and tables as well.
+///
+/// # Errors
+/// As [`tags`].
+pub async fn events(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+    query: web::Query<ImportQuery>,
+) -> Result<HttpResponse, Problem> {
+    let mut tally = EventTally::default();
+    import_rows(&request, &core, payload, &query, RowKind::Events, &mut tally).await?;
+    tally.answer()
+}
+
+/// `POST /v1/imports/consents`: applied when all of it is there. While a long one is noted, nothing leaves that needs a consent.
+///
+/// # Errors
+/// As [`tags`].
+pub async fn consents(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+    query: web::Query<ImportQuery>,
+) -> Result<HttpResponse, Problem> {
+    let mut tally = ImportTally::of(ConsentLines { now: (core.clock)() });
+    let hold = import_rows(&request, &core, payload, &query, RowKind::Consents, &mut tally).await?;
+    if let Some(hold) = hold {
+        match tally.first_failure {
+            None => drop(core.state::<HoldRegistry>().release(&hold, &core.node).await?),
+            Some(_) => tally.answer.hold = Some(hold),
+        }
+    }
+    tally.answer()
+}
+
+/// Takes the rows of an import, and counts what became of them.
+pub(super) trait RowTally {
+    /// Sends lines to their customers.
+    async fn apply(&mut self, core: &Core, lines: Vec<Line>) -> Result<(), Problem>;
+    /// Counts a row that can't be read.
+    fn reject(&mut self, core: &Core, reject: Reject);
+    /// Keeps what was found out about the body.
+    fn note_found(&mut self, found: Option<String>);
+}
+
+/// Reads a body as what it is, and has its rows applied. Gives what still holds sending.
+async fn import_rows(
+    request: &HttpRequest,
+    core: &Core,
+    payload: web::Payload,
+    query: &ImportQuery,
+    kind: RowKind,
+    tally: &mut impl RowTally,
+) -> Result<Option<String>, Problem> {
+    let content_type =
+        request.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let body = BegunBody::read(payload, core, content_type.contains("json")).await?;
+    if body.has_lines && kind != RowKind::Consents {
+        let mut lines = body.lines(core);
+        while let Some(batch) = lines.next_batch().await? {
+            tally.apply(core, batch).await?;
+        }
+        return Ok(None);
+    }
+    let mapping = query.mapping.as_deref().map_or_else(|| Ok(Mapping::default()), Mapping::parse);
+    let mapping = mapping.map_err(|what| Problem::bad("bad_query", format!("mapping: {what}")))?;
+    let subject = subject(kind, core, query, &mapping);
+    let is_plain = !body.has_lines && !body.is_packed;
+    if is_plain && kind != RowKind::Consents && mapping.says_how_it_is_written() {
+        let body = body.pass(core).await?;
+        let (begun, rest) = (body.begun, body.rest);
+        let rows = ImportRows::passing(&begun, rest, &mapping, &subject).map_err(unclear_table)?;
+        let (applied, ()) = join(apply_all(core, rows, tally), body.bring).await;
+        return applied.map(|()| None);
+    }
+    let has_lines = body.has_lines;
+    let body = Arc::new(body.keep(core).await?);
+    let is_long = kind == RowKind::Consents && body.is_long();
+    let read = {
+        let body = Arc::clone(&body);
+        move || ImportRows::of_kept(body, has_lines, &mapping, &subject).map_err(unclear_table)
+    };
+    let mut rows = core.long_work.run(read.clone()).await??;
+    let mut hold = None;
+    if is_long {
+        let marketing = hold_marketing(core, &body.name).await?;
+        if core.node.ownership().decides_alone() {
+            release_others(core, &marketing, rows).await?;
+            rows = core.long_work.run(read).await??;
+        }
+        hold = Some(marketing);
+    }
+    apply_all(core, rows, tally).await?;
+    Ok(hold)
+}
+
+/// Applies rows of a table, or of another body that was kept.
+async fn apply_all(core: &Core, mut rows: ImportRows, tally: &mut impl RowTally) -> Result<(), Problem> {
+    tally.note_found(rows.found.take());
+    loop {
+        let part: RowsPart;
+        (part, rows) = rows.next_part().await?;
+        part.rejected.into_iter().for_each(|reject| tally.reject(core, reject));
+        if part.lines.is_empty() && part.is_last {
+            return Ok(());
+        }
+        tally.apply(core, part.lines).await?;
+    }
+}
+
+/// What rows of a table can have, and what they get that they don't say.
+fn subject(kind: RowKind, core: &Core, query: &ImportQuery, mapping: &Mapping) -> TableSubject {
+    let active = core.node.playbook();
+    let free_fields = match (kind, &active) {
+        (RowKind::Tags, Some(active)) => {
+            let tags = active.playbook.tags.values();
+            tags.map(|tag| (tag.id.to_string(), FieldKind::of_tag(tag.kind))).collect()
+        }
+        (RowKind::Events, Some(active)) => {
+            let data = active.playbook.events.values().flat_map(|event| &event.data);
+            FieldList::of_events(data.map(|(name, field)| (name.to_string(), FieldKind::of_tag(field.kind))))
+        }
+        _ => FieldList::default(),
+    };
+    let source = query.source.clone().or_else(|| mapping.source.clone());
+    let at = query.as_of.as_ref().map_or_else(|| (core.clock)(), |at| at.0).to_string();
+    let imported = || source.clone().unwrap_or_else(|| "import".to_owned());
+    let defaults = match kind {
+        RowKind::Tags => vec![("source", imported()), ("as_of", at)],
+        RowKind::Consents => TableSubject::opt_out(imported(), at),
+        RowKind::Events => vec![("specversion", "1.0".to_owned()), ("source", imported())],
+        RowKind::Contacts | RowKind::Offers => source.into_iter().map(|source| ("source", source)).collect(),
+    };
+    TableSubject { kind, free_fields, defaults }
+}
+
+/// Lines that set tags, by the playbook that was in force when the import began.
+#[derive(Clone)]
+struct TagLines {
+    active: Option<Active>,
+}
+
+impl TagLines {
+    fn kind_of(&self, tag: &str) -> Option<TagKind> {
+        Some(self.active.as_ref()?.playbook.tag(tag)?.kind)
+    }
+}
+
+impl LineFormat for TagLines {
+    type Said = Command;
+    type Rejected = RejectedLine;
+
+    fn read(&self, line: Line) -> Result<(CustomerId, Command), RejectedLine> {
+        let index = line.index;
+        let line = read_object(line).and_then(|line| tag_command(line, |tag| self.kind_of(tag)));
+        line.map_err(|bad| bad.rejected(index))
+    }
+
+    fn read_if_right(&self, line: &Line) -> Option<(CustomerId, Command)> {
+        let line = strict::object_if_right(line.text.as_ref().ok()?)?;
+        tag_command(line, |tag| self.kind_of(tag)).ok()
+    }
+}
+
+/// Lines that tell of contacts.
+#[derive(Clone)]
+struct ContactLines;
+
+impl LineFormat for ContactLines {
+    type Said = Command;
+    type Rejected = RejectedLine;
+
+    fn read(&self, line: Line) -> Result<(CustomerId, Command), RejectedLine> {
+        let index = line.index;
+        read_object(line).and_then(contact_command).map_err(|bad| bad.rejected(index))
+    }
+
+    fn read_if_right(&self, line: &Line) -> Option<(CustomerId, Command)> {
+        contact_command(strict::object_if_right(line.text.as_ref().ok()?)?).ok()
+    }
+}
+
+/// Lines that tell of consents.
+#[derive(Clone)]
+struct ConsentLines {
+    /// When the import began.
+    now: Timestamp,
+}
+
+impl LineFormat for ConsentLines {
+    type Said = Command;
+    type Rejected = RejectedLine;
+
+    fn read(&self, line: Line) -> Result<(CustomerId, Command), RejectedLine> {
+        let index = line.index;
+        read_object(line).and_then(|line| consent_command(line, self.now)).map_err(|bad| bad.rejected(index))
+    }
+
+    fn read_if_right(&self, line: &Line) -> Option<(CustomerId, Command)> {
+        consent_command(strict::object_if_right(line.text.as_ref().ok()?)?, self.now).ok()
+    }
+}
+
+/// A line that can't be used.
+struct BadLine {
+    customer: Option<String>,
+    code: &'static str,
+    detail: String,
+}
+
+impl BadLine {
+    fn rejected(self, index: u64) -> RejectedLine {
+        let BadLine { customer, code, detail } = self;
+        rejected(index, customer, code, detail)
+    }
+}
+
+fn rejected(index: u64, customer: Option<String>, code: &str, detail: String) -> RejectedLine {
+    let (customer, detail) = (customer.map(shortened), shortened(detail));
+    RejectedLine { index, customer, code: code.to_owned(), detail, retryable: false }
+}
+
+fn read_object<T: DeserializeOwned>(line: Line) -> Result<T, BadLine> {
+    let bad = |code, detail| BadLine { customer: None, code, detail };
+    let text = line.text.map_err(|too_long| bad("line_too_long", too_long.to_string()))?;
+    strict::object(&text, "").map_err(|error| bad(request::json_code(&error), error.detail))
+}
+
+fn tag_command(
+    mut line: TagLine,
+    kind_of: impl Fn(&str) -> Option<TagKind>,
+) -> Result<(CustomerId, Command), BadLine> {
+    let bad = |customer, code, detail: String| BadLine { customer, code, detail };
+    let customer = customer_of(&line.customer)?;
+    for (tag, cell) in line.cells {
+        if line.set.insert(tag.to_string(), cell_value(kind_of(&tag), &cell)).is_some() {
+            let detail = format!("cells: tag {tag} is in set as well; keep one");
+            return Err(bad(Some(line.customer), "bad_request", detail));
+        }
+    }
+    let patch = TagsPatch { source: line.source, as_of: line.as_of, set: line.set, unset: line.unset };
+    match patch.into_patch() {
+        Ok(patch) => Ok((customer, Command::PatchTags(patch))),
+        Err(error) => Err(bad(Some(line.customer), error.code, error.detail)),
+    }
+}
+
+/// A table does not say whether `1204` is a number or a name: the tag does. What can't be read stays text,
+/// and is refused by name with the others that do not fit.
+fn cell_value(kind: Option<TagKind>, cell: &str) -> Value {
+    let value = match kind {
+        Some(TagKind::Int | TagKind::Number) => {
+            let number = || cell.parse::<f64>().ok().filter(|number| number.is_finite()).map(Value::Number);
+            cell.parse::<i64>().ok().map(Value::Int).or_else(number)
+        }
+        Some(TagKind::Bool) => cell.to_ascii_lowercase().parse::<bool>().ok().map(Value::Bool),
+        Some(TagKind::Enum | TagKind::Text | TagKind::Time) | None => None,
+    };
+    value.unwrap_or_else(|| Value::Text(cell.to_owned()))
+}
+
+fn contact_command(line: ContactLine) -> Result<(CustomerId, Command), BadLine> {
+    let (id, report) = line.split();
+    let customer = customer_of(&id)?;
+    match report.into_contact() {
+        Ok(contact) => Ok((customer, Command::NoteContact(Box::new(contact)))),
+        Err(error) => Err(BadLine { customer: Some(id), code: error.code, detail: error.detail }),
+    }
+}
+
+fn consent_command(line: ConsentLine, now: Timestamp) -> Result<(CustomerId, Command), BadLine> {
+    let (id, note) = line.split();
+    let customer = customer_of(&id)?;
+    match note.into_record(now) {
+        Ok(record) => Ok((customer, Command::PutConsents(vec![record]))),
+        Err(error) => Err(BadLine { customer: Some(id), code: error.code, detail: error.detail }),
+    }
+}
+
+fn customer_of(id: &str) -> Result<CustomerId, BadLine> {
+    let bad = |code, detail| BadLine { customer: Some(id.to_owned()), code, detail };
+    if was_taken_for_number(id) {
+        return Err(bad("id_lost_digits", lost_digits(id)));
+    }
+    let detail = "customer must be 1 to 128 bytes without control characters";
+    CustomerId::new(id).ok_or_else(|| bad("bad_customer_id", detail.into()))
+}
+
+/// A customer's lines, each a turn of its own: one that fails keeps no other from being tried.
+struct LineQueue {
+    customer: CustomerId,
+    waiting: std::vec::IntoIter<(u64, Command)>,
+    /// The line whose command was sent last.
+    last_index: u64,
+    results: Vec<(u64, Result<Reply, CallError>)>,
+}
+
+impl CommandQueue for LineQueue {
+    fn customer(&self) -> &CustomerId {
+        &self.customer
+    }
+
+    fn next(&mut self) -> Option<Command> {
+        let (index, command) = self.waiting.next()?;
+        self.last_index = index;
+        Some(command)
+    }
+
+    fn take_answer(&mut self, answer: Result<Reply, CallError>) {
+        self.results.push((self.last_index, answer));
+    }
+}
+
+/// Examples of words that were understood differently: a tool spells a field in few ways.
+const EXAMPLES_MAX: usize = 10;
+
+/// Counts the outcomes of lines of one format.
+struct ImportTally<F> {
+    format: F,
+    answer: ImportAnswer,
+    failed_count: u64,
+    first_failure: Option<CallError>,
+}
+
+impl<F: LineFormat<Said = Command, Rejected = RejectedLine> + Clone> RowTally for ImportTally<F> {
+    async fn apply(&mut self, core: &Core, lines: Vec<Line>) -> Result<(), Problem> {
+        let listed_max = REJECTED_LISTED_MAX.saturating_sub(self.answer.rejected.len());
+        let read = lines::read_lines(core, self.format.clone(), lines, listed_max).await?;
+        self.answer.rejected_count += read.unlisted_count;
+        read.rejected.into_iter().for_each(|rejected| self.list(rejected));
+        if let Some(active) = core.node.playbook() {
+            let commands = read.by_customer.iter().flat_map(|(_, commands)| commands);
+            commands.for_each(|(_, command)| self.note_words(command, &active.playbook.vocabulary));
+        }
+        let queues = read.by_customer.into_iter().map(|(customer, commands)| LineQueue {
+            customer,
+            waiting: commands.into_iter(),
+            last_index: 0,
+            results: Vec::new(),
+        });
+        batches::run_queues(core, queues.collect(), |queue| {
+            let LineQueue { customer, results, .. } = queue;
+            results.into_iter().for_each(|(index, result)| self.add(index, &customer, result));
+        })
+        .await;
+        Ok(())
+    }
+
+    fn reject(&mut self, core: &Core, reject: Reject) {
+        reject.tag.iter().for_each(|tag| core.node.note_refused(tag, 1));
+        self.list(rejected(reject.line - 1, reject.customer, &reject.code, reject.detail));
+    }
+
+    fn note_found(&mut self, found: Option<String>) {
+        self.answer.found = found;
+    }
+}
+
+impl<F> ImportTally<F> {
+    fn of(format: F) -> Self {
+        ImportTally { format, answer: ImportAnswer::default(), failed_count: 0, first_failure: None }
+    }
+
+    fn note_words(&mut self, command: &Command, words: &Vocabulary) {
+        let understood = match command {
+            Command::NoteContact(contact) => UnderstoodWord::in_contact(contact, words),
+            Command::PutConsents(records) => UnderstoodWord::in_consents(records, words),
+            _ => return,
+        };
+        let examples = &mut self.answer.understood;
+        self.answer.understood_count += u64::from(!understood.is_empty());
+        let news: Vec<_> = understood.into_iter().filter(|word| !examples.contains(word)).collect();
+        examples.extend(news);
+        examples.truncate(EXAMPLES_MAX);
+    }
+
+    fn add(&mut self, index: u64, customer: &CustomerId, result: Result<Reply, CallError>) {
+        let id = || Some(customer.as_str().to_string());
+        match result {
+            Ok(Reply::ContactNoted { applied: true, .. }) => self.answer.applied += 1,
+            Ok(Reply::ContactNoted { applied: false, .. }) => self.answer.unchanged += 1,
+            Ok(Reply::Tags(outcome)) if outcome.changed > 0 => self.answer.applied += 1,
+            Ok(Reply::Consents { noted, .. }) if noted > 0 => self.answer.applied += 1,
+            Ok(Reply::Tags(_) | Reply::Consents { .. }) => self.answer.unchanged += 1,
+            Ok(Reply::Refused(refusal)) => self.list(rejected(index, id(), refusal.code, refusal.detail)),
+            Ok(_) => self.list(rejected(index, id(), "internal", reply::unexpected_reply().to_string())),
+            Err(error) => {
+                let rejected = rejected(index, id(), error.code(), error.to_string());
+                self.list(RejectedLine { retryable: !error.needs_operator(), ..rejected });
+                self.failed_count += 1;
+                self.first_failure.get_or_insert(error);
+            }
+        }
+    }
+
+    fn list(&mut self, rejected: RejectedLine) {
+        self.answer.rejected_count += 1;
+        if self.answer.rejected.len() < REJECTED_LISTED_MAX {
+            self.answer.rejected.push(rejected);
+        }
+    }
+
+    fn answer(mut self) -> Result<HttpResponse, Problem> {
+        let total = self.answer.applied + self.answer.unchanged + self.answer.rejected_count;
+        match self.first_failure {
+            Some(error) if self.failed_count == total => Err(error.into()),
+            _ => {
+                self.answer.rejected.sort_by_key(|rejected| rejected.index);
+                Ok(reply::json(&self.answer))
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use bytes::Bytes;
+
+    #[test]
+    fn a_line_that_cannot_be_used_says_why() {
+        let check = |text: &str, expected: Result<&str, &str>| {
+            let line = Line { index: 0, text: Ok(Bytes::copy_from_slice(text.as_bytes())) };
+            let result = read_object(line)
+                .and_then(|line| tag_command(line, |_| None))
+                .map(|(customer, _)| customer.as_str().to_string())
+                .map_err(|bad| bad.code);
+            assert_eq!(result.as_deref().map_err(|code| *code), expected, "{text}");
+        };
+        check(r#"{"customer":"c1","source":"dwh","set":{"age":31},"unset":["x"]}"#, Ok("c1"));
+        check(r#"{"customer":"c1","source":"dwh","as_of":"2026-01-01T00:00:00Z"}"#, Ok("c1"));
+        check(r#"{"customer":"c1","source":"dw"#, Err("bad_json"));
+        check(r#"{"customer":"c1","source":"dwh","set":{"age":1e999}}"#, Err("bad_json"));
+        check(r#"{"customer":"c1"}"#, Err("bad_request"));
+        check(r#"{"customer":"c1","source":"dwh","as_of":"today"}"#, Err("bad_request"));
+        check(r#"{"customer":"","source":"dwh"}"#, Err("bad_customer_id"));
+        check(r#"{"customer":"c1","source":"dwh","cells":{"age":31}}"#, Err("bad_request"));
+        check(
+            r#"{"customer":"c1","source":"dwh","set":{"age":31},"cells":{"age":"31"}}"#,
+            Err("bad_request"),
+        );
+        let source = "s".repeat(65);
+        check(&format!(r#"{{"customer":"c1","source":"{source}"}}"#), Err("text_too_long"));
+    }
+
+    #[test]
+    fn a_cell_is_read_as_its_tags_type() {
+        let check = |kind: TagKind, cell: &str, expected: Value| {
+            assert_eq!(cell_value(Some(kind), cell), expected, "{cell} for {kind:?}");
+        };
+        let text = |text: &str| Value::Text(text.to_owned());
+        check(TagKind::Text, "1204", text("1204"));
+        check(TagKind::Text, "true", text("true"));
+        check(TagKind::Enum, "12", text("12"));
+        check(TagKind::Int, "1204", Value::Int(1204));
+        check(TagKind::Int, "-3.0", Value::Number(-3.0));
+        check(TagKind::Number, "0.5", Value::Number(0.5));
+        check(TagKind::Number, "nan", text("nan"));
+        check(TagKind::Bool, "TRUE", Value::Bool(true));
+        check(TagKind::Bool, "1", text("1"));
+        check(TagKind::Time, "2026-03-01T09:00:00Z", text("2026-03-01T09:00:00Z"));
+    }
+}

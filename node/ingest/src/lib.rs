@@ -1,0 +1,36 @@
+//! The entry points of events and bulk data: the event routes, CloudEvents, Segment, imports, and Kafka [`sources`].
+
+mod routes;
+pub mod events;
+mod content_modes;
+mod event_sink;
+mod segment;
+mod retirements;
+mod recent_events;
+pub mod lines;
+mod batches;
+mod imports;
+mod import_body;
+mod import_rows;
+mod import_hold;
+pub mod sources;
+mod metrics;
+
+use node_web::feature::Feature;
+use std::sync::Arc;
+
+/// Events, imports and sources.
+pub const FEATURE: Feature = Feature {
+    routes: routes::ROUTES,
+    init: |setup| {
+        setup.states.insert(recent_events::RecentEvents::new(&setup.options.node_id));
+        setup.states.insert(Arc::<sources::health::SourceHealth>::default());
+        Ok(())
+    },
+    start_jobs: |core| {
+        recent_events::start_job(core);
+        sources::start_job(core);
+    },
+    describe_metrics: metrics::describe,
+    ..Feature::NONE
+};

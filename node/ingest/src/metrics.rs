@@ -1,0 +1,59 @@
+//! Metrics of events and their sources.
+
+use metrics::{Counter, counter, describe_counter, describe_gauge, gauge};
+use std::sync::LazyLock;
+
+const EVENTS: &str = "node_events_total";
+const SOURCE_RECORDS: &str = "node_source_records_total";
+const SOURCE_RESETS: &str = "node_source_resets_total";
+const SOURCE_UP: &str = "node_source_up";
+const SOURCE_PARTITIONS: &str = "node_source_partitions";
+const SOURCE_LAG: &str = "node_source_lag_records";
+
+/// Describes these metrics to the recorder.
+pub(crate) fn describe() {
+    describe_counter!(EVENTS, "events received, by outcome: accepted, duplicate or rejected");
+    describe_counter!(
+        SOURCE_RECORDS,
+        "records read from a source of the playbook, by outcome: accepted, duplicate, dead_letter, refused or skipped"
+    );
+    describe_counter!(
+        SOURCE_RESETS,
+        "partitions that began before what the source's group had read: somebody set the group back, or its offsets were lost"
+    );
+    describe_gauge!(
+        SOURCE_UP,
+        "1 while the source is read, 0 while it or some of its partitions stand still"
+    );
+    describe_gauge!(SOURCE_PARTITIONS, "partitions of the source that this node reads");
+    describe_gauge!(SOURCE_LAG, "records of these partitions that were not applied yet");
+}
+
+/// The events of a request have their outcomes.
+pub(crate) fn count_events(accepted: u64, duplicate: u64, rejected: u64) {
+    static KEPT: LazyLock<[Counter; 3]> = LazyLock::new(|| {
+        ["accepted", "duplicate", "rejected"].map(|outcome| counter!(EVENTS, "outcome" => outcome))
+    });
+    for (counter, count) in KEPT.iter().zip([accepted, duplicate, rejected]) {
+        counter.increment(count);
+    }
+}
+
+/// Records of a source were settled.
+#[cfg(feature = "kafka")]
+pub(crate) fn count_source_records(source: &str, outcome: &'static str, count: u64) {
+    counter!(SOURCE_RECORDS, "outcome" => outcome, "source" => source.to_owned()).increment(count);
+}
+
+/// A partition began before what was read of it.
+#[cfg(feature = "kafka")]
+pub(crate) fn count_source_reset(source: &str) {
+    counter!(SOURCE_RESETS, "source" => source.to_owned()).increment(1);
+}
+
+/// The state of a source at this moment.
+pub(crate) fn set_source_gauges(source: &str, partitions: usize, lag: u64, is_up: bool) {
+    gauge!(SOURCE_UP, "source" => source.to_owned()).set(f64::from(u8::from(is_up)));
+    gauge!(SOURCE_PARTITIONS, "source" => source.to_owned()).set(partitions as f64);
+    gauge!(SOURCE_LAG, "source" => source.to_owned()).set(lag as f64);
+}

@@ -1,0 +1,52 @@
+//! Ids that get a new owner, told by an event: a telephone number was given to somebody else.
+//!
+//! Such an event goes to no customer's turn: it changes who is who, which takes turns of several entries
+//! ([`actors::serving::identity`]). Repeated, it does nothing more, and never ends what the next owner has since.
+
+use actors::Value;
+use actors::base::command_error::CommandError;
+use actors::base::customer_id::CustomerId;
+use actors::base::limits::FUTURE_MAX_MS;
+use actors::command::Reply;
+use actors::command::event::{Event, EventOutcome};
+use node_customers::identity::end_alias;
+use node_runtime::call_error::CallError;
+use node_runtime::routing::Priority;
+use node_web::Core;
+
+/// The type of these events. Their subject is any id of the customer; `data.alias` is the id that ends, the subject itself when left
+/// out.
+pub const RETIRED_EVENT: &str = "rapport.alias.retired";
+
+/// Ends the id that an event names; answers like a turn that heard this event alone.
+///
+/// # Errors
+/// Those of the calls; the same event again completes what was begun.
+pub async fn retire(core: &Core, customer: &CustomerId, event: &Event) -> Result<Reply, CallError> {
+    let outcome = |outcome| Ok(Reply::Events(vec![outcome]));
+    let refused = |detail: &str| {
+        outcome(EventOutcome::Rejected(CommandError { code: "bad_event_data", detail: detail.to_owned() }))
+    };
+    let alias = match event.data.at("alias") {
+        None | Some(Value::Null) => Some(customer.clone()),
+        Some(Value::Text(alias)) => CustomerId::new(alias),
+        Some(_) => None,
+    };
+    let Some(alias) = alias else {
+        return refused("data.alias must be the id that ends, 1 to 128 bytes without control characters");
+    };
+    let Some(at) = event.at else {
+        return refused(
+            "time is missing: it says from when on the id is somebody else's, so that a repeated event does not take it from them",
+        );
+    };
+    if at.since_ms((core.clock)()) > FUTURE_MAX_MS {
+        let detail = format!("time {at} is in the future; send when it happened");
+        return outcome(EventOutcome::Rejected(CommandError { code: "time_in_future", detail }));
+    }
+    let admitted = core.router.admit(Priority::Event)?;
+    match end_alias(&admitted, customer, &alias, Some(at)).await? {
+        Ok(_) => outcome(EventOutcome::Accepted),
+        Err(refusal) => outcome(EventOutcome::Rejected(refusal)),
+    }
+}

@@ -1,0 +1,196 @@
+//! Events from Kafka: each node that serves is a member of the source's consumer group.
+//!
+//! An event goes the way of one that came by HTTP. Its offset is committed once it is durable, so a node that dies leaves nothing out;
+//! what is read again by the next one has the same id, and no second effect. Which sources there are, the playbook in force says.
+//!
+//! Reading order: from a record to an event (`record`), what may be committed (`progress`) and what was read before (`marks`), one
+//! member of a group (`reader`) with its partitions (`own_partition`), `connection`, `group_events` and `dead_letters`, and what
+//! operators hear ([`health`]).
+
+#[cfg(feature = "kafka")]
+mod progress;
+#[cfg(feature = "kafka")]
+mod record;
+#[cfg(feature = "kafka")]
+mod marks;
+pub mod health;
+#[cfg(feature = "kafka")]
+mod connection;
+#[cfg(feature = "kafka")]
+mod dead_letters;
+#[cfg(feature = "kafka")]
+mod group_events;
+#[cfg(feature = "kafka")]
+mod own_partition;
+#[cfg(feature = "kafka")]
+mod reader;
+
+use actors::Name;
+use actors::base::customer_id::CustomerId;
+use actors::command::event::Event;
+use actors::playbook::EventSource;
+use actors::serving::options::Clock;
+use futures_util::future::LocalBoxFuture;
+use health::SourceHealth;
+use node_api::limits::FieldError;
+use node_runtime::jobs::{Job, JobContext, StopPhase};
+use node_runtime::routing::NodeState;
+use node_web::Core;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use storage::Store;
+use tokio::time::timeout;
+use tokio::time::{Duration, Instant, sleep};
+
+/// How often a node looks which sources there are, and whether it serves.
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// A node that does not serve for this long leaves its partitions to others.
+const UNREADY_MAX: Duration = Duration::from_secs(5);
+/// How often a stop looks whether readers are left.
+const POLL_EVERY: Duration = Duration::from_millis(10);
+
+/// What became of an event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum EventFate {
+    /// It is durable.
+    Accepted,
+    /// It was before.
+    Duplicate,
+    /// It will never be applied as it is.
+    Refused(FieldError),
+    /// It was not applied, or nobody knows. The same event again can help.
+    Later(String),
+}
+
+/// Applies events, those of one customer in their order, and tells the fate of each. Behind one that has to come later, no other of its
+/// customer is applied.
+pub type ApplyEvents =
+    Arc<dyn Fn(Vec<(CustomerId, Event)>) -> LocalBoxFuture<'static, Vec<EventFate>> + Send + Sync>;
+
+/// What readers work with.
+#[derive(Clone)]
+pub struct SourceContext {
+    /// Takes events to their customers.
+    pub apply: ApplyEvents,
+    /// Keeps what was read.
+    pub store: Arc<dyn Store>,
+    /// Tells the time.
+    pub clock: Clock,
+    /// Hears how sources are.
+    pub health: Arc<SourceHealth>,
+    /// Passwords lie here, a file a source.
+    pub secrets_dir: Option<PathBuf>,
+    /// The authorities that may sign brokers' certificates; `None`: those of the system.
+    pub authorities: Option<PathBuf>,
+    /// A larger event is refused, as it is over HTTP.
+    pub event_bytes_max: usize,
+}
+
+/// Starts the job that reads the playbook's sources. At the stop it reads no more, waits until what was read is applied and committed,
+/// and leaves the groups.
+pub(crate) fn start_job(core: &Arc<Core>) {
+    let applying = Arc::clone(core);
+    let context = SourceContext {
+        apply: Arc::new(move |events| {
+            let core = Arc::clone(&applying);
+            Box::pin(async move { crate::events::apply_each(&core, events).await })
+        }),
+        store: Arc::clone(&core.store),
+        clock: Arc::clone(&core.clock),
+        health: Arc::clone(core.state::<Arc<SourceHealth>>()),
+        secrets_dir: core.options.channel_secrets_dir.clone(),
+        authorities: core.options.channel_authorities.clone(),
+        event_bytes_max: core.options.line_bytes_max,
+    };
+    let job = Job::continuous("sources").stops(StopPhase::BeforeHandover).draining();
+    core.on_every_node(job, async move |core, job| {
+        follow_playbook(&core.node, &context, job).await;
+        Ok(())
+    });
+}
+
+/// Reads the sources of the playbook in force, as long as this node serves.
+async fn follow_playbook(node: &NodeState, context: &SourceContext, job: &JobContext) {
+    let mut readers: BTreeMap<Name, Reader> = BTreeMap::new();
+    let mut served_at = None;
+    loop {
+        if node.check_ready().is_ok() {
+            served_at = Some(Instant::now());
+        }
+        let serves = served_at.is_some_and(|at: Instant| at.elapsed() < UNREADY_MAX);
+        let playbook = node.playbook().filter(|_| serves).map(|active| active.playbook);
+        let wanted = playbook.as_ref().map_or(&[][..], |playbook| &playbook.sources);
+        for (id, reader) in &readers {
+            if !wanted.iter().any(|source| source.id == *id && *source == reader.source) {
+                reader.told_to_stop.store(true, Ordering::Release);
+            }
+        }
+        readers.retain(|id, reader| {
+            let is_left = !reader.has_ended();
+            if !is_left {
+                context.health.forget(id);
+            }
+            is_left
+        });
+        for source in wanted {
+            // One that changed begins when the former one has left.
+            if !readers.contains_key(&source.id) {
+                readers.insert(Name::clone(&source.id), Reader::start(source, context));
+            }
+        }
+        if timeout(LOOK_EVERY, job.stopping()).await.is_ok() {
+            break;
+        }
+    }
+    readers.values().for_each(|reader| reader.told_to_stop.store(true, Ordering::Release));
+    while readers.values().any(|reader| !reader.has_ended()) {
+        sleep(POLL_EVERY).await;
+    }
+}
+
+/// A source that is read on a thread of its own.
+struct Reader {
+    source: EventSource,
+    told_to_stop: Arc<AtomicBool>,
+    #[cfg(feature = "kafka")]
+    thread: Option<std::thread::JoinHandle<()>>,
+}
+
+/// A job that is restarted leaves no thread behind.
+impl Drop for Reader {
+    fn drop(&mut self) {
+        self.told_to_stop.store(true, Ordering::Release);
+    }
+}
+
+impl Reader {
+    #[cfg(feature = "kafka")]
+    fn start(source: &EventSource, context: &SourceContext) -> Reader {
+        let told_to_stop = Arc::new(AtomicBool::new(false));
+        let (of_thread, context, stop) = (source.clone(), context.clone(), Arc::clone(&told_to_stop));
+        let health = Arc::clone(&context.health);
+        let thread = std::thread::Builder::new().name(format!("source {}", source.id));
+        let thread = thread.spawn(move || reader::read_source(&of_thread, &context, &stop));
+        let thread = thread.map_err(|error| health.note_error(&source.id, Some(error.to_string()))).ok();
+        Reader { source: source.clone(), told_to_stop, thread }
+    }
+
+    #[cfg(feature = "kafka")]
+    fn has_ended(&self) -> bool {
+        self.thread.as_ref().is_none_or(std::thread::JoinHandle::is_finished)
+    }
+
+    /// A playbook comes here that a node with Kafka accepted: its events wait at the brokers.
+    #[cfg(not(feature = "kafka"))]
+    fn start(source: &EventSource, context: &SourceContext) -> Reader {
+        context.health.note_error(&source.id, Some(node_outbound::kafka::LACKING.to_owned()));
+        Reader { source: source.clone(), told_to_stop: Arc::default() }
+    }
+
+    #[cfg(not(feature = "kafka"))]
+    fn has_ended(&self) -> bool {
+        self.told_to_stop.load(Ordering::Acquire)
+    }
+}

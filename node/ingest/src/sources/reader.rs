@@ -1,0 +1,529 @@
+//! One member of a source's consumer group, on a thread of its own.
+//!
+//! It goes in rounds: take what has come, apply it, write down what can't be used, commit. Nothing is under way between two rounds, and
+//! only there do partitions come and go: what is not settled by then belongs to the next owner. A partition with records that have to
+//! wait is paused, so that memory stays bounded, and the others go on.
+
+use super::connection::client_config;
+use super::dead_letters::{DeadLetter, DeadLetters};
+use super::group_events::{GroupChange, GroupEvents, commit_offsets};
+use super::marks::{PartitionMarks, SourceMarks};
+use super::own_partition::OwnPartition;
+use super::progress::{PartitionProgress, ReadMark};
+use super::record::SourceRecord;
+use super::{EventFate, SourceContext};
+use crate::metrics;
+use actors::playbook::EventSource;
+use node_api::limits::FieldError;
+use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
+use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
+use rdkafka::message::{BorrowedMessage, Headers, Message};
+use rdkafka::topic_partition_list::TopicPartitionList;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tokio::runtime::Runtime;
+use tokio::time::Instant;
+use tracing::{debug, info, warn};
+
+/// Records of one round at most, and their bytes: as much as a batch of a stream by HTTP.
+const ROUND_RECORDS: usize = 2_000;
+const ROUND_BYTES: usize = 1 << 20;
+/// While records of this many bytes wait in all, no more are taken.
+const WAITING_BYTES_MAX: usize = 8 << 20;
+/// How long a round waits for its first record: a stop, and records that have to be tried again, wait no longer.
+const POLL_FOR: Duration = Duration::from_millis(100);
+/// How often offsets are committed: what a dead node has read since is read again.
+const COMMIT_EVERY: Duration = Duration::from_secs(1);
+/// Tries in vain after which operators are told why.
+const TOLD_AFTER: u32 = 3;
+/// Before a connection is begun anew.
+const RECONNECT_AFTER: Duration = Duration::from_secs(5);
+/// How long the brokers may take to say who they are.
+const PATIENCE: Duration = Duration::from_secs(5);
+/// A node that is silent this long loses its partitions, in milliseconds.
+const SESSION_MS: &str = "10000";
+/// What the client fetches ahead, in KiB.
+const AHEAD_KIB: &str = "16384";
+/// How often the client says how far behind it is, in milliseconds.
+const STATISTICS_MS: &str = "2000";
+/// New topics and partitions are found this soon, in milliseconds.
+const METADATA_MS: &str = "10000";
+/// Records that a round refuses and logs one by one; the others are counted.
+const REFUSED_LOGGED_MAX: usize = 20;
+
+/// Reads a source until told to stop. Begins anew after what it can't go on after.
+pub fn read_source(source: &EventSource, context: &SourceContext, told_to_stop: &AtomicBool) {
+    let stops = || told_to_stop.load(Ordering::Acquire);
+    while !stops() {
+        let result = GroupMember::join(source, context).and_then(|mut member| {
+            while !stops() {
+                member.do_round()?;
+            }
+            member.leave();
+            Ok(())
+        });
+        if let Err(why) = result {
+            context.health.note_error(&source.id, Some(why));
+            let again_at = Instant::now() + RECONNECT_AFTER;
+            while !stops() && Instant::now() < again_at {
+                std::thread::sleep(POLL_FOR);
+            }
+        }
+    }
+}
+
+struct GroupMember<'a> {
+    source: &'a EventSource,
+    context: &'a SourceContext,
+    runtime: Runtime,
+    consumer: BaseConsumer<GroupEvents>,
+    marks: Option<SourceMarks>,
+    dead_letters: Option<DeadLetters>,
+    partitions: BTreeMap<i32, OwnPartition>,
+    commit_at: Instant,
+    fault: Option<ReadFault>,
+}
+
+/// Why nothing is read, until something shows that it is over.
+#[derive(Clone, Copy)]
+enum ReadFault {
+    /// No broker answers.
+    Brokers,
+    /// The topic is not there for us. To be asked for again at this moment: the client tells it once.
+    Topic(Instant),
+    /// The group does not let us in.
+    Group,
+}
+
+/// What becomes of a record.
+enum RecordFate {
+    Settled(&'static str),
+    Dead(FieldError),
+    Later(String),
+}
+
+impl<'a> GroupMember<'a> {
+    fn join(source: &'a EventSource, context: &'a SourceContext) -> Result<Self, String> {
+        let told = |error: KafkaError| error.to_string();
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
+        let runtime = runtime.map_err(|error| format!("no runtime: {error}"))?;
+        let mut config = client_config(source, context)?;
+        let dead_letters = match &source.dead_letter {
+            Some(topic) => Some(DeadLetters::new(&config, &source.id, &source.topic, topic).map_err(told)?),
+            None => None,
+        };
+        config
+            .set("group.id", &*source.group)
+            .set("enable.auto.commit", "false")
+            .set("enable.auto.offset.store", "false")
+            .set("auto.offset.reset", "earliest")
+            // A partition that stays is not interrupted when another one moves.
+            .set("partition.assignment.strategy", "cooperative-sticky")
+            .set("session.timeout.ms", SESSION_MS)
+            .set("queued.max.messages.kbytes", AHEAD_KIB)
+            .set("statistics.interval.ms", STATISTICS_MS)
+            .set("topic.metadata.refresh.interval.ms", METADATA_MS);
+        let consumer: BaseConsumer<GroupEvents> =
+            config.create_with_context(GroupEvents::default()).map_err(told)?;
+        consumer.subscribe(&[&source.topic]).map_err(told)?;
+        let (partitions, commit_at) = (BTreeMap::new(), Instant::now() + COMMIT_EVERY);
+        Ok(GroupMember {
+            source,
+            context,
+            runtime,
+            consumer,
+            marks: None,
+            dead_letters,
+            partitions,
+            commit_at,
+            // Until the first broker answers: what was wrong before may still be.
+            fault: Some(ReadFault::Brokers),
+        })
+    }
+
+    /// # Errors
+    /// The connection has to be begun anew.
+    fn do_round(&mut self) -> Result<(), String> {
+        self.take_records()?;
+        let errors = self.settle_records();
+        self.note_settled();
+        self.pause_and_resume();
+        if Instant::now() >= self.commit_at {
+            self.commit(CommitMode::Async);
+            self.commit_at = Instant::now() + COMMIT_EVERY;
+        }
+        self.tell(errors);
+        Ok(())
+    }
+
+    /// Takes what has come, and partitions that came and went.
+    fn take_records(&mut self) -> Result<(), String> {
+        let (mut count, mut bytes, mut patience) = (0, 0, POLL_FOR);
+        while count < ROUND_RECORDS && bytes < ROUND_BYTES {
+            let polled = self.consumer.poll(patience).map(|message| message.map(|one| read_message(&one)));
+            self.follow_group();
+            match polled {
+                Some(Ok(record)) => {
+                    (count, bytes, patience) = (count + 1, bytes + record.bytes(), Duration::ZERO);
+                    self.partitions.entry(record.partition).or_default().arrived.push(record);
+                }
+                Some(Err(error)) => return self.take_error(&error),
+                None => break,
+            }
+        }
+        Ok(())
+    }
+
+    /// Most faults pass by themselves: the client goes on trying.
+    fn take_error(&mut self, error: &KafkaError) -> Result<(), String> {
+        use RDKafkaErrorCode as Code;
+        let topic = &self.source.topic;
+        let told = || {
+            let reason = self.consumer.context().group().reason.take();
+            format!("{}: {}", self.source.brokers.addresses, reason.unwrap_or_else(|| error.to_string()))
+        };
+        let (fault, why) = match error.rdkafka_error_code() {
+            // One broker of several, or the first sign that all are gone.
+            Some(Code::BrokerTransportFailure | Code::Resolve | Code::OperationTimedOut) => return Ok(()),
+            Some(Code::AllBrokersDown) => (ReadFault::Brokers, told()),
+            Some(Code::UnknownTopicOrPartition | Code::UnknownTopic) => {
+                let why = format!("topic {topic} is not there: make it, or correct its name");
+                (ReadFault::Topic(Instant::now() + PATIENCE), why)
+            }
+            Some(Code::TopicAuthorizationFailed) => {
+                let why = format!("topic {topic} may not be read: give the node's user the right to");
+                (ReadFault::Topic(Instant::now() + PATIENCE), why)
+            }
+            // A new password, or a new member, comes with a new connection.
+            Some(Code::Authentication | Code::Fatal) => return Err(told()),
+            _ if matches!(error, KafkaError::MessageConsumptionFatal(_)) => return Err(told()),
+            _ => (ReadFault::Group, told()),
+        };
+        self.fault = Some(fault);
+        self.context.health.note_error(&self.source.id, Some(why));
+        Ok(())
+    }
+
+    /// Whether what went wrong is over.
+    fn has_recovered(&mut self) -> bool {
+        let is_over = match self.fault {
+            None => true,
+            Some(ReadFault::Brokers) => self.consumer.context().group().has_brokers,
+            Some(ReadFault::Group) => false,
+            Some(ReadFault::Topic(ask_at)) if Instant::now() < ask_at => false,
+            Some(ReadFault::Topic(_)) => {
+                self.fault = Some(ReadFault::Topic(Instant::now() + PATIENCE));
+                let found = self.consumer.fetch_metadata(Some(&self.source.topic), PATIENCE);
+                found.is_ok_and(|found| {
+                    found
+                        .topics()
+                        .iter()
+                        .any(|topic| topic.error().is_none() && !topic.partitions().is_empty())
+                })
+            }
+        };
+        if is_over {
+            self.fault = None;
+        }
+        is_over
+    }
+
+    fn follow_group(&mut self) {
+        let (changes, committed) = {
+            let mut group = self.consumer.context().group();
+            (std::mem::take(&mut group.changes), std::mem::take(&mut group.committed))
+        };
+        if !committed.is_empty() {
+            self.note_committed(committed);
+        }
+        for change in changes {
+            let (GroupChange::Assigned(partitions) | GroupChange::Revoked(partitions)) = &change;
+            let is_ours = matches!(change, GroupChange::Assigned(_));
+            if is_ours {
+                self.fault = self.fault.filter(|fault| !matches!(fault, ReadFault::Group));
+            }
+            let source = &self.source.id;
+            match is_ours {
+                _ if partitions.is_empty() => {}
+                true => info!(%source, ?partitions, "reads partitions"),
+                false => info!(%source, ?partitions, "leaves partitions to others"),
+            }
+            for partition in partitions {
+                self.partitions.remove(partition);
+                if is_ours {
+                    self.partitions.insert(*partition, OwnPartition::default());
+                }
+            }
+        }
+    }
+
+    fn note_committed(&mut self, committed: BTreeMap<i32, i64>) {
+        let mut read = PartitionMarks::new();
+        for (partition, next) in committed {
+            let Some(own) = self.partitions.get_mut(&partition) else { continue };
+            own.committed = Some(next);
+            if let Some(progress) = &own.progress {
+                read.insert(partition, ReadMark { next, ..progress.committable() });
+            }
+        }
+        let Some(marks) = &self.marks else { return };
+        if let Err(error) = self.runtime.block_on(marks.save_next(&read)) {
+            // The next commit says more.
+            debug!(%error, "could not note what was read");
+        }
+    }
+
+    /// Applies the records that are due. Why some have to wait.
+    fn settle_records(&mut self) -> Vec<String> {
+        let started = Instant::now();
+        let due: Vec<i32> =
+            self.partitions.iter().filter(|(_, own)| own.is_due(started)).map(|(id, _)| *id).collect();
+        let mut errors = Vec::new();
+        for partition in &due {
+            if let Err(why) = self.sort_arrivals(*partition) {
+                errors.push(why);
+            }
+        }
+        let records: Vec<&SourceRecord> =
+            due.iter().filter_map(|id| self.partitions.get(id)).flat_map(OwnPartition::waiting).collect();
+        let fates = self.bury(&records, self.apply(&records));
+        let mut counts: BTreeMap<&'static str, u64> = BTreeMap::new();
+        let mut is_settled = Vec::with_capacity(fates.len());
+        for fate in fates {
+            is_settled.push(matches!(fate, RecordFate::Settled(_)));
+            match fate {
+                RecordFate::Settled(outcome) => *counts.entry(outcome).or_default() += 1,
+                RecordFate::Dead(unfit) => errors.push(unfit.detail),
+                RecordFate::Later(why) => errors.push(why),
+            }
+        }
+        let mut is_settled = is_settled.into_iter();
+        for partition in due {
+            let Some(own) = self.partitions.get_mut(&partition) else { continue };
+            let count = own.waiting().count();
+            let settled = match &mut own.progress {
+                Some(progress) => progress.settle(is_settled.by_ref().take(count).collect::<Vec<_>>()),
+                None => 0,
+            };
+            own.note_try(settled, Instant::now());
+        }
+        if counts.contains_key("accepted") {
+            let now = (self.context.clock)();
+            self.context.health.note(&self.source.id, |status| status.applied_at = Some(now));
+        }
+        for (outcome, count) in counts {
+            metrics::count_source_records(&self.source.id, outcome, count);
+        }
+        errors
+    }
+
+    /// Puts what arrived in a partition behind what waits, without what was read before.
+    fn sort_arrivals(&mut self, partition: i32) -> Result<(), String> {
+        let Some(own) = self.partitions.get_mut(&partition) else { return Ok(()) };
+        let source = self.source;
+        if self.marks.is_none() {
+            let brokers = self.consumer.client().fetch_cluster_id(PATIENCE);
+            let brokers = brokers.ok_or("the brokers do not say who they are")?;
+            let store = std::sync::Arc::clone(&self.context.store);
+            self.marks = Some(SourceMarks::new(store, &brokers, &source.group, &source.topic));
+        }
+        let Some(marks) = &self.marks else { return Ok(()) };
+        let is_first = own.progress.is_none();
+        let progress = match &mut own.progress {
+            Some(progress) => progress,
+            None => {
+                let mark = self.runtime.block_on(marks.load(partition)).map_err(|error| error.to_string())?;
+                own.progress.insert(PartitionProgress::new(mark))
+            }
+        };
+        let read_until = progress.committable().next;
+        let arrived = progress.arrive(own.arrived.drain(..), (self.context.clock)().ms());
+        if arrived.is_new_topic {
+            own.has_old_mark = true;
+            warn!(source = %source.id, topic = %source.topic, partition, "the topic was made anew and is read from its beginning");
+        }
+        if own.has_old_mark {
+            self.runtime.block_on(marks.restart(partition)).map_err(|error| error.to_string())?;
+            own.has_old_mark = false;
+        }
+        if arrived.skipped > 0 {
+            metrics::count_source_records(&source.id, "skipped", arrived.skipped as u64);
+            if is_first {
+                metrics::count_source_reset(&source.id);
+                warn!(
+                    source = %source.id, topic = %source.topic, partition, read_until,
+                    "the group was set back: what it had read is skipped; to have it applied again, give the source another group"
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends the events of these records to their customers.
+    fn apply(&self, records: &[&SourceRecord]) -> Vec<RecordFate> {
+        let now = (self.context.clock)();
+        let (topic, mapping) = (&self.source.topic, self.source.mapping.as_ref());
+        let (mut events, mut fates) = (Vec::new(), Vec::with_capacity(records.len()));
+        for record in records {
+            let size = record.value.as_ref().map_or(0, Vec::len);
+            let read = match size <= self.context.event_bytes_max {
+                true => record.read(topic, mapping, now),
+                false => {
+                    let most = self.context.event_bytes_max;
+                    Err(FieldError::new("line_too_long", format!("the record has more than {most} bytes")))
+                }
+            };
+            fates.push(match read {
+                Ok(event) => {
+                    events.push(event);
+                    None
+                }
+                Err(unfit) => Some(RecordFate::Dead(unfit)),
+            });
+        }
+        if events.is_empty() {
+            return fates.into_iter().flatten().collect();
+        }
+        let mut applied = self.runtime.block_on((self.context.apply)(events)).into_iter();
+        let fate = |known: Option<RecordFate>| match known {
+            Some(known) => known,
+            None => match applied.next() {
+                Some(EventFate::Accepted) => RecordFate::Settled("accepted"),
+                Some(EventFate::Duplicate) => RecordFate::Settled("duplicate"),
+                Some(EventFate::Refused(why)) => RecordFate::Dead(why),
+                Some(EventFate::Later(why)) => RecordFate::Later(why),
+                None => RecordFate::Later("the event has no answer".to_owned()),
+            },
+        };
+        fates.into_iter().map(fate).collect()
+    }
+
+    /// Writes records that can't be used where they belong. Those that could not be written wait.
+    fn bury(&self, records: &[&SourceRecord], fates: Vec<RecordFate>) -> Vec<RecordFate> {
+        let letters: Vec<DeadLetter<'_>> = records
+            .iter()
+            .zip(&fates)
+            .filter_map(|(record, fate)| match fate {
+                RecordFate::Dead(reason) => Some(DeadLetter { record, reason }),
+                _ => None,
+            })
+            .collect();
+        if letters.is_empty() {
+            return fates;
+        }
+        let Some(dead_letters) = &self.dead_letters else {
+            self.log_refused(&letters);
+            let settle = |fate| match fate {
+                RecordFate::Dead(_) => RecordFate::Settled("refused"),
+                other => other,
+            };
+            return fates.into_iter().map(settle).collect();
+        };
+        let mut written = dead_letters.write(&letters).into_iter();
+        let settle = |fate| match fate {
+            RecordFate::Dead(_) => match written.next() {
+                Some(Ok(())) => RecordFate::Settled("dead_letter"),
+                Some(Err(why)) => RecordFate::Later(why),
+                None => RecordFate::Later("the dead letter has no answer".to_owned()),
+            },
+            other => other,
+        };
+        fates.into_iter().map(settle).collect()
+    }
+
+    /// Names places and reasons. What a record says of a customer stays out of the log.
+    fn log_refused(&self, letters: &[DeadLetter<'_>]) {
+        let (source, topic) = (&self.source.id, &self.source.topic);
+        for DeadLetter { record, reason } in letters.iter().take(REFUSED_LOGGED_MAX) {
+            let (partition, offset) = (record.partition, record.offset);
+            warn!(%source, %topic, partition, offset, code = reason.code, "refused a record");
+            debug!(%source, partition, offset, detail = reason.detail, "why it was refused");
+        }
+        if let Some(more) = letters.len().checked_sub(REFUSED_LOGGED_MAX).filter(|more| *more > 0) {
+            warn!(%source, %topic, more, "refused more records");
+        }
+    }
+
+    /// Leaves word of what could be committed: partitions may be taken away while the next records are taken.
+    fn note_settled(&mut self) {
+        let uncommitted = |(id, own): (&i32, &OwnPartition)| Some((*id, own.uncommitted()?.next));
+        self.consumer.context().group().settled = self.partitions.iter().filter_map(uncommitted).collect();
+    }
+
+    /// Takes no more of partitions whose records wait, and of none while too much waits in all.
+    fn pause_and_resume(&mut self) {
+        let bytes: usize = self.partitions.values().map(OwnPartition::waiting_bytes).sum();
+        let (mut pause, mut resume) = (TopicPartitionList::new(), TopicPartitionList::new());
+        for (id, own) in &mut self.partitions {
+            let is_wanted = own.has_waiting() || bytes > WAITING_BYTES_MAX;
+            if is_wanted != own.is_paused {
+                own.is_paused = is_wanted;
+                let list = if is_wanted { &mut pause } else { &mut resume };
+                list.add_partition(&self.source.topic, *id);
+            }
+        }
+        for (list, change) in [(&pause, BaseConsumer::pause as Change), (&resume, BaseConsumer::resume)] {
+            if list.count() > 0
+                && let Err(error) = change(&self.consumer, list)
+            {
+                debug!(%error, "could not pause or resume");
+            }
+        }
+    }
+
+    /// Commits up to where everything is settled.
+    fn commit(&mut self, mode: CommitMode) {
+        let uncommitted = |(id, own): (&i32, &OwnPartition)| Some((*id, own.uncommitted()?));
+        let read: PartitionMarks = self.partitions.iter().filter_map(uncommitted).collect();
+        let Some(marks) = self.marks.as_ref().filter(|_| !read.is_empty()) else { return };
+        if let Err(error) = self.runtime.block_on(marks.save_newest(&read)) {
+            return debug!(%error, "could not note what was read");
+        }
+        let offsets = read.into_iter().map(|(id, mark)| (id, mark.next)).collect();
+        commit_offsets(&self.consumer, &self.source.topic, offsets, mode);
+    }
+
+    /// Says how the source is: an error stays until records are settled again and the brokers answer.
+    fn tell(&mut self, errors: Vec<String>) {
+        let lag = self.consumer.context().group().lag;
+        let waiting = self.partitions.values().map(|own| own.waiting().count()).sum();
+        let partitions = self.partitions.len();
+        self.context.health.note(&self.source.id, |status| {
+            (status.partitions, status.lag, status.waiting) = (partitions, lag, waiting);
+        });
+        // What helps at the second try is no news.
+        let stands = self.partitions.values().any(|own| own.tried_in_vain >= TOLD_AFTER);
+        match errors.into_iter().next().filter(|_| stands) {
+            Some(why) => self.context.health.note_error(&self.source.id, Some(why)),
+            None if waiting == 0 && self.has_recovered() => {
+                self.context.health.note_error(&self.source.id, None);
+            }
+            None => {}
+        }
+    }
+
+    /// Commits what is settled and gives the partitions back.
+    fn leave(mut self) {
+        self.commit(CommitMode::Sync);
+        self.follow_group();
+    }
+}
+
+type Change = fn(&BaseConsumer<GroupEvents>, &TopicPartitionList) -> KafkaResult<()>;
+
+fn read_message(message: &BorrowedMessage<'_>) -> SourceRecord {
+    let headers = message.headers().into_iter().flat_map(|headers| headers.iter());
+    let headers = headers.map(|header| (header.key.to_owned(), header.value.unwrap_or_default().to_vec()));
+    SourceRecord {
+        partition: message.partition(),
+        offset: message.offset(),
+        written_ms: message.timestamp().to_millis(),
+        key: message.key().map(<[u8]>::to_vec),
+        headers: headers.collect(),
+        value: message.payload().map(<[u8]>::to_vec),
+    }
+}
+
+#[cfg(test)]
+mod tests;

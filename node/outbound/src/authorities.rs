@@ -1,0 +1,211 @@
+//! The certificate authorities that may sign a webhook's certificate: those of a file, else those of the
+//! system.
+//!
+//! Leaves out the handshake (rustls).
+
+use actors::base::value::Name;
+use actors::playbook::{Destination, Playbook};
+use std::path::Path;
+use std::sync::Arc;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+
+/// Where systems keep the authorities they trust: Debian and its kin, Fedora and its kin, openSUSE.
+const OF_SYSTEMS: [&str; 3] =
+    ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"];
+
+/// Trusted authorities; none at all: no certificate is trusted, and no message leaves by `https`.
+#[derive(Clone, Debug, Default)]
+pub struct Authorities(Arc<Vec<CertificateDer<'static>>>);
+
+impl Authorities {
+    /// Those of a file in PEM form; without one those of the system, as far as it has any that can be read.
+    ///
+    /// # Errors
+    /// The file that was named can't be read or holds no certificate.
+    pub fn read(file: Option<&Path>) -> Result<Self, String> {
+        match file {
+            Some(file) => Authorities::of_file(file),
+            None => {
+                let mut of_system = OF_SYSTEMS.iter().map(Path::new);
+                Ok(of_system.find_map(|file| Authorities::of_file(file).ok()).unwrap_or_default())
+            }
+        }
+    }
+
+    fn of_file(file: &Path) -> Result<Self, String> {
+        let named = |what: &dyn std::fmt::Display| format!("{}: {what}", file.display());
+        let text = std::fs::read(file).map_err(|error| named(&error))?;
+        let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
+        let found = found.map_err(|error| named(&error))?;
+        if found.is_empty() { Err(named(&"holds no certificate")) } else { Ok(Authorities(Arc::new(found))) }
+    }
+
+    /// All of them.
+    #[must_use]
+    pub fn certificates(&self) -> &[CertificateDer<'static>] {
+        &self.0
+    }
+
+    /// A TLS client that trusts these authorities. Skips certificates that rustls can't use: system bundles may have some.
+    pub(super) fn tls_connector(&self) -> TlsConnector {
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(self.0.iter().cloned());
+        let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+            .with_safe_default_protocol_versions()
+            .expect("ring supports the default TLS versions");
+        TlsConnector::from(Arc::new(config.with_root_certificates(roots).with_no_client_auth()))
+    }
+
+    /// Which channels of a playbook can't send because nobody is trusted, and what to do about it.
+    #[must_use]
+    pub fn warning(&self, playbook: &Playbook) -> Option<String> {
+        let channels = https_channels(playbook);
+        (self.0.is_empty() && !channels.is_empty()).then(|| {
+            format!(
+                "no message can leave by https ({}): this machine trusts no certificate authority. Install the \
+                 package ca-certificates or set channel_authorities, then restart the node",
+                channels.join(", ")
+            )
+        })
+    }
+}
+
+/// The channels of a playbook, billing and the feeds, whose receivers have to show a certificate.
+fn https_channels(playbook: &Playbook) -> Vec<Name> {
+    let is_https = |reach: &Destination| match reach {
+        Destination::Webhook { url } => url.starts_with("https:"),
+        Destination::File { .. } | Destination::Kafka { .. } => false,
+    };
+    let feeds = playbook.feeds.iter().map(|feed| (&*feed.id, &feed.reach));
+    let channels = playbook.adapters().filter_map(|(name, adapter)| Some((name, adapter.reach.as_ref()?)));
+    let all = channels.chain(feeds);
+    all.filter(|(_, reach)| is_https(reach)).map(|(name, _)| name.into()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::http_client::HttpClient;
+    use crate::message_headers::{DeliveryAttempt, JSON};
+    use crate::proxy::Proxies;
+    use crate::webhook::send;
+    use actors::base::timestamp::Timestamp;
+    use actors::command::dispatch_report::DispatchResult;
+    use actors::playbook::compile::compile;
+    use actors::playbook::dictionary::Dictionary;
+    use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
+    use std::io::{Read, Write};
+    use std::net::TcpListener;
+    use std::time::Duration;
+    use tokio_rustls::rustls::pki_types::PrivateKeyDer;
+    use tokio_rustls::rustls::{ServerConfig, ServerConnection, StreamOwned};
+
+    /// A gateway on this machine that takes one message over TLS; its address, and the authority that signed
+    /// for it.
+    fn gateway() -> (String, String) {
+        let mut params = CertificateParams::new(Vec::new()).expect("no names");
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let authority =
+            CertifiedIssuer::self_signed(params, KeyPair::generate().expect("a key")).expect("signed");
+        let key = KeyPair::generate().expect("a key");
+        let leaf = CertificateParams::new(vec!["localhost".to_owned()]).expect("a name");
+        let certificate = leaf.signed_by(&key, &authority).expect("signed");
+        let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+            .with_safe_default_protocol_versions()
+            .expect("versions")
+            .with_no_client_auth()
+            .with_single_cert(
+                vec![certificate.der().clone()],
+                PrivateKeyDer::try_from(key.serialize_der()).expect("a key"),
+            )
+            .expect("a certificate");
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+        let port = listener.local_addr().expect("an address").port();
+        std::thread::spawn(move || {
+            for socket in listener.incoming().flatten() {
+                let connection = ServerConnection::new(Arc::new(config.clone())).expect("a connection");
+                let mut stream = StreamOwned::new(connection, socket);
+                let mut read = [0; 4096];
+                // Whoever does not trust us hangs up before it says anything.
+                if stream.read(&mut read).is_ok_and(|bytes| bytes > 0) {
+                    let answer = b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";
+                    stream.write_all(answer).expect("an answer");
+                }
+            }
+        });
+        (format!("https://localhost:{port}/sms"), authority.pem())
+    }
+
+    #[tokio::test]
+    async fn a_message_leaves_by_https_to_whom_a_trusted_authority_vouches_for_and_to_nobody_else() {
+        let (url, pem) = gateway();
+        let dir = tempfile::tempdir().expect("a directory");
+        let file = dir.path().join("authority.pem");
+        std::fs::write(&file, pem).expect("written");
+        let post = async |url: &str, authorities: &Authorities| {
+            let client = HttpClient::new(authorities, Proxies::default());
+            let now = Timestamp::from_ms(0);
+            let post = DeliveryAttempt {
+                content_type: JSON,
+                key: "c-1",
+                epoch: 1,
+                attempt: 1,
+                is_test: false,
+                now,
+                body: b"{}",
+                secret: Some(b"s"),
+            };
+            send(&client, url, Duration::from_secs(20), &post).await.0
+        };
+        let trusted = Authorities::read(Some(&file)).expect("an authority");
+        assert_eq!(post(&url, &trusted).await, DispatchResult::Sent);
+        let unknown = post(&url, &Authorities::default()).await;
+        assert!(matches!(unknown, DispatchResult::NotSent { .. }), "{unknown:?}");
+        let other = post(&url.replace("localhost", "127.0.0.1"), &trusted).await;
+        assert!(matches!(other, DispatchResult::NotSent { .. }), "another name: {other:?}");
+    }
+
+    #[test]
+    fn a_playbook_with_https_channels_needs_a_trusted_authority() {
+        let (_, pem) = gateway();
+        let dir = tempfile::tempdir().expect("a directory");
+        let file = dir.path().join("authority.pem");
+        std::fs::write(&file, pem).expect("written");
+        let (nobody, somebody) =
+            (Authorities::default(), Authorities::read(Some(&file)).expect("an authority"));
+        let check = |channels: &str, authorities: &Authorities, expected: &[&str]| {
+            let text = format!(
+                "tags: [{{id: age, type: int}}]\nkpi: {{active: clv}}\n\
+                 offers: [{{id: a, channels: [app], value: {{clv: \"1\"}}}}]\nchannels:\n{channels}"
+            );
+            let files = [("all.yaml".to_owned(), text)];
+            let playbook = compile(&files, &Dictionary::default()).expect("a playbook").playbook;
+            let warning = authorities.warning(&playbook);
+            assert_eq!(warning.is_some(), !expected.is_empty(), "{channels}: {warning:?}");
+            let warning = warning.unwrap_or_default();
+            expected.iter().for_each(|words| assert!(warning.contains(words), "{words}: {warning}"));
+        };
+        let http = "  push: {kind: webhook, url: \"http://push.example/\"}\n  app: {kind: inbound}\n";
+        let https = format!(
+            "{http}  sms: {{kind: webhook, url: \"https://sms.example/\"}}\n\
+             billing: {{kind: webhook, url: \"https://billing.example/\"}}\n"
+        );
+        check(http, &nobody, &[]);
+        check(&https, &nobody, &["(sms, billing)", "ca-certificates", "channel_authorities"]);
+        check(&https, &somebody, &[]);
+    }
+
+    #[test]
+    fn a_file_without_certificates_is_named() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let file = dir.path().join("empty.pem");
+        std::fs::write(&file, "nothing").expect("written");
+        let error = Authorities::read(Some(&file)).expect_err("nothing in it");
+        assert!(error.contains("empty.pem") && error.contains("no certificate"), "{error}");
+        assert!(Authorities::read(Some(&dir.path().join("missing.pem"))).is_err());
+    }
+}

@@ -1,0 +1,31 @@
+//! The node as a client of other systems: HTTP, Kafka and files, with certificates, proxies, secrets and signatures.
+//!
+//! Makes one attempt at a time. Callers decide what is sent, and whether it is retried.
+
+pub mod authorities;
+mod connection;
+pub mod download;
+pub mod file;
+pub mod kafka;
+pub mod message_headers;
+pub mod http_client;
+mod blocking;
+pub mod proxy;
+pub mod secret;
+pub mod signature;
+pub mod transport;
+mod webhook;
+
+use authorities::Authorities;
+use std::path::PathBuf;
+
+/// How messages leave.
+#[derive(Clone, Debug)]
+pub struct GatewayOptions {
+    /// Relative paths of files begin here.
+    pub data_dir: PathBuf,
+    /// Secrets lie here, a file a channel.
+    pub secrets_dir: Option<PathBuf>,
+    /// The authorities that may sign gateways' certificates.
+    pub authorities: Authorities,
+}

@@ -1,0 +1,69 @@
+//! One attempt to send a message: its body and the headers that go with it, the same for every kind of
+//! gateway.
+
+use crate::signature::sign;
+use actors::base::timestamp::Timestamp;
+
+/// The type of a message.
+pub const JSON: &str = "application/json";
+
+/// One message, tried once.
+pub struct DeliveryAttempt<'a> {
+    /// The type of the body.
+    pub content_type: &'static str,
+    /// The contact's id: a gateway sends the same key once.
+    pub key: &'a str,
+    /// The epoch of the owner that hands the message out.
+    pub epoch: u64,
+    /// Which attempt, from 1.
+    pub attempt: u32,
+    /// Whether it is only tried out.
+    pub is_test: bool,
+    /// Now.
+    pub now: Timestamp,
+    /// The message in JSON.
+    pub body: &'a [u8],
+    /// Signs the body; `None`: the message leaves unsigned.
+    pub secret: Option<&'a [u8]>,
+}
+
+impl DeliveryAttempt<'_> {
+    /// The headers, by name.
+    pub fn headers(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let time = self.now.to_string();
+        let signature = self.secret.map(|secret| ("x-rapport-signature", sign(secret, &time, self.body)));
+        let always = [
+            ("content-type", self.content_type.to_owned()),
+            ("idempotency-key", self.key.to_owned()),
+            ("x-rapport-time", time),
+            ("x-rapport-epoch", self.epoch.to_string()),
+            ("x-rapport-attempt", self.attempt.to_string()),
+        ];
+        let test = self.is_test.then(|| ("x-rapport-test", "true".to_owned()));
+        always.into_iter().chain(test).chain(signature)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_test_is_marked_as_one() {
+        let is_marked = |is_test: bool| {
+            let now = Timestamp::from_ms(0);
+            let attempt = DeliveryAttempt {
+                content_type: JSON,
+                key: "c-1",
+                epoch: 1,
+                attempt: 1,
+                is_test,
+                now,
+                body: b"{}",
+                secret: None,
+            };
+            attempt.headers().any(|header| header == ("x-rapport-test", "true".to_owned()))
+        };
+        assert_eq!([true, false].map(is_marked), [true, false]);
+    }
+}

@@ -1,0 +1,109 @@
+//! The connections of one channel or feed: an HTTP client and a Kafka producer, with the node's settings for secrets,
+//! files, proxies and certificate authorities.
+//!
+//! No call blocks its thread. Leaves out when an attempt is made and what its result means.
+
+use crate::GatewayOptions;
+use crate::http_client::HttpClient;
+use crate::kafka::{Kafka, Topic};
+use crate::message_headers::DeliveryAttempt;
+use crate::proxy::Proxies;
+use crate::{blocking, secret, webhook};
+use actors::command::dispatch_report::DispatchResult;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::spawn_blocking;
+
+/// What all ways out of a node have in common.
+#[derive(Clone, Debug)]
+pub struct TransportSettings {
+    options: GatewayOptions,
+    proxies: Proxies,
+}
+
+impl TransportSettings {
+    /// With the proxies that the environment names, which are logged.
+    #[must_use]
+    pub fn new(options: GatewayOptions) -> Self {
+        TransportSettings { options, proxies: Proxies::from_env() }
+    }
+
+    /// What these were made of.
+    #[must_use]
+    pub fn options(&self) -> &GatewayOptions {
+        &self.options
+    }
+}
+
+/// Sends to webhooks, files and Kafka topics, and keeps its connections between attempts.
+pub struct Transport {
+    settings: Arc<TransportSettings>,
+    http: HttpClient,
+    kafka: Arc<Kafka>,
+}
+
+impl Transport {
+    /// Connects with the first attempt.
+    #[must_use]
+    pub fn new(settings: Arc<TransportSettings>) -> Self {
+        let http = HttpClient::new(&settings.options.authorities, settings.proxies.clone());
+        Transport { settings, http, kafka: Arc::default() }
+    }
+
+    /// The signing secret of a receiver, if it has one.
+    ///
+    /// # Errors
+    /// See [`secret::of_channel`].
+    pub async fn secret(&self, name: &str) -> Result<Option<Vec<u8>>, String> {
+        let Some(dir) = self.settings.options.secrets_dir.clone() else {
+            return secret::of_channel(name, None);
+        };
+        let name = name.to_owned();
+        spawn_blocking(move || secret::of_channel(&name, Some(&dir)))
+            .await
+            .map_err(|error| error.to_string())?
+    }
+
+    /// Appends to a file with one of the writers in [`super::file`]. A relative path begins at the data directory.
+    pub async fn append(
+        &self,
+        path: &str,
+        bytes: Vec<u8>,
+        write: fn(&Path, &[u8]) -> DispatchResult,
+    ) -> DispatchResult {
+        let path = self.settings.options.data_dir.join(path);
+        let written = spawn_blocking(move || write(&path, &bytes)).await;
+        written.unwrap_or_else(|error| DispatchResult::Doubtful { why: error.to_string() })
+    }
+
+    /// Posts to a webhook. Returns the result and the response body.
+    pub async fn post(
+        &self,
+        url: &str,
+        timeout: Duration,
+        attempt: &DeliveryAttempt<'_>,
+    ) -> (DispatchResult, Vec<u8>) {
+        webhook::send(&self.http, url, timeout, attempt).await
+    }
+
+    /// Adds a record to a topic, with its customer as the key. Occupies a thread until the brokers answer.
+    pub async fn publish(
+        &self,
+        topic: &Topic<'_>,
+        customer: &str,
+        attempt: &DeliveryAttempt<'_>,
+    ) -> DispatchResult {
+        let (kafka, timeout) = (Arc::clone(&self.kafka), topic.timeout);
+        let [brokers, name, customer, key] =
+            [topic.brokers, topic.name, customer, attempt.key].map(str::to_owned);
+        let (body, secret) = (attempt.body.to_vec(), attempt.secret.map(<[u8]>::to_vec));
+        let DeliveryAttempt { content_type, epoch, attempt, is_test, now, .. } = *attempt;
+        let published = blocking::run(move || {
+            let (key, body, secret) = (key.as_str(), body.as_slice(), secret.as_deref());
+            let attempt = DeliveryAttempt { content_type, key, epoch, attempt, is_test, now, body, secret };
+            kafka.send(&Topic { brokers: &brokers, name: &name, timeout }, &customer, &attempt)
+        });
+        published.await.unwrap_or_else(|error| DispatchResult::Doubtful { why: error.to_string() })
+    }
+}

@@ -1,0 +1,218 @@
+//! The webhook adapter: one HTTP POST a message, and what its answer means.
+//!
+//! `idempotency-key` is the contact's id: a gateway that receives a key again must not send again.
+
+use crate::http_client::{HeaderMap, HttpClient, HttpError, Request, RequestLimits};
+use crate::message_headers::DeliveryAttempt;
+use actors::base::timestamp::Timestamp;
+use actors::command::dispatch_report::DispatchResult;
+use std::time::Duration;
+
+/// The longest wait that a gateway may ask for: one hour.
+const RETRY_AFTER_S_MAX: i64 = 3_600;
+/// The most that is read of a response body. A longer one costs its connection.
+const ANSWER_BYTES_MAX: usize = 64 << 10;
+
+/// Posts a message once. Returns the result and the response body.
+pub async fn send(
+    client: &HttpClient,
+    url: &str,
+    timeout: Duration,
+    attempt: &DeliveryAttempt<'_>,
+) -> (DispatchResult, Vec<u8>) {
+    let request =
+        attempt.headers().fold(Request::post(url), |request, (name, value)| request.header(name, value));
+    match client
+        .send(request, attempt.body, RequestLimits { timeout, body_bytes_max: ANSWER_BYTES_MAX })
+        .await
+    {
+        // The status decides, even if the body is incomplete.
+        Ok(response) => {
+            (result_of_status(response.status.as_u16(), &response.headers, attempt.now), response.body)
+        }
+        Err(error) => (result_of_error(&error), Vec::new()),
+    }
+}
+
+/// What a status says of the message. A status that is about the gateway rather than the message (a wrong
+/// address, a wrong secret) is for the operator to mend, so the message is tried again.
+fn result_of_status(status: u16, headers: &HeaderMap, now: Timestamp) -> DispatchResult {
+    let why = format!("the gateway answered {status}");
+    match status {
+        200..=299 => DispatchResult::Sent,
+        300..=399 | 401 | 403 | 404 | 405 | 407 | 408 | 425 | 429 | 503 => {
+            DispatchResult::NotSent { why, not_before: retry_after(headers, now) }
+        }
+        // 409: one with this key is under way.
+        409 | 500..=599 => DispatchResult::Doubtful { why },
+        _ => DispatchResult::Refused { why },
+    }
+}
+
+/// `Retry-After` in seconds; a date is not read.
+fn retry_after(headers: &HeaderMap, now: Timestamp) -> Option<Timestamp> {
+    let seconds: i64 = headers.get("retry-after")?.to_str().ok()?.trim().parse().ok()?;
+    Some(now.plus_ms(seconds.clamp(0, RETRY_AFTER_S_MAX) * 1000))
+}
+
+/// What an error says of the message: without a connection nothing of it has left.
+fn result_of_error(error: &HttpError) -> DispatchResult {
+    let not_sent = |why| DispatchResult::NotSent { why, not_before: None };
+    let doubtful = |why| DispatchResult::Doubtful { why };
+    match error {
+        HttpError::InvalidRequest(_) => not_sent(error.to_string()),
+        HttpError::NoConnection(cause) => not_sent(format!("no connection to the gateway: {cause}")),
+        HttpError::TimedOut => doubtful("the gateway did not answer in time".to_owned()),
+        HttpError::Interrupted(cause) => {
+            doubtful(format!("the connection to the gateway broke off: {cause}"))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::authorities::Authorities;
+    use crate::message_headers::JSON;
+    use crate::proxy::Proxies;
+    use std::io::{BufRead, BufReader, Read, Write};
+    use std::net::{TcpListener, TcpStream};
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    const HASTY: Duration = Duration::from_millis(300);
+    const PATIENT: Duration = Duration::from_secs(5);
+
+    #[test]
+    fn a_status_says_whether_the_message_was_taken() {
+        let check = |status: u16, expected: &str| {
+            let outcome = match result_of_status(status, &HeaderMap::new(), Timestamp::from_ms(0)) {
+                DispatchResult::Sent => "sent",
+                DispatchResult::NotSent { .. } => "not sent",
+                DispatchResult::Doubtful { .. } => "doubtful",
+                DispatchResult::Refused { .. } => "refused",
+            };
+            assert_eq!(outcome, expected, "{status}");
+        };
+        [200, 202, 204].iter().for_each(|status| check(*status, "sent"));
+        [301, 401, 404, 429, 503].iter().for_each(|status| check(*status, "not sent"));
+        [409, 500, 502, 504].iter().for_each(|status| check(*status, "doubtful"));
+        [400, 410, 413, 422].iter().for_each(|status| check(*status, "refused"));
+    }
+
+    #[test]
+    fn a_gateway_may_ask_for_a_wait_within_reason() {
+        let check = |header: &str, expected: Option<i64>| {
+            let mut headers = HeaderMap::new();
+            headers.insert("retry-after", header.parse().expect("a header"));
+            assert_eq!(retry_after(&headers, Timestamp::from_ms(0)).map(Timestamp::ms), expected, "{header}");
+        };
+        check("7", Some(7_000));
+        check("999999999", Some(3_600_000));
+        check("-5", Some(0));
+        check("Wed, 21 Oct 2026 07:28:00 GMT", None);
+    }
+
+    /// Listens, and does this with each connection.
+    fn listener(serve: impl Fn(TcpStream) + Send + 'static) -> String {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+        let address = listener.local_addr().expect("an address").to_string();
+        std::thread::spawn(move || listener.incoming().flatten().for_each(serve));
+        address
+    }
+
+    #[tokio::test]
+    async fn without_a_connection_nothing_was_sent_and_with_one_something_may_have_been() {
+        let check = async |url: &str, timeout: Duration, expected: &str, words: &str| {
+            let now = Timestamp::from_ms(0);
+            let post = DeliveryAttempt {
+                content_type: JSON,
+                key: "c-1",
+                epoch: 1,
+                attempt: 1,
+                is_test: false,
+                now,
+                body: b"{}",
+                secret: None,
+            };
+            let (outcome, why) = match send(&client(), url, timeout, &post).await.0 {
+                DispatchResult::NotSent { why, .. } => ("not sent", why),
+                DispatchResult::Doubtful { why } => ("doubtful", why),
+                other => panic!("{url}: {other:?}"),
+            };
+            assert_eq!(outcome, expected, "{url}: {why}");
+            assert!(why.contains(words), "{url}: {why}");
+        };
+        let no_connection = "no connection to the gateway: ";
+        check("http://127.0.0.1:1/", PATIENT, "not sent", &format!("{no_connection}Connection refused"))
+            .await;
+        // No name is that long: no server is asked for it.
+        let unknown = format!("http://{}.invalid/", "n".repeat(64));
+        check(&unknown, PATIENT, "not sent", &format!("{no_connection}failed to lookup address")).await;
+        let hangs_up = listener(|mut stream| {
+            let _ = stream.read_exact(&mut [0; 1]);
+        });
+        check(&format!("https://{hangs_up}/"), PATIENT, "not sent", no_connection).await;
+        check(&format!("http://{hangs_up}/"), PATIENT, "doubtful", "broke off").await;
+        let says_nothing = listener(|mut stream| {
+            std::thread::spawn(move || std::io::copy(&mut stream, &mut std::io::sink()));
+        });
+        let in_time = format!("{no_connection}none came about in time");
+        check(&format!("https://{says_nothing}/"), HASTY, "not sent", &in_time).await;
+        check(&format!("http://{says_nothing}/"), HASTY, "doubtful", "did not answer in time").await;
+    }
+
+    fn client() -> HttpClient {
+        HttpClient::new(&Authorities::default(), Proxies::default())
+    }
+
+    /// Takes posts on as many connections as are made, one after the other, and answers each at some length.
+    fn gateway(listener: &TcpListener, connections: &AtomicUsize) -> std::io::Result<()> {
+        loop {
+            let (stream, _) = listener.accept()?;
+            connections.fetch_add(1, Ordering::SeqCst);
+            let mut lines = BufReader::new(stream);
+            loop {
+                let mut line = String::new();
+                while line != "\r\n" {
+                    line.clear();
+                    if lines.read_line(&mut line)? == 0 {
+                        break;
+                    }
+                }
+                if line.is_empty() {
+                    break;
+                }
+                lines.read_exact(&mut [0; 2])?;
+                let body = "taken, and thank you";
+                write!(lines.get_mut(), "HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len())?;
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn a_connection_serves_the_next_message_whatever_the_gateway_answered() {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+        let url = format!("http://{}/", listener.local_addr().expect("an address"));
+        let connections = Arc::new(AtomicUsize::new(0));
+        let counted = Arc::clone(&connections);
+        std::thread::spawn(move || gateway(&listener, &counted));
+        let client = client();
+        for n in 0..5 {
+            let (key, now) = (format!("c-{n}"), Timestamp::from_ms(0));
+            let post = DeliveryAttempt {
+                content_type: JSON,
+                key: &key,
+                epoch: 1,
+                attempt: 1,
+                is_test: false,
+                now,
+                body: b"{}",
+                secret: None,
+            };
+            let taken = (DispatchResult::Sent, b"taken, and thank you".to_vec());
+            assert_eq!(send(&client, &url, PATIENT, &post).await, taken);
+        }
+        assert_eq!(connections.load(Ordering::SeqCst), 1);
+    }
+}

@@ -1,0 +1,198 @@
+//! Who handed a playbook in, and who has approved it since.
+//!
+//! Where the playbook in force asks for approvals, none follows it that only its author has seen. The list is a document in the store,
+//! so every node goes by the same one.
+
+use super::editions::written_id;
+use super::{PlaybookError, Playbooks};
+use actors::{Name, Timestamp};
+use node_runtime::store::kv::Document;
+use serde::{Deserialize, Serialize};
+use std::collections::{HashMap, HashSet};
+use storage::Activation;
+
+/// The key of the list.
+const KEY: &str = "approvals of playbooks";
+/// Playbooks in the list, the last that were handed in. Of an older one nobody knows the author, so one more person has to approve it.
+const LISTED_MAX: usize = 1_000;
+
+/// Somebody who has shown a token.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Person {
+    /// The name, as lists tell it.
+    pub name: Name,
+    /// The token's id.
+    pub token: String,
+}
+
+impl Person {
+    /// Whoever gets a new token is still the same person.
+    fn is(&self, other: &Person) -> bool {
+        self.token == other.token || self.name == other.name
+    }
+}
+
+/// One approval.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Approval {
+    /// Whose it is.
+    pub by: Person,
+    /// When it was given.
+    pub at: Timestamp,
+}
+
+/// A playbook that was handed in.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct HandedIn {
+    /// The playbook.
+    pub id: String,
+    /// The first who handed it in with a token; `None`: nobody did.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub by: Option<Person>,
+    /// Everybody else who has approved it.
+    #[serde(default)]
+    pub approvals: Vec<Approval>,
+}
+
+/// What has to be approved, and what was, at one moment.
+#[derive(Debug, Default)]
+pub struct Approvals {
+    /// How many people besides its author have to approve a playbook before it can follow the one in force.
+    pub needed: usize,
+    was_in_force: HashSet<String>,
+    handed_in: HashMap<String, HandedIn>,
+}
+
+impl Approvals {
+    /// How many more people have to approve a playbook: nobody, where it was in force before.
+    #[must_use]
+    pub fn missing(&self, id: &str) -> usize {
+        if self.needed == 0 || self.was_in_force.contains(id) {
+            return 0;
+        }
+        let known =
+            self.handed_in.get(id).map_or(0, |one| one.approvals.len() + usize::from(one.by.is_some()));
+        // Without an author the first who approves it stands for the author.
+        (self.needed + 1).saturating_sub(known)
+    }
+
+    /// Who handed a playbook in and approved it, as far as that is known.
+    #[must_use]
+    pub fn people(&self, id: &str) -> Option<&HandedIn> {
+        self.handed_in.get(id)
+    }
+}
+
+impl Playbooks {
+    /// What has to be approved while this playbook is in force and those were before.
+    ///
+    /// # Errors
+    /// As [`Playbooks::by_id`].
+    pub async fn approvals(
+        &self,
+        in_force: Option<&str>,
+        noted: &[Activation],
+    ) -> Result<Approvals, PlaybookError> {
+        let in_force = in_force.map(written_id);
+        let mut was_in_force: HashSet<String> = noted.iter().map(|one| one.playbook_id.clone()).collect();
+        was_in_force.extend(in_force.map(str::to_owned));
+        let handed_in: Vec<HandedIn> = Document::new(&*self.store, KEY).get_or_default().await?;
+        Ok(Approvals {
+            needed: match in_force {
+                Some(in_force) => self.approvals_needed(in_force, noted).await?,
+                None => 0,
+            },
+            was_in_force,
+            handed_in: handed_in.into_iter().map(|one| (one.id.clone(), one)).collect(),
+        })
+    }
+
+    /// Notes who handed a playbook in, unless somebody did before.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub async fn note_author(&self, id: &str, author: &Person) -> Result<(), PlaybookError> {
+        self.change_handed_in(id, &|playbook| {
+            let is_new = playbook.by.is_none() && !playbook.approvals.iter().any(|one| one.by.is(author));
+            if is_new {
+                playbook.by = Some(author.clone());
+            }
+            Ok(is_new)
+        })
+        .await
+    }
+
+    /// Notes that somebody approves a stored playbook. Doing it again changes nothing.
+    ///
+    /// # Errors
+    /// [`PlaybookError::Unknown`], [`PlaybookError::OwnPlaybook`], those of the store.
+    pub async fn approve(&self, id: &str, person: &Person) -> Result<(), PlaybookError> {
+        let id = written_id(id);
+        self.by_id(id).await?;
+        let at = (self.clock)();
+        self.change_handed_in(id, &|playbook| {
+            if playbook.by.as_ref().is_some_and(|author| author.is(person)) {
+                return Err(PlaybookError::OwnPlaybook(person.name.to_string()));
+            }
+            let is_new = !playbook.approvals.iter().any(|one| one.by.is(person));
+            if is_new {
+                playbook.approvals.push(Approval { by: person.clone(), at });
+            }
+            Ok(is_new)
+        })
+        .await
+    }
+
+    /// Going back to an earlier playbook lifts nothing: what was asked for before still counts, until a playbook that is new asks for
+    /// something else.
+    async fn approvals_needed(&self, in_force: &str, noted: &[Activation]) -> Result<usize, PlaybookError> {
+        let mut ids: Vec<&str> = noted.iter().map(|one| one.playbook_id.as_str()).collect();
+        if ids.last() != Some(&in_force) {
+            ids.push(in_force);
+        }
+        let (mut needed, mut seen) = (0, HashSet::new());
+        while let Some(id) = ids.pop() {
+            if seen.insert(id) {
+                needed = needed.max(self.by_id(id).await?.approvals);
+            }
+            if !ids.contains(&id) {
+                break;
+            }
+        }
+        Ok(needed)
+    }
+
+    /// `change` says whether it changed anything; it may be asked several times.
+    async fn change_handed_in(
+        &self,
+        id: &str,
+        change: &(dyn Fn(&mut HandedIn) -> Result<bool, PlaybookError> + Sync),
+    ) -> Result<(), PlaybookError> {
+        let edit = |list: &mut Vec<HandedIn>| {
+            let known = list.iter().find(|one| one.id == id).cloned();
+            let mut playbook = known.unwrap_or_else(|| HandedIn { id: id.to_owned(), ..HandedIn::default() });
+            if change(&mut playbook)? {
+                list.retain(|one| one.id != id);
+                list.push(playbook);
+                list.drain(..list.len().saturating_sub(LISTED_MAX));
+            }
+            Ok(())
+        };
+        Document::new(&*self.store, KEY).try_update(edit).await
+    }
+}
+
+/// How many people are waited for, as in a sentence.
+#[must_use]
+pub fn who_has_to(missing: usize) -> String {
+    match missing {
+        1 => "somebody else approves it".to_owned(),
+        count => format!("{count} other people approve it"),
+    }
+}
+
+/// As much of a playbook's id as people type.
+#[must_use]
+pub fn beginning(id: &str) -> String {
+    id.chars().take(12).collect()
+}

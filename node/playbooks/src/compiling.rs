@@ -1,0 +1,114 @@
+//! Compiles a playbook, and refuses one that this build can't follow: messages to Kafka need a feature of the
+//! build.
+
+use super::{AcceptedPlaybook, PlaybookError, PlaybookFiles};
+use actors::Name;
+use actors::playbook::channels::BILLING;
+use actors::playbook::compile::CompiledPlaybook;
+use actors::playbook::sources::{BrokerUser, Mechanism};
+use actors::playbook::{Adapter, Destination, Diagnostic, Dictionary, EventSource, Playbook};
+use node_outbound::kafka;
+use std::sync::Arc;
+
+/// How the files are compiled: as new ones, or as those of a playbook that is stored.
+pub(super) type Compiler = fn(&[(String, String)], &Dictionary) -> Result<CompiledPlaybook, Vec<Diagnostic>>;
+
+pub(super) async fn compile_files(
+    compiler: Compiler,
+    files: Arc<PlaybookFiles>,
+    dictionary: Arc<Dictionary>,
+) -> Result<AcceptedPlaybook, PlaybookError> {
+    let compiled =
+        run_blocking(move || compiler(&files, &dictionary)).await?.map_err(PlaybookError::Invalid)?;
+    let CompiledPlaybook { playbook, canonical, warnings } = compiled;
+    check_build(&playbook)?;
+    Ok(AcceptedPlaybook { playbook: Arc::new(playbook), canonical, warnings })
+}
+
+/// Refuses a playbook whose messages this build can't send, or whose sources it can't read.
+pub(super) fn check_build(playbook: &Playbook) -> Result<(), PlaybookError> {
+    if let Some(lacking) = playbook.sources.iter().find_map(what_source_lacks) {
+        return Err(PlaybookError::SourceNotBuilt(lacking));
+    }
+    let kafka_channels = kafka_channels(playbook);
+    if kafka::BUILT || kafka_channels.is_empty() {
+        Ok(())
+    } else {
+        Err(PlaybookError::NotBuilt(kafka_channels))
+    }
+}
+
+/// What this build would need to read a source, and does not have.
+fn what_source_lacks(source: &EventSource) -> Option<String> {
+    let is_plain = |user: &BrokerUser| user.mechanism == Mechanism::Plain;
+    let needs_tls = source.brokers.tls || !source.brokers.user.as_ref().is_none_or(is_plain);
+    let id = &source.id;
+    match (kafka::BUILT, kafka::TLS_BUILT || !needs_tls) {
+        (false, _) => Some(format!("source {id} reads from Kafka; {}", kafka::LACKING)),
+        (true, false) => Some(format!("source {id} has tls or a SCRAM mechanism; {}", kafka::TLS_LACKING)),
+        (true, true) => None,
+    }
+}
+
+/// The channels whose messages go to Kafka, and billing and the feeds that go there.
+fn kafka_channels(playbook: &Playbook) -> Vec<Name> {
+    let channels = playbook.channels.keys().map(Name::clone).chain([Name::from(BILLING)]);
+    let to_kafka = |adapter: &Adapter| matches!(adapter.reach, Some(Destination::Kafka { .. }));
+    let channels = channels.filter(|name| playbook.adapter(name).is_some_and(to_kafka));
+    let feeds = playbook.feeds.iter().filter(|feed| matches!(feed.reach, Destination::Kafka { .. }));
+    channels.chain(feeds.map(|feed| format!("feed {}", feed.id).into())).collect()
+}
+
+pub(super) fn sends(channels: &[Name]) -> String {
+    match channels {
+        [one] => format!("{one} sends"),
+        several => format!("{} send", several.join(", ")),
+    }
+}
+
+/// Runs work that would hold up the calls of this thread: a large catalogue takes a second to compile.
+pub(super) async fn run_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, PlaybookError> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.map_err(|error| PlaybookError::Unreadable(format!("the compiler stopped: {error}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_playbook_that_sends_to_kafka_is_taken_only_by_builds_that_can() {
+        let text = "
+tenant: {zone: UTC, currency: EUR}
+kpi: {active: clv}
+tags: [{id: age, type: int}]
+offers: [{id: more-data, purpose: marketing, value: {clv: \"240\"}, channels: [sms], content: {sms: {text: More}}}]
+channels:
+  sms: {kind: kafka, brokers: \"127.0.0.1:9092\", topic: sms}
+  push: {kind: webhook, url: \"http://127.0.0.1:9090/push\"}
+billing: {kind: kafka, brokers: \"127.0.0.1:9092\", topic: plans}
+feeds: [{id: dwh, kind: kafka, brokers: \"127.0.0.1:9092\", topic: facts}, {id: kept, kind: file, path: kept.ndjson}]
+";
+        let files = vec![("all.yaml".to_owned(), text.to_owned())];
+        match (
+            kafka::BUILT,
+            compile_files(actors::playbook::compile::compile, Arc::new(files), Arc::default()).await,
+        ) {
+            (true, Ok(accepted)) => {
+                let expected = ["sms", BILLING, "feed dwh"].map(Name::from);
+                assert_eq!(kafka_channels(&accepted.playbook), expected);
+            }
+            (false, Err(error)) => {
+                let error = error.to_string();
+                assert!(
+                    error.contains("sms, billing, feed dwh send to Kafka")
+                        && error.contains("--features kafka"),
+                    "{error}"
+                );
+            }
+            (built, taken) => panic!("built for Kafka: {built}, taken: {}", taken.is_ok()),
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! What a node decides by: the playbook in force together with what the catalogue has on sale.
+//!
+//! The id of both is the playbook's, a point and the number of the edition. Decisions name it, so they replay. Everything that is about
+//! authors (files, drafts, approvals, activations) goes by the playbook's own id, which no change of the catalogue moves.
+
+use super::compiling::run_blocking;
+use super::{AcceptedPlaybook, PlaybookError, PlaybookFiles, Playbooks, list_mistakes};
+use crate::catalogue::Catalogue;
+use crate::catalogue::edition::Edition;
+use crate::catalogue::offer::add_offerings;
+use actors::Name;
+use actors::learning::active::Active;
+use actors::playbook::Playbook;
+use actors::playbook::source::Source;
+use node_runtime::routing::NodeState;
+use std::sync::Arc;
+use tracing::warn;
+
+/// The id of the playbook as its author wrote it.
+#[must_use]
+pub fn written_id(id: &str) -> &str {
+    id.split_once('.').filter(|_| edition_in(id).is_some()).map_or(id, |(written, _)| written)
+}
+
+/// The edition of the catalogue that an id names.
+#[must_use]
+pub fn edition_in(id: &str) -> Option<u64> {
+    id.split_once('.')?.1.parse().ok()
+}
+
+impl Playbooks {
+    /// The offers that no playbook owns.
+    #[must_use]
+    pub fn catalogue(&self) -> &Catalogue {
+        &self.catalogue
+    }
+
+    /// As [`Playbooks::check`], with the offers that the catalogue would add: for whoever asks how the files would decide.
+    ///
+    /// # Errors
+    /// As [`Playbooks::check`].
+    pub async fn try_out(&self, files: PlaybookFiles) -> Result<AcceptedPlaybook, PlaybookError> {
+        let (checked, edition) = (self.check(files).await?, self.catalogue.latest().await?);
+        if edition.offerings_on_sale() == 0 {
+            return Ok(checked);
+        }
+        let playbook = self.join(&checked.playbook.id, Arc::clone(&checked.canonical), edition).await?;
+        Ok(AcceptedPlaybook { playbook, ..checked })
+    }
+
+    /// Has this node decide by the latest edition.
+    ///
+    /// # Errors
+    /// As [`Playbooks::by_id`].
+    pub async fn apply_catalogue(&self, node: &NodeState) -> Result<(), PlaybookError> {
+        let edition = self.catalogue.latest().await?;
+        let is_behind = |active: &Active| *active.playbook.id != *id_with(&active.playbook.id, &edition);
+        if !node.playbook().as_ref().is_some_and(is_behind) {
+            return Ok(());
+        }
+        let _one_at_a_time = self.changing.lock().await;
+        if let Some(active) = node.playbook().filter(is_behind) {
+            let next = self.with_catalogue(&active.playbook.id).await?;
+            node.activate_playbook(Active::new(next, active.learning_since));
+        }
+        Ok(())
+    }
+
+    /// A stored playbook with the latest edition.
+    pub(super) async fn with_catalogue(&self, id: &str) -> Result<Arc<Playbook>, PlaybookError> {
+        let edition = self.catalogue.latest().await?;
+        let id = id_with(id, &edition);
+        if edition_in(&id).is_none() || self.recently_used(&id).is_some() {
+            return self.by_id(&id).await;
+        }
+        let playbook = self.with_edition(&id, edition).await?;
+        if let Some((first, reason)) = playbook.added.left_out.first_key_value() {
+            let count = playbook.added.left_out.len();
+            warn!(playbook = id, count, %first, reason, "offerings of the catalogue are left out");
+        }
+        Ok(playbook)
+    }
+
+    /// A stored playbook with the edition that `id` names.
+    pub(super) async fn with_edition(
+        &self,
+        id: &str,
+        edition: Arc<Edition>,
+    ) -> Result<Arc<Playbook>, PlaybookError> {
+        let playbook = self.join(id, self.row(id).await?.body, edition).await?;
+        self.keep(Arc::clone(&playbook));
+        Ok(playbook)
+    }
+
+    async fn join(
+        &self,
+        id: &str,
+        canonical: Arc<[u8]>,
+        edition: Arc<Edition>,
+    ) -> Result<Arc<Playbook>, PlaybookError> {
+        let (id, (_, dictionary)) = (Name::from(id), self.dictionary().await?);
+        let join = move || {
+            let source = Source::from_canonical(&canonical).map_err(|error| error.to_string())?;
+            let joined =
+                add_offerings(source, &edition, &dictionary).map_err(|found| list_mistakes(&found))?;
+            Ok(Arc::new(Playbook { id, ..joined }))
+        };
+        run_blocking(join).await?.map_err(PlaybookError::Unreadable)
+    }
+}
+
+fn id_with(playbook: &str, edition: &Edition) -> String {
+    match edition.offerings_on_sale() {
+        0 => written_id(playbook).to_owned(),
+        _ => format!("{}.{}", written_id(playbook), edition.sale_number()),
+    }
+}

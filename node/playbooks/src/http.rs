@@ -1,0 +1,111 @@
+//! The routes of this crate, and their handlers.
+
+pub(crate) mod impact;
+pub mod playbooks;
+pub(crate) mod preflights;
+pub(crate) mod proposals;
+pub(crate) mod problem;
+
+use node_api::impact::{ImpactAnswer, ImpactQuestion};
+use node_api::playbook::{
+    ActivateQuery, ChangesAnswer, ChangesQuery, PlaybookAnswer, PlaybookFilesAnswer, PlaybookSummary,
+    PlaybookUpload, PlaybooksAnswer, ScheduledAnswer, UploadQuery,
+};
+use node_api::preflight::{PreflightAnswer, PreflightQuestion};
+use node_api::proposal::{
+    AudienceAnswer, AudienceQuery, ProposalAnswer, ProposalBody, ProposalsAnswer, RefusalBody,
+};
+use node_web::route;
+use node_web::routes::{JsonObject, Route};
+
+pub(crate) const ROUTES: &[Route] = &[
+    route!(Get, "/v1/proposals", "listProposals", SeeProposals, proposals::list)
+        .summary("What partners propose, and what became of it; a partner sees its own.")
+        .gives::<ProposalsAnswer>(),
+    route!(Put, "/v1/proposals/{partner}", "putProposal", Propose, proposals::put)
+        .summary("Propose all offers of a partner, in place of those it has in force.")
+        .takes::<ProposalBody>()
+        .gives::<ProposalAnswer>()
+        .errors(&[400, 403, 404, 413, 422, 503]),
+    route!(Post, "/v1/proposals/{partner}/refusal", "refuseProposal", Publish, proposals::refuse)
+        .summary("Tell a partner why its proposal is not taken.")
+        .takes::<RefusalBody>()
+        .gives::<ProposalAnswer>()
+        .errors(&[400, 403, 404, 413, 422, 503]),
+    route!(Get, "/v1/proposals/{partner}/audience", "countAudience", Propose, proposals::audience)
+        .summary("For about how many customers a rule holds, over the tags that the partner may read.")
+        .query::<AudienceQuery>()
+        .gives::<AudienceAnswer>()
+        .errors(&[400, 403, 404, 422]),
+    route!(Get, "/v1/playbooks", "listPlaybooks", SeePlaybooks, playbooks::list)
+        .summary("All playbooks ever accepted, and which was in force when.")
+        .gives::<PlaybooksAnswer>()
+        .errors(&[503]),
+    route!(Post, "/v1/playbooks", "postPlaybook", Draft, playbooks::post)
+        .summary("Store a valid playbook, and put it in force if asked to.")
+        .query::<UploadQuery>()
+        .takes::<PlaybookUpload>()
+        .gives::<PlaybookAnswer>()
+        .errors(&[400, 409, 413, 422, 503]),
+    route!(Get, "/v1/playbooks/active", "showActivePlaybook", SeePlaybooks, playbooks::active)
+        .summary("The playbook in force, in short.")
+        .gives::<PlaybookSummary>()
+        .errors(&[404, 503]),
+    route!(Get, "/v1/playbooks/scheduled", "listScheduledPlaybooks", SeePlaybooks, playbooks::scheduled)
+        .summary("Playbooks that are to be activated, and when.")
+        .gives::<ScheduledAnswer>()
+        .errors(&[503]),
+    route!(Delete, "/v1/playbooks/scheduled/{id}", "unschedulePlaybook", Publish, playbooks::unschedule)
+        .summary("Call off the activation of a playbook.")
+        .gives::<ScheduledAnswer>()
+        .errors(&[404, 503]),
+    route!(Post, "/v1/playbooks/preflight", "beginPreflight", Draft, preflights::begin)
+        .summary("Try a playbook with the stored customers before it is in force; answers at once.")
+        .takes::<PreflightQuestion>()
+        .gives::<PreflightAnswer>()
+        .errors(&[400, 409, 413, 422, 503]),
+    route!(Get, "/v1/playbooks/preflight", "showPreflight", SeePlaybooks, preflights::show)
+        .summary("How far the preflight is, or what the last one found.")
+        .gives::<PreflightAnswer>()
+        .errors(&[404]),
+    route!(Delete, "/v1/playbooks/preflight", "stopPreflight", Draft, preflights::stop)
+        .summary("Stop the running preflight.")
+        .gives::<PreflightAnswer>()
+        .errors(&[404]),
+    route!(Post, "/v1/playbooks/impact", "showPlaybookImpact", Draft, impact::show)
+        .summary(
+            "Whom a changed playbook would touch: who gains or loses an offer, who stands at a changed \
+             step. By a sample of a second.",
+        )
+        .takes::<ImpactQuestion>()
+        .gives::<ImpactAnswer>()
+        .errors(&[400, 413, 422, 503]),
+    route!(Get, "/v1/playbooks/schema", "showPlaybookSchema", Describe, playbooks::schema)
+        .summary("JSON Schema of a playbook's files.")
+        .gives_as::<JsonObject>("application/schema+json"),
+    route!(Get, "/v1/playbooks/{id}", "showPlaybook", SeePlaybooks, playbooks::show)
+        .summary("A playbook in short.")
+        .gives::<PlaybookSummary>()
+        .errors(&[404, 503]),
+    route!(Get, "/v1/playbooks/{id}/changes", "showPlaybookChanges", SeePlaybooks, playbooks::changes)
+        .summary("What a playbook changed in another one, also as a patch for its files.")
+        .query::<ChangesQuery>()
+        .gives::<ChangesAnswer>()
+        .errors(&[404, 503]),
+    route!(Get, "/v1/playbooks/{id}/files", "getPlaybookFiles", SeePlaybooks, playbooks::files)
+        .summary(
+            "The files of a playbook as they were sent, comments included. Sent again they are the same \
+             playbook.",
+        )
+        .gives::<PlaybookFilesAnswer>()
+        .errors(&[404, 503]),
+    route!(Post, "/v1/playbooks/{id}/activate", "activatePlaybook", Publish, playbooks::activate)
+        .summary("Put a stored playbook in force, from the next turn on or at a set time.")
+        .query::<ActivateQuery>()
+        .gives::<PlaybookSummary>()
+        .errors(&[404, 409, 422, 503]),
+    route!(Post, "/v1/playbooks/{id}/approve", "approvePlaybook", Publish, playbooks::approve)
+        .summary("Approve a playbook that somebody else handed in.")
+        .gives::<PlaybooksAnswer>()
+        .errors(&[404, 409, 503]),
+];

@@ -1,0 +1,74 @@
+//! Whom a changed playbook would touch, by as many customers as can be looked at while its author waits.
+
+use crate::Playbooks;
+use crate::difference::changed_items;
+use crate::drafts::document_of;
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::Name;
+use actors::decision::impact::Impact;
+use node_api::impact::{ImpactAnswer, ImpactQuestion, OfferImpactAnswer, StepImpactAnswer};
+use node_web::error::Problem;
+use node_web::{Core, reply, request, sample};
+use serde_json::Value as Json;
+use std::sync::Arc;
+
+/// Changed offers that are counted, and changed steps: more are no edit but another playbook.
+const COUNTED_MAX: usize = 100;
+
+/// `POST /v1/playbooks/impact`
+///
+/// # Errors
+/// 422 `invalid_playbook` with every mistake, `not_built`, those of the request and the store.
+pub async fn show(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let question: ImpactQuestion = request::read_question(&request, &core, payload).await?;
+    let files = question.files.into_iter().map(|file| (file.name, file.text)).collect();
+    let in_force = core.node.require_playbook()?.playbook;
+    let changed = core.state::<Playbooks>().try_out(files).await?;
+    let before = core.state::<Playbooks>().document(&in_force.id).await?;
+    let after = document_of(changed.canonical).await?;
+    let offers = changed_items(&before["offers"], &after["offers"]);
+    let offers = offers.into_iter().take(COUNTED_MAX).map(Name::from).collect();
+    let steps = changed_steps(&before["journeys"], &after["journeys"]);
+    let impact = Impact::new([Arc::clone(&in_force), changed.playbook], offers, steps);
+    let (impact, share) = match impact.offers.is_empty() && impact.steps.is_empty() {
+        true => (impact, Some(0.0)),
+        false => sample::look(&core, &in_force, impact, Impact::count).await?,
+    };
+    Ok(reply::json(&answer(impact, share)))
+}
+
+/// Steps at which people may stand now, and that are no longer the same.
+fn changed_steps(before: &Json, after: &Json) -> Vec<(Name, Name)> {
+    let journey = |list: &Json, id: &str| {
+        let found = list.as_array().into_iter().flatten().find(|one| one["id"] == *id);
+        found.map_or(Json::Null, |journey| journey["path"].clone())
+    };
+    let mut steps = Vec::new();
+    for id in changed_items(before, after) {
+        let (old, new) = (journey(before, id), journey(after, id));
+        let was_there = |step: &&str| old.as_array().into_iter().flatten().any(|one| one["id"] == **step);
+        let changed = changed_items(&old, &new);
+        steps.extend(changed.iter().filter(|step| was_there(step)).map(|step| (id.into(), (*step).into())));
+    }
+    steps.truncate(COUNTED_MAX);
+    steps
+}
+
+fn answer(impact: Impact, share: Option<f64>) -> ImpactAnswer {
+    let offers = impact.offers.into_iter();
+    let steps = impact.steps.into_iter();
+    ImpactAnswer {
+        walked: impact.customers,
+        share,
+        offers: offers
+            .map(|one| OfferImpactAnswer { offer: one.offer, gains: one.gains, loses: one.loses })
+            .collect(),
+        steps: steps
+            .map(|one| StepImpactAnswer { journey: one.journey, step: one.step, people: one.people })
+            .collect(),
+    }
+}

@@ -1,0 +1,342 @@
+//! Playbooks over HTTP: stored, put in force, listed, shown.
+
+use crate::Playbooks;
+use crate::approvals::{Approval, Approvals, Person};
+use crate::drafts::Changes;
+use crate::editions::written_id;
+use crate::sent_files::SentFiles;
+use crate::spelling_links::SpellingLinks;
+use crate::{AcceptedPlaybook, PlaybookError, PlaybookFiles, ScheduledPlaybook};
+use actix_web::http::StatusCode;
+use actix_web::{HttpRequest, HttpResponse, rt, web};
+use actors::Timestamp;
+use actors::playbook::Playbook;
+use bytes::Bytes;
+use node_api::playbook::{
+    ActivateQuery, ActivationEntry, ApprovalEntry, ChangesAnswer, ChangesQuery, MistakeAnswer,
+    PlaybookAnswer, PlaybookEntry, PlaybookFile, PlaybookFilesAnswer, PlaybookSummary, PlaybookUpload,
+    PlaybooksAnswer, ScheduledAnswer, ScheduledEntry, SentFileAnswer, UploadQuery,
+};
+use node_api::time::Time;
+use node_web::access::caller::Caller;
+use node_web::access::rights::Right;
+use node_web::access::token::KnownToken;
+use node_web::admission::{note_change, require};
+use node_web::error::Problem;
+use node_web::{Core, reply, request};
+use serde::de::IgnoredAny;
+use std::collections::{HashMap, HashSet};
+use tracing::info;
+
+/// `POST /v1/playbooks`
+///
+/// # Errors
+/// 422 `invalid_playbook` with every mistake, 422 `not_built`, `too_many_scheduled`, `stage_skipped`, 409 `newer_playbook`, `not_approved`, those of the request, the
+/// store and the cluster. The playbook in force stays, except after 503 `unconfirmed`: nobody knows then. The playbook may be stored without being in force.
+pub async fn post(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: web::Query<UploadQuery>,
+    caller: Caller,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let query = *query;
+    let read = move |body: &Bytes| read_upload(body, query);
+    let upload = request::read_playbook(&request, &core, payload, read).await?;
+    if !query.dry_run && (upload.activate || upload.at.is_some()) {
+        require(&caller, Right::Publish)?;
+    }
+    if let Some(began_from) = &upload.began_from {
+        check_base(&core, began_from).await?;
+    }
+    let files: PlaybookFiles = upload.files.into_iter().map(|file| (file.name, file.text)).collect();
+    if query.dry_run {
+        let accepted = core.state::<Playbooks>().check(files).await?;
+        check_time(&accepted.playbook, upload.at.as_deref())?;
+        return Ok(reply::json(&playbook_answer(&accepted, false, false)));
+    }
+    let sent = SentFiles { files, began_from: upload.began_from };
+    let accepted = submit(&core, &caller, sent).await?;
+    let before = active_id(&core);
+    note_change(&request, before.filter(|_| upload.activate), Some(accepted.playbook.id.to_string()));
+    let later = later(&core, &accepted.playbook, upload.at.as_deref())?;
+    if let Some(at) = later {
+        core.state::<Playbooks>().schedule(&accepted.playbook.id, at).await?;
+    } else if upload.activate {
+        activate_playbook(&core, &accepted.playbook.id).await?;
+        return Ok(reply::json(&playbook_answer(&accepted, true, true)));
+    }
+    let answer = playbook_answer(&accepted, true, false);
+    let approvals_missing = approvals(&core).await?.missing(&accepted.playbook.id);
+    Ok(reply::json(&PlaybookAnswer { scheduled_at: later.map(Time), approvals_missing, ..answer }))
+}
+
+/// Stores a playbook, and who handed it in.
+pub async fn submit(core: &Core, caller: &Caller, sent: SentFiles) -> Result<AcceptedPlaybook, Problem> {
+    let accepted = core.state::<Playbooks>().accept(sent).await?;
+    info!(playbook = %accepted.playbook.id, "stored a playbook");
+    if let Some(token) = caller.token() {
+        core.state::<Playbooks>().note_author(&accepted.playbook.id, &person(token)).await?;
+    }
+    Ok(accepted)
+}
+
+/// Refuses a draft that names no playbook as the one it began from: nobody could tell what it would undo.
+async fn check_base(core: &Core, began_from: &str) -> Result<(), Problem> {
+    match core.state::<Playbooks>().by_id(written_id(began_from)).await {
+        Err(PlaybookError::Unknown(_)) => {
+            let detail = "began_from names no stored playbook; `rapport playbook list` shows their ids";
+            Err(Problem::bad("bad_request", detail))
+        }
+        known => Ok(known.map(drop)?),
+    }
+}
+
+/// The time at which a playbook is to be activated; `None`: now.
+fn later(core: &Core, playbook: &Playbook, at: Option<&str>) -> Result<Option<Timestamp>, Problem> {
+    Ok(check_time(playbook, at)?.filter(|at| *at > (core.clock)()))
+}
+
+fn check_time(playbook: &Playbook, at: Option<&str>) -> Result<Option<Timestamp>, Problem> {
+    let read = |text: &str| {
+        Timestamp::parse_in(text, &playbook.tenant.zone).ok_or_else(|| {
+            Problem::bad(
+                "bad_request",
+                format!("at is {text:?}; send a time such as 2027-01-01T00:00 or 2027-01-01T00:00:00Z"),
+            )
+        })
+    };
+    at.map(read).transpose()
+}
+
+/// `POST /v1/playbooks/{id}/activate`
+///
+/// # Errors
+/// 404 `unknown_playbook`, 409 `newer_playbook`, `not_approved`, 422 `stage_skipped`, those of the store and the cluster, as [`post`].
+pub async fn activate(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: web::Query<ActivateQuery>,
+) -> Result<HttpResponse, Problem> {
+    let id = request::path_id(&request, 3, "the playbook's id")?;
+    let later = match &query.at {
+        None => None,
+        Some(at) => later(&core, &*core.state::<Playbooks>().by_id(&id).await?, Some(at))?,
+    };
+    match later {
+        Some(at) => core.state::<Playbooks>().schedule(&id, at).await?,
+        None => {
+            let before = active_id(&core);
+            activate_playbook(&core, &id).await?;
+            note_change(&request, before, Some(id.clone()));
+        }
+    }
+    playbook_summary(&core, &id).await
+}
+
+/// Puts a stored playbook in force. Runs as a task of its own: a caller that hangs up midway must not stop it
+/// between two steps.
+pub async fn activate_playbook(core: &web::Data<Core>, id: &str) -> Result<(), Problem> {
+    let (core, id) = (core.clone(), id.to_string());
+    let change = rt::spawn(async move {
+        core.state::<Playbooks>().activate(&id, &core.node).await?;
+        info!(playbook = id, "activated a playbook");
+        core.state::<SpellingLinks>().settle(&core.router).await;
+        Ok::<(), Problem>(())
+    });
+    change.await.map_err(|error| Problem::ours("internal", error.to_string()))?
+}
+
+/// `POST /v1/playbooks/{id}/approve`
+///
+/// # Errors
+/// 404 `unknown_playbook`, 409 `own_playbook`, `needs_token`, those of the store.
+pub async fn approve(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+) -> Result<HttpResponse, Problem> {
+    let id = request::path_id(&request, 3, "the playbook's id")?;
+    let Some(token) = caller.token() else {
+        let detail = "nobody knows who you are: an approval takes a token, as `rapport access token create` makes them";
+        return Err(Problem::new(StatusCode::CONFLICT, "needs_token", detail));
+    };
+    core.state::<Playbooks>().approve(&id, &person(token)).await?;
+    list(core).await
+}
+
+fn active_id(core: &Core) -> Option<String> {
+    core.node.playbook().map(|active| written_id(&active.playbook.id).to_owned())
+}
+
+fn person(token: &KnownToken) -> Person {
+    Person { name: token.stored.name.clone(), token: token.stored.id.clone() }
+}
+
+fn approval_entry(approval: &Approval) -> ApprovalEntry {
+    ApprovalEntry { who: approval.by.name.clone(), at: Time(approval.at) }
+}
+
+/// What has to be approved now, and what was.
+pub async fn approvals(core: &Core) -> Result<Approvals, PlaybookError> {
+    let active = active_id(core);
+    core.state::<Playbooks>().approvals(active.as_deref(), &core.store.activations().await?).await
+}
+
+/// `GET /v1/playbooks`
+///
+/// # Errors
+/// Those of the store.
+pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let activations = core.store.activations().await?;
+    let active = active_id(&core);
+    let approvals = core.state::<Playbooks>().approvals(active.as_deref(), &activations).await?;
+    let entry = |(id, stored_at_ms): (String, i64)| {
+        let people = approvals.people(&id);
+        PlaybookEntry {
+            active: active.as_ref() == Some(&id),
+            stored_at: Time(Timestamp::from_ms(stored_at_ms)),
+            handed_in_by: people.and_then(|people| Some(people.by.as_ref()?.name.clone())),
+            approved_by: people
+                .map_or_else(Vec::new, |people| people.approvals.iter().map(approval_entry).collect()),
+            approvals_missing: approvals.missing(&id),
+            id,
+        }
+    };
+    let playbooks = core.store.playbooks().await?.into_iter().map(entry).collect();
+    let activations = activations
+        .into_iter()
+        .map(|activation| ActivationEntry {
+            id: activation.playbook_id,
+            at: Time(Timestamp::from_ms(activation.at_ms)),
+        })
+        .collect();
+    Ok(reply::json(&PlaybooksAnswer { active, approvals: approvals.needed, playbooks, activations }))
+}
+
+/// `GET /v1/playbooks/scheduled`
+///
+/// # Errors
+/// Those of the store.
+pub async fn scheduled(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let approvals = approvals(&core).await?;
+    let entry = |one: ScheduledPlaybook| ScheduledEntry {
+        approvals_missing: approvals.missing(&one.id),
+        id: one.id,
+        at: Time(one.at),
+        error: one.error,
+    };
+    let scheduled = core.state::<Playbooks>().scheduled().await?.into_iter().map(entry).collect();
+    Ok(reply::json(&ScheduledAnswer { scheduled }))
+}
+
+/// `DELETE /v1/playbooks/scheduled/{id}`
+///
+/// # Errors
+/// 404 `not_scheduled`, those of the store.
+pub async fn unschedule(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let id = request::path_id(&request, 4, "the playbook's id")?;
+    match core.state::<Playbooks>().unschedule(&id).await? {
+        true => scheduled(core).await,
+        false => Err(Problem::missing("not_scheduled", format!("playbook {id} is not scheduled"))),
+    }
+}
+
+/// `GET /v1/playbooks/active`
+///
+/// # Errors
+/// 404 `no_playbook` before the first.
+pub async fn active(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let Some(active) = core.node.playbook() else {
+        return Err(Problem::missing("no_playbook", "no playbook is in force; post one to /v1/playbooks"));
+    };
+    playbook_summary(&core, written_id(&active.playbook.id)).await
+}
+
+/// `GET /v1/playbooks/schema`: JSON Schema of a playbook's files.
+pub async fn schema() -> HttpResponse {
+    HttpResponse::Ok().content_type("application/schema+json").body(node_api::schema::PLAYBOOK)
+}
+
+/// `GET /v1/playbooks/{id}`
+///
+/// # Errors
+/// 404 `unknown_playbook`, those of the store.
+pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    playbook_summary(&core, &request::path_id(&request, 3, "the playbook's id")?).await
+}
+
+/// `GET /v1/playbooks/{id}/changes`
+///
+/// # Errors
+/// 404 `unknown_playbook`, those of the store.
+pub async fn changes(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: web::Query<ChangesQuery>,
+) -> Result<HttpResponse, Problem> {
+    let id = request::path_id(&request, 3, "the playbook's id")?;
+    let Changes { from, changed, patch } =
+        core.state::<Playbooks>().changes(&id, query.into_inner().from).await?;
+    Ok(reply::json(&ChangesAnswer { id, from, changed, patch }))
+}
+
+/// `GET /v1/playbooks/{id}/files`
+///
+/// # Errors
+/// 404 `unknown_playbook`, `files_not_kept`, those of the store.
+pub async fn files(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let id = request::path_id(&request, 3, "the playbook's id")?;
+    let Some(sent) = core.state::<Playbooks>().sent_files(&id).await? else {
+        core.state::<Playbooks>().by_id(&id).await?;
+        let detail = "of this playbook only the canonical form is kept; send its files again, and they are kept as well";
+        return Err(Problem::missing("files_not_kept", detail));
+    };
+    let files = sent.files.into_iter().map(|(name, text)| SentFileAnswer { name, text }).collect();
+    Ok(reply::json(&PlaybookFilesAnswer { id, began_from: sent.began_from, files }))
+}
+
+async fn playbook_summary(core: &Core, id: &str) -> Result<HttpResponse, Problem> {
+    let playbook = core.state::<Playbooks>().by_id(id).await?;
+    let in_force = active_id(core).is_some_and(|active| active == written_id(id));
+    let summary = move |written| serde_json::to_vec(&PlaybookSummary::of(&playbook, written, in_force));
+    Ok(reply::json_bytes(core.state::<Playbooks>().with_source(id, summary).await?))
+}
+
+fn playbook_answer(accepted: &AcceptedPlaybook, stored: bool, active: bool) -> PlaybookAnswer {
+    PlaybookAnswer {
+        id: accepted.playbook.id.to_string(),
+        stored,
+        active,
+        scheduled_at: None,
+        approvals_missing: 0,
+        offers: accepted.playbook.offers.len(),
+        tags: accepted.playbook.tags.len(),
+        warnings: accepted.warnings.iter().map(MistakeAnswer::of).collect(),
+    }
+}
+
+/// An upload with its files, or a bare playbook as one JSON object; and the bytes of the playbook.
+fn read_upload(body: &[u8], query: UploadQuery) -> Result<(PlaybookUpload, usize), Problem> {
+    // Keys given twice are found by whoever reads the fields: here only one matters.
+    let fields: HashMap<String, IgnoredAny> = request::parse_object(body)?;
+    if ["files", "activate", "at", "began_from"].iter().any(|key| fields.contains_key(*key)) {
+        let upload: PlaybookUpload = request::parse_object(body)?;
+        if upload.files.is_empty() {
+            return Err(Problem::bad("bad_request", "files is empty; a playbook has at least one"));
+        }
+        let mut names = HashSet::new();
+        if let Some(twice) = upload.files.iter().position(|file| !names.insert(&file.name)) {
+            let detail = format!("files[{twice}].name: another file has this name; give it its own");
+            return Err(Problem::bad("bad_request", detail));
+        }
+        let bytes = upload.files.iter().map(|file| file.text.len()).sum();
+        return Ok((PlaybookUpload { activate: upload.activate || query.activate, ..upload }, bytes));
+    }
+    let text = String::from_utf8_lossy(body).into_owned();
+    let file = PlaybookFile { name: "playbook.json".into(), text };
+    Ok((
+        PlaybookUpload { files: vec![file], activate: query.activate, at: None, began_from: None },
+        body.len(),
+    ))
+}

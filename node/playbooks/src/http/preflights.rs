@@ -1,0 +1,124 @@
+//! Preflights over HTTP: begin one, see how far it is, stop it.
+
+use crate::Playbooks;
+use crate::preflight::Preflights;
+use crate::preflight::{
+    CUSTOMERS_PER_SECOND, PreflightEnd, PreflightResult, PreflightRun, ScanLimits, ScanPace,
+};
+use actix_web::http::StatusCode;
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::Name;
+use actors::decision::preflight::PreflightLimits;
+use actors::learning::active::Active;
+use actors::playbook::Playbook;
+use node_api::limits::FieldError;
+use node_api::preflight::{
+    CalendarMeetingAnswer, FindingAnswer, OfferAnswer, PreflightAnswer, PreflightQuestion, PreflightReport,
+};
+use node_web::error::Problem;
+use node_web::{Core, reply, request};
+use std::sync::Arc;
+
+/// Customers scanned in a second at most, whoever asks: one takes some hundred microseconds.
+const CUSTOMERS_PER_SECOND_MAX: u32 = 1_000_000;
+
+/// `POST /v1/playbooks/preflight`: begins one and answers at once.
+///
+/// # Errors
+/// 400 `bad_limit`, 409 `preflight_running`, 422 `invalid_playbook` with every mistake, `not_built`, those of
+/// the request and the store.
+pub async fn begin(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let question: PreflightQuestion = request::read_question(&request, &core, payload).await?;
+    let pace = pace(&question)?;
+    let limits = ScanLimits {
+        counts: PreflightLimits { reach_min: question.reach_min, starved_max: question.starved_max },
+        decision_us_max: question.decision_us_max,
+    };
+    let files = question.files.into_iter().map(|file| (file.name, file.text)).collect();
+    let accepted = core.state::<Playbooks>().try_out(files).await?;
+    let now = (core.clock)();
+    let learning_since = core.node.playbook().map_or(now, |active| active.learning_since);
+    let active = Active::new(accepted.playbook, learning_since);
+    let (store, clock) = (Arc::clone(&core.store), Arc::clone(&core.clock));
+    let Some(run) = core.state::<Preflights>().begin(active, (pace, limits), store, clock) else {
+        let detail = "a preflight is running on this node; wait for its end, or stop it with DELETE";
+        return Err(Problem::new(StatusCode::CONFLICT, "preflight_running", detail));
+    };
+    Ok(reply::json(&answer(&run)))
+}
+
+/// `GET /v1/playbooks/preflight`: the one at work, or the last one.
+///
+/// # Errors
+/// 404 `no_preflight`.
+pub async fn show(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let run = core.state::<Preflights>().last().ok_or_else(no_preflight)?;
+    Ok(reply::json(&answer(&run)))
+}
+
+/// `DELETE /v1/playbooks/preflight`: asks it to stop.
+///
+/// # Errors
+/// 404 `no_preflight`.
+pub async fn stop(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let run = core.state::<Preflights>().last().ok_or_else(no_preflight)?;
+    run.stop();
+    Ok(reply::json(&answer(&run)))
+}
+
+fn no_preflight() -> Problem {
+    Problem::missing(
+        "no_preflight",
+        "no preflight was begun on this node; post one to /v1/playbooks/preflight",
+    )
+}
+
+fn pace(question: &PreflightQuestion) -> Result<ScanPace, FieldError> {
+    let per_second = question.customers_per_second.unwrap_or(CUSTOMERS_PER_SECOND);
+    if !(1..=CUSTOMERS_PER_SECOND_MAX).contains(&per_second) {
+        let detail = format!("customers_per_second must be 1 to {CUSTOMERS_PER_SECOND_MAX}");
+        return Err(FieldError::new("bad_limit", detail));
+    }
+    if question.customers_max == Some(0) {
+        let detail = "customers_max must be 1 or more; leave it out to scan all customers";
+        return Err(FieldError::new("bad_limit", detail));
+    }
+    Ok(ScanPace { per_second, customers_max: question.customers_max })
+}
+
+fn answer(run: &PreflightRun) -> PreflightAnswer {
+    let (state, detail, report) = match run.ended() {
+        None => ("walking", None, None),
+        Some(PreflightEnd::Stopped) => ("stopped", None, None),
+        Some(PreflightEnd::Failed(detail)) => ("failed", Some(detail), None),
+        Some(PreflightEnd::Done(result)) => ("done", None, Some(report(&result, &run.playbook))),
+    };
+    PreflightAnswer {
+        preflight: run.id.clone(),
+        playbook: Name::clone(&run.playbook.id),
+        state: state.into(),
+        detail,
+        customers: run.scanned(),
+        unreadable: run.unreadable(),
+        report,
+    }
+}
+
+fn report(result: &PreflightResult, playbook: &Playbook) -> PreflightReport {
+    let report = &result.report;
+    PreflightReport {
+        passed: report.passed(),
+        complete: result.complete,
+        decisions: report.decisions,
+        empty_decisions: report.empty_decisions,
+        decision_us_mean: result.decision_us_mean,
+        decision_us_max: result.decision_us_max,
+        findings: report.findings.iter().map(FindingAnswer::of).collect(),
+        offers: report.offers.iter().map(|(offer, count)| OfferAnswer::of(offer, count)).collect(),
+        calendar: report.meetings.iter().map(|one| CalendarMeetingAnswer::of(one, playbook)).collect(),
+    }
+}

@@ -1,0 +1,43 @@
+//! Playbook errors as HTTP responses.
+
+use crate::PlaybookError;
+use actix_web::http::StatusCode;
+use node_api::limits::shortened;
+use node_api::playbook::MistakeAnswer;
+use node_web::error::Problem;
+
+impl From<PlaybookError> for Problem {
+    fn from(error: PlaybookError) -> Self {
+        let text = error.to_string();
+        match error {
+            PlaybookError::Invalid(mistakes) => {
+                Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "invalid_playbook", text)
+                    .with_mistakes(mistakes.iter().map(MistakeAnswer::of).collect())
+            }
+            PlaybookError::StageSkipped(_) => {
+                Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "stage_skipped", text)
+            }
+            PlaybookError::Newer { .. } | PlaybookError::Undoes { .. } => {
+                Problem::new(StatusCode::CONFLICT, "newer_playbook", shortened(text))
+            }
+            PlaybookError::NotApproved { .. } => Problem::new(StatusCode::CONFLICT, "not_approved", text),
+            PlaybookError::OwnPlaybook(_) => {
+                Problem::new(StatusCode::CONFLICT, "own_playbook", shortened(text))
+            }
+            PlaybookError::TooManyScheduled(_) => {
+                Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "too_many_scheduled", text)
+            }
+            PlaybookError::NotBuilt(_) | PlaybookError::SourceNotBuilt(_) => {
+                Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "not_built", text)
+            }
+            PlaybookError::Unknown(_) => Problem::missing("unknown_playbook", text),
+            PlaybookError::Refused(refusal) => Problem::from(refusal).with_detail(text),
+            PlaybookError::NotAdmitted => Problem::from(cluster::state::Refusal::NoLeader).with_detail(text),
+            PlaybookError::Unsettled(_) => {
+                Problem::from(cluster::state::Refusal::Unconfirmed).with_detail(text)
+            }
+            PlaybookError::Store(error) => error.into(),
+            PlaybookError::Unreadable(_) => Problem::ours("corrupt", text),
+        }
+    }
+}

@@ -1,0 +1,188 @@
+//! What partners propose, and how many customers they could reach: never who.
+
+use crate::Playbooks;
+use crate::proposals::{PROPOSAL_BYTES_MAX, Proposal};
+use actix_web::http::StatusCode;
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::customer::Customer;
+use actors::decision::segment::is_in;
+use actors::playbook::{Partner, Playbook};
+use node_api::limits;
+use node_api::playbook::MistakeAnswer;
+use node_api::proposal::{
+    AudienceAnswer, AudienceQuery, ProposalAnswer, ProposalBody, ProposalState, ProposalsAnswer,
+    ProposedFile, RefusalBody,
+};
+use node_api::scan::ScanPage;
+use node_api::time::Time;
+use node_web::access::caller::Caller;
+use node_web::error::Problem;
+use node_web::scan::{read_segment, scan_page};
+use node_web::{Core, reply, request};
+use std::sync::Arc;
+use std::time::Duration;
+use storage::WalkPlace;
+use tokio::time::Instant;
+
+/// Fewer customers than this are never told, whatever the playbook says: they could be looked for one by one.
+const AUDIENCE_MIN: u64 = 100;
+/// How long a count looks; what it has not seen it estimates.
+const PATIENCE: Duration = Duration::from_millis(1_500);
+/// Customers read at once.
+const PAGE_ROWS: usize = 1_000;
+
+/// `PUT /v1/proposals/{partner}`
+///
+/// # Errors
+/// 403 `forbidden` for another partner, 404 `unknown_partner`, 413 `body_too_large`, 422 `invalid_playbook` with every mistake, those of
+/// the request and the store.
+pub async fn put(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let playbook = core.node.require_playbook()?.playbook;
+    let partner = partner(&request, &playbook, &caller)?;
+    let body: ProposalBody = request::read_question(&request, &core, payload).await?;
+    let files: Vec<(String, String)> = body.files.into_iter().map(|file| (file.name, file.text)).collect();
+    let bytes: usize = files.iter().map(|(name, text)| name.len() + text.len()).sum();
+    if bytes > PROPOSAL_BYTES_MAX {
+        let detail = format!("the proposal has {bytes} bytes; {PROPOSAL_BYTES_MAX} are taken");
+        return Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", detail));
+    }
+    let (proposal, sound) = core.state::<Playbooks>().propose(&partner.id, files, &playbook).await?;
+    let warnings = sound.warnings.iter().map(MistakeAnswer::of).collect();
+    Ok(reply::json(&ProposalAnswer { warnings, ..answer(partner, proposal, false) }))
+}
+
+/// `GET /v1/proposals`
+///
+/// # Errors
+/// Those of the store.
+pub async fn list(core: web::Data<Core>, caller: Caller) -> Result<HttpResponse, Problem> {
+    let playbook = core.node.require_playbook()?.playbook;
+    let mut proposals = Vec::new();
+    for partner in playbook.partners.iter().filter(|partner| caller.speaks_for(&partner.id)) {
+        let found = core.state::<Playbooks>().proposal(&partner.id, &playbook).await?;
+        proposals.extend(found.map(|(proposal, is_in_force)| answer(partner, proposal, is_in_force)));
+    }
+    Ok(reply::json(&ProposalsAnswer { proposals }))
+}
+
+/// `POST /v1/proposals/{partner}/refusal`
+///
+/// # Errors
+/// 404 `unknown_partner`, `unknown_proposal`; those of the request and the store.
+pub async fn refuse(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let playbook = core.node.require_playbook()?.playbook;
+    let partner = partner(&request, &playbook, &caller)?;
+    let body: RefusalBody = request::read_object(&request, payload, &core).await?;
+    limits::check_name("reason", &body.reason, 256)?;
+    core.state::<Playbooks>().refuse_proposal(&partner.id, &body.reason).await?;
+    match core.state::<Playbooks>().proposal(&partner.id, &playbook).await? {
+        Some((proposal, is_in_force)) => Ok(reply::json(&answer(partner, proposal, is_in_force))),
+        None => Err(Problem::missing("unknown_proposal", format!("{} proposes nothing", partner.id))),
+    }
+}
+
+/// `GET /v1/proposals/{partner}/audience?match=RULE`
+///
+/// # Errors
+/// 403 `forbidden` for another partner or a tag that it may not read, 404 `unknown_partner`, 422 `bad_segment`; those of the store.
+pub async fn audience(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: web::Query<AudienceQuery>,
+    caller: Caller,
+) -> Result<HttpResponse, Problem> {
+    let active = core.node.require_playbook()?;
+    let partner = partner(&request, &active.playbook, &caller)?;
+    let rule = Arc::new(read_segment(&query.matches, &active)?);
+    if let Some(tag) = rule.reads_tags().find(|tag| !partner.tags.contains(tag)) {
+        let tag = active.playbook.dictionary.id(tag).cloned().unwrap_or_default();
+        let detail = format!("partner {} may not read tag {tag}", partner.id);
+        return Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail));
+    }
+    let (now, begun) = ((core.clock)(), Instant::now());
+    let (mut matched, mut place) = (0_u64, None::<WalkPlace>);
+    let looked_at = loop {
+        let (playbook, rule) = (Arc::clone(&active.playbook), Arc::clone(&rule));
+        let page = ScanPage { after: place, rows_max: PAGE_ROWS };
+        let found = scan_page(&core, page, move |mut customer: Customer| {
+            customer.refresh(&playbook, now);
+            is_in(&rule, &customer, &playbook, &"".into(), now).then_some(())
+        });
+        let (found, _, next) = found.await?;
+        matched += found.len() as u64;
+        let Some(next) = next else { break 1.0 };
+        let next = WalkPlace::from(next);
+        if begun.elapsed() > PATIENCE {
+            break next.share().unwrap_or(1.0);
+        }
+        place = Some(next);
+    };
+    let smallest = partner.audience_min.max(AUDIENCE_MIN);
+    let customers = in_two_digits(matched as f64 / looked_at.max(f64::EPSILON));
+    // Few that were seen say little of all.
+    let is_told = matched >= AUDIENCE_MIN && customers >= smallest;
+    Ok(reply::json(&AudienceAnswer { customers: is_told.then_some(customers), smallest, looked_at }))
+}
+
+/// The partner in the path, for whom the caller may speak.
+fn partner<'p>(
+    request: &HttpRequest,
+    playbook: &'p Playbook,
+    caller: &Caller,
+) -> Result<&'p Partner, Problem> {
+    let id = request::path_id(request, 3, "the partner's name")?;
+    if !caller.speaks_for(&id) {
+        let detail = format!("this token's role is {}, and not partner:{id}", caller.role());
+        return Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail));
+    }
+    playbook.partners.iter().find(|partner| *partner.id == *id).ok_or_else(|| {
+        Problem::missing(
+            "unknown_partner",
+            format!("the playbook in force has no partner {id} under partners"),
+        )
+    })
+}
+
+fn answer(partner: &Partner, proposal: Proposal, is_in_force: bool) -> ProposalAnswer {
+    let state = match (&proposal.refused, is_in_force) {
+        (_, true) => ProposalState::InForce,
+        (Some(_), false) => ProposalState::Refused,
+        (None, false) => ProposalState::Waiting,
+    };
+    ProposalAnswer {
+        partner: partner.id.clone(),
+        at: Time(proposal.at),
+        state,
+        reason: proposal.refused,
+        offers: proposal.offers,
+        files: proposal.files.into_iter().map(|(name, text)| ProposedFile { name, text }).collect(),
+        warnings: Vec::new(),
+    }
+}
+
+/// Two rules that differ by one customer must not tell of it.
+fn in_two_digits(count: f64) -> u64 {
+    let unit = 10_f64.powi((count.max(1.0).log10().floor() as i32 - 1).max(0));
+    ((count / unit).floor() * unit) as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::in_two_digits;
+
+    #[test]
+    fn counts_are_told_in_two_digits() {
+        let told = [0.0, 9.0, 99.0, 100.0, 129.9, 1_999.0, 123_456.0].map(in_two_digits);
+        assert_eq!(told, [0, 9, 99, 100, 120, 1_900, 120_000]);
+    }
+}

@@ -1,0 +1,40 @@
+//! The background jobs of playbooks: scheduled activations, the catalogue, and aliases for other spellings of ids.
+
+use crate::spelling_links::{self, SpellingLinks};
+use crate::{PlaybookError, Playbooks, schedule};
+use node_runtime::jobs::Job;
+use node_web::Core;
+use std::sync::Arc;
+use std::time::Duration;
+use storage::StoreError;
+use tokio::time::{Instant, sleep};
+
+/// How often a node checks for a scheduled playbook that is due.
+const SCHEDULE_EVERY: Duration = Duration::from_secs(1);
+/// How often a node checks for a new edition of the catalogue.
+const CATALOGUE_EVERY: Duration = Duration::from_millis(500);
+/// A node pauses this many times as long as it has compiled, so that a catalogue that keeps changing leaves the CPUs to decisions.
+const PAUSE_FACTOR: u32 = 3;
+/// The longest such pause, and the pause after an edition that does not compile.
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+
+pub(crate) fn start(core: &Arc<Core>) {
+    let job = Job::periodic(schedule::JOB, SCHEDULE_EVERY).watching(schedule::KEY);
+    core.on_every_node(job, async |core, _| Ok(core.state::<Playbooks>().activate_due(&core.node).await?));
+    core.on_every_node(
+        Job::periodic("catalogue", CATALOGUE_EVERY).retry_after(PAUSE_MAX),
+        async |core, _| {
+            let began = Instant::now();
+            match core.state::<Playbooks>().apply_catalogue(&core.node).await {
+                // An outage of the store is reported by other jobs, and needs no long pause.
+                Err(PlaybookError::Store(error)) if !matches!(error, StoreError::Corrupt(_)) => {}
+                result => result?,
+            }
+            sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX).saturating_sub(CATALOGUE_EVERY)).await;
+            Ok(())
+        },
+    );
+    core.singleton(spelling_links::job(), async |core, _| {
+        Ok(core.state::<SpellingLinks>().update(&core.router, &core.store).await?)
+    });
+}

@@ -1,0 +1,387 @@
+//! The playbooks of a node: checked, stored, put in force, found again to explain old decisions.
+//!
+//! Reading order: a playbook's files ([`directory`]), what this build accepts (`compiling`), who decides what is in force
+//! (`activation`) and when (`schedule`), what may follow it (`succession`), who has seen it ([`approvals`]), journeys of earlier
+//! playbooks (`former_journeys`), trying a playbook with the stored customers ([`preflight`]), ids in other spellings
+//! ([`spelling_links`]), files as their author wrote them ([`sent_files`]), what two playbooks differ in ([`difference`], [`patch`]),
+//! what was made of what ([`drafts`]), the catalogue's offers beside its own ([`editions`]).
+//! Leaves out what makes a playbook valid (the compiler) and how turns change over to another
+//! playbook ([`node_runtime::routing::node_state`]).
+
+pub mod directory;
+mod compiling;
+mod activation;
+mod schedule;
+mod succession;
+mod approvals;
+mod former_journeys;
+mod preflight;
+mod proposals;
+mod spelling_links;
+pub mod sent_files;
+mod difference;
+pub mod patch;
+mod drafts;
+pub mod editions;
+pub mod catalogue;
+pub mod http;
+mod jobs;
+
+use crate::catalogue::Catalogue;
+use actors::Name;
+use actors::learning::active::Active;
+use actors::playbook::compile::{self, from_canonical};
+use actors::playbook::source::Source;
+use actors::playbook::{Diagnostic, Dictionary, Playbook};
+use actors::serving::options::Clock;
+use cluster::state::Refusal;
+use compiling::{compile_files, run_blocking};
+use editions::{edition_in, written_id};
+use former_journeys::FormerJourneys;
+use node_outbound::kafka;
+use node_web::feature::Feature;
+pub use schedule::ScheduledPlaybook;
+use sent_files::SentFiles;
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, PoisonError};
+use storage::{Activation, PlaybookRow, Store, StoreError, StoredDictionary};
+
+/// Playbooks, the catalogue, preflights and partners' proposals.
+pub const FEATURE: Feature = Feature {
+    routes: http::ROUTES,
+    init: |setup| {
+        setup.states.insert(Playbooks::new(Arc::clone(setup.store), Arc::clone(setup.clock)));
+        setup.states.insert(preflight::Preflights::default());
+        setup.states.insert(spelling_links::SpellingLinks::default());
+        Ok(())
+    },
+    start_jobs: jobs::start,
+    ..Feature::NONE
+};
+
+/// Compiled playbooks kept to explain decisions with: some 20 MB each for a large catalogue.
+const KEPT_MAX: usize = 4;
+/// How often a dictionary is compiled again because another node changed it meanwhile.
+const DICTIONARY_TRIES_MAX: usize = 5;
+
+/// A playbook's files: name and text.
+pub type PlaybookFiles = Vec<(String, String)>;
+
+/// Why a playbook was not accepted or not found.
+#[derive(Debug, thiserror::Error)]
+pub enum PlaybookError {
+    /// Its author has to mend it; nothing was changed.
+    #[error("the playbook has {} mistakes", .0.len())]
+    Invalid(Vec<Diagnostic>),
+    /// There is none with this id.
+    #[error("no playbook {0}")]
+    Unknown(String),
+    /// A use case would skip a stage; nothing was changed.
+    #[error("{}", .0.join("; "))]
+    StageSkipped(Vec<String>),
+    /// Its author has not seen the playbook in force, and would undo what that one changed.
+    #[error(
+        "playbook {in_force} was put in force after this draft began from {began_from}, and would be undone: it changed {changed}"
+    )]
+    Newer {
+        /// The playbook in force.
+        in_force: String,
+        /// The one that the author knew.
+        began_from: String,
+        /// What differs between them.
+        changed: String,
+    },
+    /// Its files lack what drafts have changed since, and would undo it.
+    #[error(
+        "these files would undo what was changed in playbook {in_force}: {undone}; `rapport playbook patch` prints the change for them"
+    )]
+    Undoes {
+        /// The playbook in force.
+        in_force: String,
+        /// What would be as before.
+        undone: String,
+    },
+    /// The playbook in force asks for more approvals.
+    #[error(
+        "playbook {id} is stored and waits until {}: `rapport playbook approve {}`",
+        approvals::who_has_to(*.missing),
+        approvals::beginning(.id)
+    )]
+    NotApproved {
+        /// The playbook that waits.
+        id: String,
+        /// How many people have to approve it.
+        missing: usize,
+    },
+    /// Whoever handed a playbook in can't approve it.
+    #[error("{0} handed this playbook in; somebody else has to approve it")]
+    OwnPlaybook(String),
+    /// It sends to Kafka, and this build can't; nothing was changed.
+    #[error("{} to Kafka; {}", compiling::sends(.0), kafka::LACKING)]
+    NotBuilt(Vec<Name>),
+    /// Nothing was changed.
+    #[error("{0} playbooks are scheduled already; call one off first")]
+    TooManyScheduled(usize),
+    /// It reads from Kafka in a way that this build can't; nothing was changed.
+    #[error("{0}")]
+    SourceNotBuilt(String),
+    /// The cluster did not agree, and never will because of this call. Do what the text says, then repeat it.
+    #[error("not activated, and the playbook in force stays: {0}")]
+    Refused(Refusal),
+    /// This node is no member of the cluster; nothing was activated.
+    #[error(
+        "not activated, and the playbook in force stays: the cluster has not let this node in; activate the playbook at a member"
+    )]
+    NotAdmitted,
+    /// Nobody knows whether it is in force, or will be. The same call again settles it.
+    #[error("the playbook may be in force, now or later, or not at all: {0}; repeat the call to settle it")]
+    Unsettled(String),
+    /// The store did not answer. Storing again changes nothing that was stored.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// What is stored can't be understood; an operator has to look.
+    #[error("a stored playbook can't be read: {0}")]
+    Unreadable(String),
+}
+
+/// A valid playbook.
+pub struct AcceptedPlaybook {
+    /// The playbook.
+    pub playbook: Arc<Playbook>,
+    /// Its canonical form, as it is stored.
+    pub canonical: Arc<[u8]>,
+    /// What the author may not have meant.
+    pub warnings: Vec<Diagnostic>,
+}
+
+/// The playbooks of a node.
+pub struct Playbooks {
+    store: Arc<dyn Store>,
+    clock: Clock,
+    catalogue: Catalogue,
+    /// One change at a time.
+    changing: tokio::sync::Mutex<()>,
+    /// The most recently used first.
+    kept: Mutex<VecDeque<Arc<Playbook>>>,
+    former_journeys: tokio::sync::Mutex<FormerJourneys>,
+}
+
+impl Playbooks {
+    /// The playbooks of a store.
+    #[must_use]
+    pub fn new(store: Arc<dyn Store>, clock: Clock) -> Self {
+        Playbooks {
+            catalogue: Catalogue::new(Arc::clone(&store)),
+            store,
+            clock,
+            changing: tokio::sync::Mutex::default(),
+            kept: Mutex::default(),
+            former_journeys: tokio::sync::Mutex::default(),
+        }
+    }
+
+    /// The playbook that was noted last as in force; `None` before the first.
+    ///
+    /// # Errors
+    /// [`PlaybookError::Store`], [`PlaybookError::Unreadable`].
+    pub async fn in_force(&self) -> Result<Option<Active>, PlaybookError> {
+        let noted = self.store.activations().await?;
+        let Some(last) = noted.last() else { return Ok(None) };
+        self.with_former_journeys(&last.playbook_id, &noted).await.map(Some)
+    }
+
+    /// A stored playbook, beside the journeys of those that were noted before.
+    async fn with_former_journeys(&self, id: &str, noted: &[Activation]) -> Result<Active, PlaybookError> {
+        let playbook = self.with_catalogue(id).await?;
+        let dictionary = Arc::new(self.dictionary().await?.1);
+        let mut former = self.former_journeys.lock().await;
+        let former = former.read(&*self.store, dictionary, &playbook, noted).await?;
+        Ok(Active::new(playbook, self.learning_since(noted)).with_former(&former))
+    }
+
+    /// Says whether a playbook is valid; stores nothing.
+    ///
+    /// # Errors
+    /// [`PlaybookError::Invalid`], [`PlaybookError::NotBuilt`], [`PlaybookError::Store`].
+    pub async fn check(&self, files: PlaybookFiles) -> Result<AcceptedPlaybook, PlaybookError> {
+        let (_, dictionary) = self.dictionary().await?;
+        self.compile(Arc::new(files), dictionary).await
+    }
+
+    /// Compiles files. Those of a playbook that is stored already are taken although words in them name nothing, which
+    /// were not refused then.
+    async fn compile(
+        &self,
+        files: Arc<PlaybookFiles>,
+        dictionary: Dictionary,
+    ) -> Result<AcceptedPlaybook, PlaybookError> {
+        let dictionary = Arc::new(dictionary);
+        let compiled = compile_files(compile::compile, Arc::clone(&files), Arc::clone(&dictionary)).await;
+        let Err(PlaybookError::Invalid(mistakes)) = compiled else { return compiled };
+        let read = Arc::clone(&files);
+        let id = run_blocking(move || compile::id_of(&read)).await?;
+        let stored = match id {
+            Some(id) => self.store.playbook(&id).await?,
+            None => None,
+        };
+        match stored {
+            Some(_) => compile_files(compile::compile_stored, files, dictionary).await,
+            None => Err(PlaybookError::Invalid(mistakes)),
+        }
+    }
+
+    /// Stores a valid playbook as it was sent, and the tags it adds to the dictionary.
+    ///
+    /// # Errors
+    /// [`PlaybookError::Invalid`], [`PlaybookError::NotBuilt`], [`PlaybookError::Store`].
+    pub async fn accept(&self, sent: SentFiles) -> Result<AcceptedPlaybook, PlaybookError> {
+        let _one_at_a_time = self.changing.lock().await;
+        let accepted = self.compile_with_tag_numbers(sent.files.clone()).await?;
+        let row = PlaybookRow {
+            id: accepted.playbook.id.to_string(),
+            stored_at_ms: (self.clock)().ms(),
+            body: Arc::clone(&accepted.canonical),
+        };
+        self.store.put_playbook(row).await?;
+        self.keep_sent_files(&accepted.playbook.id, sent).await?;
+        self.keep(Arc::clone(&accepted.playbook));
+        Ok(accepted)
+    }
+
+    /// A stored playbook, compiled; with the edition of the catalogue that its id names.
+    ///
+    /// # Errors
+    /// [`PlaybookError::Unknown`], [`PlaybookError::Store`], [`PlaybookError::Unreadable`].
+    pub async fn by_id(&self, id: &str) -> Result<Arc<Playbook>, PlaybookError> {
+        if let Some(kept) = self.recently_used(id) {
+            return Ok(kept);
+        }
+        if let Some(number) = edition_in(id) {
+            let edition = self.catalogue.selling_as(number).await?;
+            return self
+                .with_edition(id, edition.ok_or_else(|| PlaybookError::Unknown(id.to_string()))?)
+                .await;
+        }
+        let row = self.row(id).await?;
+        let (_, dictionary) = self.dictionary().await?;
+        let playbook = run_blocking(move || from_canonical(&row.body, &dictionary)).await?;
+        let playbook =
+            Arc::new(playbook.map_err(|mistakes| PlaybookError::Unreadable(list_mistakes(&mistakes)))?);
+        self.keep(Arc::clone(&playbook));
+        Ok(playbook)
+    }
+
+    /// Has `tell` make something of what the author of a stored playbook wrote, beside the threads that answer: with
+    /// a large catalogue that takes seconds.
+    ///
+    /// # Errors
+    /// As [`Playbooks::by_id`].
+    pub async fn with_source<T: Send + 'static>(
+        &self,
+        id: &str,
+        tell: impl FnOnce(Source) -> T + Send + 'static,
+    ) -> Result<T, PlaybookError> {
+        let row = self.row(id).await?;
+        let told = run_blocking(move || Source::from_canonical(&row.body).map(tell)).await?;
+        told.map_err(|error| PlaybookError::Unreadable(error.to_string()))
+    }
+
+    /// Compiles and makes sure that the store's dictionary has every tag's number before the playbook is
+    /// used.
+    async fn compile_with_tag_numbers(
+        &self,
+        files: PlaybookFiles,
+    ) -> Result<AcceptedPlaybook, PlaybookError> {
+        let (files, mut tries) = (Arc::new(files), 1);
+        loop {
+            let (version, dictionary) = self.dictionary().await?;
+            let before = dictionary.encode();
+            let accepted = self.compile(Arc::clone(&files), dictionary).await?;
+            let after = accepted.playbook.dictionary.encode();
+            if version > 0 && after == before {
+                return Ok(accepted);
+            }
+            let next = StoredDictionary { version: version + 1, body: after.into() };
+            match self.store.put_dictionary(next).await {
+                Ok(()) => return Ok(accepted),
+                Err(StoreError::Conflict { .. }) if tries < DICTIONARY_TRIES_MAX => tries += 1,
+                Err(error) => return Err(error.into()),
+            }
+        }
+    }
+
+    async fn row(&self, id: &str) -> Result<PlaybookRow, PlaybookError> {
+        self.store.playbook(written_id(id)).await?.ok_or_else(|| PlaybookError::Unknown(id.to_string()))
+    }
+
+    async fn dictionary(&self) -> Result<(u64, Dictionary), PlaybookError> {
+        match self.store.dictionary().await? {
+            None => Ok((0, Dictionary::default())),
+            Some(stored) => Dictionary::decode(&stored.body)
+                .map(|dictionary| (stored.version, dictionary))
+                .map_err(|error| PlaybookError::Unreadable(error.to_string())),
+        }
+    }
+
+    fn recently_used(&self, id: &str) -> Option<Arc<Playbook>> {
+        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let found = kept.iter().position(|playbook| *playbook.id == *id)?;
+        let playbook = kept.remove(found)?;
+        kept.push_front(Arc::clone(&playbook));
+        Some(playbook)
+    }
+
+    fn keep(&self, playbook: Arc<Playbook>) {
+        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        kept.retain(|other| other.id != playbook.id);
+        kept.push_front(playbook);
+        kept.truncate(KEPT_MAX);
+    }
+}
+
+/// Mistakes for people, one a line.
+#[must_use]
+pub fn list_mistakes(mistakes: &[Diagnostic]) -> String {
+    mistakes.iter().map(Diagnostic::to_string).collect::<Vec<_>>().join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use actors::Timestamp;
+    use std::collections::HashSet;
+    use storage::Memory;
+
+    /// A playbook with a journey that waits so many days, and one that never changes.
+    fn playbook(days: u32) -> PlaybookFiles {
+        let text = format!(
+            "tags: [{{id: age, type: int}}]\nevents: [{{type: begin}}]\n\
+             offers: [{{id: a, channels: [app], value: {{clv: \"{days}\"}}}}]\nkpi: {{active: clv}}\njourneys:\n  \
+             - {{id: long, entry: {{on: begin}}, steps: [{{id: rest, wait: {{for: {}d}}, then: end}}]}}\n  \
+             - {{id: same, entry: {{on: begin}}, steps: [{{id: rest, wait: {{for: 9d}}, then: end}}]}}\n",
+            days.min(40)
+        );
+        vec![("all.yaml".to_owned(), text)]
+    }
+
+    #[actix_web::test]
+    async fn a_started_node_knows_the_journeys_of_many_playbooks_ago() {
+        let store: Arc<dyn Store> = Arc::new(Memory::default());
+        let clock: Clock = Arc::new(|| Timestamp::from_ms(0));
+        let playbooks = Playbooks::new(Arc::clone(&store), Arc::clone(&clock));
+        let mut versions = HashSet::new();
+        for days in 1..=60 {
+            let accepted = playbooks.accept(playbook(days).into()).await.expect("valid");
+            let long = accepted.playbook.journeys.get("long").expect("a journey");
+            versions.insert(Name::clone(&long.version));
+            let noted = Activation { playbook_id: accepted.playbook.id.to_string(), at_ms: 0 };
+            store.activate(noted, u64::from(days) - 1).await.expect("noted");
+        }
+        assert_eq!(versions.len(), 40);
+        let started = Playbooks::new(store, clock).in_force().await.expect("read").expect("in force");
+        for version in &versions {
+            assert!(started.journey(&"long".into(), version).is_some(), "{version}");
+        }
+        assert_eq!(started.former.len(), 39, "each once, and none that is in force");
+    }
+}

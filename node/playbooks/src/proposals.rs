@@ -1,0 +1,86 @@
+//! Proposals of partners: each partner has one, which a later one replaces.
+//!
+//! A proposal is kept as it was sent, so that a publisher can put it beside the other files of the playbook. Nothing here changes what is in
+//! force.
+
+use super::{PlaybookError, PlaybookFiles, Playbooks};
+use actors::playbook::Playbook;
+use actors::playbook::compile::proposal::{SoundProposal, is_in_force, propose};
+use actors::playbook::source::Source;
+use actors::{Name, Timestamp};
+use node_runtime::store::kv::Document;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The key of a proposal, before the partner's name.
+const KEY_PREFIX: &str = "proposal/";
+/// A proposal is one value of the store.
+pub const PROPOSAL_BYTES_MAX: usize = 1 << 20;
+
+/// What a partner proposes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Proposal {
+    /// When.
+    pub at: Timestamp,
+    /// Its offers.
+    pub offers: Vec<Name>,
+    /// As they were sent.
+    pub files: PlaybookFiles,
+    /// Why it is not taken.
+    #[serde(default)]
+    pub refused: Option<Name>,
+}
+
+impl Playbooks {
+    /// Tries a partner's offers in the playbook in force, and keeps them for a publisher.
+    ///
+    /// # Errors
+    /// [`PlaybookError::Invalid`] with every mistake, those of the store.
+    pub async fn propose(
+        &self,
+        partner: &str,
+        files: PlaybookFiles,
+        in_force: &Playbook,
+    ) -> Result<(Proposal, SoundProposal), PlaybookError> {
+        let (name, sent) = (partner.to_owned(), files.clone());
+        let dictionary = Arc::clone(&in_force.dictionary);
+        let tried = self.with_source(&in_force.id, move |source| propose(&name, source, &sent, &dictionary));
+        let sound = tried.await?.map_err(PlaybookError::Invalid)?;
+        let proposal = Proposal { at: (self.clock)(), offers: sound.offers.clone(), files, refused: None };
+        let replace =
+            |stored: &mut Option<Proposal>| Ok::<_, PlaybookError>(stored.replace(proposal.clone()));
+        self.proposal_document(partner).update_option(replace).await?;
+        Ok((proposal, sound))
+    }
+
+    /// What a partner proposes, and whether it is in force.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub async fn proposal(
+        &self,
+        partner: &str,
+        in_force: &Playbook,
+    ) -> Result<Option<(Proposal, bool)>, PlaybookError> {
+        let Some(proposal) = self.proposal_document(partner).get().await? else { return Ok(None) };
+        let (name, files) = (partner.to_owned(), proposal.files.clone());
+        let compare = move |source: Source| is_in_force(&name, &source, &files);
+        let is_in_force = self.with_source(&in_force.id, compare).await?;
+        Ok(Some((proposal, is_in_force)))
+    }
+
+    /// Says why a proposal is not taken. Whether there is one.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub async fn refuse_proposal(&self, partner: &str, reason: &Name) -> Result<bool, PlaybookError> {
+        let refuse = |stored: &mut Option<Proposal>| {
+            Ok(stored.as_mut().map(|one| one.refused = Some(reason.clone())).is_some())
+        };
+        self.proposal_document(partner).update_option(refuse).await
+    }
+
+    fn proposal_document(&self, partner: &str) -> Document<'_, Proposal> {
+        Document::new(&*self.store, &format!("{KEY_PREFIX}{partner}"))
+    }
+}

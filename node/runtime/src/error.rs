@@ -1,0 +1,78 @@
+//! Why a node did not start or did not stop well, sorted by what the operator can do.
+//!
+//! Leaves out why a customer's call fails: that is [`super::call_error`].
+
+use std::net::SocketAddr;
+
+/// Why a node could not be started or stopped.
+#[derive(Debug, thiserror::Error)]
+pub enum NodeError {
+    /// An option is wrong. Mend what the text names.
+    #[error("{0}")]
+    Options(String),
+    /// The address can't be listened on: another process has it, or it is not this machine's.
+    #[error("can't listen on {address}: {detail}; choose another address with {flag}")]
+    Listen {
+        /// The flag that names the address.
+        flag: &'static str,
+        /// As given in the options.
+        address: String,
+        /// What the system said.
+        detail: String,
+    },
+    /// The shards can't be claimed.
+    #[error(transparent)]
+    Cluster(#[from] cluster::ClusterError),
+    /// The cluster does not admit this node. Do what the text says.
+    #[error("not let into the cluster: {0}")]
+    NotAdmitted(cluster::state::Refusal),
+    /// The node could not go on as a member, so it has ended. Others own its shards; do what the text says,
+    /// then start it again.
+    #[error("this node takes no part in the cluster any more: {0}; then start it again")]
+    LeftCluster(String),
+    /// The store can't be opened, read or closed.
+    #[error("the store in the data directory: {0}")]
+    Store(#[from] storage::StoreError),
+    /// The store over CQL can't be reached or used.
+    #[error("the scylla store: {0}")]
+    Scylla(storage::StoreError),
+    /// The playbook given to start with is wrong, one line a mistake. Mend it; nothing was changed.
+    #[error("the playbook is invalid:\n{0}")]
+    Playbook(String),
+    /// What is stored can't be understood. Restore a backup, or start the version that wrote it.
+    #[error("what is stored can't be used: {0}")]
+    Unreadable(String),
+    /// The operating system refused a thread, a signal handler or a runtime.
+    #[error("the system refused {what}: {detail}")]
+    System {
+        /// What was asked for.
+        what: &'static str,
+        /// What the system said.
+        detail: String,
+    },
+    /// Stopped, but calls were still in hand after the time for draining. None of their callers got an
+    /// answer.
+    #[error("stopped at {address} with {calls} calls still in hand after {drain_ms} ms")]
+    CutShort {
+        /// Where the node listened.
+        address: SocketAddr,
+        /// Calls without an answer.
+        calls: u64,
+        /// The time for draining.
+        drain_ms: u64,
+    },
+}
+
+impl NodeError {
+    /// The system refused a thread, a runtime or something like it.
+    #[must_use]
+    pub fn system(what: &'static str, error: &dyn std::fmt::Display) -> NodeError {
+        NodeError::System { what, detail: error.to_string() }
+    }
+
+    /// An address can't be listened on.
+    #[must_use]
+    pub fn not_listening(flag: &'static str, address: &str, error: &std::io::Error) -> NodeError {
+        NodeError::Listen { flag, address: address.to_owned(), detail: error.to_string() }
+    }
+}

@@ -1,0 +1,247 @@
+//! Supervises one instance of a job: places it, restarts it after a failure, and records its state.
+
+use super::{Job, JobContext, JobFn, owner};
+use crate::metrics;
+use crate::routing::NodeState;
+use futures_util::FutureExt;
+use node_api::job::{JobAnswer, JobScope, JobState};
+use std::any::Any;
+use std::panic::AssertUnwindSafe;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+use tokio::sync::{Notify, watch};
+use tokio::task::AbortHandle;
+use tokio::time::{Instant, sleep, timeout};
+use tracing::{error, info, warn};
+
+/// How often a node compares a job's placement with its view of the cluster. This reads only memory.
+const PLACEMENT_EVERY: Duration = Duration::from_millis(250);
+/// A restarted job that has run this long counts as healthy, even if it has not completed a pass.
+const RECOVERED_AFTER: Duration = Duration::from_secs(30);
+
+/// Ties an instance to the owner of a key.
+pub(super) struct Placement {
+    pub key: String,
+    pub node: Arc<NodeState>,
+}
+
+impl Placement {
+    /// The epoch under which this node is to run the instance; `None`: it is not.
+    fn epoch(&self) -> Option<u64> {
+        let ownership = self.node.ownership();
+        let owner = owner(&self.key, ownership);
+        (owner.node == *ownership.node() && self.node.check_ready().is_ok()).then_some(owner.epoch.0)
+    }
+}
+
+/// One instance of a job on this node.
+pub(super) struct Instance {
+    pub job: Job,
+    scope: JobScope,
+    placement: Option<Placement>,
+    /// The latest round of [`super::Jobs::catch_up`].
+    round: Arc<AtomicU64>,
+    progress: Mutex<Progress>,
+    wake: Notify,
+    is_stopping: watch::Sender<bool>,
+    task: OnceLock<AbortHandle>,
+}
+
+struct Progress {
+    state: JobState,
+    /// The round in which the current pass began.
+    round_begun: u64,
+    /// The same for the last pass that ended.
+    round_completed: u64,
+    /// When the job began the work that it has not completed yet.
+    behind_since: Option<Instant>,
+    is_failing: bool,
+    failure_count: u64,
+    last_error: Option<String>,
+}
+
+impl Instance {
+    pub fn start(
+        job: Job,
+        scope: JobScope,
+        placement: Option<Placement>,
+        round: Arc<AtomicU64>,
+        run: JobFn,
+    ) -> Arc<Instance> {
+        let progress = Mutex::new(Progress {
+            state: JobState::Running,
+            round_begun: 0,
+            round_completed: 0,
+            behind_since: None,
+            is_failing: false,
+            failure_count: 0,
+            last_error: None,
+        });
+        let (wake, is_stopping, task) = (Notify::new(), watch::Sender::new(false), OnceLock::new());
+        let instance = Arc::new(Instance { job, scope, placement, round, progress, wake, is_stopping, task });
+        let task = actix_web::rt::spawn(Arc::clone(&instance).supervise(run));
+        instance.task.get_or_init(|| task.abort_handle());
+        instance
+    }
+
+    async fn supervise(self: Arc<Self>, run: JobFn) {
+        let Some(placement) = &self.placement else { return self.run_with_restarts(&run, 0).await };
+        loop {
+            self.begin_pass();
+            let Some(epoch) = placement.epoch() else {
+                self.progress().is_failing = false;
+                self.wait(JobState::Standby, PLACEMENT_EVERY).await;
+                continue;
+            };
+            let moved = async {
+                while placement.epoch() == Some(epoch) {
+                    sleep(PLACEMENT_EVERY).await;
+                }
+            };
+            tokio::select! {
+                () = self.run_with_restarts(&run, epoch) => return,
+                () = moved => {}
+            }
+        }
+    }
+
+    /// Returns when the job is finished.
+    async fn run_with_restarts(self: &Arc<Self>, run: &JobFn, epoch: u64) {
+        self.progress().state = JobState::Running;
+        self.begin_pass();
+        while !*self.is_stopping.borrow() {
+            let pass = AssertUnwindSafe(run(JobContext { instance: Arc::clone(self), epoch })).catch_unwind();
+            tokio::pin!(pass);
+            let outcome = match timeout(RECOVERED_AFTER, &mut pass).await {
+                Ok(outcome) => outcome,
+                Err(_) => {
+                    self.record_recovery();
+                    pass.await
+                }
+            };
+            match outcome {
+                Ok(Ok(())) if self.job.interval.is_none() || self.scope == JobScope::PerKey => break,
+                Ok(Ok(())) => {
+                    self.idle().await;
+                    continue;
+                }
+                Ok(Err(error)) => self.record_failure("error", error.to_string()),
+                Err(panic) => {
+                    error!(job = self.job.name, key = self.key(), "a job panicked");
+                    self.record_failure("panic", format!("panic: {}", panic_message(&*panic)));
+                }
+            }
+            self.wait(JobState::Failing, self.job.retry).await;
+        }
+        self.record_recovery();
+        self.end_pass(JobState::Finished);
+    }
+
+    pub async fn idle(&self) {
+        self.record_recovery();
+        self.wait(JobState::Idle, self.job.interval.unwrap_or(Duration::MAX)).await;
+    }
+
+    /// Ends a pass, and begins the next one after a wake-up or after `limit`.
+    async fn wait(&self, state: JobState, limit: Duration) {
+        self.end_pass(state);
+        let _ = timeout(limit, self.wake.notified()).await;
+        self.begin_pass();
+    }
+
+    fn begin_pass(&self) {
+        let mut progress = self.progress();
+        if progress.state != JobState::Standby {
+            progress.state = JobState::Running;
+        }
+        progress.round_begun = self.round.load(Ordering::Acquire);
+        progress.behind_since.get_or_insert_with(Instant::now);
+    }
+
+    fn end_pass(&self, state: JobState) {
+        let mut progress = self.progress();
+        (progress.state, progress.round_completed) = (state, progress.round_begun);
+        if state != JobState::Failing {
+            progress.behind_since = None;
+        }
+    }
+
+    /// Logs only the first failure in a row: a store that is down fails every retry.
+    fn record_failure(&self, kind: &'static str, error: String) {
+        metrics::count_job_failure(self.job.name, kind);
+        let mut progress = self.progress();
+        if !std::mem::replace(&mut progress.is_failing, true) {
+            warn!(job = self.job.name, key = self.key(), error, "a job failed and will be restarted");
+        }
+        progress.failure_count += 1;
+        progress.last_error = Some(error);
+    }
+
+    fn record_recovery(&self) {
+        if std::mem::take(&mut self.progress().is_failing) {
+            info!(job = self.job.name, key = self.key(), "a job has recovered");
+        }
+    }
+
+    pub fn wake(&self) {
+        self.wake.notify_one();
+    }
+
+    pub fn is_awaited(&self) -> bool {
+        !self.has_completed(self.round.load(Ordering::Acquire))
+    }
+
+    pub fn has_completed(&self, round: u64) -> bool {
+        self.job.interval.is_none() || self.is_finished() || self.progress().round_completed >= round
+    }
+
+    pub fn is_finished(&self) -> bool {
+        self.task.get().is_some_and(AbortHandle::is_finished)
+    }
+
+    pub fn begin_stop(&self) {
+        self.is_stopping.send_replace(true);
+        self.wake();
+    }
+
+    pub async fn stopping(&self) {
+        // The sender is a field of `self`, so the channel stays open.
+        let _ = self.is_stopping.subscribe().wait_for(|is_stopping| *is_stopping).await;
+    }
+
+    pub fn cancel(&self) {
+        if let Some(task) = self.task.get() {
+            task.abort();
+        }
+    }
+
+    pub fn status(&self) -> JobAnswer {
+        let owner = |it: &Placement| owner(&it.key, it.node.ownership()).node.to_string();
+        let progress = self.progress();
+        let lag = progress.behind_since.map_or(Duration::ZERO, |since| since.elapsed());
+        JobAnswer {
+            name: self.job.name.to_owned(),
+            key: self.key().map(str::to_owned),
+            scope: self.scope,
+            owner: self.placement.as_ref().map(owner),
+            state: if progress.is_failing { JobState::Failing } else { progress.state },
+            lag_ms: self.job.interval.map(|_| u64::try_from(lag.as_millis()).unwrap_or(u64::MAX)),
+            failure_count: progress.failure_count,
+            last_error: progress.last_error.clone(),
+        }
+    }
+
+    fn key(&self) -> Option<&str> {
+        self.placement.as_ref().filter(|_| self.scope == JobScope::PerKey).map(|placement| &*placement.key)
+    }
+
+    fn progress(&self) -> MutexGuard<'_, Progress> {
+        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn panic_message(panic: &(dyn Any + Send)) -> &str {
+    let formatted = || panic.downcast_ref::<String>().map(String::as_str);
+    panic.downcast_ref::<&str>().copied().or_else(formatted).unwrap_or("no message")
+}

@@ -1,0 +1,19 @@
+//! The base of every feature of a node: options, clocks, the store, the peer network, the routing of calls, and background jobs.
+//!
+//! Knows no HTTP and no feature.
+
+pub mod options;
+pub mod error;
+pub mod call_error;
+pub mod clock;
+pub mod random;
+pub mod time_zones;
+pub mod metrics;
+pub mod telemetry;
+pub mod start_wait;
+pub mod environment;
+pub mod store;
+pub mod peer;
+pub mod routing;
+pub mod jobs;
+pub mod consumer;

@@ -1,0 +1,458 @@
+//! How a node is set up: one flat list of keys, the same in the config file, the environment and the command line.
+//!
+//! Flags override the environment, the environment overrides the file, the file overrides the defaults. The text
+//! above each field is what the sample config file says of it ([`NodeOptions::sample`]).
+
+mod check;
+mod file;
+mod keys;
+
+use crate::error::NodeError;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::path::{Path, PathBuf};
+use storage::ScyllaOptions;
+
+/// Options of a node. Every bound is here, with its unit in its name.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct NodeOptions {
+    /// This node's name, unique in the cluster: 1 to 64 letters, digits, dots, dashes or underscores.
+    /// The data directory remembers it. Default n1.
+    pub node_id: String,
+    /// Where this node keeps what it must not forget; made when missing. One process at a time. Default data.
+    pub data_dir: PathBuf,
+    /// Where the HTTP API listens, as host:port; port 0 takes a free one. Default 127.0.0.1:8080: nobody outside
+    /// reaches a node by accident.
+    pub http: String,
+    /// Who needs a token. `auto`: everybody, except for programs on this machine when `http` listens on it alone; a store from before
+    /// there were tokens stays open until `rapport access close`. `tokens`: everybody. `open`: nobody, for nodes whose proxy checks
+    /// who calls. Default auto.
+    pub access: AccessMode,
+    /// The file with an admin's token. When it is there it is read, else the node writes one into it, unless an admin has a token
+    /// already. Default none: the first start of a node that asks for tokens prints one.
+    pub admin_token_file: Option<PathBuf>,
+    /// The OpenID provider that signs people in, as its tokens name it, such as `https://login.example/realms/telco`. Its JWTs are taken
+    /// beside tokens of the store. `channel_authorities` vouch for it. Default none.
+    pub oidc_issuer: Option<String>,
+    /// For whom the provider's tokens have to be (`aud`). Default rapport.
+    pub oidc_audience: String,
+    /// The claim that says a person's role, or a list of roles; a path such as realm_access.roles leads into a claim. Default role.
+    pub oidc_role_claim: String,
+    /// The claim that says a person's team. Default team.
+    pub oidc_team_claim: String,
+    /// The certificate that this node shows to callers, a PEM file; with it the HTTP API speaks TLS alone. A new one is used without
+    /// a restart. Default none: plain HTTP.
+    pub http_tls_certificate: Option<PathBuf>,
+    /// The key of that certificate, a PEM file. Default none.
+    pub http_tls_key: Option<PathBuf>,
+    /// The authorities that sign the certificates of callers, a PEM file: with it every caller has to show one. Default none: a
+    /// token is enough.
+    pub http_tls_client_authority: Option<PathBuf>,
+    /// Web sites whose pages may call this node from a browser, as `https://app.example`, separated by commas. Default empty.
+    pub web_origins: String,
+    /// By which address customers reach this node or the proxy before it, as `https://go.example`: links in messages then become
+    /// short ones that count clicks, and mails can be unsubscribed from with one. Only `/l/` needs to be reached there. Default none.
+    pub links_url: Option<String>,
+    /// Where customers are remembered. `embedded` is SQLite in the data directory and needs nothing else; `scylla` is a
+    /// ScyllaDB or Cassandra cluster, prepared with `rapport store migrate`. Default embedded.
+    pub store: StoreKind,
+    /// Servers of the scylla store to begin with, as host:port, separated by commas. Default 127.0.0.1:9042.
+    pub scylla: String,
+    /// The keyspace of the scylla store. Default rapport.
+    pub keyspace: String,
+    /// The role to log in as at the scylla store. Default none.
+    pub scylla_user: Option<String>,
+    /// Its password; better given as RAPPORT_SCYLLA_PASSWORD than in a file. Default none.
+    pub scylla_password: Option<String>,
+    /// The data centre whose servers are asked and whose quorum counts, the same for every node of a keyspace. Default that of the first
+    /// server.
+    pub scylla_datacenter: Option<String>,
+    /// Where this node listens for the other nodes of its cluster, as host:port. With it and the scylla store the node
+    /// is a member of a cluster: the first one when `join` is empty. Default none: the node serves alone.
+    pub peer: Option<String>,
+    /// Where other nodes reach this one, as host:port, when that is not what `peer` says. Default none.
+    pub peer_address: Option<String>,
+    /// Nodes of the cluster to be let in by, as host:port, separated by commas; the same list may go to all nodes. When the
+    /// keyspace has no cluster yet, the node that the list names first founds it, and the others wait for that; a node
+    /// without a list founds it as well. A member knows the others by itself later. Default empty.
+    pub join: String,
+    /// What fails together with this node, such as a rack. Default none.
+    pub zone: Option<String>,
+    /// The authorities that sign the nodes' certificates, a PEM file. With it nodes talk to each other by mutual TLS, all
+    /// or none. Default none: plain, for a network of their own.
+    pub peer_tls_authority: Option<PathBuf>,
+    /// This node's certificate for the host by which others reach it, a PEM file. Default none.
+    pub peer_tls_certificate: Option<PathBuf>,
+    /// The key of that certificate, a PEM file. Default none.
+    pub peer_tls_key: Option<PathBuf>,
+    /// A playbook's directory, to begin with: it is put in force where no playbook ever was. Later starts leave what is in
+    /// force, and log a warning when the directory differs; `rapport playbook apply` changes it. Default none: before the
+    /// first playbook the node is not ready.
+    #[serde(rename = "playbook")]
+    pub playbook_dir: Option<PathBuf>,
+    /// Where the secrets lie that sign what is sent to webhooks and Kafka, one file a channel, named like it. A variable
+    /// RAPPORT_CHANNEL_SECRET_SMS goes before the file sms. The password of a source of events is the file source-ID here, or
+    /// RAPPORT_SOURCE_SECRET_ID. Default none.
+    pub channel_secrets_dir: Option<PathBuf>,
+    /// The certificate authorities, as a PEM file, that may vouch for webhooks whose address is https, and for the brokers of
+    /// sources. Default none: those of the system.
+    pub channel_authorities: Option<PathBuf>,
+    /// Into how many shards the customers are cut, a power of two up to 65,536, fixed when the data directory is
+    /// made. Default 16384: enough for hundreds of nodes to share evenly.
+    pub shard_count: u32,
+    /// Threads that speak HTTP and serve who calls, and as many again for other nodes, loads and timers. Default 2.
+    pub thread_count: usize,
+    /// Bytes of idle customers kept in memory; beyond that the longest idle are passivated. Default 1073741824
+    /// (1 GiB): about 400,000 customers of 2.5 KB.
+    pub resident_bytes_max: u64,
+    /// Largest request body in bytes, except for playbooks, and for streams, which are read line by line. Default
+    /// 16777216 (16 MiB): a batch of some 50,000 events.
+    pub body_bytes_max: usize,
+    /// Largest playbook that is accepted over HTTP, in bytes. Default 134217728 (128 MiB): 40,000 offers as long as
+    /// those of the sample playbook (1.3 KB each) fit twice.
+    pub playbook_bytes_max: usize,
+    /// Longest line of a stream in bytes. Default 262144 (256 KiB): far above any event, and a few hundred streams
+    /// of such lines still fit in memory.
+    pub line_bytes_max: usize,
+    /// Events in one batch at most: millions of tiny ones would take many times their size in memory. Default 262144: as
+    /// many as fit into 16 MiB.
+    pub batch_events_max: usize,
+    /// How long a body that is read as a whole may take to arrive, in milliseconds; a stream takes as long as it likes.
+    /// Default 600000 (10 minutes): 16 MiB over a line of a quarter of a megabit a second.
+    pub body_ms_max: u64,
+    /// How long a client may take to send the next 16 KiB of a body, or the next line of a stream, or to take the next
+    /// 16 KiB of its answer, in milliseconds. Then the connection is closed. Default 30000: half a kilobyte a second.
+    pub stall_ms: u64,
+    /// Bytes of bodies and answers in memory at most, of all requests together; beyond that callers get 429. A quarter is
+    /// kept for those up to 64 KiB, and there is always room for the largest body. Default 268435456 (256 MiB): a dozen
+    /// bodies of 16 MiB.
+    pub waiting_bytes_max: usize,
+    /// Calls that the node has in hand at most; beyond that callers get 429. Bulk input is refused first, then
+    /// events, then decisions, the care desk last. Default 4096: at 5,000 calls a second the last waits under a
+    /// second.
+    pub in_flight_max: usize,
+    /// Customers woken in a second at most because something of theirs is due: a step of a journey, a message to be tried again.
+    /// Default 2000: after a day of standing still, timers leave room for callers.
+    pub wakes_per_second_max: u32,
+    /// How long a call may take in milliseconds before it is given up. Default 5000: nobody in a shop waits longer.
+    pub deadline_ms: u64,
+    /// How long a stop waits for calls in hand, in milliseconds. Default 15000: three deadlines, and half of what
+    /// a container is given before it is killed.
+    pub drain_ms: u64,
+    /// How long a start waits for the servers of the scylla store, and for the cluster that another node founds, in seconds.
+    /// Default 600: machines that start together are all there by then. 0 does not wait.
+    pub start_wait_s: u64,
+    /// When a refused caller is asked to come back, in seconds. Default 1: the queue that refused holds about a
+    /// second of work.
+    pub retry_after_s: u64,
+    /// How long a contact's row is kept, in days, 35 to 7300. Caps, refusals and consents live with the customer and do not
+    /// depend on it. Default 730 (two years): as far as anybody looks back.
+    pub contact_rows_days: u32,
+    /// How long a decision's row is kept, in days, 35 to 7300: until then it can be explained and responses may name it.
+    /// Default 400: the same day last year.
+    pub decision_rows_days: u32,
+    /// How long an entry in the ledger of issued plans is kept, in days, 366 to 7300: as long as what was billed may be asked
+    /// about. Default 3650 (ten years).
+    pub plan_rows_days: u32,
+    /// How long facts are kept (`GET /v1/facts`), in days, 1 to 7300: a reader that was away for longer has missed some.
+    /// Default 400, as decisions.
+    pub facts_days: u32,
+    /// How long it is kept what people did (`rapport audit`), in days, 1 to 7300. Default 730 (two years).
+    pub audit_days: u32,
+    /// Up to this size of the embedded store's file, in bytes, the node writes it anew within an hour after customers were erased,
+    /// so that not even unused space holds anything of them; other writes wait meanwhile, about a second for 150 MB. Above it an
+    /// operator compacts the stopped node's store. Default 268435456 (256 MiB); 0 never does.
+    pub rewrite_bytes_max: u64,
+    /// Bytes that stay free on the disk of the embedded store. A write that finds less is refused, and nothing of it is applied;
+    /// the node is not ready until there is more. Default 67108864 (64 MiB): room to erase, to purge and to change the playbook.
+    pub free_disk_bytes_min: u64,
+    /// What is logged: a level (error, warn, info, debug, trace, off), or levels by module as in
+    /// `info,storage=debug`. Default info.
+    pub log: String,
+    /// How log lines are written to stderr: `text` for people, `json` for collectors. Default text.
+    pub log_format: LogFormat,
+}
+
+/// Who needs a token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum AccessMode {
+    /// As the node's address and its store say.
+    Auto,
+    /// Everybody.
+    Tokens,
+    /// Nobody.
+    Open,
+}
+
+/// Where customers are remembered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum StoreKind {
+    /// SQLite in the data directory.
+    Embedded,
+    /// A ScyllaDB or Cassandra cluster.
+    Scylla,
+}
+
+/// How log lines are written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum LogFormat {
+    /// For people.
+    Text,
+    /// For collectors, one object a line.
+    Json,
+}
+
+impl Default for NodeOptions {
+    fn default() -> Self {
+        NodeOptions {
+            node_id: "n1".into(),
+            data_dir: "data".into(),
+            http: "127.0.0.1:8080".into(),
+            access: AccessMode::Auto,
+            admin_token_file: None,
+            oidc_issuer: None,
+            oidc_audience: "rapport".into(),
+            oidc_role_claim: "role".into(),
+            oidc_team_claim: "team".into(),
+            http_tls_certificate: None,
+            http_tls_key: None,
+            http_tls_client_authority: None,
+            web_origins: String::new(),
+            links_url: None,
+            store: StoreKind::Embedded,
+            scylla: "127.0.0.1:9042".into(),
+            keyspace: "rapport".into(),
+            scylla_user: None,
+            scylla_password: None,
+            scylla_datacenter: None,
+            peer: None,
+            peer_address: None,
+            join: String::new(),
+            zone: None,
+            peer_tls_authority: None,
+            peer_tls_certificate: None,
+            peer_tls_key: None,
+            playbook_dir: None,
+            channel_secrets_dir: None,
+            channel_authorities: None,
+            shard_count: 16_384,
+            thread_count: 2,
+            resident_bytes_max: 1 << 30,
+            body_bytes_max: 16 << 20,
+            playbook_bytes_max: 128 << 20,
+            line_bytes_max: 256 << 10,
+            batch_events_max: 256 << 10,
+            body_ms_max: 600_000,
+            stall_ms: 30_000,
+            waiting_bytes_max: 256 << 20,
+            in_flight_max: 4096,
+            wakes_per_second_max: 2_000,
+            deadline_ms: 5000,
+            drain_ms: 15_000,
+            start_wait_s: 600,
+            retry_after_s: 1,
+            contact_rows_days: 730,
+            decision_rows_days: 400,
+            plan_rows_days: 3650,
+            facts_days: 400,
+            audit_days: 730,
+            rewrite_bytes_max: 256 << 20,
+            free_disk_bytes_min: 64 << 20,
+            log: "info".into(),
+            log_format: LogFormat::Text,
+        }
+    }
+}
+
+/// Before the key in the environment: `RAPPORT_NODE_ID`.
+pub const ENVIRONMENT_PREFIX: &str = "RAPPORT_";
+
+impl NodeOptions {
+    /// The defaults, overridden by a YAML file.
+    ///
+    /// # Errors
+    /// [`NodeError::Options`] naming file, line and key.
+    pub fn from_file(path: &Path) -> Result<NodeOptions, NodeError> {
+        let text = std::fs::read_to_string(path)
+            .map_err(|error| NodeError::Options(format!("{}: {error}", path.display())))?;
+        NodeOptions::default().with_yaml(&text, &path.display().to_string())
+    }
+
+    /// These options, overridden by a YAML text. `name` is what errors call it.
+    ///
+    /// # Errors
+    /// [`NodeError::Options`] naming `name`, line and key.
+    pub fn with_yaml(self, text: &str, name: &str) -> Result<NodeOptions, NodeError> {
+        file::read(text)
+            .and_then(|entries| {
+                entries.into_iter().try_fold(self, |options, entry| {
+                    keys::set(&options, &entry.key, entry.value)
+                        .map_err(|what| file::FileError { line: entry.line, what })
+                })
+            })
+            .map_err(|wrong| NodeError::Options(format!("{name}:{}: {}", wrong.line, wrong.what)))
+    }
+
+    /// These options, overridden by `RAPPORT_*` variables. Other variables are not ours and left alone.
+    ///
+    /// # Errors
+    /// [`NodeError::Options`] naming the variable.
+    pub fn with_environment(
+        self,
+        variables: impl IntoIterator<Item = (String, String)>,
+    ) -> Result<NodeOptions, NodeError> {
+        variables.into_iter().try_fold(self, |options, (name, text)| {
+            let key = name.strip_prefix(ENVIRONMENT_PREFIX).map(str::to_ascii_lowercase);
+            match key.filter(|key| keys::known().contains(key)) {
+                Some(key) => keys::set_text(&options, &key, &text)
+                    .map_err(|what| NodeError::Options(format!("{name}: {what}"))),
+                None => Ok(options),
+            }
+        })
+    }
+
+    /// A config file with every key at its default, commented out, and what it is for.
+    #[must_use]
+    pub fn sample() -> String {
+        keys::sample()
+    }
+
+    /// Whether its options speak of other nodes.
+    #[must_use]
+    pub fn wants_others(&self) -> bool {
+        self.peer.is_some() || self.peer_address.is_some()
+    }
+
+    /// Whether this node is to be a member of a cluster.
+    #[must_use]
+    pub fn is_member(&self) -> bool {
+        self.peer.is_some() && self.store == StoreKind::Scylla
+    }
+
+    /// How the store over CQL is reached.
+    #[must_use]
+    pub fn scylla_options(&self) -> ScyllaOptions {
+        let hosts = self.scylla.split(',').map(|host| host.trim().to_owned()).collect();
+        ScyllaOptions {
+            hosts,
+            keyspace: self.keyspace.clone(),
+            user: self.scylla_user.clone(),
+            password: self.scylla_password.clone(),
+            datacenter: self.scylla_datacenter.clone(),
+            contact_row_ttl_s: seconds(self.contact_rows_days),
+            decision_row_ttl_s: seconds(self.decision_rows_days),
+            plan_row_ttl_s: seconds(self.plan_rows_days),
+            fact_row_ttl_s: seconds(self.facts_days),
+            ..ScyllaOptions::default()
+        }
+    }
+
+    /// The addresses of other nodes to join by: this node's own is left out, so that all nodes may be given the same list.
+    #[must_use]
+    pub fn joins(&self) -> Vec<String> {
+        let others = self.join_list().filter(|host| Some(*host) != self.own_address());
+        others.map(str::to_owned).collect()
+    }
+
+    /// The node that founds the cluster when there is none; `None`: this one.
+    #[must_use]
+    pub fn founder(&self) -> Option<&str> {
+        self.join_list().next().filter(|first| Some(*first) != self.own_address())
+    }
+
+    fn join_list(&self) -> impl Iterator<Item = &str> {
+        self.join.split(',').map(str::trim).filter(|host| !host.is_empty())
+    }
+
+    /// Where other nodes reach this one, as the options say.
+    pub(crate) fn own_address(&self) -> Option<&str> {
+        self.peer_address.as_deref().or(self.peer.as_deref())
+    }
+}
+
+/// Days as a time to live in seconds.
+fn seconds(days: u32) -> i32 {
+    i32::try_from(u64::from(days) * 86_400).unwrap_or(i32::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_file_overrides_defaults_and_the_environment_overrides_the_file() {
+        let file = "node_id: n7\nhttp: 0.0.0.0:9000\nplaybook: /etc/rapport/playbook\nlog_format: json\n";
+        let options = NodeOptions::default().with_yaml(file, "rapport.yaml").unwrap();
+        let variables =
+            [("RAPPORT_HTTP", "[::1]:80"), ("RAPPORT_DEADLINE_MS", "250"), ("RAPPORT_SERVER", "x")];
+        let variables = variables.map(|(name, text)| (name.to_string(), text.to_string()));
+        let options = options.with_environment(variables).unwrap();
+        let expected = NodeOptions {
+            node_id: "n7".into(),
+            http: "[::1]:80".into(),
+            playbook_dir: Some("/etc/rapport/playbook".into()),
+            deadline_ms: 250,
+            log_format: LogFormat::Json,
+            ..NodeOptions::default()
+        };
+        assert_eq!(options, expected);
+    }
+
+    #[test]
+    fn a_mistake_in_the_file_is_found_by_file_line_and_key() {
+        let check = |text: &str, expected: &str| {
+            let error = NodeOptions::default().with_yaml(text, "r.yaml").unwrap_err().to_string();
+            assert!(error.contains(expected), "{text:?}: {error}");
+        };
+        check("node_id: n1\nhtpp: a:1\n", "r.yaml:2: unknown key htpp; did you mean http?");
+        check("node_id: n1\nzzzzzz: 1\n", "r.yaml:2: unknown key zzzzzz");
+        check("\n\nshard_count: many\n", "r.yaml:3: shard_count: ");
+        check("deadline_ms: -1\n", "r.yaml:1: deadline_ms: ");
+        check("store: redis\n", "r.yaml:1: store: ");
+        check("deadline_ms: 1.5\n", "r.yaml:1: deadline_ms: ");
+        check("http: [a, b]\n", "r.yaml:1: http: ");
+        check("node_id: n1\nnode_id: n2\n", "r.yaml:2: ");
+        check("node_id: 'n1\n", "r.yaml:");
+        check("- node_id\n", "r.yaml:1: ");
+    }
+
+    #[test]
+    fn a_mistake_in_the_environment_is_found_by_its_variable() {
+        let variables = [("RAPPORT_THREAD_COUNT".to_string(), "two".to_string())];
+        let error = NodeOptions::default().with_environment(variables).unwrap_err().to_string();
+        assert!(error.contains("RAPPORT_THREAD_COUNT"), "{error}");
+    }
+
+    #[test]
+    fn no_node_joins_by_its_own_address() {
+        let check = |peer: &str, peer_address: Option<&str>, expected: &[&str]| {
+            let options = NodeOptions {
+                peer: Some(peer.into()),
+                peer_address: peer_address.map(str::to_owned),
+                join: "a:7080, b:7080".into(),
+                ..NodeOptions::default()
+            };
+            assert_eq!(options.joins(), expected, "{peer}");
+        };
+        check("c:7080", None, &["a:7080", "b:7080"]);
+        check("a:7080", None, &["b:7080"]);
+        check("0.0.0.0:7080", Some("b:7080"), &["a:7080"]);
+    }
+
+    #[test]
+    fn the_sample_names_every_key_and_changes_nothing() {
+        let sample = NodeOptions::sample();
+        assert_eq!(NodeOptions::default().with_yaml(&sample, "sample").unwrap(), NodeOptions::default());
+        let uncommented: String = sample
+            .lines()
+            .filter_map(|line| line.strip_prefix('#'))
+            .filter(|line| !line.starts_with(' '))
+            .fold(String::new(), |text, line| text + line + "\n");
+        assert_eq!(uncommented.lines().count(), keys::known().len());
+        assert_eq!(NodeOptions::default().with_yaml(&uncommented, "sample").unwrap(), NodeOptions::default());
+    }
+}

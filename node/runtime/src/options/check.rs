@@ -1,0 +1,191 @@
+//! Refuses options under which a node could not serve, before anything is started.
+
+use super::{NodeOptions, StoreKind};
+use crate::error::NodeError;
+use crate::telemetry;
+
+/// Twenty years: the longest time to live that the servers of a CQL store take.
+const ROWS_DAYS_MAX: u32 = 7_300;
+
+impl NodeOptions {
+    /// Refuses options under which nothing could ever be served, before anything is started.
+    ///
+    /// # Errors
+    /// [`NodeError::Options`] naming the option and what to do.
+    pub fn check(&self) -> Result<(), NodeError> {
+        let wrong = |what: &str| Err(NodeError::Options(what.to_string()));
+        if cluster::NodeId::new(&self.node_id).is_none() {
+            return wrong("node_id must be 1 to 64 letters, digits, dots, dashes or underscores");
+        }
+        if self.store == StoreKind::Scylla
+            && let Err(error) = self.scylla_options().check()
+        {
+            return wrong(&error.to_string());
+        }
+        self.check_cluster()?;
+        self.check_web_origins()?;
+        self.check_links_url()?;
+        self.check_http_tls()?;
+        self.check_issuer()?;
+        telemetry::log_filter(&self.log).map_err(NodeError::Options)?;
+        if cluster::ShardCount::new(self.shard_count).is_none() {
+            return wrong("shard_count must be a power of two up to 65536");
+        }
+        let kept = [
+            ("contact_rows_days", self.contact_rows_days, 35),
+            ("decision_rows_days", self.decision_rows_days, 35),
+            ("plan_rows_days", self.plan_rows_days, 366),
+            ("facts_days", self.facts_days, 1),
+            ("audit_days", self.audit_days, 1),
+        ];
+        if let Some((name, _, min)) =
+            kept.iter().find(|(_, days, min)| !(*min..=ROWS_DAYS_MAX).contains(days))
+        {
+            return wrong(&format!("{name} must be {min} to {ROWS_DAYS_MAX} days"));
+        }
+        let counts = [
+            ("thread_count", self.thread_count as u64),
+            ("resident_bytes_max", self.resident_bytes_max),
+            ("body_bytes_max", self.body_bytes_max as u64),
+            ("playbook_bytes_max", self.playbook_bytes_max as u64),
+            ("line_bytes_max", self.line_bytes_max as u64),
+            ("batch_events_max", self.batch_events_max as u64),
+            ("body_ms_max", self.body_ms_max),
+            ("stall_ms", self.stall_ms),
+            ("waiting_bytes_max", self.waiting_bytes_max as u64),
+            ("in_flight_max", self.in_flight_max as u64),
+            ("wakes_per_second_max", self.wakes_per_second_max.into()),
+            ("deadline_ms", self.deadline_ms),
+        ];
+        match counts.iter().find(|(_, value)| *value == 0) {
+            Some((name, _)) => wrong(&format!("{name} must be at least 1")),
+            None => Ok(()),
+        }
+    }
+
+    /// Whoever stands between a node and its provider could make keys of their own.
+    fn check_issuer(&self) -> Result<(), NodeError> {
+        const SAFE: [&str; 4] = ["https://", "http://127.0.0.1:", "http://localhost:", "http://[::1]:"];
+        match self.oidc_issuer.as_ref().filter(|issuer| !SAFE.iter().any(|safe| issuer.starts_with(safe))) {
+            Some(issuer) => {
+                Err(NodeError::Options(format!("oidc_issuer: {issuer} must begin with https://")))
+            }
+            None => Ok(()),
+        }
+    }
+
+    fn check_http_tls(&self) -> Result<(), NodeError> {
+        let has_both = self.http_tls_certificate.is_some() && self.http_tls_key.is_some();
+        let has_any = self.http_tls_certificate.is_some()
+            || self.http_tls_key.is_some()
+            || self.http_tls_client_authority.is_some();
+        match has_any && !has_both {
+            true => Err(NodeError::Options(
+                "http_tls_certificate and http_tls_key are given together, also where http_tls_client_authority is given".into(),
+            )),
+            false => Ok(()),
+        }
+    }
+
+    /// A slip in one of them would keep a web site out without a word.
+    fn check_web_origins(&self) -> Result<(), NodeError> {
+        let is_origin = |site: &str| {
+            let host = site.strip_prefix("https://").or_else(|| site.strip_prefix("http://"));
+            host.is_some_and(|host| !host.is_empty() && !host.contains('/') && !host.contains('*'))
+        };
+        let sites = self.web_origins.split(',').map(str::trim).filter(|site| !site.is_empty());
+        match sites.clone().find(|site| !is_origin(site)) {
+            Some(site) => Err(NodeError::Options(format!(
+                "web_origins: {site} is no origin; write each as https://app.example, without a path, separated by commas"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// Customers would get links that lead nowhere.
+    fn check_links_url(&self) -> Result<(), NodeError> {
+        let is_address = |url: &String| {
+            let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
+            rest.is_some_and(|rest| {
+                !rest.is_empty()
+                    && !rest.contains(|sign: char| sign.is_whitespace() || "?#\"<>".contains(sign))
+            })
+        };
+        match self.links_url.as_ref().filter(|url| !is_address(url)) {
+            Some(url) => Err(NodeError::Options(format!(
+                "links_url: {url} is no address that customers can open; write it as https://go.example"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    fn check_cluster(&self) -> Result<(), NodeError> {
+        let wrong = |what: &str| Err(NodeError::Options(what.to_string()));
+        let is_address = |text: &str| {
+            text.rsplit_once(':').is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok())
+        };
+        if !self.joins().is_empty() && !self.is_member() {
+            return wrong(
+                "join needs peer, where this node listens for the others, and the store they share: add --peer HOST:PORT and \
+                 --store scylla",
+            );
+        }
+        if !self.joins().iter().all(|host| is_address(host)) {
+            return wrong("join must be host:port, more of them separated by commas");
+        }
+        if !self.peer.iter().chain(&self.peer_address).all(|address| is_address(address)) {
+            return wrong("peer and peer_address must be host:port");
+        }
+        if self.peer_address.is_none()
+            && self.peer.as_ref().is_some_and(|peer| peer.starts_with("0.0.0.0") || peer.starts_with("[::]"))
+        {
+            return wrong(
+                "peer listens on every address: say with peer_address by which one other nodes reach this node",
+            );
+        }
+        let tls = [&self.peer_tls_authority, &self.peer_tls_certificate, &self.peer_tls_key];
+        match tls.iter().filter(|file| file.is_some()).count() {
+            0 | 3 => Ok(()),
+            _ => wrong(
+                "peer_tls_authority, peer_tls_certificate and peer_tls_key are given together or not at all",
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn options_that_could_serve_nothing_are_refused_by_name() {
+        let defaults = NodeOptions::default;
+        let shared = || NodeOptions { store: StoreKind::Scylla, ..defaults() };
+        defaults().check().unwrap();
+        for (options, name) in [
+            (NodeOptions { node_id: "a b".into(), ..defaults() }, "node_id"),
+            (NodeOptions { store: StoreKind::Scylla, keyspace: "A b".into(), ..defaults() }, "keyspace"),
+            (NodeOptions { store: StoreKind::Scylla, scylla: "nowhere".into(), ..defaults() }, "host:port"),
+            (NodeOptions { shard_count: 100, ..defaults() }, "shard_count"),
+            (NodeOptions { contact_rows_days: 34, ..defaults() }, "contact_rows_days must be 35 to 7300"),
+            (NodeOptions { decision_rows_days: 7_301, ..defaults() }, "decision_rows_days"),
+            (NodeOptions { plan_rows_days: 365, ..defaults() }, "plan_rows_days must be 366"),
+            (NodeOptions { join: "a:1".into(), ..defaults() }, "--store scylla"),
+            (NodeOptions { join: "a:1".into(), ..shared() }, "--peer HOST:PORT"),
+            (NodeOptions { peer: Some("a".into()), ..shared() }, "host:port"),
+            (NodeOptions { peer: Some("0.0.0.0:7080".into()), ..shared() }, "peer_address"),
+            (NodeOptions { peer_tls_key: Some("k".into()), ..defaults() }, "peer_tls_authority"),
+            (
+                NodeOptions { web_origins: "https://a.example, b.example".into(), ..defaults() },
+                "b.example is no origin",
+            ),
+            (NodeOptions { oidc_issuer: Some("http://login.example".into()), ..defaults() }, "oidc_issuer"),
+            (NodeOptions { http_tls_key: Some("k".into()), ..defaults() }, "http_tls_certificate"),
+            (NodeOptions { in_flight_max: 0, ..defaults() }, "in_flight_max"),
+            (NodeOptions { log: "verbose".into(), ..defaults() }, "no level verbose"),
+        ] {
+            let error = options.check().unwrap_err().to_string();
+            assert!(error.contains(name), "{error}");
+        }
+    }
+}

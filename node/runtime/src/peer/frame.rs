@@ -1,0 +1,197 @@
+//! Frames between nodes: what each holds, as bytes and back.
+//!
+//! MessagePack with names, so that a newer node may add a field that an older one ignores. A change that an
+//! older node could not bear raises [`PROTOCOL`], and then both nodes refuse each other: a [`Hello`] stays
+//! readable for ever. Fields and variants keep the names under which they travel, whatever they are called
+//! here. Leaves out lengths and sockets.
+
+use crate::call_error::CallError;
+use actors::base::customer_id::CustomerId;
+use actors::base::identity::Via;
+use actors::command::export::{Export, KeptState};
+use actors::command::view::CustomerView;
+use actors::command::{Command, Reply};
+use actors::serving::call::Answer;
+use bytes::Bytes;
+use cluster::NodeId;
+pub use cluster::command::PROTOCOL;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// How deep values may lie within each other: data of events of any shape that JSON may have.
+const DEPTH_MAX: u16 = 512;
+
+/// One frame.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Frame {
+    /// The first of each side.
+    Hello(Hello),
+    /// The last of a connection: why it is closed.
+    Refused(String),
+    /// Calls for the owner of their shards: one, or many of a bulk load.
+    Ask {
+        /// Their number on this connection.
+        id: u64,
+        /// How long the caller will wait, in milliseconds.
+        left_ms: u64,
+        /// The calls, each of another customer.
+        calls: Vec<RoutedCall>,
+    },
+    /// Outcomes of calls.
+    Answer {
+        /// The number of the calls on this connection.
+        id: u64,
+        /// One outcome a call, in the order of the calls.
+        outcomes: Vec<CallOutcome>,
+    },
+    /// A message of the cluster, opaque.
+    Cluster(#[serde(with = "serde_bytes")] Vec<u8>),
+    /// Are you there?
+    Ping,
+    /// Yes.
+    Pong,
+    /// The sender has changed the key-value record with this key.
+    RecordChanged(String),
+}
+
+/// Introduces a node to another one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Hello {
+    /// The version of the frames that it speaks.
+    pub protocol: u16,
+    /// The node that speaks.
+    pub node: NodeId,
+    /// The cluster it belongs to; `None` before it is admitted.
+    pub cluster: Option<u64>,
+    /// The version of its time zones; `None` from a node that does not tell.
+    pub time_zones: Option<String>,
+}
+
+/// A call on its way to the owner of its shard.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct RoutedCall {
+    /// The epoch by which it was routed.
+    pub epoch: u64,
+    /// The call.
+    #[serde(rename = "asked")]
+    pub call: PeerCall,
+}
+
+/// A call as it travels between nodes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PeerCall {
+    /// The customer.
+    pub customer: CustomerId,
+    /// The alias that led to the customer.
+    pub via: Option<Via>,
+    /// What the customer is to do.
+    pub command: Arc<Command>,
+}
+
+/// The outcome of a call.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum CallOutcome {
+    /// The customer has answered.
+    Answered(PeerAnswer),
+    /// There is no answer.
+    Failed {
+        /// Why, and whether it may be applied.
+        error: CallError,
+        /// The owner of the shard in the view of the node that was asked.
+        hint: Option<OwnerHint>,
+    },
+}
+
+/// The owner of a shard in another node's view.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OwnerHint {
+    /// The owner.
+    pub node: NodeId,
+    /// The owner's epoch.
+    pub epoch: u64,
+}
+
+/// An answer as it travels between nodes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PeerAnswer {
+    customer: CustomerId,
+    revision: u64,
+    shard: u32,
+    epoch: u64,
+    reply: PeerReply,
+}
+
+/// A reply as it travels between nodes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+enum PeerReply {
+    Plain(Reply),
+    /// The state of a customer can be written as JSON and not read back: it travels as the JSON that an
+    /// export shows.
+    Export {
+        view: Box<CustomerView>,
+        state: String,
+    },
+}
+
+/// Bytes that are no frame.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("not a frame of protocol {PROTOCOL}: {0}")]
+pub struct MalformedFrame(String);
+
+/// A frame as bytes.
+#[must_use]
+pub fn encode(frame: &Frame) -> Bytes {
+    rmp_serde::to_vec_named(frame).expect("frames hold nothing that MessagePack lacks").into()
+}
+
+/// Reads a frame that [`encode`] wrote.
+///
+/// # Errors
+/// [`MalformedFrame`] for any other bytes.
+pub fn decode(bytes: &[u8]) -> Result<Frame, MalformedFrame> {
+    let mut reader = actors::base::msgpack::Reader::with_depth_limit(bytes, DEPTH_MAX);
+    let frame = Frame::deserialize(&mut reader).map_err(|error| MalformedFrame(error.to_string()))?;
+    match reader.is_at_end() {
+        true => Ok(frame),
+        false => Err(MalformedFrame("there are bytes after its end".to_owned())),
+    }
+}
+
+impl CallOutcome {
+    /// An answer, ready to travel.
+    #[must_use]
+    pub fn from_answer(answer: Answer) -> CallOutcome {
+        let Answer { customer, reply, revision, shard, epoch } = answer;
+        let reply = match reply {
+            Reply::Export(export) => match state_as_json(&export.state) {
+                Ok(state) => PeerReply::Export { view: Box::new(export.view), state },
+                Err(detail) => {
+                    let error = CallError::Turn(actors::serving::error::TurnError::Corrupt(detail));
+                    return CallOutcome::Failed { error, hint: None };
+                }
+            },
+            reply => PeerReply::Plain(reply),
+        };
+        CallOutcome::Answered(PeerAnswer { customer, revision, shard, epoch, reply })
+    }
+}
+
+impl From<PeerAnswer> for Answer {
+    fn from(answered: PeerAnswer) -> Answer {
+        let PeerAnswer { customer, revision, shard, epoch, reply } = answered;
+        let reply = match reply {
+            PeerReply::Plain(reply) => reply,
+            PeerReply::Export { view, state } => {
+                Reply::Export(Box::new(Export { view: *view, state: KeptState::Written(state) }))
+            }
+        };
+        Answer { customer, reply, revision, shard, epoch }
+    }
+}
+
+fn state_as_json(state: &KeptState) -> Result<String, String> {
+    match state {
+        KeptState::Here(state) => serde_json::to_string(state).map_err(|error| error.to_string()),
+        KeptState::Written(text) => Ok(text.clone()),
+    }
+}

@@ -1,0 +1,425 @@
+//! Frames as bytes, and two nodes on loopback: what each hears when the other is right, wrong, slow or gone.
+
+use super::frame::{self, CallOutcome, Frame, Hello, OwnerHint, PROTOCOL, PeerAnswer, PeerCall, RoutedCall};
+use super::handshake::Handshake;
+use super::tls::Tls;
+use super::{PeerBounds, PeerError, PeerHandler, Peers};
+use crate::call_error::CallError;
+use actors::base::command_error::CommandError;
+use actors::base::customer_id::CustomerId;
+use actors::command::event::Event;
+use actors::command::{Command, Reply};
+use actors::serving::call::Answer;
+use actors::serving::error::TurnError;
+use actors::{Timestamp, Value};
+use bytes::Bytes;
+use cluster::id::ClusterId;
+use cluster::view::View;
+use cluster::{Epoch, Lease, NodeId, Placement, ShardCount};
+use futures_util::future::BoxFuture;
+use futures_util::{SinkExt, StreamExt};
+use proptest::prelude::*;
+use serde_json::{Value as Json, json};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::io::AsyncReadExt;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout};
+
+const PATIENCE: Duration = Duration::from_secs(20);
+const BOUNDS: PeerBounds = PeerBounds { in_flight_max: 8, frame_bytes_max: 64 << 10 };
+
+fn node(name: &str) -> NodeId {
+    NodeId::new(name).expect("a name")
+}
+
+fn customer(name: &str) -> CustomerId {
+    CustomerId::new(name).expect("an id")
+}
+
+pub(super) fn call(text: &str) -> PeerCall {
+    let data = Value::Map([("text".to_owned(), Value::Text(text.to_owned()))].into());
+    let at = Some(Timestamp::from_ms(7));
+    let event = Event { id: "e1".into(), source: "/t".into(), kind: "k".into(), at, data };
+    PeerCall { customer: customer("ann"), via: None, command: Arc::new(Command::Events(vec![event])) }
+}
+
+fn answered() -> CallOutcome {
+    let refusal = CommandError { code: "unknown_tag", detail: "none".into() };
+    let (customer, reply) = (customer("ann"), Reply::Refused(refusal));
+    CallOutcome::from_answer(Answer { customer, reply, revision: 3, shard: 4, epoch: 5 })
+}
+
+fn frames() -> Vec<Frame> {
+    let hello =
+        Hello { protocol: PROTOCOL, node: node("n1"), cluster: Some(9), time_zones: Some("2026a".into()) };
+    let hint = Some(OwnerHint { node: node("n2"), epoch: 8 });
+    let errors = [
+        CallError::Turn(TurnError::NotOwner { shard: 3 }),
+        CallError::Turn(TurnError::Overloaded { what: "the shard", retry_after_ms: 5 }),
+        CallError::Turn(TurnError::MaybeApplied("x".into())),
+        CallError::Stopping,
+        CallError::OwnerUnreachable { shard: 1, detail: "gone".into() },
+    ];
+    let failed = errors.map(|error| {
+        let outcome = CallOutcome::Failed { error, hint: hint.clone() };
+        Frame::Answer { id: u64::MAX, outcomes: vec![outcome, answered()] }
+    });
+    let plain = [
+        Frame::Hello(hello),
+        Frame::Refused("why".into()),
+        Frame::Ask { id: 1, left_ms: 2, calls: vec![RoutedCall { epoch: 3, call: call("hm") }] },
+        Frame::Answer { id: 1, outcomes: vec![answered()] },
+        Frame::Cluster(vec![0, 255, 7]),
+        Frame::Ping,
+        Frame::Pong,
+    ];
+    plain.into_iter().chain(failed).collect()
+}
+
+#[test]
+fn every_frame_reads_back_and_none_of_its_beginnings_does() {
+    for frame in frames() {
+        let bytes = frame::encode(&frame);
+        assert_eq!(frame::decode(&bytes).expect("readable"), frame);
+        for end in 0..bytes.len() {
+            assert!(frame::decode(&bytes[..end]).is_err(), "cut at {end}: {frame:?}");
+        }
+        assert!(frame::decode(&[&bytes[..], &[0]].concat()).is_err(), "something follows: {frame:?}");
+    }
+}
+
+#[test]
+fn fields_and_variants_keep_the_names_under_which_they_travel() {
+    let check =
+        |frame: Frame, expected: Json| assert_eq!(serde_json::to_value(&frame).expect("JSON"), expected);
+    let view = PeerCall { customer: customer("ann"), via: None, command: Arc::new(Command::View) };
+    check(
+        Frame::Ask { id: 1, left_ms: 2, calls: vec![RoutedCall { epoch: 3, call: view }] },
+        json!({"Ask": {"id": 1, "left_ms": 2, "calls": [
+            {"epoch": 3, "asked": {"customer": "ann", "via": null, "command": "View"}}
+        ]}}),
+    );
+    check(
+        Frame::Answer { id: 1, outcomes: vec![answered()] },
+        json!({"Answer": {"id": 1, "outcomes": [{"Answered": {
+            "customer": "ann", "revision": 3, "shard": 4, "epoch": 5,
+            "reply": {"Plain": {"Refused": {"code": "unknown_tag", "detail": "none"}}}
+        }}]}}),
+    );
+    let errors = [
+        (CallError::NoPlaybook, json!("NoPlaybook")),
+        (CallError::StoreUnavailable, json!("StoreAway")),
+        (CallError::Stopping, json!("Stopping")),
+        (CallError::NotAdmitted, json!("NotLetIn")),
+        (CallError::CutOff, json!("CutOff")),
+        (
+            CallError::OwnerUnreachable { shard: 1, detail: "gone".into() },
+            json!({"Unreached": {"shard": 1, "detail": "gone"}}),
+        ),
+        (TurnError::NotOwner { shard: 1 }.into(), json!({"Turn": {"NotOwner": {"shard": 1}}})),
+    ];
+    for (error, expected) in errors {
+        let hint = Some(OwnerHint { node: node("n2"), epoch: 8 });
+        check(
+            Frame::Answer { id: 1, outcomes: vec![CallOutcome::Failed { error, hint }] },
+            json!({"Answer": {"id": 1, "outcomes": [
+                {"Failed": {"error": expected, "hint": {"node": "n2", "epoch": 8}}}
+            ]}}),
+        );
+    }
+}
+
+#[test]
+fn a_value_deeper_than_any_json_is_refused_and_not_followed() {
+    let mut deep = vec![0x91; 100_000];
+    deep.push(0);
+    assert!(frame::decode(&deep).is_err());
+}
+
+proptest! {
+    #[test]
+    fn no_bytes_make_the_reader_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+        let _ = frame::decode(&bytes);
+    }
+
+    #[test]
+    fn a_damaged_frame_is_another_frame_or_none(which in 0usize..12, at: prop::sample::Index, flip in 1u8..=255) {
+        let frames = frames();
+        let mut bytes = frame::encode(&frames[which % frames.len()]).to_vec();
+        let at = at.index(bytes.len());
+        bytes[at] ^= flip;
+        if let Ok(frame) = frame::decode(&bytes) {
+            prop_assert!(frame::decode(&frame::encode(&frame)).is_ok());
+        }
+    }
+}
+
+/// Answers at once, or when it is let.
+#[derive(Default)]
+pub(super) struct Echo {
+    held: Option<Arc<Notify>>,
+    count: Arc<AtomicUsize>,
+    told: Arc<Mutex<Vec<Vec<u8>>>>,
+}
+
+impl PeerHandler for Echo {
+    fn record_changed(&self, _: &str) {}
+
+    fn serve_calls(&self, calls: Vec<RoutedCall>, _: Instant) -> BoxFuture<'static, Vec<CallOutcome>> {
+        self.count.fetch_add(calls.len(), Ordering::AcqRel);
+        let held = self.held.clone();
+        Box::pin(async move {
+            if let Some(held) = held {
+                held.notified().await;
+            }
+            let echo = |RoutedCall { epoch, call }: RoutedCall| {
+                let refusal = CommandError { code: "echo", detail: format!("{:?}", call.command) };
+                let (customer, reply) = (call.customer, Reply::Refused(refusal));
+                CallOutcome::from_answer(Answer { customer, reply, revision: 1, shard: 2, epoch })
+            };
+            calls.into_iter().map(echo).collect()
+        })
+    }
+
+    fn receive_cluster_message(&self, message: Vec<u8>) {
+        self.told.lock().expect("not poisoned").push(message);
+    }
+}
+
+fn handshake(name: &str, cluster: u64) -> Handshake {
+    let handshake = Handshake::new(node(name));
+    let placement = Placement::all_on(&node(name), Epoch(1), ShardCount::new(1).expect("one"));
+    let mut view = View::alone(node(name), placement);
+    Arc::make_mut(&mut view.state).cluster = ClusterId(cluster);
+    let lease = Arc::new(Lease::unshared());
+    handshake.set_cluster(cluster::Handle::with(
+        view,
+        lease,
+        cluster::placement::policy::Policy::default(),
+        None,
+    ));
+    handshake
+}
+
+pub(super) fn peers_with(name: &str, cluster: u64, tls: Option<Tls>) -> Arc<Peers> {
+    Peers::start("127.0.0.1:0", handshake(name, cluster), BOUNDS, tls, None).expect("started")
+}
+
+fn peers(name: &str) -> Arc<Peers> {
+    peers_with(name, 7, None)
+}
+
+pub(super) async fn ask(
+    from: &Peers,
+    to: &Peers,
+    name: &str,
+    what: PeerCall,
+) -> Result<CallOutcome, PeerError> {
+    ask_at(from, &format!("localhost:{}", to.address().expect("TCP").port()), name, what).await
+}
+
+pub(super) async fn ask_at(
+    from: &Peers,
+    address: &str,
+    name: &str,
+    what: PeerCall,
+) -> Result<CallOutcome, PeerError> {
+    let to = node(name);
+    let asking = from.send_call(address, &to, what, Epoch(6), Instant::now() + Duration::from_secs(10));
+    timeout(PATIENCE, asking).await.expect("an answer or none, in time")
+}
+
+pub(super) fn not_sent(outcome: &Result<CallOutcome, PeerError>, why: &str) {
+    let Err(PeerError::NotSent(text)) = outcome else { panic!("{outcome:?}") };
+    assert!(text.contains(why), "{text}");
+}
+
+#[tokio::test]
+async fn a_call_goes_to_the_other_node_and_its_answer_comes_back() {
+    let (a, b) = (peers("a"), peers("b"));
+    let echo = Echo::default();
+    let told = Arc::clone(&echo.told);
+    b.set_handler(Arc::new(echo));
+    let many = (0..8).map(|n| {
+        let (a, b) = (&a, &b);
+        async move {
+            let text = format!("text {n}");
+            let Ok(CallOutcome::Answered(answered)) = ask(a, b, "b", call(&text)).await else {
+                panic!("{n}")
+            };
+            let answer = Answer::from(answered);
+            let Reply::Refused(refusal) = answer.reply else { panic!("{n}") };
+            assert!(refusal.detail.contains(&text), "each hears its own answer: {refusal:?}");
+            assert_eq!((answer.epoch, refusal.code), (6, "echo"));
+        }
+    });
+    futures_util::future::join_all(many).await;
+    a.send_cluster_message(&format!("localhost:{}", b.address().expect("TCP").port()), vec![1, 2, 3]);
+    let heard = async {
+        while told.lock().expect("not poisoned").is_empty() {
+            tokio::task::yield_now().await;
+        }
+    };
+    timeout(PATIENCE, heard).await.expect("the cluster's message arrives");
+    assert_eq!(*told.lock().expect("not poisoned"), [vec![1, 2, 3]]);
+}
+
+#[tokio::test]
+async fn many_calls_go_together_and_each_hears_its_own_answer() {
+    let (a, b) = (peers("a"), peers("b"));
+    b.set_handler(Arc::new(Echo::default()));
+    let address = format!("localhost:{}", b.address().expect("TCP").port());
+    let batch = |count: u64| -> Vec<RoutedCall> {
+        (0..count).map(|n| RoutedCall { epoch: n, call: call(&format!("text {n}")) }).collect()
+    };
+    let ask = async |count| {
+        let deadline = Instant::now() + Duration::from_secs(10);
+        timeout(PATIENCE, a.send_batch(&address, &node("b"), batch(count), deadline)).await.expect("in time")
+    };
+    let outcomes = ask(8).await.expect("answered");
+    assert_eq!(outcomes.len(), 8);
+    for (n, outcome) in outcomes.into_iter().enumerate() {
+        let CallOutcome::Answered(answered) = outcome else { panic!("{outcome:?}") };
+        let answer = Answer::from(answered);
+        let Reply::Refused(refusal) = answer.reply else { panic!("{n}") };
+        assert!(refusal.detail.contains(&format!("text {n}")), "{n}: {refusal:?}");
+        assert_eq!(answer.epoch, n as u64);
+    }
+    assert_eq!(ask(9).await, Err(PeerError::Full), "each call counts");
+    assert!(ask(8).await.is_ok(), "what was refused holds no place");
+}
+
+#[tokio::test]
+async fn whoever_is_not_whom_one_expects_is_refused_with_the_reason() {
+    let (a, b) = (peers("a"), peers("b"));
+    b.set_handler(Arc::new(Echo::default()));
+    not_sent(&ask(&a, &b, "c", call("x")).await, "node b is where node c was");
+    let stranger = peers_with("s", 8, None);
+    not_sent(&ask(&stranger, &b, "b", call("x")).await, "belongs to cluster");
+    let twin = peers("b");
+    not_sent(&ask(&twin, &b, "b", call("x")).await, "two nodes are called b");
+    let nobody = TcpListener::bind("127.0.0.1:0").await.expect("a port").local_addr().expect("its address");
+    not_sent(&ask_at(&a, &nobody.to_string(), "b", call("x")).await, "refused");
+    let newcomer = handshake("a", 7);
+    let hello = |protocol| Hello { protocol, node: node("b"), cluster: None, time_zones: None };
+    assert_eq!(newcomer.protocol_mismatch(), None, "it has met nobody");
+    assert!(newcomer.check(&hello(99)).expect_err("another version").contains("protocol 99"));
+    let why = cluster::state::Refusal::Protocol { theirs: PROTOCOL, ours: 99 };
+    assert_eq!(newcomer.protocol_mismatch(), Some(why));
+    newcomer.check(&hello(PROTOCOL)).expect("one of ours");
+    assert_eq!(newcomer.protocol_mismatch(), None, "somebody may let it in");
+}
+
+#[tokio::test]
+async fn a_node_of_another_protocol_hears_which_one_is_spoken_here() {
+    let b = peers("b");
+    let socket = TcpStream::connect(b.address().expect("TCP")).await.expect("it listens");
+    let mut stream = super::inbound::framed(super::tls::plain(socket), BOUNDS.frame_bytes_max);
+    let hello = Hello { protocol: PROTOCOL - 1, node: node("a"), cluster: None, time_zones: None };
+    stream.send(frame::encode(&Frame::Hello(hello))).await.expect("sent");
+    let mut next = async || {
+        let bytes = timeout(PATIENCE, stream.next()).await.expect("it answers").expect("a frame");
+        frame::decode(&bytes.expect("whole")).expect("readable")
+    };
+    assert!(matches!(next().await, Frame::Hello(Hello { protocol: PROTOCOL, .. })));
+    assert!(matches!(next().await, Frame::Refused(why) if why.contains("same version")));
+}
+
+#[tokio::test]
+async fn bounds_hold_and_what_is_too_large_is_never_sent() {
+    let (a, b) = (peers("a"), peers("b"));
+    let held = Arc::new(Notify::new());
+    let count = Arc::default();
+    b.set_handler(Arc::new(Echo {
+        held: Some(Arc::clone(&held)),
+        count: Arc::clone(&count),
+        ..Echo::default()
+    }));
+    not_sent(&ask(&a, &b, "b", call(&"x".repeat(70 << 10))).await, "too many for a frame");
+    let full = Arc::clone(&a);
+    let address = format!("localhost:{}", b.address().expect("TCP").port());
+    let waiting: Vec<_> = (0..8)
+        .map(|_| {
+            let (a, address) = (Arc::clone(&full), address.clone());
+            tokio::spawn(async move { ask_at(&a, &address, "b", call("x")).await })
+        })
+        .collect();
+    let arrived = async {
+        while count.load(Ordering::Acquire) < 8 {
+            tokio::task::yield_now().await;
+        }
+    };
+    timeout(PATIENCE, arrived).await.expect("all are in hand");
+    assert_eq!(ask(&a, &b, "b", call("x")).await, Err(PeerError::Full));
+    held.notify_waiters();
+    for answer in waiting {
+        assert!(matches!(answer.await.expect("no panic"), Ok(CallOutcome::Answered(_))));
+    }
+}
+
+#[tokio::test]
+async fn an_answer_that_never_comes_is_lost_and_not_sent_when_nobody_is_there() {
+    let (a, b) = (peers("a"), peers("b"));
+    b.set_handler(Arc::new(Echo { held: Some(Arc::default()), ..Echo::default() }));
+    let address = b.address().expect("TCP").to_string();
+    let deadline = Instant::now() + Duration::from_millis(100);
+    let lost = a.send_call(&address, &node("b"), call("x"), Epoch(1), deadline).await;
+    assert!(matches!(lost, Err(PeerError::Lost(_))), "{lost:?}");
+    let cut = async {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        b.stop();
+    };
+    let (lost, ()) = tokio::join!(ask_at(&a, &address, "b", call("x")), cut);
+    assert!(
+        matches!(lost, Err(PeerError::Lost(_))),
+        "a call on its way when the connection breaks: {lost:?}"
+    );
+    not_sent(&ask_at(&a, &address, "b", call("x")).await, "");
+}
+
+/// Somebody who is no node at all.
+#[tokio::test]
+async fn what_is_no_frame_ends_the_connection_with_a_reason() {
+    let b = peers("b");
+    let hello = frame::encode(&Frame::Hello(handshake("a", 7).hello()));
+    let check = async |sent: Vec<Bytes>, why: &str| {
+        let socket = TcpStream::connect(b.address().expect("TCP")).await.expect("it listens");
+        let mut stream = super::inbound::framed(super::tls::plain(socket), BOUNDS.frame_bytes_max);
+        for bytes in sent {
+            stream.send(bytes).await.expect("sent");
+        }
+        let said = async {
+            while let Some(Ok(bytes)) = stream.next().await {
+                match frame::decode(&bytes).expect("a frame") {
+                    Frame::Refused(said) => return said,
+                    Frame::Hello(_) => {}
+                    other => panic!("{other:?}"),
+                }
+            }
+            "closed".to_owned()
+        };
+        let said = timeout(PATIENCE, said).await.expect("it answers");
+        assert!(said.contains(why), "{said}");
+    };
+    check(vec![Bytes::from_static(b"GET / HTTP/1.1")], "not a frame").await;
+    check(vec![frame::encode(&Frame::Ping)], "did not begin with a hello").await;
+    check(vec![hello.clone(), Bytes::from_static(b"rubbish")], "not a frame").await;
+    check(vec![hello.clone(), frame::encode(&Frame::Pong)], "out of place").await;
+    check(vec![hello.clone(), Bytes::from(vec![0; 60 << 10])], "not a frame").await;
+
+    let mut socket = TcpStream::connect(b.address().expect("TCP")).await.expect("it listens");
+    tokio::io::AsyncWriteExt::write_all(&mut socket, &[0xff; 64]).await.expect("sent");
+    let mut rest = Vec::new();
+    // A length beyond all bounds: told so in a frame, or cut off.
+    let _ = timeout(PATIENCE, socket.read_to_end(&mut rest)).await.expect("it closes");
+}
+
+#[test]
+fn an_answer_travels_whole() {
+    let CallOutcome::Answered(answered) = answered() else { panic!("answered") };
+    let answer: Answer = PeerAnswer::clone(&answered).into();
+    assert_eq!((answer.revision, answer.shard, answer.epoch), (3, 4, 5));
+}

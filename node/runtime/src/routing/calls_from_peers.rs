@@ -1,0 +1,100 @@
+//! Calls that other nodes send here because this node is said to own their shards.
+//!
+//! They are served or refused, never passed on, so that a call goes one hop at most. A refusal names the
+//! owner in this node's view.
+
+use super::router::Router;
+use crate::call_error::CallError;
+use crate::jobs::Jobs;
+use crate::peer::PeerHandler;
+use crate::peer::frame::{CallOutcome, OwnerHint, PeerCall, RoutedCall};
+use actors::serving::call::{Answer, CustomerCall, Urgency};
+use cluster::Epoch;
+use futures_util::future::BoxFuture;
+use std::sync::{Arc, OnceLock};
+use tokio::time::Instant;
+
+/// Takes the messages of the cluster itself.
+pub type ReceiveClusterMessage = Box<dyn Fn(Vec<u8>) + Send + Sync>;
+
+/// Serves what other nodes ask. Until [`PeerCalls::serve_with`] every call is refused.
+pub struct PeerCalls {
+    router: OnceLock<Arc<Router>>,
+    receive_cluster_message: ReceiveClusterMessage,
+    jobs: Jobs,
+}
+
+impl PeerCalls {
+    /// Refuses calls, and hands messages of the cluster on.
+    #[must_use]
+    pub fn new(receive_cluster_message: ReceiveClusterMessage, jobs: Jobs) -> Self {
+        PeerCalls { router: OnceLock::new(), receive_cluster_message, jobs }
+    }
+
+    /// Serves calls from now on. Only the first call of this has an effect.
+    pub fn serve_with(&self, router: Arc<Router>) {
+        // Set once, by whoever starts the node.
+        let _ = self.router.set(router);
+    }
+}
+
+impl PeerHandler for PeerCalls {
+    fn serve_calls(&self, calls: Vec<RoutedCall>, deadline: Instant) -> BoxFuture<'static, Vec<CallOutcome>> {
+        let router = self.router.get().map(Arc::clone);
+        Box::pin(async move {
+            match router {
+                Some(router) => router.serve_peer_calls(calls, deadline).await,
+                None => vec![CallOutcome::Failed { error: CallError::NotAdmitted, hint: None }; calls.len()],
+            }
+        })
+    }
+
+    fn receive_cluster_message(&self, message: Vec<u8>) {
+        (self.receive_cluster_message)(message);
+    }
+
+    fn record_changed(&self, key: &str) {
+        self.jobs.record_changed(key);
+    }
+}
+
+impl Router {
+    /// Serves calls of another node. Outcomes come in the order of the calls.
+    async fn serve_peer_calls(&self, calls: Vec<RoutedCall>, deadline: Instant) -> Vec<CallOutcome> {
+        let keys: Vec<u64> = calls.iter().map(|routed| routed.call.customer.hash64()).collect();
+        let answers = self.serve_here(calls, deadline).await;
+        let outcome = |(answer, key)| match answer {
+            Ok(answer) => CallOutcome::from_answer(answer),
+            Err(error) => {
+                let owner = self.node.ownership().route(key);
+                CallOutcome::Failed {
+                    error,
+                    hint: Some(OwnerHint { node: owner.node, epoch: owner.epoch.0 }),
+                }
+            }
+        };
+        answers.into_iter().zip(keys).map(outcome).collect()
+    }
+
+    async fn serve_here(&self, calls: Vec<RoutedCall>, deadline: Instant) -> Vec<Result<Answer, CallError>> {
+        let region = match self.node.open_region() {
+            Ok(region) => region,
+            Err(error) => return calls.iter().map(|_| Err(error.clone())).collect(),
+        };
+        // One node asks another for many customers at once only when it loads them.
+        let urgency = if calls.len() > 1 { Urgency::Bulk } else { Urgency::Awaited };
+        let with_deadline = |RoutedCall { epoch, call: PeerCall { customer, via, command } }| {
+            (CustomerCall { customer, via, command, deadline, urgency }, Epoch(epoch))
+        };
+        match <[RoutedCall; 1]>::try_from(calls) {
+            Ok([routed]) => {
+                let (call, epoch) = with_deadline(routed);
+                vec![region.serve_call(call, epoch, self.deadline).await]
+            }
+            Err(calls) => {
+                let batch = calls.into_iter().map(with_deadline).collect();
+                region.serve_batch(batch, deadline, self.deadline).await
+            }
+        }
+    }
+}

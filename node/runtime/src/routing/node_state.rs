@@ -1,0 +1,330 @@
+//! What state this node is in: which playbook is in force, which sending is held, whether customers are served,
+//! whether it is stopping.
+//!
+//! Leaves out where calls go ([`super::router`]).
+
+use super::local::LocalRegion;
+use super::readiness::NotReady;
+use crate::call_error::CallError;
+use actors::base::command_error::CommandError;
+use actors::base::customer_id::CustomerId;
+use actors::base::hold::Holds;
+use actors::base::question::DecisionRequest;
+use actors::decision::Decision;
+use actors::learning::InteractionTable;
+use actors::learning::active::{Active, ActivePlaybook};
+use actors::learning::pace::SCORING_MAX;
+use actors::learning::rungs::RungFault;
+use actors::playbook::TagNumber;
+use actors::serving::options::Uptime;
+use actors::serving::region::{EvidenceLag, Region, Residency};
+use cluster::membership::Phase;
+use cluster::state::Refusal;
+use cluster::view::{Standing, View};
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, PoisonError, RwLock};
+use tokio::time::Instant;
+use tracing::warn;
+
+/// Starts the region when the first playbook comes into force. Runs on a thread with an actix system.
+pub type StartRegion = Box<dyn Fn(ActivePlaybook) -> Region + Send + Sync>;
+
+/// The state of this node. Customers are served from the first playbook on, until
+/// [`NodeState::refuse_calls`].
+pub struct NodeState {
+    ownership: cluster::Handle,
+    uptime: Uptime,
+    start_region: StartRegion,
+    region: RwLock<Option<Arc<LocalRegion>>>,
+    holds: RwLock<Arc<Holds>>,
+    has_started: AtomicBool,
+    needs_lease: AtomicBool,
+    store_answers: AtomicBool,
+    has_lost_claim: AtomicBool,
+    /// Why the store takes no writes; `None`: it does.
+    store_failure: RwLock<Option<String>>,
+    is_leaving: AtomicBool,
+    waits_for_no_owner: AtomicBool,
+    refuses_calls: AtomicBool,
+}
+
+impl NodeState {
+    /// A node without a playbook. `uptime` is the clock of this node's lease.
+    #[must_use]
+    pub fn new(ownership: cluster::Handle, uptime: Uptime, start_region: StartRegion) -> Self {
+        NodeState {
+            ownership,
+            uptime,
+            start_region,
+            region: RwLock::new(None),
+            holds: RwLock::default(),
+            has_started: AtomicBool::new(false),
+            needs_lease: AtomicBool::new(false),
+            store_answers: AtomicBool::new(true),
+            has_lost_claim: AtomicBool::new(false),
+            store_failure: RwLock::default(),
+            is_leaving: AtomicBool::new(false),
+            waits_for_no_owner: AtomicBool::new(false),
+            refuses_calls: AtomicBool::new(false),
+        }
+    }
+
+    /// Puts a playbook in force, from the next turn on. The first one opens the node for customers.
+    pub fn activate_playbook(&self, next: Active) {
+        let is_new = self.playbook().is_none_or(|before| before.playbook.id != next.playbook.id);
+        for found in next.playbook.misspelt.iter().filter(|_| is_new) {
+            warn!(playbook = %next.playbook.id, rule = found.what, fix = found.fix, "a rule may protect nobody");
+        }
+        let mut region = self.region.write().unwrap_or_else(PoisonError::into_inner);
+        match &*region {
+            Some(local) => local.playbook.switch(next),
+            None => {
+                let playbook = ActivePlaybook::new(Active { holds: self.holds(), ..next });
+                let started = (self.start_region)(playbook.clone());
+                *region = Some(Arc::new(LocalRegion { region: started, playbook }));
+            }
+        }
+    }
+
+    /// Stops and releases sending: for turns from the next one on, and for what is about to leave.
+    pub fn hold(&self, holds: Arc<Holds>) {
+        *self.holds.write().unwrap_or_else(PoisonError::into_inner) = Arc::clone(&holds);
+        if let Some(local) = self.region() {
+            local.playbook.hold(holds);
+        }
+    }
+
+    /// Which sending is stopped.
+    #[must_use]
+    pub fn holds(&self) -> Arc<Holds> {
+        Arc::clone(&self.holds.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Has decisions go by a table of interactions, from the next turn on.
+    pub fn teach(&self, table: &Arc<InteractionTable>) {
+        if let Some(local) = self.region() {
+            local.playbook.teach(table, SCORING_MAX);
+        }
+    }
+
+    /// Has the first rung decide, from the next turn on: what was learned can't be used.
+    pub fn fail_learned(&self, fault: RungFault) {
+        if let Some(local) = self.region() {
+            local.playbook.fail(fault);
+        }
+    }
+
+    /// The playbook in force; `None` before the first.
+    #[must_use]
+    pub fn playbook(&self) -> Option<Active> {
+        self.region().map(|local| local.playbook.current())
+    }
+
+    /// The playbook in force, for those who can't go on without one.
+    ///
+    /// # Errors
+    /// Why there is none: as [`NodeState::check_ready`], in a caller's words.
+    pub fn require_playbook(&self) -> Result<Active, CallError> {
+        self.playbook().ok_or_else(|| self.why_without_playbook())
+    }
+
+    /// The playbook in force with what it has learned, and how far that is behind what was counted.
+    #[must_use]
+    pub fn learning(&self) -> Option<(Active, EvidenceLag)> {
+        self.region().map(|local| (local.playbook.current(), local.region.evidence()))
+    }
+
+    /// Whether customers are served; else why not. What has to be mended first is told first: a node that does not belong
+    /// to its cluster needs no playbook.
+    ///
+    /// # Errors
+    /// [`NotReady`].
+    pub fn check_ready(&self) -> Result<(), NotReady> {
+        let is = |flag: &AtomicBool| flag.load(Ordering::Acquire);
+        if is(&self.is_leaving) || self.refuses_calls() {
+            return Err(NotReady::Stopping);
+        }
+        let view = self.ownership.view();
+        check_standing(&view)?;
+        if is(&self.has_lost_claim) {
+            return Err(NotReady::ClaimLost);
+        }
+        if is(&self.needs_lease) && !self.holds_lease() {
+            return Err(match view.reach.has_majority {
+                true => NotReady::WithoutLeader,
+                false => NotReady::CutOff(names_of_those_down(&view)),
+            });
+        }
+        if !is(&self.store_answers) {
+            return Err(NotReady::StoreUnavailable);
+        }
+        if let Some(why) = &*self.store_failure.read().unwrap_or_else(PoisonError::into_inner) {
+            return Err(NotReady::StoreTakesNoWrites(why.clone()));
+        }
+        match (self.region(), is(&self.has_started), &view.state.playbook) {
+            (Some(_), ..) => Ok(()),
+            (None, false, _) => Err(NotReady::Starting),
+            (None, true, Some(agreed)) => Err(NotReady::PlaybookPending(agreed.clone())),
+            (None, true, None) => Err(NotReady::NoPlaybook),
+        }
+    }
+
+    /// The start is over: a node without a playbook has none.
+    pub fn note_started(&self) {
+        self.has_started.store(true, Ordering::Release);
+    }
+
+    /// From now on this node is ready only while its cluster confirms its lease.
+    pub fn require_lease(&self) {
+        self.needs_lease.store(true, Ordering::Release);
+    }
+
+    /// Whether this node may act as an owner at this moment.
+    #[must_use]
+    pub fn holds_lease(&self) -> bool {
+        self.ownership.lease().held_at(self.uptime.ms())
+    }
+
+    /// Notes whether the store answers. Calls are let through either way: the store answers or fails each of
+    /// them.
+    pub fn note_store(&self, answers: bool) {
+        self.store_answers.store(answers, Ordering::Release);
+    }
+
+    /// Another node has claimed the shards, for good.
+    pub fn note_lost_claim(&self) {
+        self.has_lost_claim.store(true, Ordering::Release);
+    }
+
+    /// The clock by which this node sees its cluster, in milliseconds.
+    #[must_use]
+    pub fn uptime_ms(&self) -> u64 {
+        self.uptime.ms()
+    }
+
+    /// Notes why the store takes no writes; `None`: it does. Calls are let through either way, as above.
+    pub fn set_store_failure(&self, why: Option<String>) {
+        *self.store_failure.write().unwrap_or_else(PoisonError::into_inner) = why;
+    }
+
+    /// This node's view of the cluster.
+    #[must_use]
+    pub fn ownership(&self) -> &cluster::Handle {
+        &self.ownership
+    }
+
+    /// How many values each tag has refused here since the start.
+    #[must_use]
+    pub fn refused_values(&self) -> HashMap<TagNumber, u64> {
+        self.region().map(|local| local.region.refused_values().counts()).unwrap_or_default()
+    }
+
+    /// Counts values of a tag that were refused before they came to a customer.
+    pub fn note_refused(&self, tag: &str, count: u64) {
+        if let Some(local) = self.region()
+            && let Some(tag) = local.playbook.current().playbook.tag(tag)
+        {
+            local.region.refused_values().note(tag.number, count);
+        }
+    }
+
+    /// What is in memory.
+    #[must_use]
+    pub fn residency(&self) -> Residency {
+        self.region().map(|local| local.region.residency()).unwrap_or_default()
+    }
+
+    /// Says that this node is about to stop: it is not ready any more, and serves calls all the same.
+    pub fn announce_stop(&self) {
+        self.is_leaving.store(true, Ordering::Release);
+    }
+
+    /// All nodes stop: a call whose owner is gone hears that at once, for no other will come while this node runs.
+    pub fn stop_waiting_for_owners(&self) {
+        self.waits_for_no_owner.store(true, Ordering::Release);
+    }
+
+    /// Whether calls for shards whose owner can't be asked are refused at once.
+    #[must_use]
+    pub fn waits_for_no_owner(&self) -> bool {
+        self.waits_for_no_owner.load(Ordering::Acquire)
+    }
+
+    /// Refuses every call from now on.
+    pub fn refuse_calls(&self) {
+        self.refuses_calls.store(true, Ordering::Release);
+    }
+
+    /// Whether calls are refused because the node stops.
+    #[must_use]
+    pub fn refuses_calls(&self) -> bool {
+        self.refuses_calls.load(Ordering::Acquire)
+    }
+
+    /// A decision by what this node can read until a moment, without the customer's turn; `None` before the first playbook. Names the
+    /// customer, whose alias may have been asked about. An error is what a turn would refuse as well.
+    pub async fn decide_without_turn(
+        &self,
+        asked: &CustomerId,
+        question: &DecisionRequest,
+        until: Instant,
+    ) -> Option<Result<(CustomerId, Decision), CommandError>> {
+        let local = self.region()?;
+        Some(local.region.decide_without_turn(asked, question, until).await)
+    }
+
+    /// Waits for the turns in hand, at most `patience_ms`. Returns how many were left then.
+    pub async fn drain(&self, patience_ms: u64) -> u64 {
+        match self.region() {
+            Some(local) => local.region.drain(patience_ms).await,
+            None => 0,
+        }
+    }
+
+    /// The region, as long as this node takes calls.
+    pub(super) fn open_region(&self) -> Result<Arc<LocalRegion>, CallError> {
+        if self.refuses_calls() {
+            return Err(CallError::Stopping);
+        }
+        self.region().ok_or_else(|| self.why_without_playbook())
+    }
+
+    fn why_without_playbook(&self) -> CallError {
+        match self.check_ready() {
+            Err(why) => why.call_error(),
+            // The first playbook has just come into force.
+            Ok(()) => CallError::Starting,
+        }
+    }
+
+    fn region(&self) -> Option<Arc<LocalRegion>> {
+        self.region.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}
+
+/// Whether the node belongs to its cluster.
+///
+/// # Errors
+/// Why not, and what to do.
+pub fn check_standing(view: &View) -> Result<(), NotReady> {
+    let node = &view.of;
+    match &view.standing {
+        Standing::Member => Ok(()),
+        Standing::Refused(refusal) => Err(NotReady::Refused(refusal.clone())),
+        Standing::Over(why) => Err(NotReady::Ended(why.clone())),
+        Standing::Joining => Err(match view.state.members.get(node).map(|member| member.phase) {
+            Some(Phase::Left) => NotReady::Refused(Refusal::Removed { node: node.clone() }),
+            _ if view.reach.down.is_empty() || view.reach.has_majority => NotReady::Joining,
+            _ => NotReady::JoiningWithoutMajority(names_of_those_down(view)),
+        }),
+    }
+}
+
+fn names_of_those_down(view: &View) -> String {
+    let voters = |node: &&cluster::NodeId| {
+        view.state.members.get(node).is_some_and(|member| view.state.voters.contains(&member.peer))
+    };
+    let names: Vec<&str> = view.reach.down.keys().filter(voters).map(cluster::NodeId::as_str).collect();
+    names.join(", ")
+}

@@ -1,0 +1,88 @@
+//! Why a node serves no customers, and what an operator does about it: a sentence for each reason.
+//!
+//! Leaves out what a caller does, who asks for one customer: that is [`CallError`].
+
+use crate::call_error::CallError;
+use actors::serving::error::TurnError;
+use cluster::state::Refusal;
+
+/// Why a node is not ready. The text says what to do.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NotReady {
+    /// Told to stop.
+    #[error("the node is stopping: it finishes what is in hand, then its process ends")]
+    Stopping,
+    /// Its cluster has refused or removed it.
+    #[error("this node does not belong to the cluster: {0}")]
+    Refused(Refusal),
+    /// It can't follow its cluster any more.
+    #[error("this node takes no part in the cluster any more: {0}; its process ends: then start it again")]
+    Ended(String),
+    /// It has not reached anybody who could let it in.
+    #[error(
+        "the cluster has not let this node in yet: the nodes of --join have to run and to reach this one at its --peer; the log says \
+         what it waits for"
+    )]
+    Joining,
+    /// Its cluster can't let anybody in.
+    #[error("the cluster has not let this node in yet, because most voters are down ({0}): start them again")]
+    JoiningWithoutMajority(String),
+    /// Its lease has run out, and it reaches too few voters to renew it.
+    #[error(
+        "this node is cut off from its cluster: most voters do not answer it ({0}). Start them again or mend the network; then it \
+         serves by itself"
+    )]
+    CutOff(String),
+    /// Its lease has run out, and no leader has renewed it yet.
+    #[error(
+        "this node is cut off from its cluster: no leader has confirmed its shards. It serves again by itself; when that takes \
+         longer than some seconds, see `rapport cluster status`"
+    )]
+    WithoutLeader,
+    /// Its shards are another node's.
+    #[error(
+        "another node has claimed the shards of this keyspace, which one node serves alone: stop this one, or start both with --peer"
+    )]
+    ClaimLost,
+    /// The store refuses writes, and says why.
+    #[error("{0}")]
+    StoreTakesNoWrites(String),
+    /// The store does not answer.
+    #[error(
+        "the store does not answer this node: the log says why. Look at the servers of --scylla; the node serves again by itself"
+    )]
+    StoreUnavailable,
+    /// It reads what it begins with.
+    #[error("the node is starting: it opens its store and reads its playbook")]
+    Starting,
+    /// Its start waits for something outside.
+    #[error("the node is starting, and waits: {0}")]
+    Waiting(String),
+    /// The cluster's playbook could not be put in force here yet.
+    #[error(
+        "no playbook is in force here yet: the node fetches playbook {0} of its cluster; when that takes long, the log says why"
+    )]
+    PlaybookPending(String),
+    /// There never was a playbook.
+    #[error("no playbook is in force; post one to /v1/playbooks, as `rapport playbook apply DIR` does")]
+    NoPlaybook,
+}
+
+impl NotReady {
+    /// What a caller hears who asks for a customer meanwhile.
+    #[must_use]
+    pub fn call_error(&self) -> CallError {
+        match self {
+            NotReady::Stopping => CallError::Stopping,
+            NotReady::Refused(_)
+            | NotReady::Ended(_)
+            | NotReady::Joining
+            | NotReady::JoiningWithoutMajority(_) => CallError::NotAdmitted,
+            NotReady::CutOff(_) | NotReady::WithoutLeader => CallError::CutOff,
+            NotReady::ClaimLost | NotReady::StoreUnavailable => CallError::StoreUnavailable,
+            NotReady::StoreTakesNoWrites(why) => TurnError::Unavailable(why.clone()).into(),
+            NotReady::Starting | NotReady::Waiting(_) => CallError::Starting,
+            NotReady::PlaybookPending(_) | NotReady::NoPlaybook => CallError::NoPlaybook,
+        }
+    }
+}

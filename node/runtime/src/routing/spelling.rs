@@ -1,0 +1,109 @@
+//! Ids that one person writes in several ways: whoever calls by `Ann@Example.com` and by `ann@example.com` meets one customer.
+//!
+//! Which ids are of such a kind says the playbook (`aliases`). A new customer is kept under the one spelling of its id. Who is
+//! kept under another one goes on being served by it. Two customers who share a spelling stay two, until somebody merges them.
+//! Leaves out who makes the one spelling an alias of those who are kept under another.
+
+use super::NodeState;
+use super::router::AdmittedCall;
+use crate::call_error::CallError;
+use actors::base::customer_id::CustomerId;
+use actors::base::identity::{IdentityReply, IdentityStep, Link};
+use actors::base::timestamp::Timestamp;
+use actors::command::{Command, Reply};
+use actors::playbook::Playbook;
+use actors::serving::call::Answer;
+use actors::serving::identity;
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+/// The playbook in force, if it declares such kinds.
+pub(super) fn with_kinds(node: &NodeState) -> Option<Arc<Playbook>> {
+    node.playbook().map(|active| active.playbook).filter(|playbook| !playbook.aliases.is_empty())
+}
+
+/// The one spelling of an id that is written in another way.
+#[must_use]
+pub fn other_spelling(playbook: &Playbook, id: &CustomerId) -> Option<CustomerId> {
+    let spelling = playbook.spelling(id.as_str())?;
+    if spelling == id.as_str() { None } else { CustomerId::new(&spelling) }
+}
+
+/// Asks an entry whether it is somebody's.
+pub(super) fn who() -> Command {
+    Command::Identity(Box::new(IdentityStep::Who))
+}
+
+/// Whether nobody is kept under the id that was asked [`who`].
+pub(super) fn is_nobody(answer: &Answer) -> bool {
+    answer.reply == Reply::Identity(IdentityReply::NotListed)
+}
+
+impl AdmittedCall<'_> {
+    /// The id under which to ask for a customer whom a caller names: as it is written when somebody is kept there, else its
+    /// one spelling.
+    ///
+    /// # Errors
+    /// Those of the turn.
+    pub async fn find_id(&self, named: &CustomerId) -> Result<CustomerId, CallError> {
+        let other = with_kinds(self.node()).and_then(|playbook| other_spelling(&playbook, named));
+        let Some(other) = other else { return Ok(named.clone()) };
+        Ok(if self.is_free(named).await? { other } else { named.clone() })
+    }
+
+    /// Whether an id is nobody's.
+    ///
+    /// # Errors
+    /// Those of the turn.
+    pub async fn is_free(&self, id: &CustomerId) -> Result<bool, CallError> {
+        Ok(is_nobody(&identity::call(self, id, Arc::new(who())).await?))
+    }
+
+    /// What ends with an alias: all of the customer's ids that are the same in another spelling, or they would go on leading there.
+    ///
+    /// # Errors
+    /// Those of the turn.
+    pub async fn ids_to_end(
+        &self,
+        customer: &CustomerId,
+        alias: &CustomerId,
+        given_on_at: Option<Timestamp>,
+    ) -> Result<EndingIds, CallError> {
+        let customer = self.find_id(customer).await?;
+        let named = EndingIds { customer, aliases: vec![alias.clone()], given_on_at };
+        let Some(playbook) = with_kinds(self.node()) else { return Ok(named) };
+        let Some(spelling) = playbook.spelling(alias.as_str()) else { return Ok(named) };
+        let answer = identity::call(self, &named.customer, Arc::new(Command::View)).await?;
+        let Reply::View(view) = answer.reply else { return Ok(named) };
+        let is_same = |id: &CustomerId| playbook.spelling(id.as_str()).as_ref() == Some(&spelling);
+        if is_same(&view.customer) {
+            return Ok(EndingIds {
+                aliases: vec![view.customer.clone()],
+                customer: view.customer,
+                given_on_at,
+            });
+        }
+        let mut links: Vec<&Link> = view.links.iter().filter(|link| is_same(&link.alias)).collect();
+        if links.is_empty() {
+            return Ok(named);
+        }
+        // The oldest tells whose they are, so it is there until the others have ended.
+        links.sort_by_key(|link| Reverse(link.since));
+        let are_given_on = given_on_at.is_some_and(|at| links.iter().any(|link| link.since <= at));
+        Ok(EndingIds {
+            aliases: links.into_iter().map(|link| link.alias.clone()).collect(),
+            customer: view.customer,
+            given_on_at: if are_given_on { Some(Timestamp::MAX) } else { given_on_at },
+        })
+    }
+}
+
+/// Ids of a customer that end together.
+pub struct EndingIds {
+    /// Whose they are.
+    pub customer: CustomerId,
+    /// One or more, in the order in which they end.
+    pub aliases: Vec<CustomerId>,
+    /// Since when they belong to somebody else; `None`: they are only taken away.
+    pub given_on_at: Option<Timestamp>,
+}

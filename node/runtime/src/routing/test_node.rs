@@ -1,0 +1,36 @@
+//! A node for tests that serves every customer itself, from the store and by the clock that they bring.
+
+use crate::routing::router::CallBounds;
+use crate::routing::{NodeState, Router};
+use actors::learning::active::Active;
+use actors::playbook::Dictionary;
+use actors::playbook::compile::compile;
+use actors::serving::options::{Clock, RegionOptions, Uptime};
+use actors::serving::region::Region;
+use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
+use std::sync::Arc;
+use std::time::Duration;
+use storage::Store;
+use tokio::time::Instant;
+
+/// The node with this playbook in force.
+pub fn serving(store: &Arc<dyn Store>, clock: &Clock, playbook: &str) -> Arc<NodeState> {
+    let name = NodeId::new("n1").expect("a name");
+    let shards = ShardCount::new(4).expect("a power of two");
+    let ownership =
+        Handle::new(name.clone(), Placement::all_on(&name, Epoch(1), shards), Lease::until(u64::MAX, 0));
+    let (owned, told, kept) = (ownership.clone(), Arc::clone(clock), Arc::clone(store));
+    let start_region = move |playbook| {
+        let region = RegionOptions { thread_count: 0, ..RegionOptions::default() };
+        Region::start(region, Arc::clone(&kept), playbook, Arc::clone(&told), owned.clone())
+    };
+    let node = Arc::new(NodeState::new(ownership, Uptime::since(Instant::now()), Box::new(start_region)));
+    let compiled = compile(&[("p.yaml".to_owned(), playbook.to_owned())], &Dictionary::default());
+    node.activate_playbook(Active::new(Arc::new(compiled.expect("a playbook").playbook), clock()));
+    node
+}
+
+/// Takes calls to its customers, a few at once.
+pub fn router(node: &Arc<NodeState>, deadline: Duration) -> Arc<Router> {
+    Arc::new(Router::new(Arc::clone(node), CallBounds { in_flight_max: 8, deadline, retry_after_ms: 1_000 }))
+}

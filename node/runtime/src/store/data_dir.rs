@@ -1,0 +1,70 @@
+//! The data directory of a node whose customers are in a shared store: locked by one process, and named after
+//! one node.
+
+use crate::error::NodeError;
+use crate::random::random;
+use std::fs::{self, File};
+use std::io::{Read, Write};
+use std::path::Path;
+use storage::StoreError;
+
+/// Tells this data directory from every other.
+const HOLDER_FILE: &str = "holder";
+
+/// The data directory, locked until dropped.
+pub struct DataDirectory {
+    /// What the claims of this node are signed with.
+    pub holder: String,
+    _lock: File,
+}
+
+impl DataDirectory {
+    /// Makes the directory if need be and keeps other processes out of it.
+    pub fn lock(dir: &Path, node: &str) -> Result<DataDirectory, NodeError> {
+        let store_error = |error: &dyn std::fmt::Display| {
+            NodeError::Store(StoreError::Unavailable(format!("{}: {error}", dir.display())))
+        };
+        fs::create_dir_all(dir).map_err(|error| store_error(&error))?;
+        let options =
+            File::options().read(true).write(true).create(true).truncate(false).open(dir.join(HOLDER_FILE));
+        let mut file = options.map_err(|error| store_error(&error))?;
+        file.try_lock().map_err(|_| store_error(&"the directory is already open in another process"))?;
+        let mut text = String::new();
+        file.read_to_string(&mut text).map_err(|error| store_error(&error))?;
+        if text.is_empty() {
+            text = format!("{node} {}", hex::encode(random::<16>().map_err(|error| store_error(&error))?));
+            file.write_all(text.as_bytes())
+                .and_then(|()| file.sync_all())
+                .map_err(|error| store_error(&error))?;
+        }
+        match text.split_once(' ') {
+            Some((named, holder)) if named == node => {
+                Ok(DataDirectory { holder: holder.to_owned(), _lock: file })
+            }
+            Some((named, _)) => {
+                Err(store_error(&format!("the directory belongs to node {named}, not to {node}")))
+            }
+            None => Err(store_error(&format!("{HOLDER_FILE} is damaged: delete it while no node runs here"))),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_directory_is_locked_by_one_process_and_belongs_to_one_node() {
+        let dir = tempfile::tempdir().unwrap();
+        let held = DataDirectory::lock(dir.path(), "n1").unwrap();
+        let refused = |node: &str| match DataDirectory::lock(dir.path(), node) {
+            Ok(_) => panic!("locked twice"),
+            Err(error) => error.to_string(),
+        };
+        assert!(refused("n1").contains("already open"));
+        let holder = held.holder.clone();
+        drop(held);
+        assert!(refused("n2").contains("belongs to node n1"));
+        assert_eq!(DataDirectory::lock(dir.path(), "n1").unwrap().holder, holder);
+    }
+}

@@ -1,0 +1,30 @@
+//! Reads the tables of trained models, which the learner writes and decisions name.
+
+use actors::learning::InteractionTable;
+use actors::learning::rungs::RungFault;
+use actors::serving::tables;
+use storage::{Store, StoreError};
+
+/// A table by its id, or what is wrong with it.
+///
+/// # Errors
+/// Those of the store.
+pub async fn find_table(
+    store: &dyn Store,
+    id: &str,
+) -> Result<Result<InteractionTable, (RungFault, StoreError)>, StoreError> {
+    let Some(bytes) = tables::read(store, id).await? else {
+        let error = StoreError::Corrupt(format!("table of interactions {id} is not there"));
+        return Ok(Err((RungFault::Missing, error)));
+    };
+    let read = InteractionTable::read(id, &bytes);
+    Ok(read.map_err(|error| (RungFault::Broken, StoreError::Corrupt(error.to_string()))))
+}
+
+/// A table that a decision names.
+///
+/// # Errors
+/// Those of the store; [`StoreError::Corrupt`] when it is not there or can't be read.
+pub async fn read_table(store: &dyn Store, id: &str) -> Result<InteractionTable, StoreError> {
+    find_table(store, id).await?.map_err(|(_, error)| error)
+}

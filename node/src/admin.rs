@@ -1,0 +1,142 @@
+//! The state of this node for an operator: alive, ready, metrics, its view of the cluster.
+
+use actix_web::{HttpResponse, web};
+use actors::base::zones::zones_in_use;
+use actors::{Name, Timestamp};
+use metrics_exporter_prometheus::PrometheusHandle;
+use node_api::cluster::{AgreedAnswer, Clocks};
+use node_api::hold::HoldsAnswer;
+use node_api::node_status::{
+    CertificateAnswer, ClusterAnswer, GatewayAnswer, ResidencyAnswer, SourceAnswer, StatusAnswer,
+};
+use node_api::time::Time;
+use node_delivery::gateway::Gateway;
+use node_delivery::gateway::health::GatewayStatus;
+use node_ingest::sources::health::SourceHealth;
+use node_ingest::sources::health::SourceStatus;
+use node_playbooks::editions::written_id;
+use node_runtime::metrics;
+use node_runtime::peer::Peers;
+use node_runtime::peer::renewal::{days_until, words_for};
+use node_web::access::auth_mode::AuthMode;
+use node_web::error::Problem;
+use node_web::{Core, reply};
+use std::sync::Arc;
+
+/// `GET /healthz`: the process answers. Says nothing of its ability to serve customers.
+pub async fn healthz() -> HttpResponse {
+    reply::json(&StatusAnswer { status: "ok", jobs: None })
+}
+
+/// `GET /readyz`
+///
+/// # Errors
+/// 503 with the reason while customers are not served.
+pub async fn readyz(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    core.node.check_ready()?;
+    Ok(reply::json(&StatusAnswer { status: "ready", jobs: Some(core.jobs.health()) }))
+}
+
+/// `GET /metrics`, in the text format of Prometheus.
+pub async fn metrics(core: web::Data<Core>) -> HttpResponse {
+    let node = &core.node;
+    metrics::set_node_gauges(node.residency(), core.router.calls_in_hand(), node.check_ready().is_ok());
+    Gateway::update_metrics(&core);
+    core.jobs.update_metrics();
+    node_web::metrics::set_access_open(core.access.door() == AuthMode::Open);
+    let recorder = core.state::<PrometheusHandle>();
+    recorder.run_upkeep();
+    HttpResponse::Ok().content_type("text/plain; version=0.0.4; charset=utf-8").body(recorder.render())
+}
+
+fn gateway_answer((channel, status): (Name, GatewayStatus)) -> GatewayAnswer {
+    GatewayAnswer {
+        channel,
+        up: status.down_since.is_none(),
+        down_since: status.down_since.map(Time),
+        answered_at: status.answered_at.map(Time),
+        waiting: status.waiting,
+        waiting_since: status.waiting_since.map(Time),
+        last_error: Some(status.last_error).filter(|error| !error.is_empty()),
+    }
+}
+
+fn source_answer((source, status): (Name, SourceStatus)) -> SourceAnswer {
+    SourceAnswer {
+        source,
+        partitions: status.partitions,
+        lag: status.lag,
+        waiting: status.waiting,
+        applied_at: status.applied_at.map(Time),
+        last_error: status.last_error,
+    }
+}
+
+/// `GET /openapi.json`
+pub async fn openapi(core: web::Data<Core>) -> HttpResponse {
+    reply::json(core.routes.description())
+}
+
+/// `GET /v1/cluster`: the cluster as this node sees it.
+pub async fn cluster(core: web::Data<Core>) -> HttpResponse {
+    let node = &core.node;
+    let (ownership, residency) = (node.ownership(), node.residency());
+    let count = ownership.shard_count();
+    let epochs = (0..count.get()).filter_map(|shard| ownership.owned(cluster::ShardId(shard)));
+    let clocks = Clocks { uptime_ms: node.uptime_ms(), now: (core.clock)() };
+    let readiness = node.check_ready();
+    let playbook = node.playbook().map(|active| active.playbook);
+    let misspelt = playbook.iter().flat_map(|playbook| &playbook.misspelt);
+    let sends = |name: &Name| playbook.as_ref().is_some_and(|playbook| playbook.adapter(name).is_some());
+    let gateways = Gateway::statuses(&core).into_iter().filter(|(name, _)| sends(name));
+    let gateways = gateways.map(gateway_answer).collect();
+    reply::json(&ClusterAnswer {
+        node: ownership.node().to_string(),
+        version: env!("CARGO_PKG_VERSION").into(),
+        epoch: epochs.max().map_or(0, |epoch| epoch.0),
+        shard_count: count.get(),
+        owned_shards: ownership.placement().owned_by(ownership.node()),
+        residency: ResidencyAnswer {
+            customers: residency.customers,
+            bytes: residency.bytes,
+            calls: residency.calls,
+        },
+        calls_in_hand: core.router.calls_in_hand(),
+        playbook: playbook.as_ref().map(|playbook| written_id(&playbook.id).to_owned()),
+        misspelt_rules: misspelt.map(|found| format!("{}; {}", found.what, found.fix)).collect(),
+        holds: HoldsAnswer::of(&node.holds()).holds,
+        gateways,
+        sources: core.state::<Arc<SourceHealth>>().statuses().into_iter().map(source_answer).collect(),
+        ready: readiness.is_ok(),
+        not_ready: readiness.err().map(|why| why.to_string()),
+        time_zones: zones_in_use().to_owned(),
+        access: core.access.door().word().into(),
+        access_warning: core.access.warning().map(Into::into),
+        certificate: core.router.peers().and_then(|peers| certificate(peers, clocks.now)),
+        agreed: agreed(&core, clocks),
+    })
+}
+
+/// What was agreed, and what this node hears of each member from its connections.
+fn agreed(core: &Core, clocks: Clocks) -> AgreedAnswer {
+    let ownership = core.node.ownership();
+    let mut agreed = AgreedAnswer::at(clocks, &ownership.status());
+    let Some(peers) = core.router.peers() else { return agreed };
+    for member in &mut agreed.members {
+        if member.node == ownership.node().as_str() {
+            member.time_zones = Some(zones_in_use().to_owned());
+        } else {
+            member.time_zones = peers.handshake().time_zones_of(&member.node);
+            member.unreached = peers.why_unreached(&member.address);
+        }
+    }
+    agreed
+}
+
+fn certificate(peers: &Peers, now: Timestamp) -> Option<CertificateAnswer> {
+    let expires_at = peers.tls()?.expires_at()?;
+    Some(CertificateAnswer {
+        expires_at: Time(expires_at),
+        warning: words_for(days_until(expires_at, now)).map(Into::into),
+    })
+}

@@ -1,0 +1,111 @@
+//! Whole nodes in one process, with their routes and jobs: one store, one peer network without sockets, and a clock that the caller sets.
+//!
+//! The [`TestClock`] is the wall clock, by which caps, schedules, timers and expiry go. Leases, deadlines and pauses use real time, and
+//! clients reach each node over HTTP on loopback.
+
+use crate::{Background, Environment, NodeError, NodeOptions};
+use actors::Timestamp;
+use actors::serving::options::Clock;
+use node_runtime::peer::in_process::InProcessNetwork;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Duration;
+use storage::Store;
+use storage::faulty::Faulty;
+
+/// How long [`TestCluster::catch_up`] waits for each node.
+const CATCH_UP_MAX: Duration = Duration::from_secs(60);
+
+/// A wall clock that moves only when it is advanced. Clones show the same time.
+#[derive(Clone)]
+pub struct TestClock(Arc<AtomicI64>);
+
+impl TestClock {
+    /// A clock that shows this time.
+    #[must_use]
+    pub fn at(now: Timestamp) -> TestClock {
+        TestClock(Arc::new(AtomicI64::new(now.ms())))
+    }
+
+    /// Moves the clock forward.
+    pub fn advance(&self, time: Duration) {
+        self.0.fetch_add(i64::try_from(time.as_millis()).unwrap_or(i64::MAX), Ordering::AcqRel);
+    }
+
+    /// The clock as nodes read it.
+    #[must_use]
+    pub fn clock(&self) -> Clock {
+        let now_ms = Arc::clone(&self.0);
+        Arc::new(move || Timestamp::from_ms(now_ms.load(Ordering::Acquire)))
+    }
+}
+
+/// Nodes `n0`, `n1`, … that share a store. Two or more form a cluster.
+pub struct TestCluster {
+    /// The nodes, by number.
+    pub nodes: Vec<Background>,
+    /// Their network. Their addresses in it are [`TestCluster::peer_address`].
+    pub network: InProcessNetwork,
+}
+
+impl TestCluster {
+    /// Starts `count` nodes with these options, and with data directories below `dir`.
+    ///
+    /// # Errors
+    /// Those of a node's start.
+    pub fn start(
+        count: usize,
+        dir: &Path,
+        options: &NodeOptions,
+        store: &Arc<dyn Store>,
+        clock: &TestClock,
+    ) -> Result<TestCluster, NodeError> {
+        let network = InProcessNetwork::default();
+        let start = |number: usize| {
+            let options = NodeOptions {
+                node_id: format!("n{number}"),
+                data_dir: dir.join(format!("n{number}")),
+                http: "127.0.0.1:0".to_owned(),
+                peer: (count > 1).then(|| TestCluster::peer_address(number)),
+                join: if number > 0 { TestCluster::peer_address(0) } else { String::new() },
+                ..options.clone()
+            };
+            // A handle of its own, because a handle has one listener for changes.
+            let (store, network) =
+                (Some(Arc::new(Faulty::new(Arc::clone(store))) as Arc<dyn Store>), Some(network.clone()));
+            Background::start_in(
+                options,
+                Environment { clock: clock.clock(), store, network, ..Environment::system() },
+            )
+        };
+        Ok(TestCluster { nodes: (0..count).map(start).collect::<Result<_, _>>()?, network })
+    }
+
+    /// A node's address in the peer network.
+    #[must_use]
+    pub fn peer_address(number: usize) -> String {
+        format!("n{number}:7080")
+    }
+
+    /// Waits until the jobs of all nodes have caught up with what happened before this call.
+    ///
+    /// # Errors
+    /// The jobs that failed or stayed busy.
+    pub fn catch_up(&self) -> Result<(), String> {
+        self.nodes.iter().try_for_each(|node| node.catch_up(CATCH_UP_MAX))
+    }
+
+    /// Stops all nodes together.
+    ///
+    /// # Errors
+    /// Those of a node's stop.
+    pub fn stop(self) -> Result<(), NodeError> {
+        std::thread::scope(|scope| {
+            let stopping: Vec<_> = self.nodes.into_iter().map(|node| scope.spawn(|| node.stop())).collect();
+            stopping
+                .into_iter()
+                .try_for_each(|stop| stop.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+        })
+    }
+}

@@ -1,0 +1,440 @@
+//! What the columns of one table become: a line of JSON for each record, as the API takes it.
+
+use crate::cells::Cells;
+use crate::dates::{DateOrder, DateStyle};
+use crate::fields::{FieldKind, FieldList, RowKind, name_key};
+use crate::mapping::{CellType, Column, Empty, Mapping, ValueColumn};
+use crate::numbers::{Decimal, read_number, read_whole};
+use crate::row::{ReadyRow, Reject, Row, lost_digits, ready};
+use crate::text_form::shown;
+use crate::words::{
+    TruthWords, consent_state, is_no_value, is_nothing, is_total, unwrapped, was_taken_for_number,
+};
+use actors::playbook::text::nearest;
+use serde_json::Value;
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+/// What a table is about, and what its rows get that they don't say themselves.
+#[derive(Clone, Debug)]
+pub struct TableSubject {
+    /// What kind of rows it has.
+    pub kind: RowKind,
+    /// Fields that the playbook declares: tags, or the data of events.
+    pub free_fields: FieldList,
+    /// Fields and their values for rows that leave them out.
+    pub defaults: Vec<(&'static str, String)>,
+}
+
+impl TableSubject {
+    /// What rows of consents get that don't say it: a list of customers is one of those who said no.
+    #[must_use]
+    pub fn opt_out(source: String, at: String) -> Vec<(&'static str, String)> {
+        let said = [("purpose", "marketing"), ("channel", "any"), ("state", "withdrawn")];
+        let said = said.map(|(field, value)| (field, value.to_owned()));
+        said.into_iter().chain([("source", source), ("at", at)]).collect()
+    }
+}
+
+/// Columns and what becomes of them.
+#[derive(Clone, Debug)]
+pub struct ColumnPlan {
+    kind: RowKind,
+    customer: usize,
+    /// Columns whose cells are values.
+    pub columns: Vec<PlannedColumn>,
+    /// Places of columns without a name: they have to be empty.
+    pub nameless: Vec<usize>,
+    defaults: Vec<(&'static str, String)>,
+    truths: TruthWords,
+}
+
+/// A column whose cells are values.
+#[derive(Clone, Debug)]
+pub struct PlannedColumn {
+    /// Its place in the table.
+    pub place: usize,
+    /// Its name there.
+    pub name: String,
+    rule: ValueColumn,
+    /// What its cells hold.
+    pub kind: FieldKind,
+    part: Part,
+    /// How its numbers are written.
+    pub decimal: Decimal,
+    /// How its days are written.
+    pub dates: DateStyle,
+}
+
+/// Where in the row's JSON a value stands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Part {
+    /// Beside the customer.
+    Own,
+    /// Under `set`: a tag.
+    Set,
+    /// Under `data`.
+    Data,
+}
+
+/// What a cell says.
+enum CellValue<'a> {
+    Nothing,
+    Unset,
+    Text(Cow<'a, str>),
+    /// A number or a truth, as JSON has it.
+    Bare(Cow<'a, str>),
+    Json(&'a Value),
+}
+
+/// Why a cell can't be used.
+struct CellFault {
+    code: &'static str,
+    detail: String,
+    tag: Option<Box<str>>,
+}
+
+impl CellFault {
+    fn new(code: &'static str, detail: String) -> CellFault {
+        CellFault { code, detail, tag: None }
+    }
+}
+
+impl ColumnPlan {
+    /// Binds the columns of a table to what its mapping and its subject say.
+    ///
+    /// # Errors
+    /// What to mend, before the first row is used.
+    pub fn new(header: &[String], mapping: &Mapping, subject: &TableSubject) -> Result<Self, String> {
+        let header: Vec<String> = header.iter().map(|name| mapping.name_of(name).to_owned()).collect();
+        let customer = customer_place(&header, mapping, subject)?;
+        let (mut columns, mut nameless) = (Vec::new(), Vec::new());
+        for (place, name) in header.iter().enumerate().filter(|(place, _)| *place != customer) {
+            let rule = match (name.is_empty(), &mapping.columns) {
+                (true, _) => {
+                    nameless.push(place);
+                    continue;
+                }
+                (_, None) => ValueColumn::of(name),
+                (_, Some(listed)) => match listed.get(name) {
+                    Some(Column::Skip) => continue,
+                    Some(Column::Value(rule)) => rule.clone(),
+                    None if own_field(subject.kind, name).is_some() => ValueColumn::of(name),
+                    None => {
+                        return Err(format!(
+                            "column {name} is not in the mapping; add `{name}: {{tag: ...}}` or `{name}: skip`"
+                        ));
+                    }
+                },
+            };
+            columns.push(PlannedColumn::new(place, name, rule, subject)?);
+        }
+        if !columns.iter().any(|column| column.part != Part::Own) && subject.kind == RowKind::Tags {
+            return Err("no column sets a tag; each but the customer's is one, separated by commas, semicolons or tabs".to_owned());
+        }
+        let mut seen = BTreeSet::new();
+        if let Some(twice) =
+            columns.iter().find(|column| !seen.insert((column.part == Part::Own, &column.rule.target)))
+        {
+            let what = if subject.kind == RowKind::Tags { "tag" } else { "field" };
+            return Err(format!(
+                "column {}: another column sets {what} {} already",
+                twice.name, twice.rule.target
+            ));
+        }
+        let has_state = columns.iter().any(|column| column.kind == FieldKind::Consent);
+        let defaults =
+            subject.defaults.iter().filter(|(field, _)| *field != "state" || !has_state).cloned().collect();
+        Ok(ColumnPlan {
+            kind: subject.kind,
+            customer,
+            columns,
+            nameless,
+            defaults,
+            truths: mapping.truths.clone(),
+        })
+    }
+
+    /// A record as one line of JSON, or why not.
+    #[must_use]
+    pub fn row(&self, line: u64, cells: &Cells, written: String) -> Row {
+        let customer =
+            Some(unwrapped(cells.get(self.customer))).filter(|id| !is_no_value(id)).unwrap_or_default();
+        if is_total(customer) {
+            let detail = format!("`{customer}` is no customer: a line of totals");
+            let reject = Reject::new(line, "bad_customer", detail);
+            return Row::Rejected(Reject { customer: Some(customer.to_owned()), written, ..reject });
+        }
+        let row = match self.write_row(customer, cells) {
+            Ok(json) => ready(line, Some(customer), json),
+            Err(CellFault { code, detail, tag }) => {
+                Row::Rejected(Reject { tag, ..Reject::new(line, code, detail) })
+            }
+        };
+        match row {
+            Row::Ready(row) => Row::Ready(ReadyRow { written: Some(written), ..row }),
+            Row::Rejected(reject) => {
+                let customer = Some(customer.to_owned()).filter(|id| !id.is_empty());
+                Row::Rejected(Reject { customer, written, ..reject })
+            }
+        }
+    }
+
+    fn write_row(&self, customer: &str, cells: &Cells) -> Result<Vec<u8>, CellFault> {
+        let mut row = Vec::with_capacity(64 + 24 * self.columns.len());
+        row.push(b'{');
+        write_text(&mut row, self.kind.customer_field());
+        row.push(b':');
+        write_text(&mut row, customer);
+        let (mut set, mut data, mut unset) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut given, mut is_grant) = (0_u32, false);
+        for column in &self.columns {
+            let value = column.read(cells.get(column.place), &self.truths)?;
+            let part = match column.part {
+                Part::Own => &mut row,
+                Part::Set => &mut set,
+                Part::Data => &mut data,
+            };
+            if matches!(value, CellValue::Nothing) {
+                continue;
+            }
+            if let Some(place) = self
+                .defaults
+                .iter()
+                .position(|(field, _)| column.part == Part::Own && *field == column.rule.target)
+            {
+                given |= 1 << place;
+            }
+            is_grant |= column.kind == FieldKind::Consent
+                && matches!(&value, CellValue::Text(state) if &**state == "granted");
+            match value {
+                CellValue::Unset => write_item(&mut unset, |list| write_text(list, &column.rule.target)),
+                CellValue::Bare(value) => {
+                    write_field(part, &column.rule.target, |part| write_bare(part, &value));
+                }
+                CellValue::Text(value) => {
+                    write_field(part, &column.rule.target, |part| write_text(part, &value));
+                }
+                CellValue::Json(value) => {
+                    write_field(part, &column.rule.target, |part| write_json(part, value));
+                }
+                CellValue::Nothing => {}
+            }
+        }
+        for (place, (field, value)) in self.defaults.iter().enumerate() {
+            // A yes without a time of its own must not undo a no.
+            let is_left_open = self.kind == RowKind::Consents && *field == "at" && is_grant;
+            if given & (1 << place) == 0 && !is_left_open {
+                write_field(&mut row, field, |row| write_text(row, value));
+            }
+        }
+        for (name, part, [open, close]) in
+            [("set", set, *b"{}"), ("data", data, *b"{}"), ("unset", unset, *b"[]")]
+        {
+            if !part.is_empty() {
+                write_field(&mut row, name, |row| {
+                    row.push(open);
+                    row.extend(part);
+                    row.push(close);
+                });
+            }
+        }
+        row.push(b'}');
+        Ok(row)
+    }
+}
+
+impl PlannedColumn {
+    fn new(place: usize, name: &str, rule: ValueColumn, subject: &TableSubject) -> Result<Self, String> {
+        let in_data = rule.target.strip_prefix("data.").filter(|_| subject.kind == RowKind::Events);
+        let free = subject.free_fields.find(in_data.unwrap_or(&rule.target));
+        let own = own_field(subject.kind, &rule.target);
+        // A tag may be called like a field.
+        let (target, kind, part) = match (free, own) {
+            (Some((tag, kind)), _) if subject.kind == RowKind::Tags => (tag, kind, Part::Set),
+            (_, Some((field, kind))) => (field, kind, Part::Own),
+            (Some((field, kind)), None) => (field, kind, Part::Data),
+            (None, None) => return Err(unknown_column(name, &rule.target, subject)),
+        };
+        let kind = match rule.kind {
+            CellType::OfTarget => kind,
+            CellType::Text => FieldKind::Text,
+            CellType::Int => FieldKind::Int,
+            CellType::Number => FieldKind::Number,
+            CellType::Bool => FieldKind::Bool,
+        };
+        let rule = ValueColumn { target: target.to_owned(), ..rule };
+        let (decimal, dates) = (Decimal::default(), DateStyle::default());
+        Ok(PlannedColumn { place, name: name.to_owned(), rule, kind, part, decimal, dates })
+    }
+
+    /// Whether its cells tell how numbers are written.
+    #[must_use]
+    pub fn has_numbers(&self) -> bool {
+        self.rule.values.is_none() && matches!(self.kind, FieldKind::Int | FieldKind::Number)
+    }
+
+    /// Whether its cells tell how days are written.
+    #[must_use]
+    pub fn has_days(&self) -> bool {
+        self.rule.values.is_none() && self.kind == FieldKind::Time
+    }
+
+    /// A cell as a number that is written so.
+    #[must_use]
+    pub fn number<'a>(&self, cell: &'a str, decimal: Decimal) -> Option<Cow<'a, str>> {
+        if self.kind == FieldKind::Int { read_whole(cell, decimal) } else { read_number(cell, decimal) }
+    }
+
+    fn read<'a>(&'a self, cell: &'a str, truths: &TruthWords) -> Result<CellValue<'a>, CellFault> {
+        let trimmed = cell.trim();
+        let cell = unwrapped(cell);
+        if let Some(values) = &self.rule.values
+            && let Some(value) = values.get(trimmed).or_else(|| values.get(cell))
+        {
+            return Ok(CellValue::Json(value));
+        }
+        // A text that the mapping asks for is taken as it stands.
+        let is_empty = match (self.kind, self.rule.kind) {
+            (_, CellType::Text) => cell.is_empty(),
+            (FieldKind::Text | FieldKind::Id | FieldKind::Consent, _) => is_nothing(cell),
+            _ => is_no_value(cell),
+        };
+        if is_empty {
+            return Ok(if self.rule.empty == Empty::Unset { CellValue::Unset } else { CellValue::Nothing });
+        }
+        if self.rule.values.is_some() {
+            let detail = format!("column {}: `{}` is not in its values", self.name, shown(cell));
+            return Err(CellFault::new("unmapped_value", detail));
+        }
+        let bare = |value: Option<Cow<'a, str>>| value.map(CellValue::Bare);
+        let value = match self.kind {
+            FieldKind::Text => Some(CellValue::Text(cell.into())),
+            FieldKind::Id if was_taken_for_number(cell) => {
+                return Err(CellFault::new("id_lost_digits", lost_digits(cell)));
+            }
+            FieldKind::Id => Some(CellValue::Text(cell.into())),
+            FieldKind::Consent => Some(CellValue::Text(consent_state(cell, truths).into())),
+            FieldKind::Int | FieldKind::Number => bare(self.number(cell, self.decimal)),
+            FieldKind::Bool => {
+                bare(truths.read(cell).map(|truth| if truth { "true" } else { "false" }.into()))
+            }
+            FieldKind::Time => self.dates.read(cell).map(|at| CellValue::Text(at.to_string().into())),
+        };
+        value.ok_or_else(|| self.fault(cell))
+    }
+
+    fn fault(&self, cell: &str) -> CellFault {
+        let hint = match (self.kind, self.decimal, self.dates.order) {
+            (FieldKind::Time, _, DateOrder::DayFirst) => "; write it like 2026-03-31T09:00:00Z or 31.03.2026",
+            (FieldKind::Time, _, DateOrder::MonthFirst) => {
+                "; write it like 2026-03-31T09:00:00Z or 03/31/2026"
+            }
+            (FieldKind::Int | FieldKind::Number, Decimal::Comma, _) => "; its decimals follow a comma",
+            (FieldKind::Bool, ..) => "; name the words of the file in the mapping: `yes: [..]`, `no: [..]`",
+            _ => "",
+        };
+        let detail =
+            format!("column {}: `{}` can't be read as {}{hint}", self.name, shown(cell), self.kind.told());
+        match (self.part, self.kind) {
+            (Part::Own, FieldKind::Time) => CellFault::new("bad_time", detail),
+            (Part::Set, _) if self.rule.kind == CellType::OfTarget => {
+                let tag = Some(self.rule.target.as_str().into());
+                CellFault { tag, ..CellFault::new("bad_tag_value", detail) }
+            }
+            _ => CellFault::new("bad_value", detail),
+        }
+    }
+}
+
+/// The column with the customer's id: the one that the mapping names, the one that is called so, or else the first.
+fn customer_place(header: &[String], mapping: &Mapping, subject: &TableSubject) -> Result<usize, String> {
+    let at = |name: &str| header.iter().position(|column| column == name);
+    let listed = mapping.columns.iter().flat_map(|columns| columns.keys());
+    if let Some(name) = listed.chain(&mapping.customer).find(|name| at(name).is_none()) {
+        let columns = header.join(", ");
+        return Err(format!(
+            "the mapping names column {name}, which the file does not have; it has {}",
+            shown(&columns)
+        ));
+    }
+    if let Some(customer) = &mapping.customer {
+        return Ok(at(customer).unwrap_or_default());
+    }
+    let field = subject.kind.customer_field();
+    let called_so = |name: &String| [field, "customer"].contains(&name_key(name).as_str());
+    if let Some(place) = header.iter().position(called_so) {
+        return Ok(place);
+    }
+    let first = header.first().map_or("", String::as_str);
+    let digits = first.bytes().filter(u8::is_ascii_digit).count();
+    if digits >= 5 || first.contains('@') {
+        let detail = "the file begins with a row and not with the names of its columns; add a first line that names them";
+        return Err(format!("{detail}, such as `{field}`"));
+    }
+    if first.is_empty()
+        || own_field(subject.kind, first).is_some()
+        || subject.free_fields.find(first).is_some()
+    {
+        return Err(format!(
+            "no column is called {field}; call the one with the customer's id so, or name it in a mapping"
+        ));
+    }
+    Ok(0)
+}
+
+pub(super) fn own_field(kind: RowKind, name: &str) -> Option<(&'static str, FieldKind)> {
+    kind.own_fields().iter().find(|(field, _)| name_key(field) == name_key(name)).copied()
+}
+
+fn unknown_column(column: &str, target: &str, subject: &TableSubject) -> String {
+    let own = subject.kind.own_fields().iter().map(|(field, _)| *field);
+    let near = nearest(target, own.chain(subject.free_fields.names()));
+    let meant = near.map_or_else(|| ".".to_owned(), |near| format!("; did you mean {near}?"));
+    let what = match subject.kind {
+        RowKind::Tags => format!("the playbook in force has no tag {target}"),
+        RowKind::Events => format!("no event of the playbook in force has a field {target}"),
+        RowKind::Contacts => format!("a contact has no field {target}"),
+        RowKind::Consents => format!("a consent has no field {target}"),
+        RowKind::Offers => format!("an offer is made of no field {target}"),
+    };
+    format!(
+        "column {column}: {what}{meant} A mapping can name it otherwise or leave it out: `{column}: skip`"
+    )
+}
+
+fn write_text(json: &mut Vec<u8>, text: &str) {
+    serde_json::to_writer(json, text).expect("memory takes all");
+}
+
+/// A truth, or a number without the zeros that JSON does not allow.
+fn write_bare(json: &mut Vec<u8>, text: &str) {
+    match (text.parse::<i64>(), text.parse::<f64>()) {
+        (Ok(whole), _) => write_json(json, &whole.into()),
+        (_, Ok(number)) => write_json(json, &number.into()),
+        _ => json.extend(text.as_bytes()),
+    }
+}
+
+fn write_json(json: &mut Vec<u8>, value: &Value) {
+    serde_json::to_writer(json, value).expect("memory takes all");
+}
+
+/// Writes an item of a list or a map, behind a comma if it is not the first.
+fn write_item(list: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
+    if !list.is_empty() {
+        list.push(b',');
+    }
+    write(list);
+}
+
+fn write_field(map: &mut Vec<u8>, name: &str, write: impl FnOnce(&mut Vec<u8>)) {
+    write_item(map, |map| {
+        write_text(map, name);
+        map.push(b':');
+        write(map);
+    });
+}
+
+#[cfg(test)]
+mod tests;

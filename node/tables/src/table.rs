@@ -1,0 +1,322 @@
+//! A table with all that is to be known before its first row: found in one or two readings of the whole file.
+
+use crate::TableError;
+use crate::column_plan::{ColumnPlan, PlannedColumn, TableSubject, own_field};
+use crate::dates::{DateOrder, DateStyle};
+use crate::evidence::{Evidence, Verdict};
+use crate::fields::name_key;
+use crate::mapping::Mapping;
+use crate::numbers::Decimal;
+use crate::row::Row;
+use crate::table_form::{TableForm, TableReader, TableRecord};
+use crate::text_form::{Reopen, TextForm, shown};
+use crate::words::unwrapped;
+use std::fmt;
+use std::io::{self, Read};
+
+/// A table, ready to be read.
+#[derive(Clone, Debug)]
+pub struct Table {
+    text: TextForm,
+    /// Where it stands in its file.
+    pub form: TableForm,
+    plan: ColumnPlan,
+}
+
+impl Table {
+    /// Finds out what the mapping leaves open.
+    ///
+    /// # Errors
+    /// [`TableError::Unclear`] when the file leaves two readings as well.
+    pub fn find(
+        reopen: &Reopen<'_>,
+        text: TextForm,
+        mapping: &Mapping,
+        subject: &TableSubject,
+    ) -> Result<Table, TableError> {
+        let listed = |name: &str| {
+            mapping.columns.as_ref().is_some_and(|columns| columns.contains_key(mapping.name_of(name)))
+        };
+        let is_known = |name: &str| {
+            listed(name)
+                || mapping.customer.as_deref() == Some(mapping.name_of(name))
+                || name_key(name) == subject.kind.customer_field()
+                || subject.free_fields.find(name).is_some()
+                || own_field(subject.kind, name).is_some()
+        };
+        let form = TableForm::find(text.lines(reopen()?), mapping.separator, &is_known)?;
+        let plan =
+            ColumnPlan::new(&form.columns, mapping, subject).map_err(|what| match form.header_line {
+                1 => TableError::Unclear(what),
+                line => TableError::Unclear(format!(
+                    "line {line}, which was taken for the names of the columns: {what}"
+                )),
+            })?;
+        let mut table = Table { text, form, plan };
+        table.find_styles(reopen, mapping)?;
+        Ok(table)
+    }
+
+    /// The rows of the same bytes.
+    pub fn rows(&self, bytes: Box<dyn Read + Send>) -> impl Iterator<Item = io::Result<Row>> + Send + use<> {
+        let (mut records, plan) = (self.records(bytes), self.plan.clone());
+        let read = move |record| match record {
+            TableRecord::Cells { line, cells, written } => plan.row(line, &cells, written),
+            TableRecord::Unreadable(reject) => Row::Rejected(reject),
+        };
+        std::iter::from_fn(move || records.next_record().transpose()).map(move |record| record.map(&read))
+    }
+
+    /// Whether its text came in another encoding than UTF-8.
+    #[must_use]
+    pub fn was_translated(&self) -> bool {
+        self.text.is_translated()
+    }
+
+    fn records(&self, bytes: Box<dyn Read + Send>) -> TableReader {
+        self.form.records(self.text.lines(bytes))
+    }
+
+    /// How numbers and days are written: as the mapping says, else as the cells of all rows tell.
+    fn find_styles(&mut self, reopen: &Reopen<'_>, mapping: &Mapping) -> Result<(), TableError> {
+        for column in &mut self.plan.columns {
+            column.decimal = mapping.decimal.unwrap_or_default();
+            column.dates = mapping.dates.unwrap_or_default();
+        }
+        let numbers = |column: &PlannedColumn| mapping.decimal.is_none() && column.has_numbers();
+        let days = |column: &PlannedColumn| mapping.dates.is_none() && column.has_days();
+        let is_open = |column: &PlannedColumn| numbers(column) || days(column);
+        if self.plan.nameless.is_empty() && !self.plan.columns.iter().any(is_open) {
+            return Ok(());
+        }
+        let mut evidence = vec![Evidence::default(); self.plan.columns.len()];
+        let mut records = self.records(reopen()?);
+        while let Some(record) = records.next_record()? {
+            let TableRecord::Cells { line, cells, .. } = record else { continue };
+            if let Some(place) = self.plan.nameless.iter().find(|place| !cells.get(**place).trim().is_empty())
+            {
+                let (column, cell) = (place + 1, shown(cells.get(*place)));
+                let detail = format!(
+                    "column {column} has no name, but `{cell}` in line {line}; name it in line {}",
+                    self.form.header_line
+                );
+                return Err(TableError::Unclear(detail));
+            }
+            for (column, evidence) in
+                self.plan.columns.iter().zip(&mut evidence).filter(|(column, _)| is_open(column))
+            {
+                let cell = unwrapped(cells.get(column.place));
+                if numbers(column) {
+                    hear_number(column, line, cell, evidence);
+                } else {
+                    let read = |order| DateStyle { order, short_years: false }.read(cell);
+                    evidence.add(line, cell, read(DateOrder::DayFirst), read(DateOrder::MonthFirst));
+                }
+            }
+        }
+        let separator = self.form.separator;
+        // Where commas separate cells, a point alone stands before decimals.
+        let is_point = |evidence: &Evidence| {
+            separator == ',' && evidence.ambiguous().is_some_and(|cell| !cell.contains(','))
+        };
+        let chosen =
+            choose(&self.plan.columns, &evidence, numbers, is_point).map_err(|open| open.about_numbers())?;
+        let chosen_days =
+            choose(&self.plan.columns, &evidence, days, |_| false).map_err(|open| open.about_days())?;
+        for ((column, second), second_day) in self.plan.columns.iter_mut().zip(chosen).zip(chosen_days) {
+            if second {
+                column.decimal = Decimal::Comma;
+            }
+            if second_day {
+                column.dates.order = DateOrder::MonthFirst;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// `text in UTF-8, separated by semicolons, decimals behind a comma`
+impl fmt::Display for Table {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}, {}", self.text, self.form)?;
+        let columns = &self.plan.columns;
+        if columns.iter().any(|column| column.has_numbers() && column.decimal == Decimal::Comma) {
+            f.write_str(", decimals behind a comma")?;
+        }
+        if columns.iter().any(|column| column.has_days() && column.dates.order == DateOrder::MonthFirst) {
+            f.write_str(", months before days")?;
+        }
+        Ok(())
+    }
+}
+
+fn hear_number(column: &PlannedColumn, line: u64, cell: &str, evidence: &mut Evidence) {
+    // Most cells are digits alone, the same in every way.
+    if cell.bytes().all(|byte| byte.is_ascii_digit()) {
+        return;
+    }
+    let read = |decimal| column.number(cell, decimal)?.parse::<f64>().ok();
+    evidence.add(line, cell, read(Decimal::Point), read(Decimal::Comma));
+}
+
+/// A column that leaves two readings.
+struct OpenColumn<'a> {
+    column: &'a PlannedColumn,
+    evidence: &'a Evidence,
+}
+
+/// Whether each column is written in the second way. One that leaves both is written like the others of its kind, if they agree.
+fn choose<'a>(
+    columns: &'a [PlannedColumn],
+    evidence: &'a [Evidence],
+    is_meant: impl Fn(&PlannedColumn) -> bool,
+    is_first: impl Fn(&Evidence) -> bool,
+) -> Result<Vec<bool>, OpenColumn<'a>> {
+    let meant = || columns.iter().zip(evidence).filter(|(column, _)| is_meant(column));
+    let has = |verdict| meant().any(|(_, evidence)| evidence.verdict() == verdict);
+    let common = match (has(Verdict::First), has(Verdict::Second)) {
+        (true, false) => Some(false),
+        (false, true) => Some(true),
+        _ => None,
+    };
+    let choice = |(column, evidence): (&'a PlannedColumn, &'a Evidence)| match evidence.verdict() {
+        _ if !is_meant(column) => Ok(false),
+        Verdict::First | Verdict::Either => Ok(false),
+        Verdict::Second => Ok(true),
+        Verdict::Ambiguous => match common {
+            Some(second) => Ok(second),
+            None if is_first(evidence) => Ok(false),
+            None => Err(OpenColumn { column, evidence }),
+        },
+        Verdict::Mixed => Err(OpenColumn { column, evidence }),
+    };
+    columns.iter().zip(evidence).map(choice).collect()
+}
+
+impl OpenColumn<'_> {
+    fn about_numbers(&self) -> TableError {
+        let say = "say in the mapping how numbers are written: `decimal: \".\"` or `decimal: \",\"`";
+        let read = |decimal| {
+            self.column.number(self.evidence.ambiguous()?, decimal).map(|number| number.into_owned())
+        };
+        self.unclear("numbers", read(Decimal::Point).zip(read(Decimal::Comma)), say)
+    }
+
+    fn about_days(&self) -> TableError {
+        let say = "say in the mapping how days are written: `dates: DD/MM/YYYY` or `dates: MM/DD/YYYY`";
+        let read = |order| {
+            let at = DateStyle { order, short_years: false }.read(self.evidence.ambiguous()?)?.to_string();
+            at.split('T').next().map(str::to_owned)
+        };
+        self.unclear("days", read(DateOrder::DayFirst).zip(read(DateOrder::MonthFirst)), say)
+    }
+
+    fn unclear(&self, what: &str, readings: Option<(String, String)>, say: &str) -> TableError {
+        let (name, examples) = (&self.column.name, self.evidence.told());
+        TableError::Unclear(match readings.filter(|_| self.evidence.verdict() == Verdict::Ambiguous) {
+            Some((first, second)) => format!("column {name}: {examples} is {first} or {second}; {say}"),
+            None => format!("column {name} has {what} written in two ways, {examples}; correct it, or {say}"),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fields::{FieldKind, RowKind};
+    use std::io::Cursor;
+
+    fn tags() -> TableSubject {
+        let kinds = [
+            ("name", FieldKind::Text),
+            ("age", FieldKind::Int),
+            ("bill", FieldKind::Number),
+            ("rate", FieldKind::Number),
+            ("ends_at", FieldKind::Time),
+            ("paid_at", FieldKind::Time),
+        ];
+        let free_fields = kinds.map(|(name, kind)| (name.to_owned(), kind)).into_iter().collect();
+        TableSubject { kind: RowKind::Tags, free_fields, defaults: Vec::new() }
+    }
+
+    /// The customers of a file of tags with their cells; or why it is refused.
+    fn read(file: &str, mapping: &str) -> Result<Vec<String>, String> {
+        let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(file.to_owned()))) };
+        let mapping = if mapping.is_empty() { Mapping::default() } else { Mapping::parse(mapping).unwrap() };
+        let table =
+            Table::find(&reopen, TextForm::plain(), &mapping, &tags()).map_err(|error| error.to_string())?;
+        let told = |row: io::Result<Row>| match row.unwrap() {
+            Row::Ready(row) => {
+                let json: serde_json::Value = serde_json::from_slice(&row.json).unwrap();
+                format!("{} {}", row.customer.as_str(), json["set"])
+            }
+            Row::Rejected(reject) => format!("{} {}", reject.line, reject.code),
+        };
+        Ok(table.rows(reopen().unwrap()).map(told).collect())
+    }
+
+    #[test]
+    fn a_column_is_read_in_the_one_way_that_fits_all_its_cells() {
+        let check = |file: &str, expected: &[&str]| assert_eq!(read(file, "").unwrap(), expected, "{file}");
+        check("customer;bill\nc1;2.345\nc2;2.345,60\n", &[r#"c1 {"bill":2345}"#, r#"c2 {"bill":2345.6}"#]);
+        check("customer;bill\nc1;2.345\nc2;0.5\n", &[r#"c1 {"bill":2.345}"#, r#"c2 {"bill":0.5}"#]);
+        check("customer,bill\nc1,2.345\n", &[r#"c1 {"bill":2.345}"#]);
+        check("customer;age\nc1;1.204\n", &[r#"c1 {"age":1204}"#]);
+        check("customer;bill;rate\nc1;2.345;0,5\n", &[r#"c1 {"bill":2345,"rate":0.5}"#]);
+        check(
+            "customer;ends_at\nc1;03/02/2026\nc2;02/28/2026\n",
+            &[r#"c1 {"ends_at":"2026-03-02T00:00:00Z"}"#, r#"c2 {"ends_at":"2026-02-28T00:00:00Z"}"#],
+        );
+        check("customer;name\nc1;2.345\n", &[r#"c1 {"name":"2.345"}"#]);
+    }
+
+    #[test]
+    fn what_leaves_two_readings_is_refused_with_both_unless_the_mapping_says_which() {
+        let check = |file: &str, expected: &[&str], mapping: &str, mapped: &[&str]| {
+            let refused = read(file, "").unwrap_err();
+            assert!(expected.iter().all(|part| refused.contains(part)), "{file}: {refused}");
+            assert_eq!(read(file, mapping).unwrap(), mapped, "{file}");
+        };
+        let bill = "customer;bill\nc1;2.345\n";
+        let told = ["column bill: `2.345` in line 2 is 2.345 or 2345", "decimal: "];
+        check(bill, &told, "decimal: ','", &[r#"c1 {"bill":2345}"#]);
+        check(bill, &told, "decimal: '.'", &[r#"c1 {"bill":2.345}"#]);
+        check(
+            "customer,bill\nc1,\"2,345\"\n",
+            &["is 2345 or 2.345"],
+            "decimal: ','",
+            &[r#"c1 {"bill":2.345}"#],
+        );
+        let day = "customer,paid_at\nc1,03/02/2026\n";
+        check(
+            day,
+            &["2026-02-03 or 2026-03-02", "dates: "],
+            "dates: MM/DD/YYYY",
+            &[r#"c1 {"paid_at":"2026-03-02T00:00:00Z"}"#],
+        );
+        let mixed = "customer;bill\nc1;0.5\nc2;0,5\n";
+        check(
+            mixed,
+            &["`0.5` in line 2 and `0,5` in line 3"],
+            "decimal: ','",
+            &["2 bad_tag_value", r#"c2 {"bill":0.5}"#],
+        );
+    }
+
+    #[test]
+    fn a_column_without_a_name_has_to_be_empty() {
+        assert_eq!(read("customer;name;\nc1;Ida;\n", "").unwrap(), [r#"c1 {"name":"Ida"}"#]);
+        let refused = read("customer;name;\nc1;Ida;x\n", "").unwrap_err();
+        assert!(refused.contains("column 3 has no name, but `x` in line 2"), "{refused}");
+    }
+
+    #[test]
+    fn what_was_found_is_one_line() {
+        let file = "Report\ncustomer;bill\nc1;0,5\n";
+        let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(file))) };
+        let table = Table::find(&reopen, TextForm::plain(), &Mapping::default(), &tags()).unwrap();
+        let expected =
+            "text in UTF-8, separated by semicolons, columns named in line 2, decimals behind a comma";
+        assert_eq!(table.to_string(), expected);
+    }
+}

@@ -1,0 +1,126 @@
+//! Whole nodes with their jobs, in one process and under a test clock.
+
+use super::{Client, Json, PLAYBOOK, json};
+use actors::Timestamp;
+use node::NodeOptions;
+use node::harness::{TestClock, TestCluster};
+use std::cell::Cell;
+use std::sync::Arc;
+use std::time::Duration;
+use storage::{Memory, Store};
+
+const HOUR: Duration = Duration::from_secs(3_600);
+
+struct Setup {
+    cluster: TestCluster,
+    clients: Vec<Client>,
+    clock: TestClock,
+    store: Arc<dyn Store>,
+    _dir: tempfile::TempDir,
+}
+
+/// Ready nodes, at noon of 10 March 2031.
+fn start(count: usize) -> Setup {
+    let dir = tempfile::tempdir().unwrap();
+    let playbook = dir.path().join("playbook");
+    std::fs::create_dir(&playbook).unwrap();
+    std::fs::write(playbook.join("all.yaml"), PLAYBOOK).unwrap();
+    let options = NodeOptions {
+        playbook_dir: Some(playbook),
+        shard_count: 16,
+        log: "warn".into(),
+        ..NodeOptions::default()
+    };
+    let clock = TestClock::at(Timestamp::parse("2031-03-10T12:00:00Z").unwrap());
+    let store: Arc<dyn Store> = Arc::new(Memory::default());
+    let cluster = TestCluster::start(count, dir.path(), &options, &store, &clock).unwrap();
+    let clients: Vec<Client> = cluster.nodes.iter().map(|node| Client(node.address())).collect();
+    wait_until("all nodes are ready", || clients.iter().all(|client| client.get("/readyz").status == 200));
+    Setup { cluster, clients, clock, store, _dir: dir }
+}
+
+/// For what the cluster's consensus does, which is no job.
+fn wait_until(what: &str, holds: impl Fn() -> bool) {
+    for _ in 0..1_200 {
+        if holds() {
+            return;
+        }
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    panic!("timed out waiting until {what}");
+}
+
+fn job(client: &Client, name: &str) -> Json {
+    let jobs = client.get("/v1/jobs").json();
+    jobs["jobs"].as_array().unwrap().iter().find(|job| job["name"] == name).unwrap().clone()
+}
+
+#[test]
+fn a_scheduled_playbook_is_activated_when_the_test_clock_reaches_its_time() {
+    let Setup { cluster, clients, clock, _dir, .. } = start(1);
+    let files = json!([{"name": "all.yaml", "text": PLAYBOOK.replace("More data", "Much more data")}]);
+    let upload = json!({"files": files, "activate": true, "at": "2031-03-10T14:00:00Z"});
+    let scheduled = clients[0].json("POST", "/v1/playbooks", &upload).json()["id"].clone();
+    let active_after = |time: Duration| {
+        clock.advance(time);
+        cluster.catch_up().unwrap();
+        clients[0].get("/v1/cluster").json()["playbook"].clone()
+    };
+    assert_ne!(active_after(HOUR), scheduled);
+    assert_eq!(active_after(HOUR), scheduled);
+    cluster.stop().unwrap();
+}
+
+#[test]
+fn an_unreadable_record_fails_its_job_and_leaves_the_node_ready() {
+    let Setup { cluster, clients, store, _dir, .. } = start(1);
+    let client = &clients[0];
+    cluster.catch_up().unwrap();
+    assert_eq!(
+        client.get("/readyz").json(),
+        json!({"status": "ready", "jobs": {"healthy": true, "failing": []}})
+    );
+
+    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    let replace =
+        |from, to| assert!(runtime.block_on(store.compare_and_set("scheduled playbooks", from, to)).unwrap());
+    replace(None, "{broken");
+    assert!(cluster.catch_up().unwrap_err().starts_with("playbook_schedule: "));
+    let ready = client.get("/readyz");
+    assert_eq!((ready.status, &ready.json()["jobs"]["failing"]), (200, &json!(["playbook_schedule"])));
+    assert_eq!(job(client, "playbook_schedule")["state"], "failing");
+    let metrics = String::from_utf8(client.get("/metrics").body).unwrap();
+    assert!(
+        metrics.contains(r#"node_job_failures_total{name="playbook_schedule",kind="error"}"#),
+        "{metrics}"
+    );
+
+    replace(Some("{broken"), "[]");
+    cluster.catch_up().unwrap();
+    assert_eq!(client.get("/readyz").json()["jobs"]["healthy"], true);
+    cluster.stop().unwrap();
+}
+
+#[test]
+fn a_singleton_runs_on_one_of_three_nodes_and_moves_when_that_node_is_cut_off() {
+    let Setup { cluster, clients, _dir, .. } = start(3);
+    let running = || -> Vec<usize> {
+        (0..clients.len()).filter(|number| job(&clients[*number], "results")["state"] != "standby").collect()
+    };
+    wait_until("all three vote and own shards", || {
+        clients.iter().all(|client| client.get("/v1/cluster").json()["owned_shards"].as_u64() >= Some(5))
+    });
+    let first = Cell::new(0);
+    wait_until("all nodes name the one that counts", || {
+        let [only] = running()[..] else { return false };
+        first.set(only);
+        clients.iter().all(|client| job(client, "results")["owner"] == format!("n{only}"))
+    });
+    let first = first.get();
+
+    cluster.network.isolate(&TestCluster::peer_address(first));
+    wait_until("another node counts instead", || matches!(running()[..], [other] if other != first));
+    cluster.network.reconnect(&TestCluster::peer_address(first));
+    wait_until("the node is back", || clients[first].get("/readyz").status == 200);
+    cluster.stop().unwrap();
+}

@@ -1,0 +1,170 @@
+//! TMF620 `productOffering`, `productOfferingPrice`, `productSpecification` and `category`: read, changed, and heard of by events.
+//!
+//! Leaves out what a change may do ([`node_playbooks::catalogue::change`]) and how a resource is shown ([`super::offerings`]).
+
+use super::news::ResourceNews;
+use super::offerings::{CatalogueView, collection};
+use super::query::ResourceQuery;
+use super::{answers, ids};
+use actix_web::http::StatusCode;
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::Name;
+use node_facts::hubs::CHANGES;
+use node_playbooks::Playbooks;
+use node_playbooks::catalogue::change::{CatalogueChange, ChangeRefusal, ChangeTerms, ResourceEdit};
+use node_playbooks::catalogue::resource::{ResourceKind, given_id};
+use node_playbooks::http::playbooks;
+use node_web::admission::note_change;
+use node_web::error::Problem;
+use node_web::{Core, reply, request};
+use serde_json::{Map, Value as Json};
+
+/// Where the kind stands in `/tmf-api/productCatalogManagement/v4/{kind}`.
+const PLACE: usize = 4;
+/// Up to so many offers a change is in force on this node when it is answered. With more, changes come into force together.
+const AT_ONCE_OFFERS_MAX: usize = 500;
+
+/// `GET /tmf-api/productCatalogManagement/v4/{kind}`
+///
+/// # Errors
+/// Those of the query and the store; 503 `no_playbook`.
+pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let query = ResourceQuery::read(request.query_string())?;
+    let view = CatalogueView::load(&request, &core, kind_of(&request)?).await?;
+    let ((page, total), query) = core.long_work.run(move || (view.page(&query), query)).await?;
+    Ok(answers::page(&request, &query, &page, total))
+}
+
+/// `GET /tmf-api/productCatalogManagement/v4/{kind}/{id}`
+///
+/// # Errors
+/// 404 `unknown_resource`, and those of [`list`].
+pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let query = ResourceQuery::read(request.query_string())?;
+    let (kind, id) = (kind_of(&request)?, ids::of_path(&request)?);
+    let view = CatalogueView::load(&request, &core, kind).await?;
+    answers::found(view.find(&id).as_ref(), &query, (kind.word(), &id))
+}
+
+/// `POST /tmf-api/productCatalogManagement/v4/{kind}`. With an id it takes the place of the resource that has it, so it can be repeated.
+///
+/// # Errors
+/// 400 `bad_request`, 409 `read_only`, `not_approved`, those of the request and the store.
+pub async fn create(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let kind = kind_of(&request)?;
+    let said: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    let id = id_in(&said)?.map_or_else(|| ids::fresh("c").map(Name::from), Ok)?;
+    let change = CatalogueChange { kind, id, edit: ResourceEdit::Replace(said), event: None };
+    Ok(answers::created(&make(&request, &core, change).await?))
+}
+
+/// `PATCH /tmf-api/productCatalogManagement/v4/{kind}/{id}`
+///
+/// # Errors
+/// 404 `unknown_resource`, and those of [`create`].
+pub async fn update(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let (kind, id) = (kind_of(&request)?, ids::of_path(&request)?.into());
+    let edit = ResourceEdit::Merge(request::read_object(&request, payload, &core).await?);
+    Ok(reply::json(&make(&request, &core, CatalogueChange { kind, id, edit, event: None }).await?))
+}
+
+/// `DELETE /tmf-api/productCatalogManagement/v4/{kind}/{id}`
+///
+/// # Errors
+/// As [`update`].
+pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let (kind, id) = (kind_of(&request)?, ids::of_path(&request)?.into());
+    make(&request, &core, CatalogueChange { kind, id, edit: ResourceEdit::Delete, event: None }).await?;
+    Ok(HttpResponse::NoContent().finish())
+}
+
+/// `POST /tmf-api/productCatalogManagement/v4/listener/{event}`: the same again, or late, changes nothing.
+///
+/// # Errors
+/// 404 `unknown_resource` for another event, 422 `time_in_future`, and those of [`create`].
+pub async fn listen(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let name = ids::of_path(&request)?;
+    let read = |what: &'static str| {
+        Some((ResourceKind::read(name.strip_suffix("Event")?.strip_suffix(what)?)?, what))
+    };
+    let Some((kind, what)) = CHANGES.into_iter().find_map(read) else {
+        return Err(answers::missing("listener", &name));
+    };
+    let heard: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    let (event_id, at, said) = answers::event_about(&heard, kind.word(), (core.clock)())?;
+    let Some(id) = id_in(&said)? else {
+        return Err(Problem::bad("bad_request", format!("event.{}.id is missing", kind.word())));
+    };
+    let edit = match what {
+        "Create" => ResourceEdit::Replace(said),
+        "Delete" => ResourceEdit::Delete,
+        _ => ResourceEdit::Merge(said),
+    };
+    make(&request, &core, CatalogueChange { kind, id, edit, event: Some((event_id.clone(), at)) }).await?;
+    Ok(answers::heard(&event_id))
+}
+
+/// Under which the catalogue is changed now.
+pub(super) async fn terms(core: &Core) -> Result<ChangeTerms, Problem> {
+    Ok(ChangeTerms {
+        now: (core.clock)(),
+        playbook: core.node.require_playbook()?.playbook,
+        needs_approval: playbooks::approvals(core).await?.needed > 0,
+    })
+}
+
+/// Makes a change and tells the hubs. Gives the resource as it stands.
+async fn make(request: &HttpRequest, core: &Core, change: CatalogueChange) -> Result<Json, Problem> {
+    let (kind, id, terms) = (change.kind, Name::clone(&change.id), terms(core).await?);
+    let is_small = terms.playbook.offers.len() + terms.playbook.added.left_out.len() <= AT_ONCE_OFFERS_MAX;
+    let outcome = core.state::<Playbooks>().catalogue().change(vec![change], terms).await?.remove(0);
+    if is_small {
+        // The change is kept. What fails here is made up for by whoever follows the catalogue, and the offering says that it is pending.
+        let _ = core.state::<Playbooks>().apply_catalogue(&core.node).await;
+    }
+    let view = CatalogueView::load(request, core, kind).await?;
+    let standing = view.find(&id);
+    let made = outcome.map_err(|refusal| match refusal {
+        ChangeRefusal::Unknown if standing.is_some() => refuse(kind, &id, &ChangeRefusal::OfPlaybook),
+        refusal => refuse(kind, &id, &refusal),
+    })?;
+    let [before, after] = [made.before, made.after].map(|one| one.map(|resource| view.addressed(resource)));
+    let (before, after) = (before.as_ref(), after.as_ref());
+    note_change(request, before.map(|_| id.to_string()), after.map(|_| id.to_string()));
+    ResourceNews { collection: &collection(kind), customers: &[], before, after }.tell(core).await;
+    Ok(standing.or_else(|| after.cloned()).unwrap_or_default())
+}
+
+fn refuse(kind: ResourceKind, id: &str, refusal: &ChangeRefusal) -> Problem {
+    let detail = format!("{} {id}: {refusal}", kind.word());
+    match refusal {
+        ChangeRefusal::Unsound(_) => Problem::bad("bad_request", detail),
+        ChangeRefusal::Unknown => answers::missing(kind.word(), id),
+        ChangeRefusal::OfPlaybook => Problem::new(StatusCode::CONFLICT, "read_only", detail),
+        ChangeRefusal::NeedsApproval => Problem::new(StatusCode::CONFLICT, "not_approved", detail),
+    }
+}
+
+fn kind_of(request: &HttpRequest) -> Result<ResourceKind, Problem> {
+    let word = request::path_id(request, PLACE, "the kind of resource")?;
+    ResourceKind::read(&word).ok_or_else(|| {
+        let known = ResourceKind::ALL.map(ResourceKind::word).join(", ");
+        Problem::missing("not_found", format!("the catalogue has no {word}; it has {known} and importJob"))
+    })
+}
+
+fn id_in(said: &Map<String, Json>) -> Result<Option<Name>, Problem> {
+    Ok(given_id(said.get("id")).map_err(|why| Problem::bad("bad_request", why))?.map(Name::from))
+}

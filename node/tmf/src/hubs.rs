@@ -1,0 +1,82 @@
+//! `hub` of each API: a client wants to be told of what happens. Facts are told as notifications, in their order, and again until they are
+//! taken; a decision never waits for that ([`node_facts::hubs`]).
+
+use super::ids;
+use actix_web::http::StatusCode;
+use actix_web::http::header::{HeaderValue, LOCATION};
+use actix_web::{HttpRequest, HttpResponse, web};
+use node_facts::hubs;
+use node_facts::hubs::{HUBS_MAX, Hub};
+use node_web::error::Problem;
+use node_web::{Core, reply, request};
+use serde_json::{Map, Value as Json, json};
+
+/// Where the API stands in `/tmf-api/{api}/v4/hub`.
+const PLACE: usize = 2;
+
+/// `POST /tmf-api/{api}/v4/hub`
+///
+/// # Errors
+/// 400 `bad_request`, 409 `too_many_hubs`, 404 `unknown_resource` for another API, those of the request and the store.
+pub async fn create(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let api = request::path_id(&request, PLACE, "the API")?;
+    let body: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    let known = hubs::event_types(&api);
+    if known.is_empty() {
+        return Err(super::answers::missing("API", &api));
+    }
+    let callback = ids::address_in(&body, "callback")?;
+    let query = body.get("query").and_then(Json::as_str).filter(|query| !query.trim().is_empty());
+    let hub = Hub {
+        id: ids::fresh("h")?,
+        slot: 0,
+        api: api.clone(),
+        event_types: chosen(query, known)?,
+        callback: callback.to_owned(),
+        origin: ids::origin(&request),
+        since: None,
+    };
+    let Some(hub) = hubs::add(&*core.store, hub, (core.clock)()).await? else {
+        let detail = format!("there are {HUBS_MAX} hubs already; delete one that nobody needs");
+        return Err(Problem::new(StatusCode::CONFLICT, "too_many_hubs", detail));
+    };
+    let mut answer = json!({"id": hub.id, "callback": hub.callback});
+    if let Some(query) = query {
+        answer["query"] = json!(query);
+    }
+    let mut response = reply::json(&answer);
+    *response.status_mut() = StatusCode::CREATED;
+    if let Ok(place) = HeaderValue::from_str(&ids::href(&request, &format!("{api}/v4/hub"), &hub.id)) {
+        response.headers_mut().insert(LOCATION, place);
+    }
+    Ok(response)
+}
+
+/// `DELETE /tmf-api/{api}/v4/hub/{id}`
+///
+/// # Errors
+/// 404 `unknown_resource`, those of the store.
+pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let api = request::path_id(&request, PLACE, "the API")?;
+    let id = ids::of_path(&request)?;
+    match hubs::remove(&*core.store, &api, &id).await? {
+        true => Ok(HttpResponse::NoContent().finish()),
+        false => Err(super::answers::missing("hub", &id)),
+    }
+}
+
+/// The events that a query names. Any other condition is refused: it would not be heeded.
+fn chosen(query: Option<&str>, known: Vec<String>) -> Result<Vec<String>, Problem> {
+    let Some(query) = query else { return Ok(known) };
+    let words = query.split(|letter: char| !letter.is_alphanumeric());
+    let named = words.filter(|word| !["", "eventType"].contains(word));
+    let chosen: Option<Vec<String>> =
+        named.map(|word| known.iter().find(|name| name.eq_ignore_ascii_case(word)).cloned()).collect();
+    chosen.filter(|chosen| !chosen.is_empty()).ok_or_else(|| {
+        Problem::bad("bad_request", format!("query must be eventType= and some of {}", known.join(",")))
+    })
+}

@@ -1,0 +1,195 @@
+//! TMF620 `importJob`: the node that is asked fetches a file, and takes its resources into the catalogue part by part.
+//!
+//! Every node can tell how a job is. One whose node has ended is told as failed: what it took stays, and the same job again takes the rest.
+
+use super::news::ResourceNews;
+use super::query::ResourceQuery;
+use super::resource_store::{IMPORT_JOBS, KeptResource};
+use super::{answers, catalogue, ids};
+use actix_web::http::StatusCode;
+use actix_web::{HttpRequest, HttpResponse, rt, web};
+use actors::Timestamp;
+use actors::serving::error::TurnError;
+use node_api::time::Time;
+use node_outbound::authorities::Authorities;
+use node_outbound::download::download;
+use node_playbooks::Playbooks;
+use node_playbooks::catalogue::import_file::ImportFile;
+use node_runtime::call_error::CallError;
+use node_web::error::Problem;
+use node_web::{Core, request};
+use serde_json::{Map, Value as Json, json};
+use std::error::Error;
+use std::time::Duration;
+use tokio::sync::Semaphore;
+use tokio::time::sleep;
+use tracing::warn;
+
+const COLLECTION: &str = "productCatalogManagement/v4/importJob";
+const KIND: &str = "importJob";
+/// How often a job says that it still runs.
+const ALIVE_EVERY: Duration = Duration::from_secs(5);
+/// A job that has not said so for this long has lost its node.
+const LOST_AFTER_MS: i64 = 30_000;
+/// Mistakes that a job lists.
+const LISTED_MAX: usize = 50;
+/// Jobs of a node at once: each has its file in memory.
+static RUNNING: Semaphore = Semaphore::const_new(4);
+
+/// What a job has done so far.
+#[derive(Default)]
+struct JobProgress {
+    changed: usize,
+    unchanged: usize,
+    mistakes: Vec<String>,
+}
+
+/// `POST /tmf-api/productCatalogManagement/v4/importJob`: answers at once.
+///
+/// # Errors
+/// 400 `bad_request`, 429 `overloaded`, 503 `no_playbook`, those of the request and the store.
+pub async fn create(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let said: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    let url = ids::address_in(&said, "url")?.to_owned();
+    core.node.require_playbook()?;
+    let Ok(place) = RUNNING.try_acquire() else {
+        return Err(CallError::from(TurnError::Overloaded { what: "imports", retry_after_ms: 5_000 }).into());
+    };
+    let id = ids::fresh("j")?;
+    let mut job = Json::Object(said);
+    job["href"] = json!(ids::href(&request, COLLECTION, &id));
+    job["id"] = json!(id);
+    job["status"] = json!("Running");
+    job["creationDate"] = json!(Time((core.clock)()));
+    job["@type"] = json!("ImportJob");
+    IMPORT_JOBS.put(&core, &id, &[], job.clone()).await?;
+    let answer = answers::created(&job);
+    rt::spawn(async move {
+        run(&core, &id, url, job).await;
+        drop(place);
+    });
+    Ok(answer)
+}
+
+/// `GET /tmf-api/productCatalogManagement/v4/importJob`
+///
+/// # Errors
+/// Those of the query and the store.
+pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let query = ResourceQuery::read(request.query_string())?;
+    let jobs = IMPORT_JOBS.all(&core).await?.into_iter().map(|kept| as_of((core.clock)(), kept));
+    Ok(answers::list(&request, &query, jobs.collect()))
+}
+
+/// `GET /tmf-api/productCatalogManagement/v4/importJob/{id}`
+///
+/// # Errors
+/// 404 `unknown_resource`, and those of [`list`].
+pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let query = ResourceQuery::read(request.query_string())?;
+    Ok(answers::one(&find(&core, &ids::of_path(&request)?).await?, &query))
+}
+
+/// `DELETE /tmf-api/productCatalogManagement/v4/importJob/{id}`: what it took stays.
+///
+/// # Errors
+/// 404 `unknown_resource`, 409 `read_only` while it runs, those of the store.
+pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let id = ids::of_path(&request)?;
+    if find(&core, &id).await?["status"] == "Running" {
+        return Err(Problem::new(
+            StatusCode::CONFLICT,
+            "read_only",
+            "the job runs; delete it when it has ended",
+        ));
+    }
+    IMPORT_JOBS.remove(&core, &id).await?;
+    Ok(HttpResponse::NoContent().finish())
+}
+
+async fn find(core: &Core, id: &str) -> Result<Json, Problem> {
+    let kept = IMPORT_JOBS.find(core, id).await?.ok_or_else(|| answers::missing(KIND, id))?;
+    Ok(as_of((core.clock)(), kept))
+}
+
+fn as_of(now: Timestamp, KeptResource { at_ms, body: mut job, .. }: KeptResource) -> Json {
+    if job["status"] == "Running" && now.ms() - at_ms > LOST_AFTER_MS {
+        job["status"] = json!("Failed");
+        job["errorLog"] = json!("its node ended before it did; post the job again");
+    }
+    job
+}
+
+async fn run(core: &Core, id: &str, url: String, mut job: Json) {
+    let keep = async |job: &Json| {
+        if let Err(error) = IMPORT_JOBS.put(core, id, &[], job.clone()).await {
+            warn!(job = id, %error, "could not note how an import of the catalogue is");
+        }
+    };
+    let stay_alive = async {
+        loop {
+            sleep(ALIVE_EVERY).await;
+            keep(&job).await;
+        }
+    };
+    let mut progress = JobProgress::default();
+    let ended = tokio::select! {
+        ended = import(core, url, &mut progress) => ended,
+        never = stay_alive => never,
+    };
+    let JobProgress { changed, unchanged, mistakes } = progress;
+    if changed > 0 {
+        let (collection, after) = ("productCatalogManagement/v4/catalog", &json!({"id": "catalogue"}));
+        let news = ResourceNews { collection, customers: &[], before: None, after: Some(after) };
+        news.tell_as(core, "Batch").await;
+    }
+    job["result"] = json!({"changed": changed, "unchanged": unchanged, "refused": mistakes.len()});
+    let log: Vec<String> =
+        ended.err().iter().map(ToString::to_string).chain(mistakes).take(LISTED_MAX).collect();
+    job["status"] = json!(if log.is_empty() { "Succeeded" } else { "Failed" });
+    job["errorLog"] = json!(log.join("\n"));
+    job["completionDate"] = json!(Time((core.clock)()));
+    keep(&job).await;
+}
+
+async fn import(core: &Core, url: String, progress: &mut JobProgress) -> Result<(), Box<dyn Error>> {
+    let authorities = Authorities::read(core.options.channel_authorities.as_deref())?;
+    let bytes = download(&url, &authorities, core.options.playbook_bytes_max).await?;
+    let read = move || ImportFile::read(&request::without_mark(bytes.into()));
+    let mut file = core.long_work.run(read).await??;
+    progress.mistakes = std::mem::take(&mut file.mistakes);
+    while let Some(part) = file.next_part() {
+        let named: Vec<_> = part.iter().map(|change| (change.kind.word(), change.id.clone())).collect();
+        let outcomes =
+            core.state::<Playbooks>().catalogue().change(part, catalogue::terms(core).await?).await?;
+        for ((kind, id), outcome) in named.into_iter().zip(outcomes) {
+            match outcome {
+                Ok(made) if made.before == made.after => progress.unchanged += 1,
+                Ok(_) => progress.changed += 1,
+                Err(refusal) => progress.mistakes.push(format!("{kind} {id}: {refusal}")),
+            }
+        }
+    }
+    Ok(core.state::<Playbooks>().apply_catalogue(&core.node).await?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_job_that_has_fallen_silent_has_failed() {
+        let check = |status: &str, silent_ms: i64, expected: &str| {
+            let kept =
+                KeptResource { id: "j".into(), at_ms: 0, customers: vec![], body: json!({"status": status}) };
+            assert_eq!(as_of(Timestamp::from_ms(silent_ms), kept)["status"], expected);
+        };
+        check("Running", LOST_AFTER_MS, "Running");
+        check("Running", LOST_AFTER_MS + 1, "Failed");
+        check("Succeeded", LOST_AFTER_MS + 1, "Succeeded");
+    }
+}

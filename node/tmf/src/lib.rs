@@ -1,0 +1,40 @@
+//! `/tmf-api`: customers, offers and decisions as the Open APIs of the TM Forum have them, version 4.
+//!
+//! Each file is a resource. It translates: what happens underneath is what `/v1` does, with the same rights, masks and refusals.
+//! What all of them share: which route is whose ([`routes`]), names ([`ids`]), what a client asks of a list ([`query`], [`filter`]), how it is answered
+//! ([`answers`]), what hubs are told ([`news`]), and what was sent last, as it was sent ([`resource_store`]). Leaves out what the playbook does with all this.
+
+mod routes;
+mod ids;
+mod query;
+mod filter;
+mod answers;
+mod resource_store;
+mod news;
+mod recommended_item;
+mod recommendations;
+mod reported_message;
+mod messages;
+mod consent_words;
+mod privacy;
+mod privacy_listener;
+mod customers;
+mod product_event;
+mod products;
+mod offerings;
+mod catalogue;
+mod import_jobs;
+mod hubs;
+
+use node_web::feature::Feature;
+
+/// The TM Forum adapter.
+pub const FEATURE: Feature = Feature {
+    routes: routes::TMF_ROUTES,
+    is_described: false,
+    customer_in: ids::customer_in,
+    map_response: Some(answers::with_reason),
+    erase: Some(|core, ids| Box::pin(resource_store::forget(core, ids))),
+    export: Some(("tmf", |core, ids| Box::pin(resource_store::export(core, ids)))),
+    ..Feature::NONE
+};

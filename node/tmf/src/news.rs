@@ -1,0 +1,83 @@
+//! Tells the hubs of an API that a request has changed a resource.
+//!
+//! Whoever may have a hub need not be allowed to see customers: of their resources only id, address and state are told.
+
+use super::ids;
+use actors::base::customer_id::CustomerId;
+use node_facts::hubs;
+use node_facts::hubs::notification;
+use node_facts::notices;
+use node_facts::notices::HubNotice;
+use node_playbooks::catalogue::resource::type_name;
+use node_web::Core;
+use node_web::error::Problem;
+use serde_json::Value as Json;
+use tracing::warn;
+
+/// What the APIs call the state of a resource.
+const STATES: [&str; 3] = ["status", "state", "lifecycleStatus"];
+
+/// What became of a resource.
+pub struct ResourceNews<'a> {
+    /// Where it is: `productInventory/v4/product`.
+    pub collection: &'a str,
+    /// Whom it tells of.
+    pub customers: &'a [CustomerId],
+    /// `None`: it is new.
+    pub before: Option<&'a Json>,
+    /// `None`: it was deleted.
+    pub after: Option<&'a Json>,
+}
+
+impl ResourceNews<'_> {
+    /// Tells what differs, if anything does.
+    pub async fn tell(&self, core: &Core) {
+        let (before, after) = match (self.before, self.after) {
+            (None, _) => return self.tell_as(core, "Create").await,
+            (_, None) => return self.tell_as(core, "Delete").await,
+            (Some(before), Some(after)) => (before, after),
+        };
+        let names = [before, after].into_iter().filter_map(Json::as_object).flat_map(|all| all.keys());
+        let differs = |name: &&str| !["href", "lastUpdate"].contains(name) && before[name] != after[name];
+        let (states, others): (Vec<&str>, Vec<&str>) =
+            names.map(String::as_str).filter(differs).partition(|name| STATES.contains(name));
+        for (changed, what) in [(others, "AttributeValueChange"), (states, "StateChange")] {
+            if !changed.is_empty() {
+                self.tell_as(core, what).await;
+            }
+        }
+    }
+
+    /// Tells it as this kind of event. The change is made by now, so its caller hears of no failure here.
+    pub async fn tell_as(&self, core: &Core, what: &str) {
+        if let Err(error) = self.keep(core, what).await {
+            warn!(collection = self.collection, %error, "hubs are not told of a change");
+        }
+    }
+
+    async fn keep(&self, core: &Core, what: &str) -> Result<(), Problem> {
+        let (Some((api, kind)), Some(resource)) =
+            (self.collection.split_once("/v4/"), self.after.or(self.before))
+        else {
+            return Ok(());
+        };
+        let event_type = format!("{}{what}Event", type_name(kind));
+        let is_told =
+            |name: &str| api == ids::CATALOGUE || ["id", "href"].contains(&name) || STATES.contains(&name);
+        for hub in hubs::all(&*core.store).await?.iter().filter(|hub| hub.event_types.contains(&event_type)) {
+            let told = resource.as_object().into_iter().flatten().filter(|(name, _)| is_told(name));
+            let told: Json = told.map(|(name, value)| (name.clone(), value.clone())).collect();
+            let (id, at) = (ids::fresh("e")?, (core.clock)());
+            let notice = HubNotice {
+                hub: hub.id.clone(),
+                resource: resource["id"].as_str().unwrap_or_default().to_owned(),
+                customers: self.customers.iter().map(|customer| customer.as_str().to_owned()).collect(),
+                json: notification((&id, at), &event_type, (kind, &told)).to_string(),
+                id,
+                at,
+            };
+            notices::add(&*core.store, hub, &notice).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,293 @@
+//! TMF644 `partyPrivacyProfile`: what a customer consented to.
+//!
+//! A profile is the customer's consents, a characteristic each: its name is a channel, or a use such as `Profiling`. What the playbook has
+//! no word for is kept as it was said, and permits nothing. Leaves out agreements, and how consents are weighed.
+
+use super::consent_words::{
+    CHARACTERISTICS, as_it_stands, as_of, characteristic, meaning, records, same_name,
+};
+use super::query::ResourceQuery;
+use super::resource_store::PRIVACY;
+use super::{answers, ids};
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::Timestamp;
+use actors::base::consent::{ConsentRecord, ConsentState, MARKETING};
+use actors::base::customer_id::CustomerId;
+use node_api::merge_patch::merged;
+use node_api::time::Time;
+use node_runtime::routing::Priority;
+use node_web::access::caller::Caller;
+use node_web::access::rights::Right;
+use node_web::customer::{load_view, record_consents};
+use node_web::error::Problem;
+use node_web::{Core, request};
+use serde_json::{Map, Value as Json, json};
+
+const COLLECTION: &str = "privacyManagement/v4/partyPrivacyProfile";
+pub(super) const KIND: &str = "partyPrivacyProfile";
+const SPECIFICATIONS: &str = "privacyManagement/v4/partyPrivacyProfileSpecification";
+/// The one specification there is.
+const SPECIFICATION: &str = "marketing-consent";
+/// A customer has one profile.
+const NAME: &str = "consent";
+/// Who notes that a profile was deleted: such a no is not told as one.
+const DELETED: &str = "tmf644-deleted";
+/// Profiles of a list that names no customer.
+const LATEST_MAX: usize = 100;
+
+/// `POST /tmf-api/privacyManagement/v4/partyPrivacyProfile`
+///
+/// # Errors
+/// 400 `bad_request`, `bad_consents`, `bad_customer_id`, those of the request and the call, and a refusal of the customer's.
+pub async fn create(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let said: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    for name in [CHARACTERISTICS, "partyPrivacyProfileSpecification"] {
+        if said.get(name).is_none_or(Json::is_null) {
+            return Err(Problem::bad("bad_request", format!("{name} is missing")));
+        }
+    }
+    let customer = party_of(&said)?;
+    let profile = note(&request, &core, &customer, &said, said.clone()).await?;
+    Ok(answers::created(&profile))
+}
+
+/// `PATCH /tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}`: characteristics that are not named stay as they are.
+///
+/// # Errors
+/// 404 `unknown_resource`, and those of [`create`].
+pub async fn update(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let id = ids::of_path(&request)?;
+    let patch: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    let (Some(customer), Some(_)) = (customer_of(&id), find(&request, &core, &id).await?) else {
+        return Err(answers::missing(KIND, &id));
+    };
+    let kept = PRIVACY.find(&core, &id).await?.map(|kept| kept.body).unwrap_or_else(|| json!({}));
+    let mut said = patch.clone();
+    if let Some(changed) = patch.get(CHARACTERISTICS).and_then(Json::as_array) {
+        let is_named = |one: &&Json| changed.iter().any(|other| same_name(other, one));
+        let others = kept[CHARACTERISTICS].as_array().into_iter().flatten().filter(|one| !is_named(one));
+        said.insert(CHARACTERISTICS.into(), others.chain(changed).cloned().collect());
+    }
+    let Json::Object(whole) = merged(kept, &said) else { return Err(answers::missing(KIND, &id)) };
+    let mut told = note(&request, &core, &customer, &patch, whole).await?;
+    if caller.may(Right::SeeCustomer) {
+        return Ok(answers::one(
+            &find(&request, &core, &id).await?.unwrap_or(told),
+            &ResourceQuery::default(),
+        ));
+    }
+    if let Some(characteristics) = told.get_mut(CHARACTERISTICS).and_then(Json::as_array_mut) {
+        let said = patch.get(CHARACTERISTICS).and_then(Json::as_array);
+        characteristics.retain(|one| said.into_iter().flatten().any(|other| other["name"] == one["name"]));
+    }
+    Ok(answers::changed(&told, &patch, false))
+}
+
+/// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}`
+///
+/// # Errors
+/// 404 `unknown_resource`, those of the call and the store.
+pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let query = ResourceQuery::read(request.query_string())?;
+    let id = ids::of_path(&request)?;
+    answers::found(find(&request, &core, &id).await?.as_ref(), &query, (KIND, &id))
+}
+
+/// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfile`: that of a customer, or those that were changed last from here.
+///
+/// # Errors
+/// Those of the query, the call and the store.
+pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let query = ResourceQuery::read(request.query_string())?;
+    let of_party = ["agreedByParty.id", "applicableForParty.id"].iter().flat_map(|name| query.wanted(name));
+    let of_party = of_party.filter_map(|id| Some(ids::of_customer(&CustomerId::new(id)?, NAME)));
+    let mut named: Vec<String> = query.wanted("id").iter().cloned().chain(of_party).collect();
+    named.dedup();
+    if named.is_empty() {
+        named = PRIVACY.all(&core).await?.into_iter().take(LATEST_MAX).map(|kept| kept.id).collect();
+    }
+    let mut profiles = Vec::new();
+    for id in named {
+        profiles.extend(find(&request, &core, &id).await?);
+    }
+    Ok(answers::list(&request, &query, profiles))
+}
+
+/// `DELETE /tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}`: withdraws everything that was granted. Each no stays.
+///
+/// # Errors
+/// 404 `unknown_resource`, those of the call and the store.
+pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let id = ids::of_path(&request)?;
+    let (Some(customer), Some(_)) = (customer_of(&id), find(&request, &core, &id).await?) else {
+        return Err(answers::missing(KIND, &id));
+    };
+    withdraw(&core, &customer, None).await?;
+    Ok(HttpResponse::NoContent().finish())
+}
+
+/// Withdraws what was said up to a time; `None`: all of it.
+pub(super) async fn withdraw(
+    core: &Core,
+    customer: &CustomerId,
+    until: Option<Timestamp>,
+) -> Result<(), Problem> {
+    let at = until.unwrap_or_else(&*core.clock);
+    let (_, view) = load_view(core, customer).await?;
+    let withdrawn = |record: ConsentRecord| ConsentRecord {
+        state: ConsentState::Withdrawn,
+        source: Some(DELETED.to_owned()),
+        at: at.max(record.at.plus_ms(1)),
+        expires_at: None,
+        ..record
+    };
+    let is_meant = |record: &ConsentRecord| is_told(record) && until.is_none_or(|until| record.at <= until);
+    let records: Vec<ConsentRecord> = view.consents.into_iter().filter(is_meant).map(withdrawn).collect();
+    if !records.is_empty() {
+        record_consents(core, customer, records, Priority::Event).await?;
+    }
+    PRIVACY.remove(core, &ids::of_customer(customer, NAME)).await
+}
+
+/// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfileSpecification`
+///
+/// # Errors
+/// Those of the query; 503 `no_playbook`.
+pub async fn specifications(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let query = ResourceQuery::read(request.query_string())?;
+    Ok(answers::list(&request, &query, vec![specification(&request, &core)?]))
+}
+
+/// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfileSpecification/{id}`
+///
+/// # Errors
+/// 404 `unknown_resource`, and those of [`specifications`].
+pub async fn show_specification(
+    request: HttpRequest,
+    core: web::Data<Core>,
+) -> Result<HttpResponse, Problem> {
+    let query = ResourceQuery::read(request.query_string())?;
+    match ids::of_path(&request)? {
+        id if id == SPECIFICATION => Ok(answers::one(&specification(&request, &core)?, &query)),
+        id => Err(answers::missing("partyPrivacyProfileSpecification", &id)),
+    }
+}
+
+/// What can be consented to: each channel and each use of the playbook.
+fn specification(request: &HttpRequest, core: &Core) -> Result<Json, Problem> {
+    let playbook = core.node.require_playbook()?.playbook;
+    let words = &playbook.vocabulary;
+    let characteristic = |name: &str, purpose: &str| {
+        json!({
+            "name": name,
+            "privacyUsagePurpose": purpose,
+            "valueType": "string",
+            "configurable": true,
+            "partyPrivacyProfileSpecCharacteristicValue": [{"value": "Yes"}, {"value": "No"}],
+        })
+    };
+    let channels = words.channels.iter().map(|channel| characteristic(channel, MARKETING));
+    let uses = words.purposes.iter().map(|purpose| characteristic(purpose, purpose));
+    Ok(json!({
+        "id": SPECIFICATION,
+        "href": ids::href(request, SPECIFICATIONS, SPECIFICATION),
+        "name": "Consent to marketing, by channel, and to other uses",
+        "status": "active",
+        "version": "1",
+        "partyPrivacyProfileSpecCharacteristic": channels.chain(uses).collect::<Vec<_>>(),
+        "@type": "PartyPrivacyProfileSpecification",
+    }))
+}
+
+/// Whose consents a profile holds.
+pub(super) fn party_of(said: &Map<String, Json>) -> Result<CustomerId, Problem> {
+    let about = said.get("applicableForParty").filter(|party| party.get("id").is_some());
+    let party = ids::party(about.or(said.get("agreedByParty")), "agreedByParty")?;
+    let party = party.or_else(|| customer_of(said.get("id")?.as_str()?));
+    party.ok_or_else(|| Problem::bad("bad_request", "agreedByParty.id is missing: whose consents these are"))
+}
+
+fn customer_of(id: &str) -> Option<CustomerId> {
+    ids::owner(id).filter(|(_, name)| *name == NAME).map(|(customer, _)| customer)
+}
+
+/// What a deletion has withdrawn is not told.
+fn is_told(record: &ConsentRecord) -> bool {
+    record.state != ConsentState::Unknown && record.source.as_deref() != Some(DELETED)
+}
+
+/// Has the customer hear what is said now, and keeps the whole profile as it was said. Returns it as it stands.
+async fn note(
+    request: &HttpRequest,
+    core: &Core,
+    customer: &CustomerId,
+    said: &Map<String, Json>,
+    mut whole: Map<String, Json>,
+) -> Result<Json, Problem> {
+    let playbook = core.node.require_playbook()?.playbook;
+    let records = records(core, &playbook.vocabulary, said)?;
+    if !records.is_empty() {
+        record_consents(core, customer, records, Priority::Event).await?;
+    }
+    let id = ids::of_customer(customer, NAME);
+    whole.insert("href".into(), json!(ids::href(request, COLLECTION, &id)));
+    whole.insert("id".into(), json!(id));
+    for (name, made) in [
+        ("agreedByParty", ids::reference(customer)),
+        ("partyPrivacyProfileSpecification", json!({"id": SPECIFICATION})),
+        ("creationDate", json!(Time((core.clock)()))),
+        ("status", json!("agreed")),
+        ("@type", json!("PartyPrivacyProfile")),
+    ] {
+        whole.entry(name).or_insert(made);
+    }
+    let profile = Json::Object(whole);
+    PRIVACY.put(core, &id, std::slice::from_ref(customer), profile.clone()).await?;
+    // A yes may come late, and a no stands.
+    let (_, view) = load_view(core, customer).await?;
+    let records = as_of((core.clock)(), view.consents);
+    Ok(as_it_stands(profile, &playbook.vocabulary, &records))
+}
+
+/// The consents that no characteristic of the profile speaks of, and those of a customer without a profile.
+async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Json>, Problem> {
+    let Some(customer) = customer_of(id) else { return Ok(None) };
+    let playbook = core.node.require_playbook()?.playbook;
+    let words = &playbook.vocabulary;
+    let (_, view) = load_view(core, &customer).await?;
+    let records = as_of((core.clock)(), view.consents);
+    let records: Vec<ConsentRecord> = records.into_iter().filter(is_told).collect();
+    let kept = PRIVACY.find(core, id).await?.map(|kept| kept.body);
+    if records.is_empty() && kept.is_none() {
+        return Ok(None);
+    }
+    let since = records.iter().map(|record| record.at).min().unwrap_or_else(&*core.clock);
+    let profile = kept.unwrap_or_else(|| {
+        json!({
+            "agreedByParty": ids::reference(&customer),
+            "partyPrivacyProfileSpecification": {"id": SPECIFICATION},
+            "creationDate": Time(since),
+            "status": "agreed",
+            "@type": "PartyPrivacyProfile",
+        })
+    });
+    let mut profile = as_it_stands(profile, words, &records);
+    profile["id"] = json!(id);
+    profile["href"] = json!(ids::href(request, COLLECTION, id));
+    let said: Vec<Json> = profile[CHARACTERISTICS].as_array().cloned().unwrap_or_default();
+    let is_said = |record: &&ConsentRecord| {
+        said.iter().any(|one| meaning(words, one) == Some((record.purpose.clone(), record.channel.clone())))
+    };
+    let others = records.iter().filter(|record| !is_said(record)).map(characteristic);
+    profile[CHARACTERISTICS] = said.iter().cloned().chain(others).collect();
+    Ok(Some(profile))
+}

@@ -1,0 +1,253 @@
+//! TMF680 `queryProductRecommendation`: a decision, as other systems ask for one.
+//!
+//! The resource is the decision: its id leads to the customer's log, which has the question too. Whoever is asked about nobody gets what
+//! would be decided for somebody unknown; nothing is reserved for it. Leaves out responses, which these clients report as events.
+
+use super::query::ResourceQuery;
+use super::recommended_item::recommended_items;
+use super::resource_store::RECOMMENDATIONS;
+use super::{answers, ids};
+use actix_web::{HttpRequest, HttpResponse, rt, web};
+use actors::base::customer_id::CustomerId;
+use actors::base::question::{DecisionRequest, OfferChoice};
+use actors::decision::Decision;
+use actors::decision::log::LoggedDecision;
+use actors::{Name, Value};
+use node_api::decision::{DecisionAnswer, DecisionQuestion};
+use node_api::event::EventData;
+use node_api::time::Time;
+use node_api::{strict, value};
+use node_customers::decisions::{find_decision, take_decision, with_titles};
+use node_customers::looks::look_in_turn;
+use node_web::access::caller::Caller;
+use node_web::admission::require_channel;
+use node_web::customer::load_view;
+use node_web::customer_rows::{CustomerRows, first_page};
+use node_web::error::Problem;
+use node_web::{Core, request};
+use serde_json::{Map, Value as Json, json};
+use std::collections::BTreeMap;
+use tokio::sync::Semaphore;
+
+const COLLECTION: &str = "recommendationManagement/v4/queryProductRecommendation";
+/// Where the question stands in the decision's context, and so in its log.
+const QUESTION: &str = "tmf";
+/// What the answer says, whatever the question said of it.
+const ANSWERED: [&str; 5] = ["id", "href", "state", "validFor", "recommendationItem"];
+/// Always told, since clients look for them.
+const LISTS: [&str; 3] = ["category", "productOrderItem", "shoppingCartItem"];
+/// Decisions of one customer that a list has at most.
+const OF_CUSTOMER_MAX: usize = 100;
+/// Customers whose latest decisions a list has that names none.
+const LATEST_MAX: usize = 100;
+/// Decisions put on the list at once. One that finds no place is left out there: no decision waits for the list.
+static NOTING: Semaphore = Semaphore::const_new(8);
+
+/// `POST /tmf-api/recommendationManagement/v4/queryProductRecommendation`
+///
+/// # Errors
+/// Those of the request, the call, and a refusal of the customer's.
+pub async fn create(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let mut asked: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    asked.retain(|name, value| !ANSWERED.contains(&name.as_str()) && !value.is_null());
+    let customer = ids::party(asked.get("relatedParty"), "relatedParty")?;
+    let question = question(&core, &asked)?;
+    require_channel(&caller, &question.channel)?;
+    let Some(customer) = customer else {
+        return about_nobody(&request, &core, &asked, question).await;
+    };
+    let taken = take_decision(&core, &customer, question).await?;
+    let resource = resource(&request, &core, &customer, &taken.decision, &asked);
+    note_latest(&core, &customer, &taken.decision.decision_id);
+    Ok(answers::created(&resource))
+}
+
+/// `GET /tmf-api/recommendationManagement/v4/queryProductRecommendation/{id}`
+///
+/// # Errors
+/// 404 `unknown_resource`, those of the call and the store.
+pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let query = ResourceQuery::read(request.query_string())?;
+    let id = ids::of_path(&request)?;
+    match find(&request, &core, &id).await? {
+        Some(resource) => Ok(answers::one(&resource, &query)),
+        None => Err(answers::missing("queryProductRecommendation", &id)),
+    }
+}
+
+/// `GET /tmf-api/recommendationManagement/v4/queryProductRecommendation`: those of a customer, or the latest.
+///
+/// # Errors
+/// Those of the query, the call and the store.
+pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let query = ResourceQuery::read(request.query_string())?;
+    let mut found = Vec::new();
+    if let [id, ..] = query.wanted("id") {
+        found.extend(find(&request, &core, id).await?);
+    } else if let [customer, ..] = query.wanted("relatedParty.id") {
+        if let Some(customer) = CustomerId::new(customer) {
+            found = of_customer(&request, &core, &customer).await?;
+        }
+    } else {
+        for kept in RECOMMENDATIONS.all(&core).await?.into_iter().take(LATEST_MAX) {
+            found.extend(match kept.body.is_null() {
+                true => find(&request, &core, &kept.id).await?,
+                false => Some(kept.body),
+            });
+        }
+    }
+    Ok(answers::list(&request, &query, found))
+}
+
+async fn about_nobody(
+    request: &HttpRequest,
+    core: &Core,
+    asked: &Map<String, Json>,
+    question: DecisionRequest,
+) -> Result<HttpResponse, Problem> {
+    let name = node_web::access::token::new_id().map_err(|error| Problem::ours("internal", error))?;
+    let nobody =
+        CustomerId::new(&format!("nobody-{name}")).ok_or_else(|| Problem::ours("internal", "a bad id"))?;
+    let (_, _, looked) = look_in_turn(core, &nobody, question).await?;
+    let mut resource = resource(request, core, &nobody, &looked.decision, asked);
+    // Nobody remembers it, so it has no customer's log to lead to.
+    let id = name.replacen("t-", "look-", 1);
+    resource["href"] = json!(ids::href(request, COLLECTION, &id));
+    resource["id"] = json!(id);
+    if let Some(attributes) = resource.as_object_mut() {
+        attributes.remove("relatedParty");
+    }
+    RECOMMENDATIONS.put(core, &id, &[], resource.clone()).await?;
+    Ok(answers::created(&resource))
+}
+
+/// The decision stands in its customer's log; the list only has to know where.
+fn note_latest(core: &web::Data<Core>, customer: &CustomerId, decision_id: &str) {
+    let Ok(place) = NOTING.try_acquire() else { return };
+    let (core, customer) = (core.clone(), customer.clone());
+    let id = ids::of_customer(&customer, decision_id);
+    rt::spawn(async move {
+        // A list that lacks one is all that can come of it.
+        let _ = RECOMMENDATIONS.put(&core, &id, &[customer], Json::Null).await;
+        drop(place);
+    });
+}
+
+async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Json>, Problem> {
+    let Some((customer, decision_id)) = ids::owner(id) else {
+        return Ok(RECOMMENDATIONS.find(core, id).await?.map(|kept| kept.body));
+    };
+    let (_, view) = load_view(core, &customer).await?;
+    match find_decision(core, &CustomerRows::of_customer(&view), decision_id).await {
+        Ok((_, logged)) => Ok(Some(of_log(request, core, &customer, &logged))),
+        Err(problem) if problem.status().is_client_error() && !problem.passes_by_itself() => Ok(None),
+        Err(problem) => Err(problem),
+    }
+}
+
+async fn of_customer(
+    request: &HttpRequest,
+    core: &Core,
+    customer: &CustomerId,
+) -> Result<Vec<Json>, Problem> {
+    let (_, view) = load_view(core, customer).await?;
+    let page = storage::Page { rows_max: OF_CUSTOMER_MAX, ..first_page() };
+    let rows = CustomerRows::of_customer(&view).decisions(&*core.store, &page).await?.rows;
+    let resource =
+        |row: &storage::DecisionRow| Ok(of_log(request, core, customer, &LoggedDecision::decode(&row.body)?));
+    rows.iter().map(resource).collect()
+}
+
+fn of_log(request: &HttpRequest, core: &Core, customer: &CustomerId, logged: &LoggedDecision) -> Json {
+    let asked = match logged.request.context.at(QUESTION).map(value::to_json) {
+        Some(Json::Object(asked)) => asked,
+        _ => Map::new(),
+    };
+    resource(request, core, customer, &logged.decision, &asked)
+}
+
+/// The question in our words.
+fn question(core: &Core, asked: &Map<String, Json>) -> Result<DecisionRequest, Problem> {
+    let playbook = core.node.require_playbook()?.playbook;
+    let first = |list: &str, attribute: &str| -> Option<Name> {
+        Some(asked.get(list)?.get(0)?.get(attribute)?.as_str()?.into())
+    };
+    let inbound = || {
+        let mut channels = playbook.channels.iter();
+        channels
+            .find(|(_, channel)| channel.inbound_only && !channel.orders_only)
+            .map(|(name, _)| name.clone())
+    };
+    let channel = first("channel", "id").or_else(|| first("channel", "name")).or_else(inbound);
+    let mut context = BTreeMap::from([(QUESTION.to_owned(), value_of(&Json::Object(asked.clone()))?)]);
+    if let Some(place) = asked.get("place").and_then(|place| place.get("id")) {
+        context.insert("place".to_owned(), value_of(place)?);
+    }
+    let question = DecisionQuestion {
+        channel: channel.unwrap_or_else(|| "app".into()),
+        placement: None,
+        direction: None,
+        purpose: None,
+        context: Some(context.into()),
+        limit: None,
+        request_id: None,
+        line: None,
+        deliver: None,
+        precomputed: None,
+        fallback: None,
+        look: None,
+    };
+    let categories: Vec<&str> = asked
+        .get("category")
+        .and_then(Json::as_array)
+        .into_iter()
+        .flatten()
+        .filter_map(|category| category.get("id")?.as_str())
+        .collect();
+    let is_of_category = |offer: &&actors::playbook::offer::Offer| {
+        categories.iter().any(|id| *id == &*offer.family || *id == &*offer.group)
+    };
+    let offers: Vec<Name> =
+        playbook.offers.iter().filter(is_of_category).map(|offer| offer.id.clone()).collect();
+    // Categories of other catalogues say nothing of our offers.
+    let about = (!offers.is_empty()).then_some(OfferChoice::Offers(offers));
+    Ok(DecisionRequest { about, ..question.into_request()? })
+}
+
+fn value_of(json: &Json) -> Result<Value, Problem> {
+    Ok(strict::read::<EventData>(json.to_string().as_bytes())?.0)
+}
+
+fn resource(
+    request: &HttpRequest,
+    core: &Core,
+    customer: &CustomerId,
+    decision: &Decision,
+    asked: &Map<String, Json>,
+) -> Json {
+    let answer = with_titles(core, DecisionAnswer::of(customer, decision));
+    let id = ids::of_customer(customer, &answer.decision_id);
+    let mut resource = asked.clone();
+    resource.insert("href".into(), json!(ids::href(request, COLLECTION, &id)));
+    resource.insert("id".into(), json!(id));
+    resource.insert("state".into(), json!("done"));
+    let lifetime = json!({"startDateTime": Time(decision.at), "endDateTime": Time(decision.expires_at)});
+    resource.insert("validFor".into(), lifetime);
+    for (name, made) in [
+        ("relatedParty", ids::reference(customer)),
+        ("channel", json!([{"id": answer.channel, "name": answer.channel}])),
+        ("@type", json!("QueryProductRecommendation")),
+    ]
+    .into_iter()
+    .chain(LISTS.map(|name| (name, json!([]))))
+    {
+        resource.entry(name).or_insert(made);
+    }
+    resource.insert("recommendationItem".into(), recommended_items(request, core, &answer).into());
+    Json::Object(resource)
+}

@@ -1,0 +1,64 @@
+//! One offer of a decision as TMF680 has it. The standard knows no reasons and no figures: they are characteristics of the product, which
+//! every client can read.
+
+use super::{ids, offerings};
+use actix_web::HttpRequest;
+use node_api::decision::{DecisionAnswer, ItemAnswer};
+use node_web::Core;
+use serde_json::{Value as Json, json};
+
+/// The offers of a decision, best first.
+#[must_use]
+pub fn recommended_items(request: &HttpRequest, core: &Core, answer: &DecisionAnswer) -> Vec<Json> {
+    let active = core.node.playbook();
+    let currency = active.as_ref().map_or("EUR", |active| &*active.playbook.tenant.currency);
+    answer.items.iter().map(|item| recommended_item(request, currency, answer, item)).collect()
+}
+
+fn recommended_item(
+    request: &HttpRequest,
+    currency: &str,
+    answer: &DecisionAnswer,
+    item: &ItemAnswer,
+) -> Json {
+    let title = item.title.as_ref().unwrap_or(&item.offer);
+    let offering = json!({
+        "id": item.offer,
+        "href": ids::href(request, offerings::COLLECTION, &item.offer),
+        "name": title,
+        "@referredType": "ProductOffering",
+    });
+    let reasons: Vec<&str> = item.reasons.iter().map(|reason| reason.text.as_str()).collect();
+    let characteristics = [
+        ("score", "number", json!(item.priority)),
+        ("conversionProbability", "number", json!(item.propensity)),
+        ("value", "number", json!(item.value)),
+        ("explanation", "array", json!(reasons)),
+        ("selection", "string", json!(answer.arm)),
+        ("kind", "string", json!(item.kind)),
+        ("action", "string", json!(item.action)),
+        ("script", "string", json!(item.script)),
+        ("content", "object", item.content.clone()),
+        ("contactId", "string", json!(item.contact_id)),
+    ];
+    let told = characteristics.into_iter().filter(|(.., value)| !value.is_null());
+    let told: Vec<Json> =
+        told.map(|(name, kind, value)| json!({"name": name, "valueType": kind, "value": value})).collect();
+    let mut product = json!({
+        "@type": "Product",
+        "name": title,
+        "isBundle": false,
+        "productOffering": offering,
+        "productCharacteristic": told,
+    });
+    if let Some(price) = item.price {
+        product["productPrice"] = json!([offerings::product_price(price, currency)]);
+    }
+    json!({
+        "id": item.rank.to_string(),
+        "priority": item.rank,
+        "product": product,
+        "productOffering": offering,
+        "@type": "RecommendationItem",
+    })
+}

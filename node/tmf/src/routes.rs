@@ -1,0 +1,281 @@
+//! The routes of the TM Forum's APIs, as [`node_web::routes`] has its own. Their shapes are in the official descriptions, and not in ours.
+
+use super::{
+    catalogue, customers, hubs, import_jobs, messages, privacy, privacy_listener, products, recommendations,
+};
+use node_web::route;
+use node_web::routes::JsonObject;
+use node_web::routes::Route;
+
+/// All of them.
+pub const TMF_ROUTES: &[Route] = &[
+    route!(
+        Post,
+        "/tmf-api/recommendationManagement/v4/queryProductRecommendation",
+        "createQueryProductRecommendation",
+        Decide,
+        recommendations::create
+    )
+    .summary("Ask for the next best action."),
+    route!(
+        Get,
+        "/tmf-api/recommendationManagement/v4/queryProductRecommendation",
+        "listQueryProductRecommendations",
+        SeeCustomer,
+        recommendations::list
+    )
+    .summary("What was recommended, as a list.")
+    .query::<JsonObject>(),
+    route!(
+        Get,
+        "/tmf-api/recommendationManagement/v4/queryProductRecommendation/{id}",
+        "retrieveQueryProductRecommendation",
+        SeeCustomer,
+        recommendations::show
+    )
+    .summary("What was recommended, by the id.")
+    .query::<JsonObject>(),
+    route!(
+        Post,
+        "/tmf-api/communicationManagement/v4/communicationMessage",
+        "createCommunicationMessage",
+        Ingest,
+        messages::create
+    )
+    .summary("Note a message that another tool sends."),
+    route!(
+        Get,
+        "/tmf-api/communicationManagement/v4/communicationMessage",
+        "listCommunicationMessages",
+        SeeCustomer,
+        messages::list
+    )
+    .summary("What was sent to customers, as a list.")
+    .query::<JsonObject>(),
+    route!(
+        Get,
+        "/tmf-api/communicationManagement/v4/communicationMessage/{id}",
+        "retrieveCommunicationMessage",
+        SeeCustomer,
+        messages::show
+    )
+    .summary("What was sent to customers, by the id.")
+    .query::<JsonObject>(),
+    route!(
+        Patch,
+        "/tmf-api/communicationManagement/v4/communicationMessage/{id}",
+        "patchCommunicationMessage",
+        Respond,
+        messages::update
+    )
+    .summary("Tell what became of a message."),
+    route!(
+        Delete,
+        "/tmf-api/communicationManagement/v4/communicationMessage/{id}",
+        "deleteCommunicationMessage",
+        Ingest,
+        messages::remove
+    )
+    .summary("List another tool's message no longer."),
+    route!(
+        Post,
+        "/tmf-api/privacyManagement/v4/partyPrivacyProfile",
+        "createPartyPrivacyProfile",
+        Consents,
+        privacy::create
+    )
+    .summary("Note what a customer consented to."),
+    route!(
+        Get,
+        "/tmf-api/privacyManagement/v4/partyPrivacyProfile",
+        "listPartyPrivacyProfiles",
+        SeeCustomer,
+        privacy::list
+    )
+    .summary("What customers consented to, as a list.")
+    .query::<JsonObject>(),
+    route!(
+        Get,
+        "/tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}",
+        "retrievePartyPrivacyProfile",
+        SeeCustomer,
+        privacy::show
+    )
+    .summary("What customers consented to, by the id.")
+    .query::<JsonObject>(),
+    route!(
+        Patch,
+        "/tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}",
+        "patchPartyPrivacyProfile",
+        Consents,
+        privacy::update
+    )
+    .summary("Change some consents."),
+    route!(
+        Delete,
+        "/tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}",
+        "deletePartyPrivacyProfile",
+        Consents,
+        privacy::remove
+    )
+    .summary("Withdraw every consent."),
+    route!(
+        Get,
+        "/tmf-api/privacyManagement/v4/partyPrivacyProfileSpecification",
+        "listPartyPrivacyProfileSpecifications",
+        SeePlaybooks,
+        privacy::specifications
+    )
+    .summary("What can be consented to, as a list.")
+    .query::<JsonObject>(),
+    route!(
+        Get,
+        "/tmf-api/privacyManagement/v4/partyPrivacyProfileSpecification/{id}",
+        "retrievePartyPrivacyProfileSpecification",
+        SeePlaybooks,
+        privacy::show_specification
+    )
+    .summary("What can be consented to, by the id.")
+    .query::<JsonObject>(),
+    route!(Post, "/tmf-api/customerManagement/v4/customer", "createTmfCustomer", Ingest, customers::create)
+        .summary("Note a customer, and tags."),
+    route!(Get, "/tmf-api/customerManagement/v4/customer", "listTmfCustomers", SeeCustomer, customers::list)
+        .summary("Customers with their tags, as a list.")
+        .query::<JsonObject>(),
+    route!(
+        Get,
+        "/tmf-api/customerManagement/v4/customer/{id}",
+        "retrieveTmfCustomer",
+        SeeCustomer,
+        customers::show
+    )
+    .summary("Customers with their tags, by the id.")
+    .query::<JsonObject>(),
+    route!(
+        Patch,
+        "/tmf-api/customerManagement/v4/customer/{id}",
+        "patchTmfCustomer",
+        Ingest,
+        customers::update
+    )
+    .summary("Change some tags."),
+    route!(
+        Delete,
+        "/tmf-api/customerManagement/v4/customer/{id}",
+        "deleteTmfCustomer",
+        Erase,
+        customers::remove
+    )
+    .summary("Erase a customer."),
+    route!(Post, "/tmf-api/productInventory/v4/product", "createProduct", Ingest, products::create)
+        .summary("Note a product of a customer."),
+    route!(Get, "/tmf-api/productInventory/v4/product", "listProducts", SeeCustomer, products::list)
+        .summary("What customers own, as a list.")
+        .query::<JsonObject>(),
+    route!(Get, "/tmf-api/productInventory/v4/product/{id}", "retrieveProduct", SeeCustomer, products::show)
+        .summary("What customers own, by the id.")
+        .query::<JsonObject>(),
+    route!(Patch, "/tmf-api/productInventory/v4/product/{id}", "patchProduct", Ingest, products::update)
+        .summary("Change a product."),
+    route!(Delete, "/tmf-api/productInventory/v4/product/{id}", "deleteProduct", Ingest, products::remove)
+        .summary("End a product."),
+    route!(Post, "/tmf-api/productInventory/v4/listener/{id}", "hearOfProduct", Ingest, products::listen)
+        .summary("Hear an inventory's event."),
+    route!(
+        Post,
+        "/tmf-api/privacyManagement/v4/listener/{id}",
+        "hearOfPartyPrivacyProfile",
+        Consents,
+        privacy_listener::listen
+    )
+    .summary("Hear a consent platform's event."),
+    route!(
+        Post,
+        "/tmf-api/productCatalogManagement/v4/listener/{id}",
+        "hearOfCatalogue",
+        Publish,
+        catalogue::listen
+    )
+    .summary("Hear a catalogue's event."),
+    route!(
+        Post,
+        "/tmf-api/productCatalogManagement/v4/importJob",
+        "createImportJob",
+        Publish,
+        import_jobs::create
+    )
+    .summary("Take a file into the catalogue."),
+    route!(
+        Get,
+        "/tmf-api/productCatalogManagement/v4/importJob",
+        "listImportJobs",
+        Publish,
+        import_jobs::list
+    )
+    .summary("The latest imports, as a list.")
+    .query::<JsonObject>(),
+    route!(
+        Get,
+        "/tmf-api/productCatalogManagement/v4/importJob/{id}",
+        "retrieveImportJob",
+        Publish,
+        import_jobs::show
+    )
+    .summary("How an import is.")
+    .query::<JsonObject>(),
+    route!(
+        Delete,
+        "/tmf-api/productCatalogManagement/v4/importJob/{id}",
+        "deleteImportJob",
+        Publish,
+        import_jobs::remove
+    )
+    .summary("List an import no longer."),
+    route!(Post, "/tmf-api/{api}/v4/hub", "registerListener", Operate, hubs::create)
+        .summary("Be told of what happens."),
+    route!(Delete, "/tmf-api/{api}/v4/hub/{id}", "unregisterListener", Operate, hubs::remove)
+        .summary("Be told no longer."),
+    // Last, since `{kind}` would stand for the paths above too.
+    route!(
+        Post,
+        "/tmf-api/productCatalogManagement/v4/{kind}",
+        "createInCatalogue",
+        Publish,
+        catalogue::create
+    )
+    .summary("Add an offering, a price, a specification or a category."),
+    route!(
+        Get,
+        "/tmf-api/productCatalogManagement/v4/{kind}",
+        "listCatalogue",
+        SeePlaybooks,
+        catalogue::list
+    )
+    .summary("Those of one kind, the playbook's too, as a list.")
+    .query::<JsonObject>(),
+    route!(
+        Get,
+        "/tmf-api/productCatalogManagement/v4/{kind}/{id}",
+        "retrieveFromCatalogue",
+        SeePlaybooks,
+        catalogue::show
+    )
+    .summary("One of them, by the id.")
+    .query::<JsonObject>(),
+    route!(
+        Patch,
+        "/tmf-api/productCatalogManagement/v4/{kind}/{id}",
+        "patchInCatalogue",
+        Publish,
+        catalogue::update
+    )
+    .summary("Change one of them."),
+    route!(
+        Delete,
+        "/tmf-api/productCatalogManagement/v4/{kind}/{id}",
+        "deleteFromCatalogue",
+        Publish,
+        catalogue::remove
+    )
+    .summary("Take one of them away."),
+];

@@ -1,0 +1,76 @@
+//! Whether a node lets in whoever reaches it.
+//!
+//! Three things decide: what the options say, whether the store asks for tokens, and whether only this machine reaches the port. A
+//! store from before there were tokens stays open until an operator closes it, so that an upgrade stops nobody.
+
+use node_runtime::options::AccessMode;
+
+/// Who may come without a token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AuthMode {
+    /// Everybody.
+    Open,
+    /// Programs of this machine, which alone reach the port. Who comes through a proxy needs a token.
+    Machine,
+    /// Nobody.
+    Closed,
+}
+
+impl AuthMode {
+    /// The door of a node.
+    #[must_use]
+    pub fn of(mode: AccessMode, store_is_closed: bool, is_loopback: bool) -> Self {
+        match (mode, store_is_closed, is_loopback) {
+            (AccessMode::Open, ..) | (AccessMode::Auto, false, _) => AuthMode::Open,
+            (AccessMode::Auto, true, true) => AuthMode::Machine,
+            (AccessMode::Auto, true, false) | (AccessMode::Tokens, ..) => AuthMode::Closed,
+        }
+    }
+
+    /// One word for lists: what is asked for tokens.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            AuthMode::Open => "open",
+            AuthMode::Machine => "loopback",
+            AuthMode::Closed => "tokens",
+        }
+    }
+
+    /// What an operator should know of it; `None`: nothing.
+    #[must_use]
+    pub fn warning(self, mode: AccessMode) -> Option<&'static str> {
+        match (self, mode) {
+            (AuthMode::Open, AccessMode::Open) => Some(
+                "whoever reaches the HTTP port may read, change and erase everything (access: open): let nobody but your proxy reach it",
+            ),
+            (AuthMode::Open, _) => Some(
+                "whoever reaches the HTTP port may read, change and erase everything: this store is from before there were tokens. \
+                 Hand out tokens, then close it with `rapport access close`",
+            ),
+            (AuthMode::Machine | AuthMode::Closed, _) => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_store_is_open_to_its_own_machine_and_an_old_one_as_it_was() {
+        let check = |mode, store_is_closed, is_loopback, expected| {
+            let door = AuthMode::of(mode, store_is_closed, is_loopback);
+            assert_eq!(door, expected, "{mode:?} {store_is_closed} {is_loopback}");
+            assert_eq!(door.warning(mode).is_some(), door == AuthMode::Open);
+        };
+        check(AccessMode::Auto, true, true, AuthMode::Machine);
+        check(AccessMode::Auto, true, false, AuthMode::Closed);
+        check(AccessMode::Auto, false, true, AuthMode::Open);
+        check(AccessMode::Auto, false, false, AuthMode::Open);
+        for (store_is_closed, is_loopback) in [(true, true), (true, false), (false, true), (false, false)] {
+            check(AccessMode::Open, store_is_closed, is_loopback, AuthMode::Open);
+            check(AccessMode::Tokens, store_is_closed, is_loopback, AuthMode::Closed);
+        }
+    }
+}

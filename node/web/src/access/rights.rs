@@ -1,0 +1,267 @@
+//! The table of rights: what each role may do.
+//!
+//! A route names the right that it needs, and this is the only place that says who has it. Leaves out who has which role.
+
+use actors::Name;
+use actors::playbook::text::or_nearest;
+use std::fmt;
+
+/// Every kind of role, as it is written. A partner's has its name behind it: `partner:acme`.
+pub const ROLES: [&str; 11] = [
+    "ingest",
+    "channel",
+    "gateway",
+    "billing",
+    "agent",
+    "marketer",
+    "publisher",
+    "operator",
+    "reader",
+    "partner",
+    "admin",
+];
+
+/// Those of programs. What all others do is the work of people.
+const OF_PROGRAMS: &[&str] = &["ingest", "channel", "gateway", "billing"];
+
+macro_rules! table_of_rights {
+    ($($(#[doc = $does:literal])+ $right:ident: $word:literal, $roles:expr;)+) => {
+        /// What a call needs.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+        pub enum Right {
+            $($(#[doc = $does])+ $right,)+
+        }
+
+        impl Right {
+            /// All that there are.
+            pub const ALL: &[Right] = &[$(Right::$right),+];
+
+            const fn row(self) -> RightRow {
+                match self {
+                    $(Right::$right => RightRow { word: $word, does: concat!($($does),+), roles: $roles },)+
+                }
+            }
+        }
+    };
+}
+
+/// What the table says of a right.
+struct RightRow {
+    word: &'static str,
+    does: &'static str,
+    /// Who has it. `admin` has every right, and is not listed.
+    roles: &'static [&'static str],
+}
+
+table_of_rights! {
+    /// Ask whether the node lives and serves; without a token too.
+    Health: "health", &ROLES;
+    /// Read what says nothing of anybody, such as the description of the API.
+    Describe: "describe", &ROLES;
+    /// Report events, tags and contacts of other tools.
+    Ingest: "ingest", &["ingest"];
+    /// Note what a customer consented to.
+    Consents: "consents", &["ingest", "agent"];
+    /// Load consents of many customers, which holds what needs one.
+    LoadConsents: "load_consents", &["publisher", "operator"];
+    /// Ask for the next best action.
+    Decide: "decide", &["channel", "agent", "publisher"];
+    /// Report what became of a message or an offer.
+    Respond: "respond", &["channel", "gateway", "agent"];
+    /// Report what a customer wrote back.
+    Reply: "reply", &["channel", "gateway"];
+    /// Ask whether a message may leave now.
+    Clear: "clear", &["gateway"];
+    /// Read how to rate a customer.
+    Rate: "rate", &["billing", "agent"];
+    /// Cancel plans, read their ledger, report what became of orders.
+    Billing: "billing", &["billing"];
+    /// See a customer: data, past, explanations, export.
+    SeeCustomer: "see_customer", &["agent", "reader"];
+    /// See tags that the playbook marks as private.
+    SeePrivate: "see_private", &[];
+    /// Decide by hand for a customer.
+    Override: "override", &["agent"];
+    /// Say which ids are one customer.
+    Identify: "identify", &["agent"];
+    /// Erase a customer.
+    Erase: "erase", &[];
+    /// See what would be decided for a customer, and why.
+    Look: "look", &["agent", "publisher"];
+    /// Count the customers for whom a rule holds.
+    Count: "count", &["marketer", "publisher", "reader"];
+    /// List customers by their ids.
+    List: "list", &["publisher", "reader"];
+    /// See which messages wait or were given up.
+    SeeMessages: "see_messages", &["agent", "publisher", "operator"];
+    /// Stop sending.
+    Hold: "hold", &["agent", "marketer", "publisher", "operator"];
+    /// Let sending go on, and send again.
+    Release: "release", &["publisher", "operator"];
+    /// Read what was gained and learned.
+    Report: "report", &["marketer", "publisher", "operator", "reader"];
+    /// Read playbooks.
+    SeePlaybooks: "see_playbooks", &["ingest", "billing", "agent", "marketer", "publisher", "operator", "reader"];
+    /// Store playbooks and try them, without putting them in force.
+    Draft: "draft", &["marketer", "publisher"];
+    /// Propose one's own offers, and hear how many they are for.
+    Propose: "propose", &["partner"];
+    /// See what partners propose; a partner sees its own.
+    SeeProposals: "see_proposals", &["partner", "marketer", "publisher"];
+    /// Put playbooks in force, and run campaigns.
+    Publish: "publish", &["publisher"];
+    /// Read what happened to everybody.
+    Facts: "facts", &["reader"];
+    /// Read metrics.
+    Metrics: "metrics", &["operator", "reader"];
+    /// See and change the cluster and its feeds.
+    Operate: "operate", &["operator"];
+    /// Read who did what.
+    Audit: "audit", &["operator", "reader"];
+    /// Hand out tokens and revoke them.
+    Access: "access", &[];
+}
+
+impl Right {
+    /// Its name.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        self.row().word
+    }
+
+    /// What it lets somebody do.
+    #[must_use]
+    pub fn does(self) -> &'static str {
+        self.row().does.trim().trim_end_matches('.')
+    }
+
+    /// Who has it, as in a sentence.
+    #[must_use]
+    pub fn holders(self) -> String {
+        let others = self.row().roles.iter().filter(|role| **role != "admin");
+        others.chain(&["admin"]).copied().collect::<Vec<_>>().join(", ")
+    }
+
+    /// Whether programs do this by themselves: what only people may do is their work, whoever calls.
+    #[must_use]
+    pub fn is_of_programs(self) -> bool {
+        self.row().roles.iter().any(|role| OF_PROGRAMS.contains(role))
+    }
+
+    /// Whether it shows persons.
+    #[must_use]
+    pub fn shows_persons(self) -> bool {
+        matches!(
+            self,
+            Right::SeeCustomer
+                | Right::Rate
+                | Right::Look
+                | Right::List
+                | Right::Identify
+                | Right::SeeMessages
+                | Right::Facts
+        )
+    }
+}
+
+/// What somebody is, and with it what they may do.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Role {
+    kind: &'static str,
+    /// Only a partner has one.
+    partner: Option<Name>,
+}
+
+impl Role {
+    /// Reads a role: one of [`ROLES`], and behind `partner:` who that is.
+    ///
+    /// # Errors
+    /// There is none of this name; says which there are.
+    pub fn read(text: &str) -> Result<Role, String> {
+        let (kind, partner) = match text.split_once(':') {
+            Some((kind, name)) if kind == "partner" && !name.trim().is_empty() => {
+                (kind, Some(Name::from(name.trim())))
+            }
+            _ => (text, None),
+        };
+        match ROLES.iter().find(|role| **role == kind && (**role == "partner") == partner.is_some()) {
+            Some(kind) => Ok(Role { kind, partner }),
+            None => {
+                let known = ROLES.map(|role| if role == "partner" { "partner:NAME" } else { role });
+                let meant = or_nearest(text, known.iter().copied());
+                Err(format!("there is no role {text}; there are {}{meant}", known.join(", ")))
+            }
+        }
+    }
+
+    /// The one that may do everything.
+    #[must_use]
+    pub fn admin() -> Role {
+        Role { kind: "admin", partner: None }
+    }
+
+    /// Whether it may do everything.
+    #[must_use]
+    pub fn is_admin(&self) -> bool {
+        self.kind == "admin"
+    }
+
+    /// Whether people have it. What they do is kept in the audit.
+    #[must_use]
+    pub fn is_of_people(&self) -> bool {
+        !OF_PROGRAMS.contains(&self.kind)
+    }
+
+    /// Which partner it is of; `None`: of none.
+    #[must_use]
+    pub fn partner(&self) -> Option<&Name> {
+        self.partner.as_ref()
+    }
+
+    /// Whether it has a right.
+    #[must_use]
+    pub fn may(&self, right: Right) -> bool {
+        self.is_admin() || right.row().roles.contains(&self.kind)
+    }
+}
+
+impl fmt::Display for Role {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.partner {
+            Some(partner) => write!(f, "{}:{partner}", self.kind),
+            None => f.write_str(self.kind),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_role_is_read_as_it_is_written() {
+        for text in ["ingest", "agent", "admin", "partner:acme"] {
+            assert_eq!(Role::read(text).expect("a role").to_string(), text);
+        }
+        for wrong in ["", "Admin", "partner", "partner:", "agent:ann", "root"] {
+            let error = Role::read(wrong).expect_err("no role");
+            assert!(error.contains("partner:NAME") && error.contains("operator"), "{error}");
+        }
+    }
+
+    #[test]
+    fn an_admin_may_do_everything_and_a_partner_sees_nobody() {
+        let partner = Role::read("partner:acme").expect("a role");
+        for right in Right::ALL.iter().copied() {
+            assert!(Role::admin().may(right), "{right:?}");
+            assert!(!(partner.may(right) && right.shows_persons()), "{right:?}");
+            assert!(right.holders().contains("admin"), "{right:?}");
+        }
+    }
+
+    #[test]
+    fn who_only_writes_reads_nothing_of_anybody() {
+        let ingest = Role::read("ingest").expect("a role");
+        assert!(Right::ALL.iter().all(|right| !(ingest.may(*right) && right.shows_persons())));
+    }
+}

@@ -1,0 +1,446 @@
+//! Who may pass: a request shows who sends it, and its route says what that takes.
+//!
+//! Both are asked before a handler sees the request. What people do is written down here too, once it is done. Leaves out who has which
+//! right ([`crate::access::rights`]) and where browsers may come from ([`super::origins`]).
+
+use crate::access::auth_mode::AuthMode;
+use crate::access::caller::Caller;
+use crate::access::rights::Right;
+use crate::access::token::KnownToken;
+use crate::access::token_registry::TokenError;
+use crate::error::Problem;
+use crate::metrics;
+use crate::page_session;
+use crate::page_session::SESSION;
+use crate::request::{customer_id, percent_decoded};
+use crate::routes::{Method, Route};
+use crate::{Core, origins, revocation};
+use actix_web::body::BoxBody;
+use actix_web::dev::{Payload, ServiceRequest, ServiceResponse};
+use actix_web::http::StatusCode;
+use actix_web::http::header::{
+    AUTHORIZATION, HOST, HeaderMap, HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE,
+};
+use actix_web::middleware::Next;
+use actix_web::{FromRequest, HttpMessage, HttpRequest, HttpResponse, web};
+use actors::serving::rate_limiter::Allowance;
+use base64::prelude::{BASE64_STANDARD, Engine};
+use node_api::audit::AuditEntry;
+use node_api::limits::shortened;
+use node_api::time::Time;
+use std::borrow::Cow;
+use std::convert::Infallible;
+use std::future::{Ready, ready};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Semaphore;
+use tokio::time::sleep;
+
+/// What proxies add to a request.
+const OF_PROXIES: [HeaderName; 6] = [
+    HeaderName::from_static("forwarded"),
+    HeaderName::from_static("via"),
+    HeaderName::from_static("x-forwarded-for"),
+    HeaderName::from_static("x-forwarded-host"),
+    HeaderName::from_static("x-forwarded-proto"),
+    HeaderName::from_static("x-real-ip"),
+];
+/// Where SDKs send their calls.
+const SEGMENT: &str = "/segment/";
+/// How long whoever shows a wrong token waits for the answer.
+const REFUSAL_TAKES: Duration = Duration::from_millis(500);
+/// Refusals that wait at once; more are turned away unheard.
+static REFUSALS: Semaphore = Semaphore::const_new(64);
+
+const LIMIT: HeaderName = HeaderName::from_static("ratelimit-limit");
+const REMAINING: HeaderName = HeaderName::from_static("ratelimit-remaining");
+const RESET: HeaderName = HeaderName::from_static("ratelimit-reset");
+
+/// Finds out who sends a request, and notes it for its handler.
+///
+/// # Errors
+/// The answer to somebody who may not even ask.
+pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<HttpResponse>> {
+    let door = core.access.door();
+    origins::check(request, &core.options.web_origins, door)?;
+    if core.routes.is_public(request.path()) {
+        request.extensions_mut().insert(Caller::Nobody);
+        return Ok(());
+    }
+    let needs_none = match door {
+        AuthMode::Open => true,
+        AuthMode::Machine => !comes_from_elsewhere(request.headers()),
+        AuthMode::Closed => false,
+    };
+    let is_key = request.path().starts_with(SEGMENT);
+    let is_page = page_session::is_page(request.path());
+    let key = || sdk_key(request.headers(), request.path()).map(Cow::Owned);
+    let session = || page_session::cookie(request.headers(), SESSION).filter(|_| is_page).map(Cow::Borrowed);
+    let caller = match bearer(request.headers()).map(Cow::Borrowed).or_else(key).or_else(session) {
+        Some(secret) => match identify(core, &secret).await {
+            Ok(token) => Caller::Known(token),
+            // It may be meant for the proxy; and SDKs that know keys always show one.
+            Err(_) if door == AuthMode::Open || (is_key || is_page) && needs_none => Caller::Anybody,
+            // The page asks its reader to sign in again. Who guesses has waited.
+            Err(why) if is_page => {
+                refuse_token(&why).await;
+                Caller::Nobody
+            }
+            Err(why) => return Err(refuse_token(&why).await.into()),
+        },
+        None if needs_none => Caller::Anybody,
+        None if is_page => Caller::Nobody,
+        None => return Err(ask_for_token(door).into()),
+    };
+    if let Some(token) = caller.token() {
+        if let Some(allowance) = token.limit_rate(core.node.uptime_ms()) {
+            if !allowance.is_allowed {
+                return Err(too_fast(allowance).into());
+            }
+            request.extensions_mut().insert(allowance);
+        }
+        revocation::end_body(request, token);
+    }
+    request.extensions_mut().insert(caller);
+    Ok(())
+}
+
+/// Whose token it is: one of the store's, or one that a provider of single sign-on has signed.
+///
+/// # Errors
+/// Why it opens nothing.
+pub async fn identify(core: &Core, secret: &str) -> Result<Arc<KnownToken>, TokenError> {
+    let is_signed = || secret.matches('.').count() == 2;
+    match (core.access.check(secret), &core.sign_on) {
+        (Err(TokenError::Unknown), Some(sign_on)) if is_signed() => Box::pin(sign_on.check(secret)).await,
+        (known, _) => known,
+    }
+}
+
+/// Says how many calls are left, where they are counted, and ends an answer that goes on when its token is revoked.
+#[must_use]
+pub fn complete(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> {
+    let (caller, allowance) = {
+        let extensions = response.request().extensions();
+        (extensions.get::<Caller>().cloned(), extensions.get::<Allowance>().copied())
+    };
+    let Some(token) = caller.as_ref().and_then(Caller::token) else { return response };
+    let mut response = revocation::end_answer(response, token);
+    if let Some(allowance) = allowance {
+        add_rate_limit_headers(response.headers_mut(), allowance);
+    }
+    response
+}
+
+/// Lets a request pass to its route, if its sender has the right that the route needs.
+///
+/// # Errors
+/// None of its own.
+pub async fn pass_right(
+    route: &'static Route,
+    request: ServiceRequest,
+    next: Next<BoxBody>,
+) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
+    let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Nobody);
+    let is_audited = is_kept(&caller, route, request.query_string());
+    let core = is_audited.then(|| request.app_data::<web::Data<Core>>().cloned()).flatten();
+    let entry = core.as_ref().map(|core| begin_entry(core, &caller, route, request.request()));
+    let response = match require(&caller, route.right) {
+        Ok(()) => next.call(request).await?,
+        // Not `into_response`, which forgets the code that the audit keeps.
+        Err(refused) => ServiceResponse::new(request.into_parts().0, HttpResponse::from_error(refused)),
+    };
+    if let (Some(entry), Some(core)) = (entry, core) {
+        let entry = end_entry(entry, &response, Time((core.clock)()));
+        Box::pin(core.audit.keep(entry)).await;
+    }
+    Ok(response)
+}
+
+/// Refuses a caller who lacks a right.
+///
+/// # Errors
+/// 403 `forbidden`, with the right and who has it.
+pub fn require(caller: &Caller, right: Right) -> Result<(), Problem> {
+    if caller.may(right) {
+        return Ok(());
+    }
+    metrics::count_refused_access("forbidden");
+    let (role, word, holders) = (caller.role(), right.word(), right.holders());
+    let detail = format!("this needs the right {word}, which {holders} may use; this token's role is {role}");
+    Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail))
+}
+
+/// Refuses a caller who is bound to other channels.
+///
+/// # Errors
+/// 403 `forbidden`, with the channels.
+pub fn require_channel(caller: &Caller, channel: &str) -> Result<(), Problem> {
+    if caller.may_use(channel) {
+        return Ok(());
+    }
+    metrics::count_refused_access("forbidden");
+    let own = caller.channels().unwrap_or_default().join(", ");
+    let detail = shortened(format!("this token is for the channels {own}, and not for {channel}"));
+    Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail))
+}
+
+/// Who sent the request, for handlers that look closer.
+impl FromRequest for Caller {
+    type Error = Infallible;
+    type Future = Ready<Result<Caller, Infallible>>;
+
+    fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
+        ready(Ok(request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Nobody)))
+    }
+}
+
+/// `authorization: Bearer SECRET`.
+fn bearer(headers: &HeaderMap) -> Option<&str> {
+    let (scheme, secret) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| secret.trim())
+}
+
+/// SDKs that know keys show theirs as a name without a password, and those of web pages in the path.
+fn sdk_key(headers: &HeaderMap, path: &str) -> Option<String> {
+    let parts: Vec<&str> = path.strip_prefix(SEGMENT)?.split('/').collect();
+    let Some(shown) = headers.get(AUTHORIZATION) else {
+        return match parts[..] {
+            ["v1", "projects", key, "settings"] | [key, "v1", _] => percent_decoded(key),
+            _ => None,
+        };
+    };
+    let (scheme, pair) = shown.to_str().ok()?.split_once(' ')?;
+    let pair = scheme.eq_ignore_ascii_case("basic").then(|| BASE64_STANDARD.decode(pair.trim()).ok())??;
+    String::from_utf8(pair).ok()?.strip_suffix(':').map(str::to_owned)
+}
+
+/// Whether somebody beyond this machine may stand behind a request that this machine sent: a proxy says so, or the caller knows the
+/// node by a name that others can know. A name without a dot is known in this machine's own network alone.
+fn comes_from_elsewhere(headers: &HeaderMap) -> bool {
+    if OF_PROXIES.iter().any(|name| headers.contains_key(name)) {
+        return true;
+    }
+    let Some(host) = headers.get(HOST) else { return false };
+    let Ok(host) = host.to_str() else { return true };
+    let host = match host.strip_prefix('[') {
+        Some(rest) => rest.split(']').next().unwrap_or_default(),
+        None => host.split(':').next().unwrap_or_default(),
+    };
+    match host.parse::<IpAddr>() {
+        Ok(address) => !address.is_loopback(),
+        Err(_) => {
+            let name = host.trim_end_matches('.').to_ascii_lowercase();
+            name.contains('.') && !name.ends_with(".localhost")
+        }
+    }
+}
+
+fn ask_for_token(door: AuthMode) -> HttpResponse {
+    metrics::count_refused_access("no_token");
+    let why = match door {
+        AuthMode::Machine => {
+            "a request that comes through a proxy, or for a host of another name, needs a token here (or set `access: open` \
+             if the proxy checks who calls)"
+        }
+        AuthMode::Open | AuthMode::Closed => "this needs a token",
+    };
+    let detail =
+        format!("{why}: send `authorization: Bearer TOKEN`; `rapport access token create` makes one");
+    unauthorized(detail, "Bearer realm=\"rapport\"")
+}
+
+/// Whoever guesses has to wait, and only some may wait at once. What a good token may do is never slower for it.
+pub async fn refuse_token(why: &TokenError) -> HttpResponse {
+    if let TokenError::NotNow(why) = why {
+        let detail = format!("the provider of single sign-on can't be asked whose token this is: {why}");
+        let mut response = Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", detail).response();
+        response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("5"));
+        return response;
+    }
+    metrics::count_refused_access("bad_token");
+    let Ok(_waiting) = REFUSALS.try_acquire() else {
+        let detail =
+            "too many wrong tokens are being refused at this moment; try again later, with the right one";
+        let mut response = Problem::new(StatusCode::TOO_MANY_REQUESTS, "too_many_refused", detail).response();
+        response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
+        return response;
+    };
+    sleep(REFUSAL_TAKES).await;
+    let detail = match why {
+        TokenError::Refused(why) => shortened(format!("this token of single sign-on can't be used: {why}")),
+        TokenError::NotNow(_) | TokenError::Unknown => {
+            "nobody has this token, or it was revoked; ask an admin for another one".to_owned()
+        }
+        TokenError::Expired(at) => format!("this token ended at {at}; ask an admin for another one"),
+    };
+    unauthorized(detail, "Bearer realm=\"rapport\", error=\"invalid_token\"")
+}
+
+fn unauthorized(detail: String, challenge: &'static str) -> HttpResponse {
+    let mut response = Problem::new(StatusCode::UNAUTHORIZED, "unauthorized", detail).response();
+    response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
+    response
+}
+
+fn too_fast(allowance: Allowance) -> HttpResponse {
+    metrics::count_refused_access("rate_limited");
+    let detail =
+        format!("this token may make {} calls in a second on each node; try again later", allowance.limit);
+    let mut response = Problem::new(StatusCode::TOO_MANY_REQUESTS, "rate_limited", detail).response();
+    response.headers_mut().insert(RETRY_AFTER, allowance.reset_s.into());
+    add_rate_limit_headers(response.headers_mut(), allowance);
+    response
+}
+
+fn add_rate_limit_headers(headers: &mut HeaderMap, allowance: Allowance) {
+    headers.insert(LIMIT, allowance.limit.into());
+    headers.insert(REMAINING, allowance.remaining.into());
+    headers.insert(RESET, allowance.reset_s.into());
+}
+
+/// What a handler tells the audit of a change.
+#[derive(Clone, Debug, Default)]
+pub struct AuditedChange {
+    /// What was there before, where that is short. Never anything that says who a customer is.
+    pub before: Option<String>,
+    /// What is there now.
+    pub after: Option<String>,
+}
+
+/// Has the audit tell what a request changed.
+pub fn note_change(request: &HttpRequest, before: Option<String>, after: Option<String>) {
+    request.extensions_mut().insert(AuditedChange { before, after });
+}
+
+/// What people do counts: each change, and the first look at persons. Where nobody shows a token, people can't be told from programs;
+/// then what programs do by themselves is left out, and so is what they do for each customer.
+fn is_kept(caller: &Caller, route: &Route, query: &str) -> bool {
+    let is_change = !matches!(route.method, Method::Get | Method::Options);
+    match caller {
+        Caller::Nobody => false,
+        Caller::Anybody => is_change && !route.right.is_of_programs() && route.right != Right::Identify,
+        Caller::Known(token) => {
+            let goes_on =
+                query.split('&').any(|part| part.starts_with("cursor=") || part.starts_with("after="));
+            let is_look = route.right.shows_persons() && !goes_on;
+            token.role.as_ref().is_some_and(|role| role.is_of_people()) && (is_change || is_look)
+        }
+    }
+}
+
+fn begin_entry(core: &Core, caller: &Caller, route: &Route, request: &HttpRequest) -> AuditEntry {
+    let is_of_customer = route.path.starts_with("/v1/customers/{id}");
+    let segments = route.path.split('/').zip(request.path().split('/'));
+    // An id of a customer may stand anywhere in the path: of those only the pseudonym is kept.
+    let customer = match is_of_customer {
+        true => customer_id(request).ok(),
+        false => core.routes.features().iter().find_map(|feature| (feature.customer_in)(request.path())),
+    };
+    let is_named = is_of_customer || customer.is_some();
+    let named = segments.filter(|(pattern, _)| pattern.starts_with('{') && !is_named);
+    let about: Vec<String> = named.filter_map(|(_, text)| percent_decoded(text)).collect();
+    let header = |name: &str| Some(request.headers().get(name)?.to_str().ok()?.to_owned());
+    let token = caller.token();
+    AuditEntry {
+        id: String::new(),
+        at: Time(actors::Timestamp::from_ms(0)),
+        who: caller.name().into(),
+        token: token.map(|token| token.stored.id.clone()),
+        role: token.map(|token| token.stored.role.as_str().into()),
+        team: token.and_then(|token| token.stored.team.clone()),
+        what: route.operation.into(),
+        customer: customer.map(|customer| customer.pseudonym()),
+        about: Some(shortened(about.join(" "))).filter(|about| !about.is_empty()),
+        before: None,
+        after: None,
+        status: 0,
+        code: None,
+        from: request.peer_addr().map_or_else(String::new, |peer| peer.ip().to_string()),
+        forwarded_for: header("x-forwarded-for").or_else(|| header("forwarded")).map(shortened),
+    }
+}
+
+fn end_entry(entry: AuditEntry, response: &ServiceResponse<BoxBody>, at: Time) -> AuditEntry {
+    let error = response.response().error().and_then(|error| error.as_error::<Problem>());
+    let change = response.request().extensions().get::<AuditedChange>().cloned().unwrap_or_default();
+    AuditEntry {
+        at,
+        before: change.before.map(shortened),
+        after: change.after.map(shortened),
+        status: response.status().as_u16(),
+        code: error.map(|problem| problem.code().to_owned()),
+        ..entry
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn who_may_stand_behind_a_request_is_told_by_its_host_and_by_proxies() {
+        let check = |name: &'static str, value: &'static str, expected: bool| {
+            let mut headers = HeaderMap::new();
+            headers.insert(HeaderName::from_static(name), HeaderValue::from_static(value));
+            assert_eq!(comes_from_elsewhere(&headers), expected, "{name}: {value}");
+        };
+        for own in [
+            "127.0.0.1:8080",
+            "127.9.9.9",
+            "[::1]:8080",
+            "localhost",
+            "LOCALHOST.:1",
+            "app.localhost",
+            "n1",
+            "",
+        ] {
+            check("host", own, false);
+        }
+        for other in [
+            "10.0.0.7:8080",
+            "rapport.example",
+            "evil.example:8080",
+            "[2001:db8::1]",
+            "127.0.0.1.evil.example",
+        ] {
+            check("host", other, true);
+        }
+        for name in ["forwarded", "x-forwarded-for", "via", "x-real-ip"] {
+            check(name, "10.0.0.7", true);
+        }
+        check("accept", "*/*", false);
+    }
+
+    #[test]
+    fn a_token_is_read_whatever_the_letters_of_its_scheme() {
+        let check = |value: &'static str, expected: Option<&str>| {
+            let mut headers = HeaderMap::new();
+            headers.insert(AUTHORIZATION, HeaderValue::from_static(value));
+            assert_eq!(bearer(&headers), expected, "{value}");
+        };
+        check("Bearer abc", Some("abc"));
+        check("bearer  abc ", Some("abc"));
+        check("Basic abc", None);
+        check("Bearer", None);
+    }
+
+    #[test]
+    fn a_key_is_read_where_sdks_show_it_and_nowhere_else() {
+        let check = |path: &str, shown: Option<&'static str>, expected: Option<&str>| {
+            let mut headers = HeaderMap::new();
+            if let Some(shown) = shown {
+                headers.insert(AUTHORIZATION, HeaderValue::from_static(shown));
+            }
+            assert_eq!(sdk_key(&headers, path).as_deref(), expected, "{path} {shown:?}");
+        };
+        check("/segment/v1/batch", Some("Basic YS1rZXk6"), Some("a-key"));
+        check("/segment/v1/batch", Some("Basic YW5uOnNlY3JldA=="), None);
+        check("/segment/a-key/v1/t", None, Some("a-key"));
+        check("/segment/v1/projects/a-key/settings", None, Some("a-key"));
+        check("/segment/v1/track", None, None);
+        check("/v1/events", None, None);
+        check("/v1/events", Some("Basic YS1rZXk6"), None);
+    }
+}

@@ -1,0 +1,201 @@
+//! A connection to a client, on which no refusal is without words.
+//!
+//! A request whose head can't be read never becomes one that a handler sees: the HTTP library refuses it by a status alone. Here
+//! that answer gets the same form as all others.
+
+use crate::NODE;
+use crate::api_tls::ApiTls;
+use crate::error::Problem;
+use actix_web::http::StatusCode;
+use actix_web::http::header::HeaderValue;
+use actix_web::rt::net::TcpStream;
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio_rustls::server::TlsStream;
+
+/// A connection to a client.
+pub struct ClientStream {
+    stream: ClientSocket,
+    node: HeaderValue,
+    worded: Option<WordedRefusal>,
+}
+
+/// As it is, or encrypted.
+enum ClientSocket {
+    Plain(TcpStream),
+    Tls(Box<TlsStream<TcpStream>>),
+}
+
+/// An answer that is written in the place of a bare one.
+struct WordedRefusal {
+    /// What of it is not written yet.
+    rest: Vec<u8>,
+    /// How long the bare one is.
+    bare_bytes: usize,
+}
+
+impl ClientStream {
+    /// Takes a connection to the node of this name.
+    ///
+    /// # Errors
+    /// The client has gone, or the connection could not be encrypted.
+    pub async fn accept(stream: TcpStream, tls: Option<ApiTls>, node: HeaderValue) -> io::Result<Self> {
+        // Else the last piece of a long answer waits until the one before is acknowledged, which clients put off for 40 ms.
+        stream.set_nodelay(true)?;
+        let stream = match tls {
+            None => ClientSocket::Plain(stream),
+            Some(tls) => ClientSocket::Tls(Box::new(tls.accept(stream).await?)),
+        };
+        Ok(ClientStream { stream, node, worded: None })
+    }
+
+    /// The connection as the system knows it.
+    #[must_use]
+    pub fn tcp(&self) -> &TcpStream {
+        match &self.stream {
+            ClientSocket::Plain(socket) => socket,
+            ClientSocket::Tls(stream) => stream.get_ref().0,
+        }
+    }
+}
+
+impl AsyncWrite for ClientSocket {
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        match self.get_mut() {
+            ClientSocket::Plain(socket) => Pin::new(socket).poll_write(cx, bytes),
+            ClientSocket::Tls(stream) => Pin::new(stream).poll_write(cx, bytes),
+        }
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match self.get_mut() {
+            ClientSocket::Plain(socket) => Pin::new(socket).poll_flush(cx),
+            ClientSocket::Tls(stream) => Pin::new(stream).poll_flush(cx),
+        }
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match self.get_mut() {
+            ClientSocket::Plain(socket) => Pin::new(socket).poll_shutdown(cx),
+            ClientSocket::Tls(stream) => Pin::new(stream).poll_shutdown(cx),
+        }
+    }
+}
+
+impl AsyncRead for ClientSocket {
+    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        match self.get_mut() {
+            ClientSocket::Plain(socket) => Pin::new(socket).poll_read(cx, into),
+            ClientSocket::Tls(stream) => Pin::new(stream).poll_read(cx, into),
+        }
+    }
+}
+
+impl AsyncWrite for ClientStream {
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        let this = self.get_mut();
+        if this.worded.is_none() {
+            this.worded = worded_refusal(bytes, &this.node);
+        }
+        let Some(worded) = &mut this.worded else { return Pin::new(&mut this.stream).poll_write(cx, bytes) };
+        while !worded.rest.is_empty() {
+            let written = ready!(Pin::new(&mut this.stream).poll_write(cx, &worded.rest))?;
+            if written == 0 {
+                return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
+            }
+            worded.rest.drain(..written);
+        }
+        let bare_bytes = worded.bare_bytes;
+        this.worded = None;
+        Poll::Ready(Ok(bare_bytes))
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.get_mut().stream).poll_flush(cx)
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.get_mut().stream).poll_shutdown(cx)
+    }
+}
+
+impl AsyncRead for ClientStream {
+    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.get_mut().stream).poll_read(cx, into)
+    }
+}
+
+/// What to write in the place of a refusal without a body; `None` for anything else.
+fn worded_refusal(bytes: &[u8], node: &HeaderValue) -> Option<WordedRefusal> {
+    let status = bytes.strip_prefix(b"HTTP/1.1 ")?.get(..3).filter(|status| status[0] == b'4')?;
+    let bare_bytes = bytes.windows(4).position(|four| four == b"\r\n\r\n")? + 4;
+    let head = std::str::from_utf8(&bytes[..bare_bytes]).ok()?;
+    let problem = head.contains("\r\ncontent-length: 0\r\n").then(|| problem_of(status))??;
+    let body = problem.body();
+    let status = problem.status();
+    let mut rest = format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\n{NODE}: ", body.len()).into_bytes();
+    rest.extend_from_slice(node.as_bytes());
+    rest.extend_from_slice(b"\r\ncontent-type: application/problem+json\r\nconnection: close\r\n\r\n");
+    rest.extend_from_slice(&body);
+    Some(WordedRefusal { rest, bare_bytes })
+}
+
+fn problem_of(status: &[u8]) -> Option<Problem> {
+    match status {
+        b"400" => {
+            let detail = "the head of the request can't be read: HTTP/1.1 wants a request line, one Host header, and each header as \
+                          `name: value`";
+            Some(Problem::new(StatusCode::BAD_REQUEST, "bad_http", detail))
+        }
+        b"408" => {
+            let detail = "the head of the request took too long to arrive; send it again without a pause";
+            Some(Problem::new(StatusCode::REQUEST_TIMEOUT, "body_timeout", detail))
+        }
+        b"431" => {
+            let detail =
+                "the head of the request is too large; send fewer and shorter headers, and a shorter path";
+            Some(Problem::new(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE, "head_too_large", detail))
+        }
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::net::TcpListener;
+
+    #[tokio::test]
+    async fn no_piece_of_an_answer_waits_for_the_client_to_acknowledge_another() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let _client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let (stream, _) = listener.accept().await.unwrap();
+        let stream = ClientStream::accept(stream, None, HeaderValue::from_static("n1")).await.unwrap();
+        assert!(stream.tcp().nodelay().unwrap());
+    }
+
+    #[test]
+    fn only_a_refusal_without_words_gets_some() {
+        let node = HeaderValue::from_static("n1");
+        let worded = |answer: &str| {
+            let worded = worded_refusal(answer.as_bytes(), &node)?;
+            Some((String::from_utf8(worded.rest).unwrap(), worded.bare_bytes))
+        };
+        let bare =
+            "HTTP/1.1 431 Request Header Fields Too Large\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";
+        let (answer, bare_bytes) = worded(&format!("{bare}and more")).unwrap();
+        assert!(answer.starts_with("HTTP/1.1 431 Request Header Fields Too Large\r\n"), "{answer}");
+        assert!(answer.contains("x-rapport-node: n1") && answer.contains("head_too_large"), "{answer}");
+        assert_eq!(bare_bytes, bare.len());
+        for other in [
+            "HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n",
+            "HTTP/1.1 400 Bad Request\r\ncontent-length: 2\r\n\r\n{}",
+            "{}",
+            "",
+        ] {
+            assert!(worded(other).is_none(), "{other}");
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! Calls to one customer that several features make.
+
+use crate::Core;
+use crate::customer_rows::key;
+use crate::error::Problem;
+use crate::reply::{self, Origin};
+use crate::scan::open_customer;
+use actix_web::web;
+use actors::base::consent::ConsentRecord;
+use actors::base::customer_id::CustomerId;
+use actors::command::view::CustomerView;
+use actors::command::{Command, Reply};
+use actors::customer::Customer;
+use actors::playbook::Destination;
+use node_outbound::file::erase_lines;
+use node_runtime::routing::Priority;
+use std::path::PathBuf;
+
+/// Everything known of a customer. Asking first makes every answer about the past follow the customer's last
+/// turn.
+///
+/// # Errors
+/// Those of the call.
+pub async fn load_view(core: &Core, customer: &CustomerId) -> Result<(Origin, Box<CustomerView>), Problem> {
+    let answer = core.router.call(customer, Command::View, Priority::Care).await?;
+    let origin = Origin::from(&answer);
+    match answer.reply {
+        Reply::View(view) => Ok((origin, view)),
+        Reply::Refused(refusal) => Err(refusal.into()),
+        _ => Err(reply::unexpected_reply()),
+    }
+}
+
+/// The customer as the store has it: its last turn was saved before its view was given out.
+pub async fn load_customer(core: &Core, id: &CustomerId) -> Result<Customer, Problem> {
+    let stored = core.store.load(&key(id)).await?;
+    Ok(stored.and_then(|stored| open_customer(id.as_str(), &stored)).unwrap_or_else(|| Customer::new(id)))
+}
+
+/// Tells a customer what was consented to or refused: how many records were news, and each no that stays in force.
+///
+/// # Errors
+/// Those of the call, and a refusal of the customer's.
+pub async fn record_consents(
+    core: &Core,
+    customer: &CustomerId,
+    records: Vec<ConsentRecord>,
+    priority: Priority,
+) -> Result<(Origin, usize, Vec<ConsentRecord>), Problem> {
+    let answer = core.router.call(customer, Command::PutConsents(records), priority).await?;
+    let origin = Origin::from(&answer);
+    match answer.reply {
+        Reply::Consents { noted, outweighed } => Ok((origin, noted, outweighed)),
+        Reply::Refused(refusal) => Err(refusal.into()),
+        _ => Err(reply::unexpected_reply()),
+    }
+}
+
+/// Erases a customer's lines from those of the destinations that are files on this node. For erase hooks.
+///
+/// # Errors
+/// 500 `internal` when a file can't be rewritten.
+pub async fn erase_from_files(
+    core: &Core,
+    destinations: Vec<&Destination>,
+    ids: &[CustomerId],
+) -> Result<(), Problem> {
+    let file = |destination: &Destination| match destination {
+        Destination::File { path } => Some(core.options.data_dir.join(&**path)),
+        Destination::Webhook { .. } | Destination::Kafka { .. } => None,
+    };
+    let (files, ids): (Vec<PathBuf>, _) = (destinations.into_iter().filter_map(file).collect(), ids.to_vec());
+    let erased = web::block(move || {
+        files.iter().try_for_each(|file| {
+            erase_lines(file, &ids).map(drop).map_err(|error| format!("{}: {error}", file.display()))
+        })
+    });
+    let erased = erased.await.map_err(|error| Problem::ours("internal", error.to_string()))?;
+    erased.map_err(|why| {
+        Problem::ours("internal", format!("the customer's messages can't be erased from {why}"))
+    })
+}

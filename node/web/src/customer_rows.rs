@@ -1,0 +1,199 @@
+//! The stored rows of a customer, under all ids for which they were written: a customer that was merged in
+//! keeps the rows under its own id.
+//!
+//! Pages of several ids are merged into one order, newest first. Leaves out what the rows say.
+
+use crate::error::Problem;
+use actors::Timestamp;
+use actors::base::customer_id::CustomerId;
+use actors::command::view::CustomerView;
+use actors::customer::plans::LedgerEntry;
+use actors::decision::log::LoggedDecision;
+use storage::{ContactRow, CustomerKey, DecisionRow, Page, Store, StoreError};
+
+/// The ids under which a customer's rows are kept, its own first.
+#[derive(Clone, Debug)]
+pub struct CustomerRows {
+    ids: Vec<CustomerId>,
+}
+
+/// A page, and where the next one goes on.
+#[derive(Debug)]
+pub struct RowPage<R> {
+    /// Newest first.
+    pub rows: Vec<R>,
+    /// `(at_ms, id)` of the last row when there may be more.
+    pub next: Option<(i64, String)>,
+}
+
+/// A row that has a position in the order of pages.
+trait PagedRow {
+    fn position(&self) -> (i64, &str);
+}
+
+impl PagedRow for ContactRow {
+    fn position(&self) -> (i64, &str) {
+        (self.at_ms, &self.contact_id)
+    }
+}
+
+impl PagedRow for DecisionRow {
+    fn position(&self) -> (i64, &str) {
+        (self.at_ms, &self.decision_id)
+    }
+}
+
+impl CustomerRows {
+    /// The rows of a customer, those of merged customers included.
+    #[must_use]
+    pub fn of_customer(view: &CustomerView) -> Self {
+        let merged = view.links.iter().filter(|link| link.merged).map(|link| link.alias.clone());
+        CustomerRows { ids: std::iter::once(view.customer.clone()).chain(merged).collect() }
+    }
+
+    /// The rows under several ids.
+    #[must_use]
+    pub fn of_ids(ids: Vec<CustomerId>) -> Self {
+        CustomerRows { ids }
+    }
+
+    /// A page of contacts. A contact changed after a merge has a newer row under the customer's own id.
+    ///
+    /// # Errors
+    /// The store's.
+    pub async fn contacts(&self, store: &dyn Store, page: &Page) -> Result<RowPage<ContactRow>, StoreError> {
+        let mut pages = Vec::with_capacity(self.ids.len());
+        for id in &self.ids {
+            pages.push(store.contacts(&key(id), page.clone()).await?);
+        }
+        Ok(merge_pages(pages, page.rows_max))
+    }
+
+    /// A page of decisions.
+    ///
+    /// # Errors
+    /// The store's.
+    pub async fn decisions(
+        &self,
+        store: &dyn Store,
+        page: &Page,
+    ) -> Result<RowPage<DecisionRow>, StoreError> {
+        let mut pages = Vec::with_capacity(self.ids.len());
+        for id in &self.ids {
+            pages.push(store.decisions(&key(id), page.clone()).await?);
+        }
+        Ok(merge_pages(pages, page.rows_max))
+    }
+
+    /// The rows under one id alone.
+    #[must_use]
+    pub fn of_id(id: CustomerId) -> Self {
+        CustomerRows { ids: vec![id] }
+    }
+
+    /// The whole ledger of plans, with the ids that entries were written for: id by id, newest first.
+    ///
+    /// # Errors
+    /// The store's, and 500 for an entry that can't be read.
+    pub async fn ledger(&self, store: &dyn Store) -> Result<Vec<(CustomerId, LedgerEntry)>, Problem> {
+        let mut all = Vec::new();
+        for id in &self.ids {
+            let mut page = first_page();
+            loop {
+                let rows = store.plans(&key(id), page.clone()).await?;
+                for row in &rows {
+                    all.push((id.clone(), LedgerEntry::of_row(&row.body)?));
+                }
+                match rows.last().filter(|_| rows.len() >= page.rows_max) {
+                    Some(last) => page.after = Some((last.at_ms, last.entry_id.clone())),
+                    None => break,
+                }
+            }
+        }
+        Ok(all)
+    }
+
+    /// One decision, and the id it was taken for.
+    ///
+    /// # Errors
+    /// The store's, and 500 for a decision that can't be read.
+    pub async fn decision(
+        &self,
+        store: &dyn Store,
+        decision_id: &str,
+    ) -> Result<Option<(CustomerId, LoggedDecision)>, Problem> {
+        for id in &self.ids {
+            if let Some(row) = store.decision(&key(id), decision_id).await? {
+                return Ok(Some((id.clone(), LoggedDecision::decode(&row.body)?)));
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// Merges pages into one. Of rows with the same position the one of the earlier page is taken.
+fn merge_pages<R: PagedRow>(pages: Vec<Vec<R>>, rows_max: usize) -> RowPage<R> {
+    let mut full = pages.iter().any(|rows| rows.len() >= rows_max);
+    let mut rows: Vec<R> = pages.into_iter().flatten().collect();
+    rows.sort_by(|a, b| b.position().cmp(&a.position()));
+    rows.dedup_by(|later, earlier| later.position() == earlier.position());
+    full |= rows.len() > rows_max;
+    rows.truncate(rows_max);
+    let last = rows.last().filter(|_| full).map(PagedRow::position);
+    let next = last.map(|(at_ms, id)| (at_ms, id.to_owned()));
+    RowPage { rows, next }
+}
+
+/// Rows that are read at once when all of a customer's past is asked for.
+const ROWS_AT_ONCE: usize = 100;
+
+/// The first page of all of the past.
+#[must_use]
+pub fn first_page() -> Page {
+    let last = Timestamp::from_ms(i64::MAX).ms();
+    Page { from_ms: i64::MIN, to_ms: last, after: None, rows_max: ROWS_AT_ONCE }
+}
+
+/// Under which a customer is stored.
+#[must_use]
+pub fn key(customer: &CustomerId) -> CustomerKey {
+    CustomerKey { hash: customer.hash64(), id: customer.to_arc() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn row(at_ms: i64, id: &str, body: u8) -> ContactRow {
+        ContactRow { contact_id: id.into(), at_ms, body: [body].as_slice().into() }
+    }
+
+    #[test]
+    fn pages_of_several_ids_are_one_order_and_no_row_is_skipped_or_told_twice() {
+        let all = [
+            vec![row(9, "a", 0), row(7, "b", 0), row(3, "c", 0), row(1, "d", 0)],
+            vec![row(8, "e", 1), row(7, "b", 1), row(2, "f", 1)],
+        ];
+        for rows_max in 1..8 {
+            let (mut after, mut told) = (None::<(i64, String)>, Vec::new());
+            loop {
+                let page = |rows: &Vec<ContactRow>| -> Vec<ContactRow> {
+                    let later = |row: &&ContactRow| {
+                        after.as_ref().is_none_or(|(at_ms, id)| row.position() < (*at_ms, id.as_str()))
+                    };
+                    rows.iter().filter(later).take(rows_max).cloned().collect()
+                };
+                let merged = merge_pages(all.iter().map(page).collect(), rows_max);
+                assert!(merged.rows.len() <= rows_max);
+                told.extend(merged.rows.iter().map(|row| (row.contact_id.clone(), row.body[0])));
+                match merged.next {
+                    Some(next) => after = Some(next),
+                    None => break,
+                }
+            }
+            let told: Vec<(&str, u8)> = told.iter().map(|(id, body)| (id.as_str(), *body)).collect();
+            let expected = [("a", 0), ("e", 1), ("b", 0), ("c", 0), ("f", 1), ("d", 0)];
+            assert_eq!(told, expected, "{rows_max} rows a page");
+        }
+    }
+}

@@ -1,0 +1,269 @@
+//! Errors as callers see them: RFC 9457 problem+json, with a code for programs and a sentence that says what
+//! to do.
+
+use actix_web::http::StatusCode;
+use actix_web::http::header::RETRY_AFTER;
+use actix_web::{HttpRequest, HttpResponse, Responder, ResponseError};
+use actors::base::command_error::CommandError;
+use actors::base::unreadable::Unreadable;
+use actors::serving::error::TurnError;
+use node_api::event::{EventsAnswer, RejectedEvent};
+use node_api::limits::{FieldError, shortened};
+use node_api::playbook::MistakeAnswer;
+use node_api::problem::ProblemAnswer;
+use node_runtime::call_error::CallError;
+use node_runtime::routing::readiness::NotReady;
+use std::fmt;
+use storage::StoreError;
+use tracing::error;
+
+/// An error for the caller.
+#[derive(Debug)]
+pub struct Problem {
+    status: StatusCode,
+    code: &'static str,
+    detail: String,
+    retry_after_s: Option<u64>,
+    mistakes: Vec<MistakeAnswer>,
+    rejected: Vec<RejectedEvent>,
+}
+
+impl Problem {
+    /// A problem. `code` is one of a closed list; `detail` says what to do.
+    #[must_use]
+    pub fn new(status: StatusCode, code: &'static str, detail: impl Into<String>) -> Self {
+        let (mistakes, rejected) = (Vec::new(), Vec::new());
+        Problem { status, code, detail: detail.into(), retry_after_s: None, mistakes, rejected }
+    }
+
+    /// The request is wrong: the caller mends it.
+    #[must_use]
+    pub fn bad(code: &'static str, detail: impl Into<String>) -> Self {
+        Problem::new(StatusCode::BAD_REQUEST, code, detail)
+    }
+
+    /// There is no such thing.
+    #[must_use]
+    pub fn missing(code: &'static str, detail: impl Into<String>) -> Self {
+        Problem::new(StatusCode::NOT_FOUND, code, detail)
+    }
+
+    /// Something that an operator has to look at. Logged, since the caller can do nothing.
+    #[must_use]
+    pub fn ours(code: &'static str, detail: impl Into<String>) -> Self {
+        let detail = detail.into();
+        error!(code, detail, "answered with a server error");
+        Problem::new(StatusCode::INTERNAL_SERVER_ERROR, code, detail)
+    }
+
+    /// There is no room for the line of a stream with this number. Those before it were applied or rejected.
+    #[must_use]
+    pub fn cut_short(error: TurnError, line: u64) -> Self {
+        let error = CallError::from(error);
+        let detail = format!("{error}; the lines before line {line} were taken, send the others again");
+        let problem = Problem::new(StatusCode::TOO_MANY_REQUESTS, error.code(), detail);
+        problem.retry_after(error.retry_after_ms().unwrap_or_default())
+    }
+
+    /// Some events of a batch have to be mended.
+    #[must_use]
+    pub fn refused_events(answer: EventsAnswer) -> Self {
+        let EventsAnswer { accepted, duplicate, rejected_count, mut rejected, found: _ } = answer;
+        rejected.sort_by_key(|event| event.index);
+        let count = accepted + duplicate + rejected_count;
+        let detail = format!(
+            "{rejected_count} of {count} events were refused, see `rejected`; the others are durable"
+        );
+        let problem = Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "events_refused", detail);
+        Problem { rejected, ..problem }
+    }
+
+    /// Replaces the detail.
+    #[must_use]
+    pub fn with_detail(self, detail: String) -> Self {
+        Problem { detail, ..self }
+    }
+
+    /// Adds the diagnostics of a playbook.
+    #[must_use]
+    pub fn with_mistakes(self, mistakes: Vec<MistakeAnswer>) -> Self {
+        Problem { mistakes, ..self }
+    }
+
+    /// For programs: one of a closed list.
+    #[must_use]
+    pub fn code(&self) -> &'static str {
+        self.code
+    }
+
+    /// Whether the same request may succeed later, without anybody mending it.
+    #[must_use]
+    pub fn passes_by_itself(&self) -> bool {
+        matches!(self.status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS)
+    }
+
+    fn retry_after(mut self, ms: u64) -> Self {
+        self.retry_after_s = Some(ms.div_ceil(1000).max(1));
+        self
+    }
+
+    /// Its HTTP status.
+    #[must_use]
+    pub fn status(&self) -> StatusCode {
+        self.status
+    }
+
+    /// The problem document.
+    #[must_use]
+    pub fn answer(&self) -> ProblemAnswer {
+        ProblemAnswer {
+            kind: "about:blank".into(),
+            title: self.status.canonical_reason().unwrap_or("Error").to_string(),
+            status: self.status.as_u16(),
+            detail: self.detail.clone(),
+            code: self.code.to_string(),
+            mistakes: self.mistakes.clone(),
+            rejected: self.rejected.clone(),
+        }
+    }
+
+    /// The same as JSON.
+    #[must_use]
+    pub fn body(&self) -> Vec<u8> {
+        serde_json::to_vec(&self.answer()).unwrap_or_default()
+    }
+
+    /// The same as a response.
+    #[must_use]
+    pub fn response(&self) -> HttpResponse {
+        let mut response = HttpResponse::build(self.status);
+        response.content_type("application/problem+json");
+        if let Some(seconds) = self.retry_after_s {
+            response.insert_header((RETRY_AFTER, seconds));
+        }
+        response.body(self.body())
+    }
+}
+
+impl fmt::Display for Problem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.code, self.detail)
+    }
+}
+
+impl std::error::Error for Problem {}
+
+impl ResponseError for Problem {
+    fn status_code(&self) -> StatusCode {
+        self.status
+    }
+
+    fn error_response(&self) -> HttpResponse {
+        self.response()
+    }
+}
+
+impl Responder for Problem {
+    type Body = actix_web::body::BoxBody;
+
+    fn respond_to(self, _: &HttpRequest) -> HttpResponse {
+        self.response()
+    }
+}
+
+/// A call that got no answer: what the error says of itself.
+impl From<CallError> for Problem {
+    fn from(error: CallError) -> Self {
+        let detail = format!("{error}; {}", error.duty());
+        if error.needs_operator() {
+            return Problem::ours(error.code(), detail);
+        }
+        let status = StatusCode::from_u16(error.http_status()).unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
+        let problem = Problem::new(status, error.code(), detail);
+        match error.retry_after_ms() {
+            Some(ms) => problem.retry_after(ms),
+            None => problem,
+        }
+    }
+}
+
+/// A node that serves nobody: status and code as a caller hears them, and what an operator does.
+impl From<NotReady> for Problem {
+    fn from(why: NotReady) -> Self {
+        Problem { detail: why.to_string(), ..why.call_error().into() }
+    }
+}
+
+/// A field that can't be used: the caller mends it.
+impl From<FieldError> for Problem {
+    fn from(error: FieldError) -> Self {
+        Problem::bad(error.code, shortened(error.detail))
+    }
+}
+
+/// A customer that can't follow a command. Nothing was changed.
+impl From<CommandError> for Problem {
+    fn from(refusal: CommandError) -> Self {
+        Problem::new(StatusCode::UNPROCESSABLE_ENTITY, refusal.code, shortened(refusal.detail))
+    }
+}
+
+/// The cluster did not agree. Its text says the right command.
+impl From<cluster::state::Refusal> for Problem {
+    fn from(refusal: cluster::state::Refusal) -> Self {
+        let status = match refusal.retryable() {
+            true => StatusCode::SERVICE_UNAVAILABLE,
+            false => StatusCode::CONFLICT,
+        };
+        Problem::new(status, refusal.kind(), refusal.to_string())
+    }
+}
+
+/// A store that was only read.
+impl From<StoreError> for Problem {
+    fn from(error: StoreError) -> Self {
+        match &error {
+            StoreError::Corrupt(_) => Problem::ours("corrupt", error.to_string()),
+            StoreError::Busy { .. } => {
+                Problem::new(StatusCode::TOO_MANY_REQUESTS, "overloaded", error.to_string()).retry_after(1000)
+            }
+            _ => Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", error.to_string())
+                .retry_after(1000),
+        }
+    }
+}
+
+impl From<Unreadable> for Problem {
+    fn from(error: Unreadable) -> Self {
+        Problem::ours("corrupt", error.to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_failed_call_tells_its_caller_what_to_do() {
+        let check = |error: CallError, status: u16, code: &str, retry_after: Option<&str>| {
+            let response = Problem::from(error).response();
+            assert_eq!(response.status().as_u16(), status, "{code}");
+            let header = response.headers().get(RETRY_AFTER).map(|value| value.to_str().unwrap());
+            assert_eq!(header, retry_after, "{code}");
+            let body = actix_web::body::MessageBody::try_into_bytes(response.into_body()).unwrap();
+            let body: serde_json::Value = serde_json::from_slice(&body).unwrap();
+            assert_eq!(body["code"], code);
+            assert_eq!(body["status"], status);
+            assert!(body["title"].is_string() && body["detail"].is_string() && body["type"].is_string());
+        };
+        let overloaded = TurnError::Overloaded { what: "shard", retry_after_ms: 1500 };
+        check(overloaded.into(), 429, "overloaded", Some("2"));
+        check(TurnError::DeadlinePassed.into(), 503, "deadline_passed", Some("1"));
+        check(TurnError::NotOwner { shard: 7 }.into(), 503, "not_owner", None);
+        check(TurnError::MaybeApplied("x".into()).into(), 503, "maybe_applied", Some("1"));
+        check(TurnError::Unavailable("x".into()).into(), 503, "unavailable", Some("1"));
+        check(TurnError::Corrupt("x".into()).into(), 500, "corrupt", None);
+        check(CallError::NoPlaybook, 503, "no_playbook", Some("5"));
+        check(CallError::Stopping, 503, "stopping", Some("1"));
+    }
+}

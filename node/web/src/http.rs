@@ -1,0 +1,81 @@
+//! The routes of this crate, and their handlers.
+
+pub mod access;
+pub mod audit;
+pub mod cluster;
+pub mod jobs;
+
+use crate::route;
+use crate::routes::Route;
+use node_api::access::{DoorAnswer, MadeTokenAnswer, TokenAnswer, TokenBody, TokensAnswer};
+use node_api::audit::{AuditPage, AuditQuery};
+use node_api::cluster::{
+    ClusterChangeAnswer, ClusterChangeQuery, MovePlanAnswer, MovePlanQuery, ShardsAnswer, ShardsQuery,
+};
+use node_api::job::JobsAnswer;
+
+pub(crate) const ROUTES: &[Route] = &[
+    route!(Get, "/v1/cluster/plan", "planCluster", Operate, cluster::plan)
+        .summary("Which shards should move, where to and why, as this node sees it.")
+        .query::<MovePlanQuery>()
+        .gives::<MovePlanAnswer>()
+        .errors(&[400, 409, 503]),
+    route!(Get, "/v1/cluster/shards", "listShards", Operate, cluster::shards)
+        .summary("Who owns which shard, as this node sees it.")
+        .query::<ShardsQuery>()
+        .gives::<ShardsAnswer>()
+        .errors(&[400]),
+    route!(Post, "/v1/cluster/{verb}", "changeCluster", Operate, cluster::change)
+        .summary("freeze: no shard moves unless it has to. thaw: ends that.")
+        .query::<ClusterChangeQuery>()
+        .gives::<ClusterChangeAnswer>()
+        .errors(&[400, 404, 409, 503]),
+    route!(Post, "/v1/cluster/nodes/{node}/{verb}", "changeNode", Operate, cluster::change_node)
+        .summary(
+            "drain: gives its shards away. undrain. remove: leaves for good. cordon: takes no more \
+             shards. uncordon.",
+        )
+        .query::<ClusterChangeQuery>()
+        .gives::<ClusterChangeAnswer>()
+        .errors(&[400, 404, 409, 503]),
+    route!(Post, "/v1/cluster/shards/{shard}/{verb}", "changeShard", Operate, cluster::change_shard)
+        .summary("move: to the node named by `to`. pause: stays where it is. unpause.")
+        .query::<ClusterChangeQuery>()
+        .gives::<ClusterChangeAnswer>()
+        .errors(&[400, 404, 409, 503]),
+    route!(Get, "/v1/access/tokens", "listTokens", Access, access::list)
+        .summary("All tokens: whose they are, what they may do, when they end and when they were last heard.")
+        .gives::<TokensAnswer>()
+        .errors(&[503]),
+    route!(Post, "/v1/access/tokens", "createToken", Access, access::create)
+        .summary("Make a token. It is shown this once; only its hash is stored.")
+        .takes::<TokenBody>()
+        .gives::<MadeTokenAnswer>()
+        .errors(&[400, 409, 413, 422, 503]),
+    route!(Delete, "/v1/access/tokens/{id}", "revokeToken", Access, access::revoke)
+        .summary("End a token, on every node within seconds. Repeated, it does nothing more.")
+        .gives::<TokenAnswer>()
+        .errors(&[400, 404, 409, 503]),
+    route!(Post, "/v1/access/tokens/{id}/rotate", "rotateToken", Access, access::rotate)
+        .summary("Make a token like another one, which goes on for a day: time to change over.")
+        .gives::<MadeTokenAnswer>()
+        .errors(&[400, 404, 409, 503]),
+    route!(Post, "/v1/access/close", "closeAccess", Access, access::close)
+        .summary(
+            "Have all nodes ask for tokens, where the store is from before there were any. Needs an \
+             admin's token in hand.",
+        )
+        .gives::<DoorAnswer>()
+        .errors(&[409, 503]),
+    route!(Get, "/v1/audit", "listAudit", Audit, audit::list)
+        .summary(
+            "What people did, newest first: who, in which role, what, to whose data, and what became of \
+             it.",
+        )
+        .query::<AuditQuery>()
+        .gives::<AuditPage>()
+        .errors(&[400, 503]),
+    route!(Get, "/v1/jobs", "listJobs", Metrics, jobs::list)
+        .summary("The background jobs of this node: where each runs, its state, its lag and its last error.")
+        .gives::<JobsAnswer>(),
+];

@@ -1,0 +1,119 @@
+//! Tokens over HTTP: made, listed, revoked.
+
+use crate::access::caller::Caller;
+use crate::access::rights::Role;
+use crate::access::token::StoredToken;
+use crate::access::token_registry::{AccessError, NewToken};
+use crate::admission::note_change;
+use crate::error::Problem;
+use crate::{Core, reply, request};
+use actix_web::http::StatusCode;
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::Timestamp;
+use node_api::access::{DoorAnswer, MadeTokenAnswer, TokenAnswer, TokenBody, TokensAnswer};
+use node_api::time::Time;
+
+/// `GET /v1/access/tokens`
+///
+/// # Errors
+/// Those of the store.
+pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let tokens = core.access.list().await?;
+    let tokens = tokens.into_iter().map(|(token, used_at)| token_answer(token, used_at)).collect();
+    Ok(reply::json(&TokensAnswer { tokens }))
+}
+
+/// `POST /v1/access/tokens`
+///
+/// # Errors
+/// 422 `unknown_role`, `unknown_channel`, 409 `too_many_tokens`, those of the request and the store.
+pub async fn create(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let body: TokenBody = request::read_object(&request, payload, &core).await?;
+    let mut wish = body.into_wish((core.clock)())?;
+    if let Err(detail) = Role::read(&wish.role) {
+        return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_role", detail));
+    }
+    if let (Some(channels), Some(active)) = (&mut wish.channels, core.node.playbook()) {
+        for channel in channels {
+            *channel = active.playbook.vocabulary.channel(channel)?;
+        }
+    }
+    made(&request, core.access.create(wish, caller.name()).await?)
+}
+
+/// `POST /v1/access/tokens/{id}/rotate`
+///
+/// # Errors
+/// 404 `unknown_token`, 409 `too_many_tokens`, those of the store.
+pub async fn rotate(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+) -> Result<HttpResponse, Problem> {
+    let id = request::path_id(&request, 4, "the token's id")?;
+    made(&request, core.access.rotate(&id, caller.name()).await?)
+}
+
+fn made(request: &HttpRequest, NewToken { stored, secret }: NewToken) -> Result<HttpResponse, Problem> {
+    note_change(request, None, Some(format!("{}: {} of {}", stored.id, stored.role, stored.name)));
+    Ok(reply::json(&MadeTokenAnswer { id: stored.id, token: secret }))
+}
+
+/// `DELETE /v1/access/tokens/{id}`
+///
+/// # Errors
+/// 404 `unknown_token`, 409 `last_admin`, those of the store.
+pub async fn revoke(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let id = request::path_id(&request, 4, "the token's id")?;
+    let revoked = core.access.revoke(&id).await?;
+    note_change(&request, Some(format!("{} of {}", revoked.role, revoked.name)), None);
+    Ok(reply::json(&token_answer(revoked, None)))
+}
+
+/// `POST /v1/access/close`: only for who can still get in afterwards.
+///
+/// # Errors
+/// 409 `needs_admin_token`, those of the store.
+pub async fn close(core: web::Data<Core>, caller: Caller) -> Result<HttpResponse, Problem> {
+    if caller.token().is_none() {
+        let detail = "call this with an admin's token: then somebody can still get in afterwards. \
+                      `rapport access token create --role admin` makes one";
+        return Err(Problem::new(StatusCode::CONFLICT, "needs_admin_token", detail));
+    }
+    core.access.close().await?;
+    Ok(reply::json(&DoorAnswer { access: core.access.door().word() }))
+}
+
+fn token_answer(token: StoredToken, used_at: Option<Timestamp>) -> TokenAnswer {
+    TokenAnswer {
+        id: token.id,
+        name: token.name,
+        role: token.role,
+        channels: token.channels,
+        team: token.team,
+        rate: token.rate,
+        created_at: Time(token.created_at),
+        created_by: token.created_by,
+        expires_at: token.expires_at.map(Time),
+        revoked_at: token.revoked_at.map(Time),
+        used_at: used_at.map(Time),
+    }
+}
+
+impl From<AccessError> for Problem {
+    fn from(error: AccessError) -> Self {
+        let text = error.to_string();
+        match error {
+            AccessError::Unknown(_) => Problem::missing("unknown_token", text),
+            AccessError::TooMany => Problem::new(StatusCode::CONFLICT, "too_many_tokens", text),
+            AccessError::LastAdmin(_) => Problem::new(StatusCode::CONFLICT, "last_admin", text),
+            AccessError::NoRandomness(_) => Problem::ours("internal", text),
+            AccessError::Store(error) => error.into(),
+        }
+    }
+}

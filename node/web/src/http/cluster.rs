@@ -1,0 +1,135 @@
+//! The cluster for an operator: who owns which shard, what would move, and changes that all nodes have to
+//! agree on.
+//!
+//! Reads show this node's view and say so. Changes go to the leader, whichever node was asked; a change that
+//! is not possible is refused with the reason and the right command.
+
+use crate::error::Problem;
+use crate::{Core, reply};
+use actix_web::{HttpRequest, HttpResponse, web};
+use cluster::command::Ask;
+use cluster::{NodeId, ShardId};
+use node_api::cluster::{
+    ClusterChangeAnswer, ClusterChangeQuery, MovePlanAnswer, MovePlanQuery, ShardsAnswer, ShardsQuery,
+};
+use node_runtime::routing::cluster_change::change_cluster;
+
+/// `GET /v1/cluster/plan`
+///
+/// # Errors
+/// 400 `bad_node`, and refusals of the cluster's, when a drain is asked about.
+pub async fn plan(core: web::Data<Core>, query: web::Query<MovePlanQuery>) -> Result<HttpResponse, Problem> {
+    let ownership = core.node.ownership();
+    let (version, plan) = match &query.drain {
+        Some(node) => ownership.plan_after(&Ask::Drain { node: node_id(node)? })?,
+        None => ownership.plan(),
+    };
+    Ok(reply::json(&MovePlanAnswer::of(ownership.node(), version, &plan)))
+}
+
+/// `GET /v1/cluster/shards`
+///
+/// # Errors
+/// 400 `bad_node` for a node that is none of the cluster's.
+pub async fn shards(core: web::Data<Core>, query: web::Query<ShardsQuery>) -> Result<HttpResponse, Problem> {
+    let ownership = core.node.ownership();
+    let state = &ownership.view().state;
+    let owner = query.node.as_deref();
+    let answer = ShardsAnswer::of(ownership.node(), state.version, &state.placement, owner);
+    if let Some(name) = owner.filter(|_| answer.shards.is_empty()) {
+        let is_member = ownership.status().members.iter().any(|member| member.node.as_str() == name);
+        if !is_member && name != ownership.node().as_str() {
+            let detail = format!("{name} is no node of this cluster; `rapport node list` shows them");
+            return Err(Problem::bad("bad_node", detail));
+        }
+    }
+    Ok(reply::json(&answer))
+}
+
+/// `POST /v1/cluster/{verb}`: freeze, thaw.
+///
+/// # Errors
+/// 404 `unknown_verb`, and refusals of the cluster's.
+pub async fn change(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: web::Query<ClusterChangeQuery>,
+) -> Result<HttpResponse, Problem> {
+    let ask = match verb(&request) {
+        "freeze" => Ask::Freeze,
+        "thaw" => Ask::Thaw,
+        other => return Err(unknown_verb(other, "freeze and thaw")),
+    };
+    answer_change(&core, ask, &query).await
+}
+
+/// `POST /v1/cluster/nodes/{node}/{verb}`: drain, undrain, remove, cordon, uncordon.
+///
+/// # Errors
+/// 404 `unknown_verb`, 400 `bad_node`, and refusals of the cluster's.
+pub async fn change_node(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: web::Query<ClusterChangeQuery>,
+) -> Result<HttpResponse, Problem> {
+    let node = node_id(request.match_info().query("node"))?;
+    let ask = match verb(&request) {
+        "drain" => Ask::Drain { node },
+        "undrain" => Ask::Undrain { node },
+        "remove" => Ask::Remove { node },
+        "cordon" => Ask::Cordon { node },
+        "uncordon" => Ask::Uncordon { node },
+        other => return Err(unknown_verb(other, "drain, undrain, remove, cordon and uncordon")),
+    };
+    answer_change(&core, ask, &query).await
+}
+
+/// `POST /v1/cluster/shards/{shard}/{verb}`: move, pause, unpause.
+///
+/// # Errors
+/// 404 `unknown_verb`, 400 `bad_shard`, `bad_node`, and refusals of the cluster's.
+pub async fn change_shard(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: web::Query<ClusterChangeQuery>,
+) -> Result<HttpResponse, Problem> {
+    let number = request.match_info().query("shard");
+    let shard = number.parse().map(ShardId).map_err(|_| {
+        Problem::bad(
+            "bad_shard",
+            format!("{number} is not the number of a shard; `rapport shard list` shows them"),
+        )
+    })?;
+    let ask = match verb(&request) {
+        "move" => {
+            let to = query
+                .to
+                .as_deref()
+                .ok_or_else(|| Problem::bad("bad_node", "say with ?to=NODE who is to own the shard"))?;
+            Ask::Move { shard, to: node_id(to)? }
+        }
+        "pause" => Ask::Pause { shard },
+        "unpause" => Ask::Unpause { shard },
+        other => return Err(unknown_verb(other, "move, pause and unpause")),
+    };
+    answer_change(&core, ask, &query).await
+}
+
+async fn answer_change(core: &Core, ask: Ask, query: &ClusterChangeQuery) -> Result<HttpResponse, Problem> {
+    let done = change_cluster(core.node.ownership(), ask, query.seen).await?;
+    Ok(reply::json(&ClusterChangeAnswer { state_version: done.version }))
+}
+
+fn verb(request: &HttpRequest) -> &str {
+    request.match_info().query("verb")
+}
+
+fn node_id(text: &str) -> Result<NodeId, Problem> {
+    NodeId::new(text).ok_or_else(|| {
+        Problem::bad("bad_node", format!("{text} can't be a node's name; `rapport node list` shows them"))
+    })
+}
+
+fn unknown_verb(verb: &str, known: &str) -> Problem {
+    Problem::missing("unknown_verb", format!("{verb} is not known here; {known} are"))
+}

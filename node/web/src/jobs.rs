@@ -1,0 +1,32 @@
+//! The background jobs of authentication and the audit.
+
+use crate::Core;
+use crate::access::audit::AuditWriter;
+use crate::access::sign_on::SignOn;
+use node_runtime::jobs::{Job, StopPhase};
+use node_runtime::store::ACCESS_KEY;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Mutex;
+
+/// The longest time for which a node that is cut off from its peers accepts a revoked token.
+const TOKENS_EVERY: Duration = Duration::from_secs(1);
+/// How often expired entries of the audit are deleted.
+const AUDIT_PURGE_EVERY: Duration = Duration::from_secs(3_600);
+
+/// Starts them.
+pub fn start(core: &Arc<Core>, audit_writer: AuditWriter) {
+    let tokens = Job::periodic("tokens", TOKENS_EVERY).watching(ACCESS_KEY).stops(StopPhase::AfterRequests);
+    core.on_every_node(tokens, async |core, _| Ok(core.access.look().await?));
+    if core.sign_on.is_some() {
+        SignOn::start_jobs(core);
+    }
+    let audit_writer = Mutex::new(audit_writer);
+    core.jobs.on_every_node(Job::continuous("audit").stops(StopPhase::AfterRequests), async move |_| {
+        audit_writer.lock().await.run().await;
+        Ok(())
+    });
+    core.singleton(Job::periodic("audit_purge", AUDIT_PURGE_EVERY), async |core, _| {
+        Ok(core.audit.purge((core.clock)(), core.options.audit_days).await?)
+    });
+}

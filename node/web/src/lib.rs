@@ -1,0 +1,293 @@
+//! What the HTTP entry points of all features share: authentication and the audit, routes, reading requests, errors and limits.
+//!
+//! A feature crate declares a [`Feature`], and its handlers and jobs work with the [`Core`]. Handlers are thin: a
+//! request becomes a command, the router takes it to its customer, and the reply becomes JSON.
+//!
+//! A request passes the [`server`], [`client_stream`], [`starting`], [`observe_request`], [`admission`] and [`routes`], in that order.
+
+mod client_stream;
+pub mod api_tls;
+pub mod starting;
+pub mod routes;
+pub mod page_session;
+pub mod admission;
+mod origins;
+mod revocation;
+pub mod own_channels;
+pub mod masks;
+mod encodings;
+pub mod request;
+pub mod reply;
+pub mod error;
+mod long_work;
+pub mod slow_clients;
+mod taken_answer;
+pub mod customer_rows;
+pub mod sample;
+mod openapi;
+pub mod access;
+pub mod feature;
+pub mod customer;
+pub mod scan;
+pub mod jobs;
+mod http;
+pub mod metrics;
+pub mod server;
+
+use crate::access::audit::AuditLog;
+use crate::access::audit::AuditWriter;
+use crate::access::sign_on::SignOn;
+use crate::access::token_registry::TokenRegistry;
+use crate::error::Problem;
+use crate::feature::{Feature, States};
+use crate::long_work::LongWork;
+use crate::metrics::{RouteMetrics, Stopwatch};
+use crate::page_session::PAGES;
+use crate::routes::RouteTable;
+use crate::slow_clients::WaitingBytes;
+use actix_web::body::{BoxBody, MessageBody};
+use actix_web::dev::{ServiceRequest, ServiceResponse};
+use actix_web::http::Method;
+use actix_web::http::header::{AcceptEncoding, CONNECTION, HeaderName, HeaderValue, ORIGIN};
+use actix_web::middleware::Next;
+use actix_web::{HttpMessage, web};
+use actors::serving::options::Clock;
+use node_outbound::GatewayOptions;
+use node_outbound::authorities::Authorities;
+use node_outbound::transport::TransportSettings;
+use node_runtime::call_error::CallError;
+use node_runtime::error::NodeError;
+use node_runtime::jobs::{Job, JobContext, JobResult, Jobs};
+use node_runtime::options::NodeOptions;
+use node_runtime::routing::router::CallBounds;
+use node_runtime::routing::{NodeState, Router};
+use std::any::Any;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+use storage::Store;
+
+/// The console's pages, counted together.
+static PAGE_METRICS: RouteMetrics = RouteMetrics::of(PAGES);
+/// The node that answered.
+pub const NODE: HeaderName = HeaderName::from_static("x-rapport-node");
+
+/// Authentication, the audit, and the operator's view of the cluster and of jobs.
+pub const FEATURE: Feature =
+    Feature { routes: http::ROUTES, describe_metrics: metrics::describe, ..Feature::NONE };
+
+/// What the handlers and jobs of every feature work with.
+pub struct Core {
+    /// The node's options.
+    pub options: NodeOptions,
+    /// Takes calls to their customers.
+    pub router: Arc<Router>,
+    /// The active playbook, readiness and the stop.
+    pub node: Arc<NodeState>,
+    /// The store.
+    pub store: Arc<dyn Store>,
+    /// The wall clock.
+    pub clock: Clock,
+    /// The background jobs.
+    pub jobs: Jobs,
+    /// The settings for calls to other systems.
+    pub outbound: Arc<TransportSettings>,
+    /// The routes of all features.
+    pub routes: Arc<RouteTable>,
+    /// The tokens.
+    pub access: TokenRegistry,
+    /// The provider of single sign-on, if there is one.
+    pub sign_on: Option<SignOn>,
+    /// The audit log.
+    pub audit: AuditLog,
+    /// Counts the bodies and responses in memory.
+    pub waiting_bytes: Arc<WaitingBytes>,
+    /// Runs what takes too long for the threads that serve requests.
+    pub long_work: LongWork,
+    states: States,
+    requests_in_flight: AtomicUsize,
+    node_header: HeaderValue,
+}
+
+/// What [`Core`] are made of.
+#[allow(missing_docs, reason = "as the fields of `Core`")]
+pub struct Parts {
+    pub options: NodeOptions,
+    pub node: Arc<NodeState>,
+    pub store: Arc<dyn Store>,
+    pub clock: Clock,
+    pub jobs: Jobs,
+    pub routes: Arc<RouteTable>,
+    pub states: States,
+    /// Whether HTTP is served on a loopback address.
+    pub is_loopback: bool,
+}
+
+impl Core {
+    /// The core, and the writer of its audit log for [`jobs::start`].
+    ///
+    /// # Errors
+    /// [`NodeError::Options`].
+    pub fn new(parts: Parts) -> Result<(Core, AuditWriter), NodeError> {
+        let Parts { options, node, store, clock, jobs, routes, states, is_loopback } = parts;
+        let bounds = CallBounds {
+            in_flight_max: options.in_flight_max,
+            deadline: Duration::from_millis(options.deadline_ms),
+            retry_after_ms: options.retry_after_s.saturating_mul(1000),
+        };
+        let outbound = GatewayOptions {
+            data_dir: options.data_dir.clone(),
+            secrets_dir: options.channel_secrets_dir.clone(),
+            authorities: Authorities::read(options.channel_authorities.as_deref())
+                .map_err(NodeError::Options)?,
+        };
+        let (audit, audit_writer) = AuditLog::new(&store, &options.node_id);
+        let core = Core {
+            router: Arc::new(Router::new(Arc::clone(&node), bounds)),
+            outbound: Arc::new(TransportSettings::new(outbound)),
+            access: TokenRegistry::new(Arc::clone(&store), Arc::clone(&clock), options.access, is_loopback),
+            sign_on: SignOn::of(&options, &clock)?,
+            waiting_bytes: WaitingBytes::new(&options).into(),
+            long_work: LongWork::new(&options),
+            requests_in_flight: AtomicUsize::new(0),
+            node_header: node_header(&options)?,
+            options,
+            node,
+            store,
+            clock,
+            jobs,
+            routes,
+            audit,
+            states,
+        };
+        Ok((core, audit_writer))
+    }
+
+    /// A feature's state: see [`States::get`].
+    #[must_use]
+    pub fn state<T: Any>(&self) -> &T {
+        self.states.get()
+    }
+
+    /// Requests whose response has not begun yet.
+    #[must_use]
+    pub fn requests_in_flight(&self) -> usize {
+        self.requests_in_flight.load(Ordering::Acquire)
+    }
+
+    /// Runs a job on every node, with this core.
+    pub fn on_every_node(
+        self: &Arc<Self>,
+        job: Job,
+        run: impl AsyncFn(&Core, &JobContext) -> JobResult + 'static,
+    ) {
+        let core = Arc::clone(self);
+        self.jobs.on_every_node(job, async move |job| run(&core, job).await);
+    }
+
+    /// Runs a job on one node of the cluster, with this core.
+    pub fn singleton(
+        self: &Arc<Self>,
+        job: Job,
+        run: impl AsyncFn(&Core, &JobContext) -> JobResult + 'static,
+    ) {
+        let core = Arc::clone(self);
+        self.jobs.singleton(job, &self.node, async move |job| run(&core, job).await);
+    }
+
+    /// Runs a job for each key that `list` returns, with this core.
+    pub fn per_key<T: Clone + PartialEq + 'static>(
+        self: &Arc<Self>,
+        job: Job,
+        list: impl AsyncFn(&Core) -> JobResult<BTreeMap<String, T>> + 'static,
+        run: impl AsyncFn(&Core, &JobContext, &T) -> JobResult + 'static,
+    ) {
+        let (listing, running) = (Arc::clone(self), Arc::clone(self));
+        let list = async move || list(&listing).await;
+        self.jobs
+            .per_key(job, &self.node, list, async move |job, settings| run(&running, job, settings).await);
+    }
+}
+
+/// The node's name as the value of the header [`NODE`].
+///
+/// # Errors
+/// [`NodeError::Options`].
+pub fn node_header(options: &NodeOptions) -> Result<HeaderValue, NodeError> {
+    HeaderValue::from_str(&options.node_id).map_err(|error| NodeError::Options(format!("node_id: {error}")))
+}
+
+/// Wraps every request: counts it, measures it, and names this node in the answer. Bodies are compressed and inflated here,
+/// and HEAD is GET without its body.
+///
+/// # Errors
+/// None of its own: errors of handlers are answers by now.
+pub async fn observe_request(
+    core: web::Data<Core>,
+    mut request: ServiceRequest,
+    next: Next<impl MessageBody + 'static>,
+) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
+    let watch = Stopwatch::start();
+    let in_hand = RequestInFlight::new(Arc::clone(&core));
+    let wants_head_only = request.method() == Method::HEAD;
+    if wants_head_only {
+        request.head_mut().method = Method::GET;
+    }
+    let accepted = request.get_header::<AcceptEncoding>();
+    let response = match admission::admit(&core, &mut request).await {
+        Ok(()) => match encodings::inflate_body(&mut request) {
+            Ok(()) => admission::complete(next.call(request).await?.map_into_boxed_body()),
+            Err(refused) => request.into_response(*refused),
+        },
+        Err(refused) => request.into_response(*refused),
+    };
+    let maps = core.routes.features().iter().filter_map(|feature| feature.map_response);
+    let response = maps.fold(response, |response, map| map(response));
+    let response = encodings::compress_answer(accepted, hold_answer(&core, response));
+    let mut response = if wants_head_only { reply::without_body(response) } else { response };
+    drop(in_hand);
+    let route = match page_session::is_page(response.request().path()) {
+        true => &PAGE_METRICS,
+        false => core.routes.metrics_of(response.request().match_name()),
+    };
+    route.count(response.status().as_u16(), watch.elapsed());
+    let origin = response.request().headers().get(ORIGIN).cloned();
+    let headers = response.headers_mut();
+    origins::tell(origin.as_ref(), &core.options.web_origins, headers);
+    headers.insert(NODE, core.node_header.clone());
+    if core.node.refuses_calls() {
+        headers.insert(CONNECTION, HeaderValue::from_static("close"));
+    }
+    Ok(response)
+}
+
+/// Counts an answer as long as its caller takes it. One that would not fit is left away if it can be asked for again.
+fn hold_answer(core: &Core, response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> {
+    let (request, response) = response.into_parts();
+    let is_read = request.method().is_safe();
+    let patience = Duration::from_millis(core.options.stall_ms);
+    let (head, body) = response.into_parts();
+    let held = taken_answer::hold_answer(body, is_read, &core.waiting_bytes, patience);
+    let response = match held {
+        Ok(body) => head.set_body(body),
+        Err(error) => Problem::from(CallError::from(error)).response(),
+    };
+    ServiceResponse::new(request, response)
+}
+
+/// A request in hand, until dropped.
+struct RequestInFlight(Arc<Core>);
+
+impl RequestInFlight {
+    fn new(core: Arc<Core>) -> Self {
+        core.requests_in_flight.fetch_add(1, Ordering::AcqRel);
+        RequestInFlight(core)
+    }
+}
+
+impl Drop for RequestInFlight {
+    fn drop(&mut self) {
+        self.0.requests_in_flight.fetch_sub(1, Ordering::AcqRel);
+    }
+}

@@ -1,0 +1,101 @@
+//! Metrics of requests, authentication and the audit.
+
+use metrics::{
+    Counter, Histogram, Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram,
+};
+use std::sync::OnceLock;
+use std::time::Duration;
+
+const REQUESTS: &str = "node_http_requests_total";
+const SECONDS: &str = "node_http_request_seconds";
+const ACCESS_OPEN: &str = "node_access_open";
+const ACCESS_REFUSED: &str = "node_access_refused_total";
+const AUDIT_LOST: &str = "node_audit_lost_total";
+const HTTP_CERTIFICATE: &str = "node_http_certificate_days_left";
+
+/// Describes these metrics to the recorder.
+pub(crate) fn describe() {
+    describe_counter!(REQUESTS, "HTTP requests answered, by route and class of status");
+    describe_histogram!(
+        SECONDS,
+        Unit::Seconds,
+        "how long callers wait, from the head of a request to the head of its answer"
+    );
+    describe_gauge!(
+        ACCESS_OPEN,
+        "1 while whoever reaches the HTTP port may do everything without a token, else 0"
+    );
+    describe_counter!(
+        ACCESS_REFUSED,
+        "requests refused for who sent them, by reason: no_token, bad_token, forbidden, rate_limited or foreign_origin"
+    );
+    describe_counter!(AUDIT_LOST, "deeds of people that only the log tells: too many waited for the store");
+    describe_gauge!(
+        HTTP_CERTIFICATE,
+        "days until the certificate that callers see expires (http_tls_certificate); below 0 when it has"
+    );
+}
+
+/// The metrics of one route.
+pub(crate) struct RouteMetrics {
+    route: &'static str,
+    classes: [OnceLock<Counter>; CLASSES.len()],
+    seconds: OnceLock<Histogram>,
+}
+
+impl RouteMetrics {
+    /// None yet.
+    pub(crate) const fn of(route: &'static str) -> Self {
+        RouteMetrics { route, classes: [const { OnceLock::new() }; CLASSES.len()], seconds: OnceLock::new() }
+    }
+
+    /// One request was answered.
+    pub(crate) fn count(&self, status: u16, took: Duration) {
+        let class = match status {
+            200..=299 => 0,
+            300..=399 => 1,
+            400..=499 => 2,
+            _ => 3,
+        };
+        let look_up = || counter!(REQUESTS, "route" => self.route, "status" => CLASSES[class]);
+        self.classes[class].get_or_init(look_up).increment(1);
+        self.seconds.get_or_init(|| histogram!(SECONDS, "route" => self.route)).record(took);
+    }
+}
+
+/// Classes of status.
+const CLASSES: [&str; 4] = ["2xx", "3xx", "4xx", "5xx"];
+
+/// Measures how long a request took.
+pub(crate) struct Stopwatch(std::time::Instant);
+
+impl Stopwatch {
+    #[allow(clippy::disallowed_methods, reason = "only measured: nothing is decided by it")]
+    pub(crate) fn start() -> Stopwatch {
+        Stopwatch(std::time::Instant::now())
+    }
+
+    pub(crate) fn elapsed(&self) -> Duration {
+        self.0.elapsed()
+    }
+}
+
+/// Whether everybody may do everything.
+pub fn set_access_open(is_open: bool) {
+    gauge!(ACCESS_OPEN).set(f64::from(u8::from(is_open)));
+}
+
+/// A request was refused for who sent it.
+pub(crate) fn count_refused_access(reason: &'static str) {
+    counter!(ACCESS_REFUSED, "reason" => reason).increment(1);
+}
+
+/// An entry of the audit could not be stored.
+pub(crate) fn count_lost_audit_entry() {
+    counter!(AUDIT_LOST).increment(1);
+}
+
+/// How long the certificate for callers is good.
+pub(crate) fn set_http_certificate_days_left(days: f64) {
+    gauge!(HTTP_CERTIFICATE).set(days);
+}

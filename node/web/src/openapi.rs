@@ -1,0 +1,247 @@
+//! The OpenAPI 3.1 description, written from the table of routes and the types of the wire.
+//!
+//! Generators of clients read it: it uses only what all of them understand (`plain`).
+
+mod plain;
+
+use crate::reply::{EPOCH, REPEATED, REVISION, SHARD};
+use crate::routes::{FILE, LINES, Route, RouteTable, SchemaWriter};
+use actix_web::http::StatusCode;
+use node_api::limits::ID_BYTES_MAX;
+use node_api::problem::ProblemAnswer;
+use node_api::remedies;
+use plain::{make_plain, without_null};
+use schemars::SchemaGenerator;
+use schemars::generate::SchemaSettings;
+use serde_json::{Map, Value as Json, json};
+
+const SCHEMAS: &str = "/components/schemas";
+/// As [`actors::base::customer_id::CustomerId`] has it.
+const CUSTOMER_ID_BYTES_MAX: usize = 128;
+const PROBLEM: &str = "application/problem+json";
+const ABOUT: &str = "Customer state and the next best action. Times are RFC 3339, in UTC with Z in answers. Errors are RFC 9457 \
+                     problem+json with a code.";
+
+/// Groups of routes, of which generators make a class each. A route is of the group whose path is the longest that its own begins
+/// with.
+const GROUPS: &[(&str, &str, &[&str])] = &[
+    ("events", "What happened to customers.", &["/v1/events", "/v1/cloudevents"]),
+    ("imports", "Data of many customers, as streams of lines.", &["/v1/imports/"]),
+    ("customers", "One customer: decisions, responses, data, past and identity.", &["/v1/customers/"]),
+    (
+        "scans",
+        "All customers, page by page.",
+        &[
+            "/v1/customers",
+            "/v1/customers/duplicates",
+            "/v1/journeys",
+            "/v1/messages",
+            "/v1/unsent",
+            "/v1/engaged",
+            "/v1/plans",
+            "/v1/tags",
+        ],
+    ),
+    ("facts", "What happened, and who is told.", &["/v1/facts", "/v1/feeds"]),
+    ("holds", "Sending that is stopped by hand.", &["/v1/holds"]),
+    ("playbooks", "The marketers' rules.", &["/v1/playbooks"]),
+    ("results", "What was learned, and what experiments gained.", &["/v1/learning", "/v1/experiments"]),
+    ("cluster", "Nodes and shards.", &["/v1/cluster"]),
+    ("access", "Who may do what, and who did what.", &["/v1/access", "/v1/audit"]),
+    ("node", "The node that answers.", &["/"]),
+];
+
+/// Writes the schemas of types: what may be left out of a request is something else than what may be missing in an answer.
+struct SchemaWriters {
+    requests: SchemaGenerator,
+    answers: SchemaGenerator,
+}
+
+impl SchemaWriters {
+    fn new() -> Self {
+        let settings = SchemaSettings::draft2020_12().with(|settings| {
+            settings.definitions_path = SCHEMAS.into();
+            settings.meta_schema = None;
+        });
+        SchemaWriters {
+            requests: settings.clone().for_deserialize().into_generator(),
+            answers: settings.for_serialize().into_generator(),
+        }
+    }
+
+    fn request(&mut self, shape: SchemaWriter) -> Json {
+        as_plain(shape(&mut self.requests).to_value())
+    }
+
+    fn answer(&mut self, shape: SchemaWriter) -> Json {
+        as_plain(shape(&mut self.answers).to_value())
+    }
+
+    /// All types that were named, by name.
+    fn definitions(mut self) -> Map<String, Json> {
+        let mut definitions = self.requests.take_definitions(false);
+        for (name, schema) in self.answers.take_definitions(false) {
+            let same = definitions.insert(name.clone(), schema.clone()).is_none_or(|other| other == schema);
+            assert!(same, "{name} has one schema in requests and another one in answers");
+        }
+        // Of queries only the fields are told, as parameters.
+        definitions.retain(|name, _| !name.ends_with("Query"));
+        definitions.into_iter().map(|(name, schema)| (name, as_plain(schema))).collect()
+    }
+}
+
+fn as_plain(mut schema: Json) -> Json {
+    make_plain(&mut schema);
+    schema
+}
+
+/// The description of everything a node answers.
+pub(crate) fn write(routes: &RouteTable) -> Json {
+    let mut writers = SchemaWriters::new();
+    let problem = writers.answer(|generator| generator.subschema_for::<ProblemAnswer>());
+    let mut paths = Map::new();
+    for route in routes.described() {
+        let described = operation(route, &mut writers);
+        let path = paths.entry(route.path).or_insert_with(|| json!({}));
+        path[route.method.word().to_ascii_lowercase()] = described;
+    }
+    let mut schemas = writers.definitions();
+    schemas["ErrorCode"]["enum"] = remedies::all_codes().into_iter().collect();
+    let groups =
+        GROUPS.iter().map(|(name, description, _)| json!({"name": name, "description": description}));
+    json!({
+        "openapi": "3.1.0",
+        "info": {
+            "title": "Rapport",
+            "version": env!("CARGO_PKG_VERSION"),
+            "description": ABOUT,
+            "license": {"name": "Apache-2.0", "url": "https://www.apache.org/licenses/LICENSE-2.0"}
+        },
+        "servers": [{"url": "/"}],
+        "tags": groups.collect::<Vec<_>>(),
+        "paths": paths,
+        "components": {
+            "schemas": schemas,
+            "responses": {
+                "Problem": {
+                    "description": "What went wrong and what to do",
+                    "content": {PROBLEM: {"schema": problem}}
+                }
+            }
+        }
+    })
+}
+
+fn operation(route: &Route, writers: &mut SchemaWriters) -> Json {
+    let mut operation = json!({
+        "operationId": route.operation,
+        "summary": route.summary,
+        "description": errors(route.errors),
+        "x-right": {"name": route.right.word(), "roles": route.right.holders()},
+        "tags": [group_of(route.path)],
+        "parameters": parameters(route, writers),
+        "responses": responses(route, writers),
+    });
+    if !route.takes.is_empty() {
+        operation["requestBody"] = request_body(route, writers);
+    }
+    operation
+}
+
+/// All errors have one shape, and so one answer: for a status of its own each would get a type of its own.
+fn errors(own: &[u16]) -> String {
+    let title = |status: &u16| {
+        let title = StatusCode::from_u16(*status).ok().and_then(|status| status.canonical_reason());
+        format!("{status} {}", title.unwrap_or_default())
+    };
+    match own {
+        [] => String::new(),
+        _ => format!("Errors of its own: {}.", own.iter().map(title).collect::<Vec<_>>().join(", ")),
+    }
+}
+
+fn group_of(path: &str) -> &'static str {
+    let paths =
+        GROUPS.iter().flat_map(|(name, _, paths)| paths.iter().map(|begin| (begin.len(), *name, *begin)));
+    paths.filter(|(.., begin)| path.starts_with(begin)).max().map_or("node", |(_, name, _)| name)
+}
+
+/// Of several ways to write the same in JSON only the first is for generators: some make clients of more that can't send at all.
+fn request_body(route: &Route, writers: &mut SchemaWriters) -> Json {
+    let (mut content, mut others) = (Map::new(), Map::new());
+    for (kind, shape) in route.takes {
+        let is_other = !matches!(*kind, LINES | FILE) && !content.is_empty();
+        let bodies = if is_other { &mut others } else { &mut content };
+        bodies.insert(kind.to_string(), json!({"schema": body(kind, writers.request(*shape))}));
+    }
+    let mut written = json!({"required": true, "content": content});
+    if !others.is_empty() {
+        let kinds: Vec<String> = others.keys().map(|kind| format!("`{kind}`")).collect();
+        written["description"] = json!(format!("Also taken: {}.", kinds.join(", ")));
+        written["x-also"] = others.into();
+    }
+    written
+}
+
+/// A stream of lines is a text, or a file, to those who send or read it: few generators know the format.
+fn body(kind: &str, schema: Json) -> Json {
+    let description = "One JSON object a line.";
+    match kind {
+        LINES => json!({"type": "string", "description": description, "x-line": schema}),
+        FILE => json!({"type": "string", "format": "binary", "description": description, "x-line": schema}),
+        _ => schema,
+    }
+}
+
+fn parameters(route: &Route, writers: &mut SchemaWriters) -> Vec<Json> {
+    let in_path = route.path.split('/').filter_map(|segment| segment.strip_prefix('{')?.strip_suffix('}'));
+    let mut parameters: Vec<Json> = in_path
+        .map(|name| json!({"name": name, "in": "path", "required": true, "schema": path_segment(name)}))
+        .collect();
+    if let Some(query) = route.query {
+        parameters.extend(query_parameters(query, writers));
+    }
+    parameters
+}
+
+fn path_segment(name: &str) -> Json {
+    let bytes_max = if matches!(name, "id" | "alias") { CUSTOMER_ID_BYTES_MAX } else { ID_BYTES_MAX };
+    json!({"type": "string", "minLength": 1, "maxLength": bytes_max})
+}
+
+/// One parameter for each field of the query's type.
+fn query_parameters(query: SchemaWriter, writers: &mut SchemaWriters) -> Vec<Json> {
+    let named = writers.request(query);
+    let name = named["$ref"].as_str().and_then(|path| path.rsplit('/').next()).unwrap_or_default();
+    let schema = writers.requests.definitions().get(name).cloned().map_or(Json::Null, as_plain);
+    let required = schema["required"].as_array().cloned().unwrap_or_default();
+    let parameter = |(name, schema): (&String, &Json)| {
+        let description = schema["description"].clone();
+        // A parameter that is left out is not null.
+        let mut schema = without_null(schema);
+        schema.as_object_mut().and_then(|fields| fields.remove("description"));
+        let is_required = required.contains(&json!(name));
+        json!({"name": name, "in": "query", "description": description, "required": is_required, "schema": schema})
+    };
+    schema["properties"].as_object().into_iter().flatten().map(parameter).collect()
+}
+
+fn responses(route: &Route, writers: &mut SchemaWriters) -> Json {
+    let mut success = json!({"description": "Done"});
+    if let Some((kind, shape)) = route.gives {
+        success["content"] = json!({kind: {"schema": body(kind, writers.answer(shape))}});
+    }
+    if route.path.starts_with("/v1/customers/") {
+        let number = json!({"schema": {"type": "integer", "format": "int64"}});
+        let mut headers = vec![(SHARD, number.clone()), (EPOCH, number.clone()), (REVISION, number)];
+        if route.operation == "decide" {
+            headers.push((REPEATED, json!({"schema": {"type": "boolean"}})));
+        }
+        let headers = headers.into_iter().map(|(name, header)| (name.to_string(), header));
+        success["headers"] = headers.collect::<Map<_, _>>().into();
+    }
+    let status = if route.gives.is_some() { StatusCode::OK } else { StatusCode::NO_CONTENT };
+    let mut responses = Map::from_iter([(status.as_str().to_owned(), success)]);
+    responses.insert("default".into(), json!({"$ref": "#/components/responses/Problem"}));
+    Json::Object(responses)
+}

@@ -1,0 +1,36 @@
+//! Tokens that are for some channels alone: what they report has to be about a message or a decision of these.
+//!
+//! Only such tokens cost the look at the customer.
+
+use crate::Core;
+use crate::access::caller::Caller;
+use crate::admission::require_channel;
+use crate::customer::load_view;
+use crate::customer_rows::CustomerRows;
+use crate::error::Problem;
+use actors::base::customer_id::CustomerId;
+
+/// Refuses a report about something of another channel. What the customer does not know is the customer's to refuse.
+///
+/// # Errors
+/// 403 `forbidden`, those of the call and the store.
+pub async fn check_report(
+    core: &Core,
+    caller: &Caller,
+    customer: &CustomerId,
+    contact_id: Option<&str>,
+    decision_id: Option<&str>,
+) -> Result<(), Problem> {
+    if caller.channels().is_none() {
+        return Ok(());
+    }
+    let (_, view) = load_view(core, customer).await?;
+    if let Some(contact) = view.contacts.iter().find(|contact| Some(&*contact.contact_id) == contact_id) {
+        require_channel(caller, &contact.channel)?;
+    }
+    let Some(decision_id) = decision_id else { return Ok(()) };
+    match CustomerRows::of_customer(&view).decision(&*core.store, decision_id).await? {
+        Some((_, logged)) => require_channel(caller, &logged.request.channel),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,101 @@
+//! How an answer is written: JSON, and the headers that say where a customer's answer came from.
+
+use crate::error::Problem;
+use actix_web::HttpResponse;
+use actix_web::body::{BodySize, BodyStream, BoxBody, MessageBody};
+use actix_web::dev::ServiceResponse;
+use actix_web::http::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderName, HeaderValue};
+use actors::serving::call::Answer;
+use bytes::Bytes;
+use futures_util::stream;
+use serde::Serialize;
+use std::convert::Infallible;
+
+/// The customer's shard.
+pub const SHARD: HeaderName = HeaderName::from_static("x-rapport-shard");
+/// The epoch of the shard's owner.
+pub const EPOCH: HeaderName = HeaderName::from_static("x-rapport-epoch");
+/// The customer's saved turns so far.
+pub const REVISION: HeaderName = HeaderName::from_static("x-rapport-revision");
+/// `true` when a decision is the answer to an earlier request with the same id.
+pub const REPEATED: HeaderName = HeaderName::from_static("x-rapport-repeated");
+
+/// Where a customer's answer came from.
+#[derive(Clone, Copy, Debug)]
+pub struct Origin {
+    shard: u32,
+    epoch: u64,
+    revision: u64,
+}
+
+impl Origin {
+    /// The customer's saved turns so far.
+    #[must_use]
+    pub fn revision(self) -> u64 {
+        self.revision
+    }
+
+    /// The epoch of the shard's owner.
+    #[must_use]
+    pub fn epoch(self) -> u64 {
+        self.epoch
+    }
+}
+
+impl From<&Answer> for Origin {
+    fn from(answer: &Answer) -> Self {
+        Origin { shard: answer.shard, epoch: answer.epoch, revision: answer.revision }
+    }
+}
+
+/// A body in JSON.
+#[must_use]
+pub fn json(body: &impl Serialize) -> HttpResponse {
+    json_bytes(serde_json::to_vec(body))
+}
+
+/// A body that was written as JSON elsewhere.
+#[must_use]
+pub fn json_bytes(written: serde_json::Result<Vec<u8>>) -> HttpResponse {
+    match written {
+        Ok(bytes) => HttpResponse::Ok()
+            .insert_header((CONTENT_TYPE, HeaderValue::from_static("application/json")))
+            .body(bytes),
+        Err(error) => Problem::ours("internal", error.to_string()).response(),
+    }
+}
+
+/// A customer's answer in JSON.
+#[must_use]
+pub fn customer_json(origin: Origin, body: &impl Serialize) -> HttpResponse {
+    with_origin(origin, json(body))
+}
+
+/// A response that says where a customer's answer came from.
+#[must_use]
+pub fn with_origin(origin: Origin, mut response: HttpResponse) -> HttpResponse {
+    let numbers = [(SHARD, u64::from(origin.shard)), (EPOCH, origin.epoch), (REVISION, origin.revision)];
+    for (name, number) in numbers {
+        response.headers_mut().insert(name, number.into());
+    }
+    response
+}
+
+/// The head of an answer: what `HEAD` gets of what `GET` would get.
+#[must_use]
+pub fn without_body(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> {
+    response.map_body(|head, body| {
+        if let BodySize::Sized(bytes) = body.size() {
+            head.headers.insert(CONTENT_LENGTH, bytes.into());
+        }
+        // An empty stream: the length told is that of the body which is not there.
+        head.no_chunking(true);
+        BoxBody::new(BodyStream::new(stream::empty::<Result<Bytes, Infallible>>()))
+    })
+}
+
+/// The customer replied to another command than the one it was given: a fault of this program.
+#[must_use]
+pub fn unexpected_reply() -> Problem {
+    Problem::ours("internal", "the customer replied to another command than the one it was given")
+}

@@ -1,0 +1,376 @@
+//! How a request is read: bounded bodies, JSON with errors that say where, the customer named in the path.
+
+use crate::Core;
+use crate::encodings::is_no_gzip;
+use crate::error::Problem;
+use crate::slow_clients::{HeldBytes, Pace, SMALL_BYTES, playbook_body_bytes_max};
+use actix_web::http::StatusCode;
+use actix_web::http::header::CONTENT_LENGTH;
+use actix_web::{HttpMessage, HttpRequest, web};
+use actors::base::customer_id::CustomerId;
+use bytes::{Buf, Bytes, BytesMut};
+use futures_util::StreamExt;
+use node_api::limits::ID_BYTES_MAX;
+use node_api::playbook::BringsPlaybook;
+use node_api::strict;
+use node_api::strict::JsonError;
+use node_runtime::call_error::CallError;
+use node_runtime::options::NodeOptions;
+use percent_encoding::percent_decode_str;
+use serde::de::{Deserialize, DeserializeOwned};
+use std::time::Duration;
+use tokio::time::{Instant, timeout};
+
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+/// A body while it arrives, as long as its sender keeps up.
+pub struct ArrivingBody {
+    payload: web::Payload,
+    pace: Pace,
+    /// When all of it has to be there.
+    until: Option<Instant>,
+}
+
+impl ArrivingBody {
+    /// A body that is read piece by piece, and may take as long as it likes.
+    #[must_use]
+    pub fn stream(payload: web::Payload, options: &NodeOptions) -> Self {
+        ArrivingBody { payload, pace: Pace::new(Duration::from_millis(options.stall_ms)), until: None }
+    }
+
+    /// A body that is of use only when all of it is there.
+    fn whole(payload: web::Payload, options: &NodeOptions) -> Self {
+        let until = Instant::now().checked_add(Duration::from_millis(options.body_ms_max));
+        ArrivingBody { until, ..ArrivingBody::stream(payload, options) }
+    }
+
+    /// The next chunk; `None` at the end.
+    ///
+    /// # Errors
+    /// `body_timeout` when the sender is too slow, `body_cut_off` when the connection broke.
+    pub async fn next_chunk(&mut self) -> Result<Option<Bytes>, Problem> {
+        let asked_at = Instant::now();
+        let left = self.until.map(|until| until.saturating_duration_since(asked_at));
+        let patience = left.map_or(self.pace.left(), |left| left.min(self.pace.left()));
+        let next = timeout(patience, self.payload.next()).await;
+        match next {
+            Ok(Some(Ok(bytes))) => {
+                self.pace.pass(bytes.len(), asked_at.elapsed());
+                Ok(Some(bytes))
+            }
+            Ok(None) => Ok(None),
+            Ok(Some(Err(error))) if is_no_gzip(&error) => {
+                let detail = "the body is no whole gzip, though content-encoding says so; compress it anew, or send it as it is";
+                Err(Problem::bad("bad_encoding", detail))
+            }
+            Ok(Some(Err(error))) => {
+                Err(Problem::bad("body_cut_off", format!("the body ended early: {error}")))
+            }
+            Err(_) => {
+                let detail = match left {
+                    Some(left) if left <= patience => {
+                        "the body took too long to arrive; send it in parts or as a stream"
+                    }
+                    _ => "the body stopped or came too slowly; send it again without a pause",
+                };
+                Err(Problem::new(StatusCode::REQUEST_TIMEOUT, "body_timeout", detail))
+            }
+        }
+    }
+
+    /// Something of use has come, however small: the sender is not slow.
+    pub fn note_progress(&mut self) {
+        self.pace.begin_anew();
+    }
+}
+
+/// The whole body. Its bytes are counted until the request is answered.
+///
+/// # Errors
+/// 413 `body_too_large` beyond `bytes_max`, 429 `overloaded` when there is no room for it, and those of
+/// [`ArrivingBody::next_chunk`].
+pub async fn read_body(
+    request: &HttpRequest,
+    core: &Core,
+    payload: web::Payload,
+    bytes_max: usize,
+) -> Result<Bytes, Problem> {
+    let length = request.headers().get(CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
+    let length: usize = length.unwrap_or_default();
+    if length > bytes_max {
+        return Err(too_large(bytes_max));
+    }
+    if !core.waiting_bytes.has_room(length) {
+        return Err(CallError::from(core.waiting_bytes.overloaded()).into());
+    }
+    let mut held = HeldBytes::none(&core.waiting_bytes);
+    let body = gather(ArrivingBody::whole(payload, &core.options), &mut held, bytes_max).await?;
+    request.extensions_mut().insert(held);
+    Ok(without_mark(body))
+}
+
+/// Text without the mark that some systems put before UTF-8.
+#[must_use]
+pub fn without_mark(mut text: Bytes) -> Bytes {
+    if text.starts_with(BYTE_ORDER_MARK) {
+        text.advance(BYTE_ORDER_MARK.len());
+    }
+    text
+}
+
+async fn gather(mut body: ArrivingBody, held: &mut HeldBytes, bytes_max: usize) -> Result<Bytes, Problem> {
+    // Most bodies come in one chunk, which need not be copied.
+    let (mut first, mut joined) = (Bytes::new(), BytesMut::new());
+    while let Some(bytes) = body.next_chunk().await? {
+        let length = first.len().max(joined.len()) + bytes.len();
+        if length > bytes_max {
+            return Err(too_large(bytes_max));
+        }
+        held.hold(length).map_err(CallError::from)?;
+        if first.is_empty() {
+            first = bytes;
+            continue;
+        }
+        if joined.is_empty() {
+            joined.extend_from_slice(&first);
+        }
+        joined.extend_from_slice(&bytes);
+    }
+    Ok(if joined.is_empty() { first } else { joined.freeze() })
+}
+
+fn too_large(bytes_max: usize) -> Problem {
+    let detail = format!("the body is larger than {bytes_max} bytes; send it in parts or as a stream");
+    Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", detail)
+}
+
+/// Reads what a body says: beside the threads that answer, if it is not a small one.
+///
+/// # Errors
+/// Those of `read`.
+pub async fn read_apart<T: Send + 'static>(
+    core: &Core,
+    body: Bytes,
+    read: impl FnOnce(&Bytes) -> Result<T, Problem> + Send + 'static,
+) -> Result<T, Problem> {
+    match body.len() <= SMALL_BYTES {
+        true => read(&body),
+        false => core.long_work.run(move || read(&body)).await?,
+    }
+}
+
+/// A body that carries a playbook. `read` gives what it makes of the body, and how many bytes the playbook has.
+///
+/// # Errors
+/// 413 `body_too_large` beyond `playbook_bytes_max`, those of [`read_body`] and of `read`.
+pub async fn read_playbook<T: Send + 'static>(
+    request: &HttpRequest,
+    core: &Core,
+    payload: web::Payload,
+    read: impl FnOnce(&Bytes) -> Result<(T, usize), Problem> + Send + 'static,
+) -> Result<T, Problem> {
+    let bytes_max = core.options.playbook_bytes_max;
+    let body = read_body(request, core, payload, playbook_body_bytes_max(&core.options)).await?;
+    let (made, bytes) = read_apart(core, body, read).await?;
+    match bytes <= bytes_max {
+        true => Ok(made),
+        false => {
+            let detail =
+                format!("the playbook has {bytes} bytes; this node takes {bytes_max} (playbook_bytes_max)");
+            Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", detail))
+        }
+    }
+}
+
+/// A question that brings the playbook it is about.
+///
+/// # Errors
+/// 400 `bad_request` without a file, and those of [`read_playbook`].
+pub async fn read_question<T: BringsPlaybook + DeserializeOwned + Send + 'static>(
+    request: &HttpRequest,
+    core: &Core,
+    payload: web::Payload,
+) -> Result<T, Problem> {
+    let read = |body: &Bytes| {
+        let question: T = parse_object(body)?;
+        let bytes = question.files().iter().map(|file| file.text.len()).sum();
+        Ok((question, bytes))
+    };
+    let question = read_playbook(request, core, payload, read).await?;
+    match question.files().is_empty() {
+        true => Err(Problem::bad("bad_request", "files is empty; a playbook has at least one")),
+        false => Ok(question),
+    }
+}
+
+/// The whole body as a JSON object of the given shape.
+///
+/// # Errors
+/// 400 `bad_json` when it is no JSON, 400 `bad_request` when it has another shape, and those of
+/// [`read_body`].
+pub async fn read_object<T: DeserializeOwned + Send + 'static>(
+    request: &HttpRequest,
+    payload: web::Payload,
+    core: &Core,
+) -> Result<T, Problem> {
+    let body = read_body(request, core, payload, core.options.body_bytes_max).await?;
+    let read = |body: &Bytes| {
+        strict::check_values(body)?;
+        parse_object(body)
+    };
+    read_apart(core, body, read).await
+}
+
+/// Bytes as a JSON object of the given shape.
+///
+/// # Errors
+/// As [`read_object`].
+pub fn parse_object<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, Problem> {
+    Ok(strict::object(body, "")?)
+}
+
+/// Bytes as a JSON list of objects of the given shape; `None` when there are more than `items_max`.
+///
+/// # Errors
+/// As [`read_object`].
+pub fn parse_list<T: DeserializeOwned>(body: &[u8], items_max: usize) -> Result<Option<Vec<T>>, Problem> {
+    let Some(items) = strict::items(body, items_max)? else { return Ok(None) };
+    let items = items.into_iter().enumerate();
+    let read = items.map(|(place, item)| strict::object(item.get().as_bytes(), &format!("[{place}]")));
+    Ok(Some(read.collect::<Result<_, JsonError>>()?))
+}
+
+impl From<JsonError> for Problem {
+    fn from(error: JsonError) -> Self {
+        Problem::bad(json_code(&error), error.detail)
+    }
+}
+
+/// Whether bytes were no JSON, or JSON of another shape.
+#[must_use]
+pub fn json_code(error: &JsonError) -> &'static str {
+    if error.is_malformed { "bad_json" } else { "bad_request" }
+}
+
+/// The customer named in `/v1/customers/{id}/...`.
+///
+/// Read from the path as it was sent, so that an id may hold any letter, a slash included, as `%2F`.
+///
+/// # Errors
+/// 400 `bad_customer_id`.
+pub fn customer_id(request: &HttpRequest) -> Result<CustomerId, Problem> {
+    id_at(request, 3).ok_or_else(|| {
+        Problem::bad(
+            "bad_customer_id",
+            "the customer's id must be 1 to 128 bytes of UTF-8 without control characters",
+        )
+    })
+}
+
+/// The alias named in `/v1/customers/{id}/aliases/{alias}`, read as the customer is.
+///
+/// # Errors
+/// 400 `bad_alias`.
+pub fn alias_id(request: &HttpRequest) -> Result<CustomerId, Problem> {
+    id_at(request, 5).ok_or_else(|| {
+        Problem::bad("bad_alias", "an alias must be 1 to 128 bytes of UTF-8 without control characters")
+    })
+}
+
+fn id_at(request: &HttpRequest, place: usize) -> Option<CustomerId> {
+    segment(request, place).and_then(|id| CustomerId::new(&id))
+}
+
+/// The id of a contact, a decision or a playbook in the path. `place` counts the segments of the path.
+///
+/// # Errors
+/// 400 `bad_id`, naming `what`.
+pub fn path_id(request: &HttpRequest, place: usize, what: &str) -> Result<String, Problem> {
+    let fits = |id: &String| (1..=ID_BYTES_MAX).contains(&id.len()) && !id.chars().any(char::is_control);
+    segment(request, place).filter(fits).ok_or_else(|| {
+        let detail = format!("{what} must be 1 to {ID_BYTES_MAX} bytes of UTF-8 without control characters");
+        Problem::bad("bad_id", detail)
+    })
+}
+
+fn segment(request: &HttpRequest, place: usize) -> Option<String> {
+    percent_decoded(request.uri().path().split('/').nth(place).unwrap_or_default())
+}
+
+/// Text with its `%XX` read; `None` when one is not two hexadecimal digits, or the result is no UTF-8.
+#[must_use]
+pub fn percent_decoded(text: &str) -> Option<String> {
+    // The library passes a malformed escape through unchanged.
+    let is_escape =
+        |rest: &str| rest.as_bytes().get(..2).is_some_and(|pair| pair.iter().all(u8::is_ascii_hexdigit));
+    let decoded = percent_decode_str(text).decode_utf8().ok()?;
+    text.split('%').skip(1).all(is_escape).then(|| decoded.into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::slow_clients::WaitingBytes;
+    use actix_web::test::TestRequest;
+    use actix_web::{FromRequest, dev};
+    use futures_util::stream;
+    use std::sync::Arc;
+
+    async fn whole_of(pieces: &[&'static str], bytes_max: usize) -> Option<Bytes> {
+        let pieces: Vec<_> = pieces.iter().map(|piece| Ok(Bytes::from_static(piece.as_bytes()))).collect();
+        let mut payload: dev::Payload = dev::Payload::Stream { payload: Box::pin(stream::iter(pieces)) };
+        let request = TestRequest::default().to_http_request();
+        let payload = web::Payload::from_request(&request, &mut payload).await.unwrap();
+        let options = NodeOptions::default();
+        let mut held = HeldBytes::none(&Arc::new(WaitingBytes::new(&options)));
+        let body = gather(ArrivingBody::whole(payload, &options), &mut held, bytes_max).await.ok()?;
+        assert_eq!(held.bytes(), body.len());
+        Some(body)
+    }
+
+    #[actix_web::test]
+    async fn a_body_is_the_same_in_one_chunk_and_in_several() {
+        let check = async |pieces: &[&'static str], expected: Option<&str>| {
+            assert_eq!(whole_of(pieces, 5).await.as_deref(), expected.map(str::as_bytes), "{pieces:?}");
+        };
+        check(&[], Some("")).await;
+        check(&["12345"], Some("12345")).await;
+        check(&["123456"], None).await;
+        check(&["", "12", "", "34", "5"], Some("12345")).await;
+        check(&["12", "345", "6"], None).await;
+        check(&["12345", "", "6"], None).await;
+    }
+
+    #[test]
+    fn a_customer_is_read_from_the_path_as_it_was_sent() {
+        let check = |segment: &str, expected: Option<&str>| {
+            let request = TestRequest::with_uri(&format!("/v1/customers/{segment}/tags")).to_http_request();
+            let read = customer_id(&request);
+            assert_eq!(read.as_ref().ok().map(CustomerId::as_str), expected, "{segment}");
+        };
+        check("c-1", Some("c-1"));
+        check("%2B49%20170%2F1", Some("+49 170/1"));
+        check("+49", Some("+49"));
+        check("%C3%BC", Some("ü"));
+        check("%252F", Some("%2F"));
+        check(&"a".repeat(128), Some(&"a".repeat(128)));
+        for wrong in ["", "%FF", "%0A", "%4", "%zz", &"a".repeat(129)] {
+            check(wrong, None);
+        }
+    }
+
+    #[test]
+    fn a_body_that_is_no_json_is_told_from_one_of_another_shape() {
+        let check = |body: &str, expected: &str| {
+            let error = parse_object::<node_api::decision::DecisionQuestion>(body.as_bytes()).unwrap_err();
+            assert!(error.to_string().starts_with(expected), "{body}: {error}");
+        };
+        check("", "bad_json");
+        check("{\"channel\": \"app\"", "bad_json");
+        check("{\"channel\": \"app\", \"limit\": NaN}", "bad_json");
+        check("{\"channel\": 1}", "bad_request");
+        check("{}", "bad_request");
+        check("{\"channel\": \"app\", \"context\": 3}", "bad_request");
+        check("{\"channel\": \"app\", \"direction\": \"up\"}", "bad_request");
+    }
+}

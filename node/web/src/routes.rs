@@ -1,0 +1,275 @@
+//! The table of routes, joined from those of the features. Routes are registered and the OpenAPI document is written from the same rows,
+//! so that the two cannot differ.
+
+use crate::access::rights::Right;
+use crate::admission::pass_right;
+use crate::error::Problem;
+use crate::feature::Feature;
+use crate::metrics::RouteMetrics;
+use crate::openapi;
+use actix_web::guard::{self, GuardContext};
+use actix_web::http::StatusCode;
+use actix_web::http::header::{ALLOW, HeaderValue};
+use actix_web::middleware::from_fn;
+use actix_web::{HttpRequest, HttpResponse, web};
+use schemars::{JsonSchema, Schema, SchemaGenerator};
+use std::collections::HashMap;
+use std::collections::HashSet;
+use std::sync::OnceLock;
+
+/// A method of a route.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "HTTP's own words")]
+pub enum Method {
+    Get,
+    Post,
+    Put,
+    Patch,
+    Delete,
+    Options,
+}
+
+impl Method {
+    /// As in the request line.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            Method::Get => "GET",
+            Method::Post => "POST",
+            Method::Put => "PUT",
+            Method::Patch => "PATCH",
+            Method::Delete => "DELETE",
+            Method::Options => "OPTIONS",
+        }
+    }
+}
+
+/// Writes the schema of a type.
+pub type SchemaWriter = fn(&mut SchemaGenerator) -> Schema;
+
+/// One route.
+#[must_use]
+pub struct Route {
+    /// Its method.
+    pub method: Method,
+    /// Its path; `{name}` stands for a segment.
+    pub path: &'static str,
+    /// Its name in the description.
+    pub operation: &'static str,
+    /// What its caller must be allowed to do.
+    pub right: Right,
+    /// What it does.
+    pub summary: &'static str,
+    /// Its query parameters.
+    pub query: Option<SchemaWriter>,
+    /// What it takes, by content type.
+    pub takes: &'static [(&'static str, SchemaWriter)],
+    /// What it gives on success.
+    pub gives: Option<(&'static str, SchemaWriter)>,
+    /// Errors of its own, beside those of every route.
+    pub errors: &'static [u16],
+    /// Attaches its handler.
+    handler: fn(actix_web::Route) -> actix_web::Route,
+}
+
+/// One JSON document.
+pub const JSON: &str = "application/json";
+/// A stream of lines.
+pub const LINES: &str = "application/x-ndjson";
+/// The same for clients that know no media type of lines.
+pub const FILE: &str = "application/octet-stream";
+
+/// Has a type's schema written.
+pub fn shape<T: JsonSchema>(generator: &mut SchemaGenerator) -> Schema {
+    generator.subschema_for::<T>()
+}
+
+/// Any document.
+pub type JsonObject = serde_json::Map<String, serde_json::Value>;
+
+/// A [`Route`] with its method, path, operation id, the right that it needs, and its handler.
+#[macro_export]
+macro_rules! route {
+    ($method:ident, $path:literal, $operation:literal, $right:ident, $handler:path) => {{
+        let (method, right) = ($crate::routes::Method::$method, $crate::access::rights::Right::$right);
+        $crate::routes::Route::new(method, $path, $operation, right, |route| route.to($handler))
+    }};
+}
+
+impl Route {
+    /// See [`route!`](crate::route).
+    pub const fn new(
+        method: Method,
+        path: &'static str,
+        operation: &'static str,
+        right: Right,
+        handler: fn(actix_web::Route) -> actix_web::Route,
+    ) -> Route {
+        Route {
+            method,
+            path,
+            operation,
+            right,
+            summary: "",
+            query: None,
+            takes: &[],
+            gives: None,
+            errors: &[],
+            handler,
+        }
+    }
+
+    /// Says what it does.
+    pub const fn summary(self, summary: &'static str) -> Route {
+        Route { summary, ..self }
+    }
+
+    /// Accepts a query of this type.
+    pub const fn query<T: JsonSchema>(self) -> Route {
+        Route { query: Some(shape::<T>), ..self }
+    }
+
+    /// Takes a JSON body of this type.
+    pub const fn takes<T: JsonSchema>(self) -> Route {
+        self.takes_any(const { &[(JSON, shape::<T>)] })
+    }
+
+    /// Takes a body of one of these content types.
+    pub const fn takes_any(self, takes: &'static [(&'static str, SchemaWriter)]) -> Route {
+        Route { takes, ..self }
+    }
+
+    /// Responds with JSON of this type.
+    pub const fn gives<T: JsonSchema>(self) -> Route {
+        self.gives_as::<T>(JSON)
+    }
+
+    /// Responds with another content type.
+    pub const fn gives_as<T: JsonSchema>(self, content_type: &'static str) -> Route {
+        Route { gives: Some((content_type, shape::<T>)), ..self }
+    }
+
+    /// Lists the statuses of its own errors.
+    pub const fn errors(self, errors: &'static [u16]) -> Route {
+        Route { errors, ..self }
+    }
+}
+
+/// The routes of all features of a node.
+pub struct RouteTable {
+    features: &'static [Feature],
+    /// By path, under which a route is registered as its name.
+    metrics: HashMap<&'static str, RouteMetrics>,
+    health_paths: Vec<&'static str>,
+    description: OnceLock<serde_json::Value>,
+}
+
+impl RouteTable {
+    /// Joins the routes of these features, in their order.
+    #[must_use]
+    pub fn new(features: &'static [Feature]) -> RouteTable {
+        let routes = || features.iter().flat_map(|feature| feature.routes);
+        RouteTable {
+            features,
+            metrics: routes().map(|route| (route.path, RouteMetrics::of(route.path))).collect(),
+            health_paths: routes()
+                .filter(|route| route.right == Right::Health)
+                .map(|route| route.path)
+                .collect(),
+            description: OnceLock::new(),
+        }
+    }
+
+    /// The features.
+    #[must_use]
+    pub fn features(&self) -> &'static [Feature] {
+        self.features
+    }
+
+    /// All routes.
+    pub fn iter(&self) -> impl Iterator<Item = &'static Route> + use<> {
+        self.features.iter().flat_map(|feature| feature.routes)
+    }
+
+    /// The routes that the OpenAPI document describes.
+    pub fn described(&self) -> impl Iterator<Item = &'static Route> + use<> {
+        self.features.iter().filter(|feature| feature.is_described).flat_map(|feature| feature.routes)
+    }
+
+    /// The OpenAPI document.
+    pub fn description(&self) -> &serde_json::Value {
+        self.description.get_or_init(|| openapi::write(self))
+    }
+
+    /// Registers every route. Another method on a known path is answered 405, a query where none is read 400.
+    pub fn register(&self, app: &mut web::ServiceConfig) {
+        app.app_data(web::QueryConfig::default().error_handler(|error, _| {
+            Problem::new(StatusCode::BAD_REQUEST, "bad_query", error.to_string()).into()
+        }));
+        let mut registered = HashSet::new();
+        for path in self.iter().map(|route| route.path).filter(|path| registered.insert(*path)) {
+            let routes = || self.iter().filter(move |route| route.path == path);
+            let resource = web::resource(pattern(path)).name(path);
+            let resource = routes().fold(resource, |resource, route| {
+                let method = route.method.word().parse().expect("an HTTP method");
+                let handler = (route.handler)(web::method(method));
+                let handler = match route.query {
+                    None => handler.guard(guard::fn_guard(no_query)),
+                    Some(_) => handler,
+                };
+                resource.route(handler.wrap(from_fn(move |request, next| pass_right(route, request, next))))
+            });
+            let methods = routes().flat_map(|route| match route.method {
+                // HEAD is read as GET (see `observe_request`).
+                Method::Get => vec!["GET", "HEAD"],
+                other => vec![other.word()],
+            });
+            let allowed = methods.collect::<Vec<_>>().join(", ");
+            app.service(
+                resource.default_service(web::to(move |request| other_method(request, allowed.clone()))),
+            );
+        }
+        app.default_service(web::to(no_such_route));
+    }
+
+    /// Whether a path is served without a token.
+    pub(crate) fn is_public(&self, path: &str) -> bool {
+        let mut prefixes = self.features.iter().filter_map(|feature| feature.public_prefix);
+        self.health_paths.contains(&path) || prefixes.any(|prefix| path.starts_with(prefix))
+    }
+
+    /// The metrics of the route with this name.
+    pub(crate) fn metrics_of(&self, name: Option<&str>) -> &RouteMetrics {
+        static UNMATCHED: RouteMetrics = RouteMetrics::of("unmatched");
+        name.and_then(|name| self.metrics.get(name)).unwrap_or(&UNMATCHED)
+    }
+}
+
+async fn no_such_route(request: HttpRequest) -> Problem {
+    let detail = format!("no route {} {}; /openapi.json lists all routes", request.method(), request.path());
+    Problem::new(StatusCode::NOT_FOUND, "not_found", detail)
+}
+
+/// An id may be empty, so that it is refused as a bad one and not as an unknown route.
+fn pattern(path: &str) -> String {
+    path.replace("/{id}", "/{id:[^/]*}")
+}
+
+/// What a query asks of a route that reads none would not be done: to try an erasure with `?dry_run=true`
+/// must not erase.
+fn no_query(request: &GuardContext<'_>) -> bool {
+    request.head().uri.query().is_none_or(str::is_empty)
+}
+
+async fn other_method(request: HttpRequest, allowed: String) -> HttpResponse {
+    if allowed.split(", ").any(|method| method == request.method().as_str()) {
+        let detail = format!("{} takes no query; leave out ?{}", request.path(), request.query_string());
+        return Problem::bad("bad_query", detail).response();
+    }
+    let detail = format!("{} does not take {}; it takes {allowed}", request.path(), request.method());
+    let mut response = Problem::new(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", detail).response();
+    if let Ok(allowed) = HeaderValue::from_str(&allowed) {
+        response.headers_mut().insert(ALLOW, allowed);
+    }
+    response
+}

@@ -1,0 +1,86 @@
+//! The HTTP server: its threads, connections and middleware.
+
+use crate::api_tls::ApiTls;
+use crate::client_stream::ClientStream;
+use crate::routes::RouteTable;
+use crate::starting::{StartGate, ThreadGate, pass_gate};
+use crate::taken_answer::watch_connection;
+use actix_http::error::DispatchError;
+use actix_http::{HttpService, Protocol};
+use actix_service::{IntoServiceFactory, ServiceFactoryExt, fn_service, map_config};
+use actix_web::dev::{AppConfig, Server, ServerHandle};
+use actix_web::rt::net::TcpStream;
+use actix_web::{App, middleware, rt};
+use actors::serving::region::take_turns_here;
+use node_runtime::error::NodeError;
+use node_runtime::options::NodeOptions;
+use std::net::TcpListener;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long open connections may take to hear their last answers once no request is in hand, in seconds.
+const CONNECTIONS_LINGER_S: u64 = 1;
+/// How long a connection is kept open between two requests. Longer than load balancers and clients keep
+/// theirs (a minute, by most defaults), so that it is they who let go: a request is never sent into a
+/// connection that is just being closed.
+const IDLE_CONNECTION_MAX: Duration = Duration::from_secs(75);
+/// Connections that wait to be taken; the system's usual bound.
+const BACKLOG: u32 = 1024;
+
+/// Serves the routes to whom the gate lets pass.
+///
+/// # Errors
+/// [`NodeError::Listen`].
+pub fn serve_http(
+    options: &NodeOptions,
+    listener: TcpListener,
+    gate: &StartGate,
+    routes: Arc<RouteTable>,
+    tls: Option<ApiTls>,
+) -> Result<ServerHandle, NodeError> {
+    let (gate, patience) = (gate.clone(), Duration::from_millis(options.stall_ms));
+    let server = Server::build()
+        .workers(options.thread_count)
+        .backlog(BACKLOG)
+        .disable_signals()
+        .shutdown_timeout(CONNECTIONS_LINGER_S);
+    let stopping = server.graceful_shutdown_signal();
+    let connections = move || {
+        take_turns_here();
+        let (node, stopping) = (gate.node(), stopping.clone());
+        let app = App::new()
+            .app_data(Rc::new(ThreadGate::new(gate.clone())))
+            .configure(|app| {
+                routes.register(app);
+                routes.features().iter().for_each(|feature| (feature.pages)(app));
+            })
+            .wrap(middleware::from_fn(crate::observe_request))
+            .wrap(middleware::from_fn(pass_gate));
+        let app = app.into_factory().map_err(|error: actix_web::Error| error.error_response());
+        let watch = watch_connection(patience);
+        let requests = HttpService::build()
+            .graceful_shutdown_signal(move || {
+                let stopping = stopping.clone();
+                async move { stopping.notified().await }
+            })
+            .keep_alive(IDLE_CONNECTION_MAX)
+            .client_disconnect_timeout(Duration::from_secs(CONNECTIONS_LINGER_S))
+            .on_connect_ext(move |client: &ClientStream, _| watch(client.tcp()))
+            .finish(map_config(app, |()| AppConfig::default()));
+        let tls = tls.clone();
+        let stream = move |stream: TcpStream| {
+            let (peer, node, tls) = (stream.peer_addr().ok(), node.clone(), tls.clone());
+            async move {
+                let stream = ClientStream::accept(stream, tls, node).await.map_err(DispatchError::Io)?;
+                Ok((stream, Protocol::Http1, peer))
+            }
+        };
+        fn_service(stream).and_then(requests)
+    };
+    let server = server.listen("http", listener, connections);
+    let server = server.map_err(|error| NodeError::not_listening("--http", &options.http, &error))?.run();
+    let handle = server.handle();
+    rt::spawn(server);
+    Ok(handle)
+}

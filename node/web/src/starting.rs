@@ -1,0 +1,96 @@
+//! What a node answers before it has its store: that it lives, and what its start waits for.
+//!
+//! The routes are served from the first moment on, but nobody reaches them before the core is there.
+
+use crate::error::Problem;
+use crate::reply;
+use crate::{Core, NODE};
+use actix_web::body::{BoxBody, MessageBody};
+use actix_web::dev::{Extensions, ServiceRequest, ServiceResponse};
+use actix_web::http::header::HeaderValue;
+use actix_web::middleware::Next;
+use actix_web::web;
+use node_api::node_status::StatusAnswer;
+use node_runtime::routing::readiness::NotReady;
+use node_runtime::start_wait::StartWait;
+use std::cell::OnceCell;
+use std::rc::Rc;
+use std::sync::{Arc, OnceLock};
+
+/// Keeps requests from the routes until the node has what they work with. Cheap to clone.
+#[derive(Clone)]
+pub struct StartGate {
+    core: Arc<OnceLock<Arc<Core>>>,
+    wait: StartWait,
+    node: HeaderValue,
+}
+
+impl StartGate {
+    /// A gate that is closed.
+    #[must_use]
+    pub fn new(node: HeaderValue, wait: StartWait) -> Self {
+        StartGate { core: Arc::default(), wait, node }
+    }
+
+    /// The node's name, for every answer.
+    #[must_use]
+    pub fn node(&self) -> HeaderValue {
+        self.node.clone()
+    }
+
+    /// Lets requests pass from now on.
+    pub fn open(&self, core: &Arc<Core>) {
+        self.core.get_or_init(|| Arc::clone(core));
+    }
+
+    fn not_ready(&self) -> Problem {
+        match self.wait.reason() {
+            reason if reason.is_empty() => NotReady::Starting.into(),
+            reason => NotReady::Waiting(reason).into(),
+        }
+    }
+}
+
+/// The gate as one of the threads that answer knows it, with the core as handlers look for it.
+pub struct ThreadGate {
+    gate: StartGate,
+    core: OnceCell<Rc<Extensions>>,
+}
+
+impl ThreadGate {
+    /// Has no core yet.
+    #[must_use]
+    pub fn new(gate: StartGate) -> Self {
+        ThreadGate { gate, core: OnceCell::new() }
+    }
+
+    fn core(&self) -> Option<&Rc<Extensions>> {
+        let core = self.gate.core.get()?;
+        Some(self.core.get_or_init(|| {
+            let mut found = Extensions::new();
+            found.insert(web::Data::from(Arc::clone(core)));
+            Rc::new(found)
+        }))
+    }
+}
+
+/// Hands a request to the routes, or answers it while there is nothing that they could work with.
+///
+/// # Errors
+/// None of its own.
+pub async fn pass_gate(
+    mut request: ServiceRequest,
+    next: Next<impl MessageBody + 'static>,
+) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
+    let gate = Rc::clone(request.app_data::<Rc<ThreadGate>>().expect("every thread has its gate"));
+    if let Some(core) = gate.core() {
+        request.add_data_container(Rc::clone(core));
+        return Ok(next.call(request).await?.map_into_boxed_body());
+    }
+    let mut response = match request.path() {
+        "/healthz" => reply::json(&StatusAnswer { status: "ok", jobs: None }),
+        _ => gate.gate.not_ready().response(),
+    };
+    response.headers_mut().insert(NODE, gate.gate.node.clone());
+    Ok(request.into_response(response))
+}
