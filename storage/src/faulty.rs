@@ -12,6 +12,7 @@ use crate::{
     StoreError, StoreFuture, StoredCustomer, StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage,
     WalkPlace,
 };
+use crate::{AddressEntry, AddressKey, AddressStore};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Semaphore;
@@ -58,6 +59,9 @@ pub enum Operation {
     Record,
     WriteRecord,
     ScanKeys,
+    Address,
+    WriteAddresses,
+    ScanAddresses,
     KeepFactLog,
     EndFactLog,
     DoubtfulFacts,
@@ -454,6 +458,20 @@ impl TotalStore for Faulty {
 
     fn totals(&self) -> StoreFuture<'_, Vec<(String, u64)>> {
         self.suffer(of_all(Operation::Totals), self.inner.totals())
+    }
+}
+
+impl AddressStore for Faulty {
+    fn address(&self, key: AddressKey) -> StoreFuture<'_, Vec<AddressEntry>> {
+        self.suffer(of_all(Operation::Address), self.inner.address(key))
+    }
+
+    fn write_addresses(&self, entries: Vec<(AddressKey, AddressEntry)>) -> StoreFuture<'_, ()> {
+        self.suffer(of_all(Operation::WriteAddresses), self.inner.write_addresses(entries))
+    }
+
+    fn scan_addresses(&self, after: Option<AddressKey>, limit: usize) -> StoreFuture<'_, Vec<AddressKey>> {
+        self.suffer(of_all(Operation::ScanAddresses), self.inner.scan_addresses(after, limit))
     }
 }
 

@@ -4,7 +4,7 @@
 //! a customer.
 //!
 //! Reading order: the contracts first ([`customer_store`], [`decision_log`], [`playbook_store`],
-//! [`evidence_store`], [`total_store`], [`fact_log`], [`key_value`]), then the stores
+//! [`evidence_store`], [`total_store`], [`fact_log`], [`key_value`], [`address_store`]), then the stores
 //! that keep them: [`memory`] (for tests), [`faulty`] (a store that fails on demand), [`embedded`] (SQLite, one
 //! machine), [`scylla`] (what a cluster shares). `contract` (feature of the same name) is the suite every store has to
 //! pass.
@@ -18,6 +18,7 @@ pub mod due_index;
 pub mod total_store;
 pub mod fact_log;
 pub mod key_value;
+pub mod address_store;
 pub mod error;
 mod compare_and_set;
 pub mod memory;
@@ -31,6 +32,7 @@ pub mod metrics;
 #[cfg(feature = "contract")]
 pub mod contract;
 
+pub use address_store::{AddressEntry, AddressKey, AddressStore};
 pub use customer_store::{
     ContactRow, CustomerKey, CustomerStore, DecisionRow, Erasure, Fence, PlanRow, Save, StoredCustomer,
     WalkPage, WalkPlace,
@@ -57,7 +59,15 @@ pub type StoreFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>>
 
 /// Everything a node needs from its store.
 pub trait Store:
-    CustomerStore + DecisionLog + PlaybookStore + EvidenceStore + DueIndex + TotalStore + FactLog + KeyValueStore
+    CustomerStore
+    + DecisionLog
+    + PlaybookStore
+    + EvidenceStore
+    + DueIndex
+    + TotalStore
+    + FactLog
+    + KeyValueStore
+    + AddressStore
 {
 }
 
@@ -70,5 +80,6 @@ impl<S> Store for S where
         + TotalStore
         + FactLog
         + KeyValueStore
+        + AddressStore
 {
 }

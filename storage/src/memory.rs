@@ -14,6 +14,7 @@ use crate::{
     StoreFuture, StoredCustomer, StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage, WalkPlace,
     grantable,
 };
+use crate::{AddressEntry, AddressKey, AddressStore};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -43,6 +44,7 @@ struct Tables {
     last_fact: i64,
     last_expired_fact: i64,
     records: BTreeMap<String, Record>,
+    addresses: BTreeMap<AddressKey, BTreeMap<String, AddressEntry>>,
 }
 
 struct CustomerRows {
@@ -501,6 +503,45 @@ impl TotalStore for Memory {
                 tables.totals.iter().map(|(name, granted)| (name.clone(), *granted)).collect();
             all.sort_unstable();
             Ok(all)
+        })
+    }
+}
+
+impl AddressStore for Memory {
+    fn address(&self, key: AddressKey) -> StoreFuture<'_, Vec<AddressEntry>> {
+        Box::pin(async move {
+            Ok(self.tables().addresses.get(&key).into_iter().flat_map(BTreeMap::values).cloned().collect())
+        })
+    }
+
+    fn write_addresses(&self, entries: Vec<(AddressKey, AddressEntry)>) -> StoreFuture<'_, ()> {
+        Box::pin(async move {
+            let mut tables = self.tables();
+            for (key, entry) in entries {
+                let stored = tables.addresses.entry(key).or_default();
+                match stored.get(&entry.name) {
+                    Some(newer) if newer.version > entry.version => None,
+                    _ if entry.value.is_empty() => stored.remove(&entry.name),
+                    _ => stored.insert(entry.name.clone(), entry),
+                };
+                if stored.is_empty() {
+                    tables.addresses.remove(&key);
+                }
+            }
+            Ok(())
+        })
+    }
+
+    fn scan_addresses(&self, after: Option<AddressKey>, limit: usize) -> StoreFuture<'_, Vec<AddressKey>> {
+        let start = after.map_or(Bound::Unbounded, Bound::Excluded);
+        Box::pin(async move {
+            Ok(self
+                .tables()
+                .addresses
+                .range((start, Bound::Unbounded))
+                .map(|(key, _)| *key)
+                .take(limit)
+                .collect())
         })
     }
 }

@@ -9,6 +9,7 @@ use crate::{
     ContactRow, CustomerKey, DecisionRow, DueRow, Fence, Page, PlanRow, RecordWrite, Save, ShardEvidence,
     Store, StoreError, StoredCustomer, StoredDictionary, TotalLease, Ttl,
 };
+use futures_util::future::try_join_all;
 use std::sync::Arc;
 
 /// Customers read at once: a few megabytes.
@@ -72,6 +73,7 @@ pub async fn copy(
     copy_playbooks(from, to, &mut copied).await?;
     copy_dictionary(from, to).await?;
     copy_records(from, to, now_ms).await?;
+    copy_addresses(from, to).await?;
     copy_evidence(from, to, &mut copied).await?;
     copy_totals(from, to, &mut copied).await?;
     let mut after = None;
@@ -220,6 +222,18 @@ async fn copy_records(from: &dyn Store, to: &dyn Store, now_ms: i64) -> Result<(
     Ok(())
 }
 
+async fn copy_addresses(from: &dyn Store, to: &dyn Store) -> Result<(), StoreError> {
+    let mut after = None;
+    loop {
+        let keys = from.scan_addresses(after, CUSTOMERS_AT_ONCE).await?;
+        let Some(last) = keys.last() else { return Ok(()) };
+        after = Some(*last);
+        let found = keys.iter().zip(try_join_all(keys.iter().map(|key| from.address(*key))).await?);
+        let entries = found.flat_map(|(key, entries)| entries.into_iter().map(|entry| (*key, entry)));
+        to.write_addresses(entries.collect::<Vec<_>>()).await?;
+    }
+}
+
 async fn copy_evidence(from: &dyn Store, to: &dyn Store, copied: &mut Copied) -> Result<(), StoreError> {
     for evidence in from.all_evidence().await? {
         to.put_evidence(ShardEvidence { fence: Fence(0), ..evidence }).await?;
@@ -280,6 +294,10 @@ mod tests {
         TotalLease { name: name.into(), units, limit: 100 }
     }
 
+    fn listed() -> crate::AddressEntry {
+        crate::AddressEntry { name: "dnd".into(), version: 5, value: "listed".into() }
+    }
+
     async fn fill(store: &dyn Store) {
         for (id, hour) in [("ann", 7), ("bob", 0), ("cyd", 5)] {
             let customer = CustomerKey { hash: Hours.hash_of(id), id: id.into() };
@@ -304,6 +322,7 @@ mod tests {
                 Ok(true)
             );
         }
+        store.write_addresses(vec![([7; 16], listed())]).await.unwrap();
         store.give_back_total("phones", 3).await.unwrap();
         assert_eq!(store.lease_total(lease("quota 2026-11", 9)).await, Ok(9));
     }
@@ -319,6 +338,7 @@ mod tests {
             for key in ["/a/live", "holds"] {
                 assert_eq!(to.record(key).await, from.record(key).await);
             }
+            assert_eq!(to.address([7; 16]).await, Ok(vec![listed()]));
             let due = to.due(3, i64::MAX, 10).await.unwrap();
             let due: Vec<_> = due.iter().map(|row| (row.at_ms / 3_600_000, &*row.customer)).collect();
             assert_eq!(due, [(5, "cyd"), (7, "ann")]);

@@ -11,6 +11,7 @@ use crate::scenario::Breaks;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use storage::*;
+use storage::{AddressEntry, AddressKey, AddressStore};
 use tokio::sync::oneshot;
 
 /// A customer's number.
@@ -374,6 +375,20 @@ impl TotalStore for Client {
     }
 
     fn totals(&self) -> StoreFuture<'_, Vec<(String, u64)>> {
+        none()
+    }
+}
+
+impl AddressStore for Client {
+    fn address(&self, _: AddressKey) -> StoreFuture<'_, Vec<AddressEntry>> {
+        none()
+    }
+
+    fn write_addresses(&self, _: Vec<(AddressKey, AddressEntry)>) -> StoreFuture<'_, ()> {
+        unused()
+    }
+
+    fn scan_addresses(&self, _: Option<AddressKey>, _: usize) -> StoreFuture<'_, Vec<AddressKey>> {
         none()
     }
 }

@@ -14,8 +14,12 @@ use crate::{
     PlaybookStore, Record, RecordWrite, RowsBefore, Save, ShardEvidence, Store, StoreError, StoreFuture,
     StoredCustomer, StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage, WalkPlace, metrics,
 };
+use crate::{AddressEntry, AddressKey, AddressStore};
 use std::sync::Arc;
 use tokio::sync::oneshot;
+
+/// Entries of addresses in one write. Each may dirty a page.
+const ADDRESSES_PER_WRITE: usize = 500;
 
 impl Embedded {
     pub(super) async fn write(&self, write: Write) -> Result<WriteOutcome, StoreError> {
@@ -292,5 +296,26 @@ impl TotalStore for Embedded {
 
     fn totals(&self) -> StoreFuture<'_, Vec<(String, u64)>> {
         Box::pin(self.read(|reader| reader.totals()))
+    }
+}
+
+impl AddressStore for Embedded {
+    fn address(&self, key: AddressKey) -> StoreFuture<'_, Vec<AddressEntry>> {
+        Box::pin(self.read(move |reader| reader.address(key)))
+    }
+
+    fn write_addresses(&self, mut entries: Vec<(AddressKey, AddressEntry)>) -> StoreFuture<'_, ()> {
+        Box::pin(async move {
+            // In key order, so that entries of one page are written together; in parts, so that turns are saved in between.
+            entries.sort_by_key(|(key, _)| *key);
+            for part in entries.chunks(ADDRESSES_PER_WRITE) {
+                self.write(Write::Addresses(part.to_vec())).await?;
+            }
+            Ok(())
+        })
+    }
+
+    fn scan_addresses(&self, after: Option<AddressKey>, limit: usize) -> StoreFuture<'_, Vec<AddressKey>> {
+        Box::pin(self.read_as(Urgency::Bulk, move |reader| reader.addresses_after(after, limit)))
     }
 }

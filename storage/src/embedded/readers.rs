@@ -11,6 +11,7 @@ use crate::{
     Activation, ContactRow, CustomerKey, DecisionRow, DueRow, Fence, Page, PlanRow, PlaybookRow, Record,
     ShardEvidence, StoredCustomer, StoredDictionary, WalkPage, WalkPlace,
 };
+use crate::{AddressEntry, AddressKey};
 use rusqlite::{Connection, OptionalExtension, Result, Row, Statement, params};
 use std::sync::Arc;
 use tracing::error;
@@ -45,6 +46,8 @@ pub(super) struct Reader<'c> {
     playbooks: Statement<'c>,
     activations: Statement<'c>,
     dictionary: Statement<'c>,
+    address: Statement<'c>,
+    addresses_after: Statement<'c>,
     granted_total: Statement<'c>,
     totals: Statement<'c>,
     evidence: Statement<'c>,
@@ -88,6 +91,8 @@ impl<'c> Reader<'c> {
             playbooks: conn.prepare("select id, stored_at_ms from playbooks order by stored_at_ms, id")?,
             activations: conn.prepare("select playbook_id, at_ms from activations order by number")?,
             dictionary: conn.prepare("select version, body from dictionary")?,
+            address: conn.prepare("select name, version, value from addresses where key = ?1 order by name")?,
+            addresses_after: conn.prepare("select distinct key from addresses where key > ?1 order by key limit ?2")?,
             granted_total: conn.prepare("select granted from totals where name = ?1")?,
             totals: conn.prepare("select name, granted from totals order by name")?,
             evidence: conn
@@ -244,6 +249,22 @@ impl<'c> Reader<'c> {
 
     pub(super) fn totals(&mut self) -> Result<Vec<(String, u64)>> {
         self.totals.query_map([], |row| Ok((row.get(0)?, row.get::<_, i64>(1)? as u64)))?.collect()
+    }
+
+    pub(super) fn address(&mut self, key: AddressKey) -> Result<Vec<AddressEntry>> {
+        let entry =
+            |row: &Row<'_>| Ok(AddressEntry { name: row.get(0)?, version: row.get(1)?, value: row.get(2)? });
+        self.address.query_map([key], entry)?.collect()
+    }
+
+    pub(super) fn addresses_after(
+        &mut self,
+        after: Option<AddressKey>,
+        limit: usize,
+    ) -> Result<Vec<AddressKey>> {
+        let after = after.as_ref().map_or(&[][..], |key| &key[..]);
+        let limit = i64::try_from(limit).unwrap_or(i64::MAX);
+        self.addresses_after.query_map(params![after, limit], |row| row.get(0))?.collect()
     }
 
     pub(super) fn dictionary(&mut self) -> Result<Option<StoredDictionary>> {

@@ -30,7 +30,7 @@ pub(super) const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 const READER_PATIENCE: Duration = Duration::from_millis(20);
 
 /// From nothing to layout 1, from 1 to 2, and so on. A step is never changed once files have taken it.
-const STEPS: [&str; 7] = [
+const STEPS: [&str; 8] = [
     CUSTOMERS_AND_PLAYBOOKS,
     EVIDENCE_TOTALS_AND_TIMERS,
     PLANS,
@@ -38,6 +38,7 @@ const STEPS: [&str; 7] = [
     CHANGES,
     DECISIONS_AS_THEY_COME,
     RECORDS,
+    ADDRESSES,
 ];
 
 const CUSTOMERS_AND_PLAYBOOKS: &str = "
@@ -115,8 +116,14 @@ insert into records(key, value) select 'holds', hex(body) from holds;
 drop table holds;
 ";
 
+const ADDRESSES: &str = "
+create table addresses(
+    key blob not null, name text not null, version integer not null, value text not null,
+    primary key(key, name)) strict, without rowid;
+";
+
 /// Writes a page of the file as it is: the version of the layout again. A test compares the two numbers.
-pub(super) const PROBE: &str = "pragma user_version = 7";
+pub(super) const PROBE: &str = "pragma user_version = 8";
 
 /// How many customers can share a hash (all but its low three bits). Even two are not expected in a lifetime.
 const SLOTS: i64 = 8;

@@ -47,6 +47,8 @@ pub(super) struct WriterStatements<'c> {
     count_activations: Statement<'c>,
     find_dictionary: Statement<'c>,
     put_dictionary: Statement<'c>,
+    put_address: Statement<'c>,
+    delete_address: Statement<'c>,
     find_total: Statement<'c>,
     put_total: Statement<'c>,
     give_back_total: Statement<'c>,
@@ -123,6 +125,12 @@ impl<'c> WriterStatements<'c> {
             find_dictionary: conn.prepare("select version from dictionary")?,
             put_dictionary: conn
                 .prepare("insert or replace into dictionary(one, version, body) values(1,?1,?2)")?,
+            put_address: conn.prepare(
+                "insert into addresses(key, name, version, value) values(?1,?2,?3,?4)
+                 on conflict do update set version = ?3, value = ?4 where version <= ?3",
+            )?,
+            delete_address: conn
+                .prepare("delete from addresses where key = ?1 and name = ?2 and version <= ?3")?,
             find_total: conn.prepare("select granted from totals where name = ?1")?,
             put_total: conn.prepare("insert or replace into totals(name, granted) values(?1,?2)")?,
             give_back_total: conn
@@ -152,6 +160,17 @@ impl<'c> WriterStatements<'c> {
             Write::PutPlaybook(row) => self.put_playbook(row),
             Write::Activate { activation, noted_count } => self.activate(activation, *noted_count),
             Write::PutDictionary(dictionary) => self.put_dictionary(dictionary),
+            Write::Addresses(entries) => {
+                for (key, entry) in entries {
+                    match entry.value.is_empty() {
+                        true => self.delete_address.execute(params![key, entry.name, entry.version])?,
+                        false => {
+                            self.put_address.execute(params![key, entry.name, entry.version, entry.value])?
+                        }
+                    };
+                }
+                Ok(Ok(WriteOutcome::Written))
+            }
             Write::LeaseTotal(lease) => self.lease_total(lease),
             Write::GiveBackTotal { name, units } => {
                 let units = i64::try_from(*units).unwrap_or(i64::MAX);

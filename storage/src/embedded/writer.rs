@@ -16,6 +16,7 @@ use crate::{
     Activation, CustomerKey, DueRow, Erasure, Fence, Forgotten, PlaybookRow, Record, RowsBefore, Save,
     ShardEvidence, StoreError, StoredDictionary, StoredFacts, TotalLease,
 };
+use crate::{AddressEntry, AddressKey};
 use rusqlite::{Connection, ErrorCode, ffi};
 use std::sync::Arc;
 use std::time::Duration;
@@ -61,6 +62,7 @@ pub(super) enum Write {
         expected: Option<String>,
         record: Option<Record>,
     },
+    Addresses(Vec<(AddressKey, AddressEntry)>),
     PutDue(Vec<DueRow>),
     RemoveDue(Vec<DueRow>),
     PutEvidenceTable {
@@ -91,6 +93,7 @@ impl Write {
             | Write::PutEvidence(_)
             | Write::RestoreFacts(_)
             | Write::Record { .. }
+            | Write::Addresses(_)
             | Write::PutDue(_)
             | Write::RemoveDue(_)
             | Write::LeaseTotal(_)
@@ -114,6 +117,7 @@ impl Write {
                 | Write::Activate { .. }
                 | Write::Record { record: None, .. }
         ) || matches!(self, Write::Record { key, .. } if key == HOLDS_KEY)
+            || matches!(self, Write::Addresses(entries) if entries.iter().all(|(_, entry)| entry.value.is_empty()))
     }
 }
 

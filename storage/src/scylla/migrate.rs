@@ -10,7 +10,7 @@ use super::{copies, outcome};
 use crate::{ScyllaOptions, StoreError};
 
 /// The files, in the order of their versions: the first one makes version 1.
-const FILES: [(&str, &str); 9] = [
+const FILES: [(&str, &str); 10] = [
     ("0001_customers", include_str!("schema/0001_customers.cql")),
     ("0002_ownership", include_str!("schema/0002_ownership.cql")),
     ("0003_evidence", include_str!("schema/0003_evidence.cql")),
@@ -20,6 +20,7 @@ const FILES: [(&str, &str); 9] = [
     ("0007_signs", include_str!("schema/0007_signs.cql")),
     ("0008_facts", include_str!("schema/0008_facts.cql")),
     ("0009_records", include_str!("schema/0009_records.cql")),
+    ("0010_addresses", include_str!("schema/0010_addresses.cql")),
 ];
 
 /// The version of the first release.

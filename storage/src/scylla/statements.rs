@@ -78,6 +78,11 @@ pub(super) struct Statements {
     pub record_keys: PreparedStatement,
     pub first_record_keys: PreparedStatement,
     pub next_record_keys: PreparedStatement,
+    pub put_address: PreparedStatement,
+    pub delete_address: PreparedStatement,
+    pub address: PreparedStatement,
+    pub first_addresses: PreparedStatement,
+    pub next_addresses: PreparedStatement,
     pub put_sign: PreparedStatement,
     pub signs: PreparedStatement,
     pub server_clock: PreparedStatement,
@@ -262,6 +267,11 @@ impl Statements {
             put_datacenter,
             datacenter,
             datacenter_everywhere,
+            put_address: write("INSERT INTO ks.addresses (key, name, value) VALUES (?, ?, ?) USING TIMESTAMP ?").await?,
+            delete_address: write("DELETE FROM ks.addresses USING TIMESTAMP ? WHERE key = ? AND name = ?").await?,
+            address: read("SELECT name, writetime(value), value FROM ks.addresses WHERE key = ?").await?,
+            first_addresses: read("SELECT DISTINCT key FROM ks.addresses LIMIT ?").await?,
+            next_addresses: read("SELECT DISTINCT key FROM ks.addresses WHERE token(key) > token(?) LIMIT ?").await?,
             put_sign: write("INSERT INTO ks.signs (node, at) VALUES (?, ?)").await?,
             signs: read("SELECT node, at FROM ks.signs").await?,
             server_clock: read("SELECT toTimestamp(now()) FROM system.local WHERE key = 'local'").await?,
@@ -281,7 +291,9 @@ mod tests {
     use std::collections::BTreeMap;
 
     /// Reads of a whole table: pages for walks, and small tables that only a transfer reads. Nothing that serves a call.
-    const OF_WHOLE_TABLES: [&str; 6] = [
+    const OF_WHOLE_TABLES: [&str; 8] = [
+        "SELECT DISTINCT key FROM ks.addresses LIMIT ?",
+        "FROM ks.addresses WHERE token(key) > token(?) LIMIT ?",
         "SELECT key FROM ks.records LIMIT ?",
         "FROM ks.records WHERE token(part) > token(?) LIMIT ?",
         "FROM ks.customers WHERE token(id) > ? LIMIT ?",
