@@ -137,7 +137,7 @@ impl Served {
         let command = self.next_command(now);
         let mut customer = self.snapshot.open(&self.id);
         let before = self.snapshot.bytes();
-        let outcome = customer.apply(&command, Turn { active, now, before, left: &[] });
+        let outcome = customer.apply(&command, Turn { active, now, before, left: &[], addresses: None });
         assert!(outcome.changed && !outcome.facts.is_empty(), "{command:?}: {:?}", outcome.reply);
         if let Reply::Decision(decision) = &outcome.reply {
             self.shown =

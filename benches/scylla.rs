@@ -390,7 +390,10 @@ fn life() -> Vec<Arc<[u8]>> {
     let patch = TagPatch { source: "lake".into(), as_of: Some(at(0)), set, unset: vec![] };
     assert!(
         customer
-            .apply(&Command::PatchTags(patch), Turn { active: &active, now: at(0), before: &[], left: &[] })
+            .apply(
+                &Command::PatchTags(patch),
+                Turn { active: &active, now: at(0), before: &[], left: &[], addresses: None }
+            )
             .changed
     );
     let mut snapshots: Vec<Arc<[u8]>> = vec![customer.encode().into()];
@@ -404,7 +407,7 @@ fn life() -> Vec<Arc<[u8]>> {
             at: Some(at(7 * n)),
             data: Value::Map([("mb".to_owned(), Value::Number(n as f64 * 3.7))].into()),
         };
-        let turn = Turn { active: &active, now: at(7 * n), before: &before, left: &[] };
+        let turn = Turn { active: &active, now: at(7 * n), before: &before, left: &[], addresses: None };
         assert!(customer.apply(&Command::Events(vec![event]), turn).changed);
         snapshots.push(customer.encode().into());
     }

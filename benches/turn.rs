@@ -75,13 +75,15 @@ fn customer(id: &CustomerId, active: &Active, tags: usize) -> Snapshot {
         set: (0..tags).map(|n| (format!("t{n}"), Value::Number(((n * 37) % 100) as f64 + 0.5))).collect(),
         unset: vec![],
     };
-    let turn = Turn { active, now: now(), before: &[], left: &[] };
+    let turn = Turn { active, now: now(), before: &[], left: &[], addresses: None };
     let outcome = customer.apply(&Command::PatchTags(patch), turn);
     assert!(outcome.changed);
     for day in 1..=40 {
         let then = now().plus_ms((day - 41) * DAY_MS);
-        let heard =
-            customer.apply(&event_command(day, then), Turn { active, now: then, before: &[], left: &[] });
+        let heard = customer.apply(
+            &event_command(day, then),
+            Turn { active, now: then, before: &[], left: &[], addresses: None },
+        );
         assert!(heard.changed);
     }
     customer.snapshot()
@@ -106,8 +108,10 @@ fn turn(criterion: &mut Criterion, name: &str, active: &Active, snapshot: &Snaps
     criterion.bench_function(name, |bencher| {
         bencher.iter(|| {
             let mut customer = black_box(snapshot).open(&id);
-            let outcome =
-                customer.apply(command, Turn { active, now: now(), before: snapshot.bytes(), left: &[] });
+            let outcome = customer.apply(
+                command,
+                Turn { active, now: now(), before: snapshot.bytes(), left: &[], addresses: None },
+            );
             let rows: Vec<Vec<u8>> = outcome.decisions.iter().map(|logged| logged.encode()).collect();
             (customer.snapshot(), rows)
         });
@@ -120,7 +124,10 @@ fn parts(criterion: &mut Criterion, name: &str, active: &Active, snapshot: &Snap
     let command = event_command(0, now());
     let applied = || {
         let mut customer = snapshot.open(&id);
-        let _ = customer.apply(&command, Turn { active, now: now(), before: snapshot.bytes(), left: &[] });
+        let _ = customer.apply(
+            &command,
+            Turn { active, now: now(), before: snapshot.bytes(), left: &[], addresses: None },
+        );
         customer
     };
     criterion.bench_function(&format!("{name}: check what the store gave"), |bencher| {

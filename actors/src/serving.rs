@@ -6,6 +6,7 @@
 
 pub mod call;
 pub mod error;
+pub mod address_book;
 pub mod options;
 pub mod metrics;
 pub mod identity;

@@ -73,7 +73,9 @@ fn known(active: &Active) -> (Customer, Moment) {
         expires_at: None,
     };
     for command in [Command::PutConsents(vec![profiling]), Command::PatchTags(patch)] {
-        assert!(customer.apply(&command, Turn { active, now, before: &[], left: &[] }).changed);
+        assert!(
+            customer.apply(&command, Turn { active, now, before: &[], left: &[], addresses: None }).changed
+        );
     }
     let moment = Moment {
         left: Vec::new(),
@@ -82,6 +84,7 @@ fn known(active: &Active) -> (Customer, Moment) {
         learning_since: now,
         priors: Arc::clone(&active.priors),
         holds: Arc::default(),
+        address: None,
     };
     (customer, moment)
 }

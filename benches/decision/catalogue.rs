@@ -69,6 +69,7 @@ impl Catalogue {
             learning_since: now,
             priors: Arc::clone(&active.priors),
             holds: Arc::default(),
+            address: None,
         };
         Catalogue { playbook, id, snapshots, request, moment }
     }
@@ -241,7 +242,9 @@ fn snapshot(id: &CustomerId, active: &Active, now: Timestamp, law: TagLaw, who: 
     for command in
         [Command::PutConsents(vec![consent("marketing"), consent("profiling")]), Command::PatchTags(patch)]
     {
-        assert!(customer.apply(&command, Turn { active, now, before: &[], left: &[] }).changed);
+        assert!(
+            customer.apply(&command, Turn { active, now, before: &[], left: &[], addresses: None }).changed
+        );
     }
     customer.snapshot()
 }

@@ -17,6 +17,7 @@ tests:
       - {series: 'node_calls_refused_total{job="rapport"}', values: '0+5x200'}
       - {series: 'storage_free_bytes{job="rapport"}', values: '2e9x200'}
       - {series: 'node_gateway_up{job="rapport",channel="sms"}', values: '1x60 0x8 1x140'}
+      - {series: 'node_blocklist_stale{job="rapport",list="dnd"}', values: '0x60 1x8 0x140'}
       - {series: 'node_source_up{job="rapport",source="orders"}', values: '1x200'}
       - {series: 'node_source_records_total{job="rapport",source="orders",outcome="accepted"}', values: '0+100x200'}
       - {series: 'node_feed_behind_seconds{job="rapport",feed="warehouse"}', values: '30x200'}
@@ -67,6 +68,7 @@ tests:
       - {series: 'storage_free_bytes{job="rapport"}', values: '9e8x200'}
       - {series: 'node_gateway_up{job="rapport",channel="sms"}', values: '0x200'}
       - {series: 'node_gateway_up{job="rapport",channel="push"}', values: '1x200'}
+      - {series: 'node_blocklist_stale{job="rapport",list="dnd"}', values: '1x200'}
       - {series: 'node_source_up{job="rapport",source="orders"}', values: '0x200'}
       - {series: 'node_source_records_total{job="rapport",source="orders",outcome="dead_letter"}', values: '0+1x200'}
       - {series: 'node_feed_behind_seconds{job="rapport",feed="warehouse"}', values: '0+60x200'}
@@ -85,6 +87,7 @@ tests:
           - {labels: '{alertname="RapportCallsRefused",severity="page"}', value: 1}
           - {labels: '{alertname="RapportDiskNearlyFull",severity="page"}', value: 1}
           - {labels: '{alertname="RapportGatewayDown",channel="sms",severity="page"}', value: 1}
+          - {labels: '{alertname="RapportBlocklistStale",list="dnd",severity="page"}', value: 1}
           - {labels: '{alertname="RapportSourceStopped",source="orders",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportEventsUnusable",source="orders",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportFeedBehind",feed="warehouse",severity="ticket"}', value: 1}

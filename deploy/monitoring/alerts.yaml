@@ -96,6 +96,16 @@ groups:
             up. Repair the gateway, or correct its address in the playbook.
           runbook_url: docs/runbook/messages-not-sent.md#a-gateway-is-down
 
+      - alert: RapportBlocklistStale
+        expr: max by (namespace, list) (node_blocklist_stale{job="rapport"}) > 0
+        for: 10m
+        labels: {severity: page}
+        annotations:
+          summary: "The blocklist {{ $labels.list }} is older than its max_age"
+          description: >-
+            Marketing on its channels waits, and is given up after 24 hours. Import the current list with `rapport import blocklist`.
+          runbook_url: docs/runbook/opt-outs-and-blocklists.md#keep-a-list-up-to-date
+
       - alert: RapportSourceStopped
         expr: min by (namespace, source) (node_source_up{job="rapport"}) == 0
         for: 10m

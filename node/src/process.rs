@@ -15,6 +15,7 @@ use crate::{FEATURES, ROUTES};
 use cluster::membership::Phase;
 use futures_util::future::OptionFuture;
 use metrics_exporter_prometheus::PrometheusHandle;
+use node_delivery::addresses::Addresses;
 use node_runtime::environment::Environment;
 use node_runtime::error::NodeError;
 use node_runtime::jobs::{Job, Jobs, StopPhase};
@@ -30,7 +31,7 @@ use node_web::{Parts, node_header};
 
 use actix_web::dev::ServerHandle;
 use actix_web::rt;
-use actors::serving::options::{Clock, MessageSink, RegionOptions, Uptime};
+use actors::serving::options::{Clock, RegionOptions, Uptime};
 use actors::serving::region::Region;
 use first_playbook::{playbook_error, resume_playbook};
 use membership::Membership;
@@ -124,8 +125,7 @@ impl Node {
             false => (node_store.claim(&options, &environment.uptime, clock().ms()).await?, None),
         };
         retention::set_expiry(&*store, &options, clock()).await?;
-        let sink = states.get::<Gateway>().sink.clone();
-        let node = Arc::new(node_state(&options, &ownership, &store, &clock, environment.uptime, sink));
+        let node = Arc::new(node_state(&options, &ownership, &store, &clock, environment.uptime, &states));
         let is_loopback = address.ip().is_loopback();
         let (core, audit_writer) =
             Core::new(Parts { options, node, store, clock, jobs, routes, states, is_loopback })?;
@@ -247,7 +247,7 @@ fn node_state(
     store: &Arc<dyn Store>,
     clock: &Clock,
     uptime: Uptime,
-    way_out: MessageSink,
+    states: &States,
 ) -> NodeState {
     let region = RegionOptions {
         thread_count: options.thread_count,
@@ -255,7 +255,8 @@ fn node_state(
         in_hand_max: options.in_flight_max,
         wakes_per_second_max: options.wakes_per_second_max,
         uptime: uptime.clone(),
-        way_out,
+        way_out: states.get::<Gateway>().sink.clone(),
+        addresses: Some(states.get::<Arc<Addresses>>().clone()),
         ..RegionOptions::default()
     };
     let (store, clock, owned) = (Arc::clone(store), Arc::clone(clock), ownership.clone());

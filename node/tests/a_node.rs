@@ -23,6 +23,8 @@ mod schedules;
 mod jobs;
 #[path = "a_node/access.rs"]
 mod access;
+#[path = "a_node/opt_outs.rs"]
+mod opt_outs;
 
 use client::{Client, Reply};
 use node::ROUTES;

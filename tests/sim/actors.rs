@@ -265,6 +265,7 @@ pub fn remembered(number: u64) -> Op {
             now: Timestamp::from_ms(0),
             before: &[],
             left: &[],
+            addresses: None,
         };
         let outcome = customer.apply(&Command::Events(vec![event(number)]), turn);
         assert!(outcome.changed, "it heard the event");

@@ -28,6 +28,7 @@ mod replies;
 mod policy;
 mod campaigns;
 mod channels;
+mod addresses;
 mod sources;
 mod times;
 mod journeys;
@@ -233,6 +234,8 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
     let pauses = stages::pauses(source, &mut look_up);
     let fences = policy::fences(source, &mut look_up);
     let channels = channels::channels(source, &mut look_up);
+    let blocklists = addresses::blocklists(source, &mut look_up);
+    let default_bases = addresses::default_bases(source, &mut look_up);
     let billing = channels::billing(source, &mut look_up);
     let sources = sources::sources(source, &mut look_up);
     let feeds = channels::feeds(source, &mut look_up);
@@ -320,6 +323,8 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
         results,
         use_cases,
         aliases,
+        blocklists,
+        default_bases,
         explore,
         learning,
         models,

@@ -122,6 +122,11 @@ pub struct Source {
     pub approvals: Option<Located<i64>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub models: Vec<Model>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub blocklists: Vec<Blocklist>,
+    /// The default lawful basis of each purpose that has one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub default_bases: BTreeMap<String, Text>,
 }
 
 impl Source {
@@ -151,6 +156,7 @@ impl Source {
         self.texts.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.aliases.shared_sort_by(|a, b| a.kind.value.cmp(&b.kind.value));
         self.orders.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
+        self.blocklists.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.vouchers.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.sources.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
         self.outcomes.shared_sort_by(|a, b| a.id.value.cmp(&b.id.value));
@@ -270,6 +276,8 @@ sections! {
         voucher: Option<Text>,
         data: BTreeMap<String, Text>, done_when: Option<Text>, report_within: Option<Text>,
     }
+    /// One of `blocklists`
+    Blocklist { id: Text, kind: Text, country: Option<Text>, channels: Vec<Text>, purposes: Vec<Text>, max_age: Option<Text>, }
     /// One of `vouchers`
     Voucher { id: Text, warn_below: Option<Located<i64>>, }
     /// One of `experiments`
@@ -329,6 +337,10 @@ sections! {
         /// Left out of the canonical form when there is none, as what follows, so that ids of older playbooks stay.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         provider: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        to: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        to_alias: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         path: Option<Text>,
         #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -21,6 +21,7 @@ mod billing;
 pub mod orders;
 pub mod external_contact;
 pub(crate) mod contact_capacity;
+pub mod addresses;
 mod clearance;
 pub mod send_and_retry;
 mod sending_order;
@@ -185,6 +186,8 @@ pub enum Reply {
         /// Each no that stays in force, because the yes to the same came without a time.
         #[serde(default)]
         outweighed: Vec<ConsentRecord>,
+        /// Whether the customer was known before ([`Customer::is_known`]).
+        matched: bool,
     },
     /// To [`Command::PatchTags`].
     Tags(PatchOutcome),
@@ -273,7 +276,7 @@ impl Customer {
             Command::Events(_) if turn.active.playbook.models.is_empty() => {
                 self.sweep_once_a_day(&turn.active.playbook, turn.now);
                 if self.may_know_places(&turn.active.playbook) {
-                    self.forget_places(turn.now);
+                    self.forget_places(&turn.active.playbook, turn.now);
                 }
             }
             _ => self.refresh(&turn.active.playbook, turn.now),

@@ -9,6 +9,7 @@ mod scores;
 pub mod tag_quality;
 pub(crate) mod life;
 pub mod consent;
+pub mod addresses;
 pub mod lawful;
 pub mod contact_history;
 pub mod suppression;
@@ -115,6 +116,8 @@ pub struct Customer {
     pub journeys: Section<Journeys>,
     /// At which hours it looks at what we send.
     pub hours: Section<Hours>,
+    /// The addresses that messages went to.
+    pub addresses: Section<addresses::UsedAddresses>,
     /// What changed in this turn that journeys listen to; never kept.
     pub(crate) stirred: ChangedTags,
 }
@@ -145,7 +148,7 @@ impl Customer {
         if !unheeded.is_empty() {
             self.consents.absorb(unheeded.iter());
         }
-        self.forget_places(now);
+        self.forget_places(playbook, now);
         self.forget_unlawful(playbook, now);
         self.refresh_moving(playbook, now);
         for model in &playbook.models {
@@ -173,9 +176,9 @@ impl Customer {
     }
 
     /// Without consent to `location` nothing stays of where the customer was.
-    pub(crate) fn forget_places(&mut self, now: Timestamp) {
+    pub(crate) fn forget_places(&mut self, playbook: &Playbook, now: Timestamp) {
         let places = self.derivations.place_tags();
-        if places.is_empty() || self.consents.permits_location(now) {
+        if places.is_empty() || self.consents.permits_location(&playbook.default_bases, now) {
             return;
         }
         for tag in places {
@@ -198,7 +201,7 @@ impl Customer {
         let today = now.ms().div_euclid(DAY_MS);
         if self.swept_on != today {
             self.sweep(playbook, now);
-            self.forget_places(now);
+            self.forget_places(playbook, now);
             self.forget_unlawful(playbook, now);
             *self.swept_on = today;
         }

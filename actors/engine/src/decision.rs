@@ -19,6 +19,7 @@ pub(crate) mod open_experiment;
 pub mod protection;
 pub mod clearance;
 pub mod holds;
+pub mod blocklists;
 mod off_limits;
 pub(crate) mod told;
 pub mod segment;
@@ -96,6 +97,8 @@ pub struct Moment {
     pub priors: Arc<PriorTable>,
     /// Which sending is stopped by hand.
     pub holds: Arc<Holds>,
+    /// What is known of the customer's address on the request's channel; `None`: it was not looked up.
+    pub address: Option<blocklists::AddressCheck>,
 }
 
 /// A decision and what the customer has to note of it.
@@ -127,6 +130,17 @@ pub struct QuietHold {
 }
 
 impl QuietHold {
+    /// For a decision that withheld offers because a blocklist could not be relied on.
+    pub(crate) fn for_blocklist(decision: &Decision) -> Option<Self> {
+        let after_ms = decision.withheld.iter().find_map(|one| blocklists::retry_after_ms(&one.code))?;
+        let hold = QuietHold {
+            on_hit: OnQuiet::Defer,
+            until: decision.at.plus_ms(after_ms),
+            expire_ms: CONTACT_LIVES_MS,
+        };
+        decision.items.is_empty().then_some(hold)
+    }
+
     /// For a better hour; once it has come, the contact may take as long as any.
     fn for_best_hour(until: Timestamp, now: Timestamp) -> Self {
         QuietHold { on_hit: OnQuiet::Defer, until, expire_ms: until.since_ms(now) + CONTACT_LIVES_MS }
@@ -255,7 +269,7 @@ pub fn decide_by(
     let waits = decision.items.is_empty() && request.delivery.leaves() && !is_silent;
     let rest = match waits_until {
         Some(until) => Some(QuietHold::for_best_hour(until, moment.now)),
-        None => waits.then(|| case.rest()).flatten(),
+        None => waits.then(|| QuietHold::for_blocklist(&decision).or_else(|| case.rest())).flatten(),
     };
     DecisionEffects { decision, contacts, taken, standing, rest, found }
 }

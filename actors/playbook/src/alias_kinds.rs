@@ -49,7 +49,7 @@ pub fn is_country(code: &str) -> bool {
 }
 
 /// Small letters throughout: no provider gives `Ann@` and `ann@` to two people.
-fn email_spelling(id: &str) -> Option<String> {
+pub(crate) fn email_spelling(id: &str) -> Option<String> {
     let address = without_scheme(id, &["mailto:", "email:"]).unwrap_or(id).trim();
     let (mailbox, domain) = address.split_once('@')?;
     let is_address = !mailbox.is_empty()
@@ -60,7 +60,7 @@ fn email_spelling(id: &str) -> Option<String> {
 }
 
 /// As `+`, calling code and number.
-fn phone_spelling(id: &str, country: &str) -> Option<String> {
+pub(crate) fn phone_spelling(id: &str, country: &str) -> Option<String> {
     let international = without_scheme(id, &["msisdn:"]);
     let written = international.or_else(|| without_scheme(id, &["tel:"])).unwrap_or(id).trim();
     let punctuation = |c: char| c.is_whitespace() || "()-./".contains(c);
@@ -94,7 +94,7 @@ fn after_calling_code(digits: &str, country: &str) -> Option<PhoneNumber> {
     PhoneNumber::parse(&format!("+{digits}")).filter(|_| digits.starts_with(&calling_code))
 }
 
-fn without_scheme<'a>(id: &'a str, schemes: &[&str]) -> Option<&'a str> {
+pub(crate) fn without_scheme<'a>(id: &'a str, schemes: &[&str]) -> Option<&'a str> {
     let is_scheme =
         |scheme: &&&str| id.get(..scheme.len()).is_some_and(|start| start.eq_ignore_ascii_case(scheme));
     schemes.iter().find(is_scheme).map(|scheme| &id[scheme.len()..])

@@ -1,6 +1,7 @@
 //! How customers are reached: each channel's adapter, and which channel is tried first.
 
 use super::TagNumber;
+use crate::addresses::AddressSource;
 use crate::base::value::Name;
 
 /// How a channel is reached.
@@ -12,6 +13,8 @@ pub struct Channel {
     pub orders_only: bool,
     /// Who carries its messages, and may limit them; `None`: the channel stands for itself.
     pub provider: Option<Name>,
+    /// Where a customer's address is found; `None`: the gateway knows.
+    pub to: Option<AddressSource>,
     /// How its messages leave; `None`: they don't.
     pub adapter: Option<Adapter>,
 }

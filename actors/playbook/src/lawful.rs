@@ -4,6 +4,7 @@
 //! everything else that is known of a customer. Leaves out what a customer consented to
 //! (`engine::customer::consent`) and what is forgotten when it ends (`engine::customer::lawful`).
 
+use crate::base::spelling::is_same_word;
 use crate::base::value::Name;
 use std::fmt;
 
@@ -35,7 +36,9 @@ impl Ground {
         ("legitimate_interest", Ground::LegitimateInterest),
     ];
 
-    fn word(self) -> &'static str {
+    /// As playbooks name it.
+    #[must_use]
+    pub fn word(self) -> &'static str {
         Ground::WORDS.iter().find(|(_, ground)| *ground == self).map_or("", |(word, _)| word)
     }
 }
@@ -64,6 +67,18 @@ impl fmt::Display for LawfulBasis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.ground.word())?;
         self.consent.iter().try_for_each(|purpose| write!(f, " to {purpose}"))
+    }
+}
+
+/// The purposes that a tenant in an opt-out market pursues without consent, each with its lawful basis.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DefaultBases(pub Vec<(Name, Ground)>);
+
+impl DefaultBases {
+    /// The basis of a purpose; `None`: it needs consent.
+    #[must_use]
+    pub fn of(&self, purpose: &str) -> Option<Ground> {
+        self.0.iter().find(|(known, _)| is_same_word(known, purpose)).map(|(_, ground)| *ground)
     }
 }
 

@@ -27,6 +27,7 @@ pub mod vouchers;
 pub mod use_cases;
 pub mod outcomes;
 pub mod alias_kinds;
+pub mod addresses;
 pub mod affinity;
 pub mod models;
 mod governance;
@@ -113,6 +114,10 @@ pub struct Playbook {
     pub use_cases: Vec<UseCase>,
     /// Kinds of ids that have several spellings, each once.
     pub aliases: Vec<AliasKind>,
+    /// Lists of addresses that must not be contacted, sorted by id.
+    pub blocklists: Vec<addresses::Blocklist>,
+    /// Purposes that are permitted until the customer objects.
+    pub default_bases: lawful::DefaultBases,
     /// Exploration schedule.
     pub explore: Explore,
     /// Whether evidence from responses moves the priors.

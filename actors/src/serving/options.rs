@@ -2,6 +2,7 @@
 
 use crate::base::timestamp::Timestamp;
 use crate::command::send_and_retry::OutboundMessage;
+use crate::serving::address_book::AddressBook;
 use std::fmt;
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -37,6 +38,8 @@ pub struct RegionOptions {
     pub uptime: Uptime,
     /// Where messages leave; nowhere by default: they wait in their outboxes.
     pub way_out: MessageSink,
+    /// The blocklists and the address index; none by default: no address is listed.
+    pub addresses: Option<Arc<dyn AddressBook>>,
 }
 
 /// A monotonic clock: milliseconds since it began.
@@ -107,6 +110,7 @@ impl Default for RegionOptions {
             evidence_of_others_every_ms: 30_000,
             uptime: Uptime::since(Instant::now()),
             way_out: MessageSink::new(|_, _| {}),
+            addresses: None,
         }
     }
 }

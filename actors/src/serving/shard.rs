@@ -6,6 +6,7 @@
 mod activation;
 mod due;
 pub(crate) mod totals;
+mod addresses;
 pub mod passivation;
 pub(crate) mod turn;
 mod shared_turn;

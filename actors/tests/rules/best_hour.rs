@@ -191,6 +191,7 @@ fn a_decision_to_wait_replays_to_the_same_bytes() {
         left: logged.left.clone(),
         priors: Arc::new(PriorTable::written(playbook)),
         holds: Arc::default(),
+        address: None,
     };
     assert_eq!(decide(&customer, playbook, &logged.request, &moment).decision, *logged.decision);
 }

@@ -10,6 +10,7 @@ use actors::base::value::Value;
 use actors::command::respond::Response;
 use actors::command::{Command, Reply};
 use actors::decision::clearance::Objection;
+use actors::playbook::lawful::DefaultBases;
 use proptest::prelude::*;
 
 fn reserved(subject: &mut Subject) -> String {
@@ -202,12 +203,12 @@ fn records_agree(records: &[ConsentRecord], seed: u64, flaw: Flaw) -> Result<(),
         for purpose in ["marketing", "telesales", "location"] {
             for channel in ["sms", "desk"] {
                 let expected = granted(records, (purpose, channel), now, flaw);
-                let permitted = customer.consents.permits(purpose, channel, now);
+                let permitted = customer.consents.permits(purpose, channel, &DefaultBases::default(), now);
                 prop_assert_eq!(permitted, expected, "{} {}", purpose, channel);
             }
         }
         let expected = granted(records, ("profiling", "sms"), now, flaw);
-        prop_assert_eq!(customer.consents.permits_profiling("sms", now), expected);
+        prop_assert_eq!(customer.consents.permits_profiling("sms", &DefaultBases::default(), now), expected);
     }
     Ok(())
 }

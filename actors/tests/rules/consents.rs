@@ -7,6 +7,7 @@ use actors::base::timestamp::{DAY_MS, HOUR_MS};
 use actors::base::value::Value;
 use actors::command::{Command, Reply};
 use actors::decision::Basis;
+use actors::playbook::lawful::DefaultBases;
 use proptest::prelude::*;
 
 #[test]
@@ -97,13 +98,13 @@ fn what_is_unknown_is_a_no_to_everything_but_service_and_notices() {
             ("regulatory", true),
         ] {
             assert_eq!(
-                customer.consents.permits(purpose, "sms", now),
+                customer.consents.permits(purpose, "sms", &DefaultBases::default(), now),
                 expected,
                 "{purpose}, unknown: {said}"
             );
         }
-        assert_eq!(customer.consents.permits_profiling("sms", now), !said);
-        assert_eq!(customer.consents.permits_location(now), !said);
+        assert_eq!(customer.consents.permits_profiling("sms", &DefaultBases::default(), now), !said);
+        assert_eq!(customer.consents.permits_location(&DefaultBases::default(), now), !said);
         ann.wait(HOUR_MS);
         for purpose in ["marketing", "telesales", "location", "profiling"] {
             ann.consent(purpose, "any", ConsentState::Unknown);

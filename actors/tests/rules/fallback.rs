@@ -32,6 +32,7 @@ fn fall_back(subject: &Subject, reading: Reading, direction: Direction) -> Decis
         left: Vec::new(),
         priors: Arc::clone(&subject.active.priors),
         holds: Arc::clone(&subject.active.holds),
+        address: None,
     };
     let customer = subject.customer();
     let saved = (reading == Reading::Saved).then_some(&customer);

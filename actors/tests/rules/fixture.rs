@@ -131,7 +131,13 @@ impl Subject {
     pub fn apply(&mut self, command: &Command) -> Outcome {
         let command = &self.looked_up(command.clone());
         let mut customer = self.customer();
-        let turn = Turn { active: &self.active, now: self.now, before: &self.snapshot, left: &self.left };
+        let turn = Turn {
+            active: &self.active,
+            now: self.now,
+            before: &self.snapshot,
+            left: &self.left,
+            addresses: None,
+        };
         let outcome = customer.apply(command, turn);
         if outcome.changed {
             self.snapshot = customer.encode();
@@ -143,7 +149,13 @@ impl Subject {
     /// Sends a message as a journey does, with the order in which messages leave at the end of a turn.
     pub fn send(&mut self, message: &MessageToSend) -> Result<Outcome, Objection> {
         let mut customer = self.customer();
-        let turn = Turn { active: &self.active, now: self.now, before: &self.snapshot, left: &self.left };
+        let turn = Turn {
+            active: &self.active,
+            now: self.now,
+            before: &self.snapshot,
+            left: &self.left,
+            addresses: None,
+        };
         let mut sent = customer.send_message(message, turn)?;
         customer.send_due_messages(turn, &mut sent);
         self.snapshot = customer.encode();

@@ -11,6 +11,7 @@ use actors::base::timestamp::DAY_MS;
 use actors::base::value::Value;
 use actors::command::Command;
 use actors::command::tags::TagPatch;
+use actors::customer::addresses::UsedAddress;
 use actors::customer::billing::Instruction;
 use actors::customer::outbox::{DeliveryState, WaitingMessage};
 use actors::customer::overrides::{Override, OverrideAction};
@@ -99,6 +100,11 @@ pub fn with_a_past() -> Subject {
     });
     customer.billing.wait(Instruction { holder: ann.id.clone(), entry }, ann.now);
     customer.trials.count(&"x".into(), &"as-is".into(), Outcomes::new(2, 1, 1), ann.now);
+    customer.addresses.0.push(UsedAddress {
+        channel: "sms".into(),
+        address: "+491701234567".into(),
+        since: ann.now,
+    });
     ann.snapshot = customer.encode();
     ann
 }

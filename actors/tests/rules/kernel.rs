@@ -34,6 +34,7 @@ fn decided(
         learning_since: subject.active.learning_since,
         priors: Arc::clone(&subject.active.priors),
         holds: Arc::clone(&subject.active.holds),
+        address: None,
     };
     let decided = decide_by(way, &customer, &subject.active.playbook, request, &moment);
     let bytes = rmp_serde::to_vec(&decided.decision).expect("plain data");

@@ -197,6 +197,7 @@ pub fn moment(active: &Active, now: Timestamp, decision_id: String) -> Moment {
         left: Vec::new(),
         priors: Arc::clone(&active.priors),
         holds: Arc::default(),
+        address: None,
     }
 }
 

@@ -10,6 +10,7 @@ use actors::base::value::Value;
 use actors::command::external_contact::ExternalContact;
 use actors::command::{Command, Reply};
 use actors::decision::Decision;
+use actors::playbook::lawful::DefaultBases;
 use proptest::prelude::*;
 
 /// Where the caps of the fixture stand.
@@ -49,7 +50,7 @@ fn consent(purpose: &str, channel: &str, state: ConsentState, ann: &Subject) -> 
 fn permits(ann: &Subject, purpose: &str, channel: &str) -> bool {
     let mut customer = ann.customer();
     customer.refresh(&ann.active.playbook, ann.now);
-    customer.consents.permits(purpose, channel, ann.now)
+    customer.consents.permits(purpose, channel, &DefaultBases::default(), ann.now)
 }
 
 fn contact(id: &str, purpose: &str, channel: &str, ann: &Subject) -> Command {

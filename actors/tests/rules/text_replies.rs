@@ -10,6 +10,7 @@ use actors::command::dispatch_report::{DispatchReport, DispatchResult};
 use actors::command::send_and_retry::MessageToSend;
 use actors::command::text_reply::{TextOutcome, TextReply};
 use actors::command::{Command, Reply};
+use actors::playbook::lawful::DefaultBases;
 use actors::playbook::replies::Meaning;
 
 const REPLIES: &str = "family_max: 3\nlanguages: {tag: lang}\n\
@@ -96,7 +97,10 @@ fn stop_withdraws_consent_for_the_channel_with_the_words_as_proof_and_holds_back
     );
     let basis = proof.basis.expect("the words");
     assert!(basis.contains("STOPP!") && basis.contains(&contact), "{basis}");
-    assert!(customer.consents.permits("marketing", "push", ann.now), "the other channels stay");
+    assert!(
+        customer.consents.permits("marketing", "push", &DefaultBases::default(), ann.now),
+        "the other channels stay"
+    );
     let due = ann.customer().next_due().expect("it waits");
     ann.now = due;
     assert_eq!(ann.apply(&Command::Wake(due)).dispatches, [], "what waited does not leave");
@@ -142,7 +146,7 @@ fn what_answers_nothing_is_kept_and_changes_nothing_else() {
     let mut silent = Subject::consenting(playbook_with(&[]));
     let heard = writes(&mut silent, text("t5", "please stop texting me")).expect("heard");
     assert_eq!((heard.means, heard.applied, heard.kept), (Meaning::Stop, true, false), "nothing is declared");
-    assert!(!silent.customer().consents.permits("marketing", "sms", silent.now));
+    assert!(!silent.customer().consents.permits("marketing", "sms", &DefaultBases::default(), silent.now));
 }
 
 #[test]
@@ -151,7 +155,10 @@ fn a_stop_by_a_channel_that_nobody_declared_stops_all() {
     ann.wait(1_000);
     writes(&mut ann, TextReply { channel: "rcs".into(), ..text("t1", "abmelden bitte") }).expect("heard");
     for channel in ["sms", "push"] {
-        assert!(!ann.customer().consents.permits("marketing", channel, ann.now), "{channel}");
+        assert!(
+            !ann.customer().consents.permits("marketing", channel, &DefaultBases::default(), ann.now),
+            "{channel}"
+        );
     }
 }
 
@@ -163,7 +170,9 @@ fn start_gives_back_what_stop_took_and_nothing_else() {
         assert_eq!(heard.means, Meaning::Start);
         heard.given_back.expect("it is a START").len()
     };
-    let permits = |ann: &Subject| ann.customer().consents.permits("marketing", "sms", ann.now);
+    let permits = |ann: &Subject| {
+        ann.customer().consents.permits("marketing", "sms", &DefaultBases::default(), ann.now)
+    };
     let mut ann = ann();
     assert_eq!(given_back(&mut ann, "t1"), 0, "nothing was taken");
     for id in ["t2", "t3"] {

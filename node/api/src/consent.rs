@@ -144,6 +144,9 @@ pub struct ConsentsAnswer {
 pub struct PutConsentsAnswer {
     /// Records that changed the current state or the history.
     pub noted: usize,
+    /// If the request has an opt-out: whether the customer was known. If not, the opt-out is stored all the same; check the id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub matched: Option<bool>,
     /// Words that were understood differently than they were written.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub understood: Vec<UnderstoodWord>,

@@ -43,6 +43,7 @@ pub mod explanation;
 pub mod outbound;
 pub mod order;
 pub mod voucher;
+pub mod blocklist;
 pub mod message_test;
 pub mod hold;
 pub mod customer;

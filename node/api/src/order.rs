@@ -23,6 +23,9 @@ pub struct OrderBody {
     pub order: Name,
     /// The customer's id.
     pub customer: String,
+    /// The customer's address, if the channel has `to`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub to: Option<String>,
     /// The customer's line that it is for; null: all of them.
     pub line: Option<Name>,
     /// The offer that was accepted; null: a journey orders.
@@ -47,6 +50,7 @@ impl OrderBody {
     pub fn of(message: &OutboundMessage, order: &Order) -> Self {
         let field = |(name, value): &(Name, _)| (name.clone(), value::to_json(value));
         OrderBody {
+            to: message.to.clone(),
             order_id: order.key.clone(),
             order: order.order.clone(),
             customer: message.customer.as_str().to_owned(),

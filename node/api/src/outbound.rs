@@ -12,7 +12,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-/// A message for a gateway. Where the customer is reached (a number, an address) the gateway knows.
+/// A message for a gateway.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct MessageBody {
     /// The key: the same one is sent to the customer once, however often it comes here.
@@ -44,7 +44,7 @@ pub struct MessageBody {
     /// There when somebody only tries the message out. `customer` is then the address as well.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub test: bool,
-    /// The number or address that a test goes to.
+    /// The phone number or e-mail address, if the channel has `to`, and in tests. Without it the gateway looks the customer up.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
     /// The customer in whose words a test is.
@@ -70,7 +70,7 @@ impl MessageBody {
             expires_at: Time(message.expires_at),
             unsubscribe_url: None,
             test: false,
-            to: None,
+            to: message.to.clone(),
             filled_for: None,
         }
     }

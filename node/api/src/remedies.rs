@@ -221,6 +221,12 @@ pub const OPERATION: Remedies = &[
     ("unknown_link", "Open the link from the message, whole."),
     ("unknown_partner", "Name a partner that the playbook in force has under `partners`."),
     ("unknown_proposal", "Name a partner that `rapport partner proposals` lists."),
+    (
+        "unknown_blocklist",
+        "Declare the list under `blocklists`, or name one that `GET /v1/blocklists` shows.",
+    ),
+    ("unknown_load", "Import the file again: another load of the list has begun since."),
+    ("unknown_address", "Name the customer in the path. No remembered message went to this address."),
     ("unknown_pool", "Name a pool that `rapport voucher list` shows."),
     ("pool_full", "Declare another pool, and have the order name it."),
     ("feed_moves", "Send the call again: the feed moved on at that moment."),

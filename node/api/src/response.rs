@@ -10,10 +10,11 @@ use actors::base::response::{ResponseBy, ResponseKind};
 use actors::command::respond::{Response, ResponseOutcome};
 use actors::customer::plans::Acceptance;
 use actors::decision::clearance::Objection;
+use actors::playbook::addresses::ADDRESS_BYTES_MAX;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What became of a contact or an offer. One of `contact_id` and `decision_id` is needed.
+/// What became of a contact or an offer. One of `contact_id`, `decision_id` and `address` is needed.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ResponseReport {
@@ -26,8 +27,19 @@ pub struct ResponseReport {
     /// The offer it is about; the contact's when left out.
     #[schemars(length(min = 1, max = 128))]
     pub offer: Option<String>,
-    /// What happened.
+    /// The phone number or e-mail address that the message went to. Required by `POST /v1/responses`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 254))]
+    pub address: Option<String>,
+    /// With `address` alone: the channel, if several send to it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 128))]
+    pub channel: Option<Name>,
+    /// What happened. A hard bounce and a complaint put the address on the blocklist `suppression`.
     pub response: ResponseWord,
+    /// With `bounced`: false for a soft bounce. True when left out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub permanent: Option<bool>,
     /// When; the time of arrival when left out.
     pub at: Option<Time>,
     /// The same id has one effect.
@@ -55,6 +67,8 @@ pub enum ResponseWord {
     Failed,
     Expired,
     Cancelled,
+    Bounced,
+    Complained,
 }
 
 /// Who gives a response.
@@ -75,7 +89,10 @@ impl ResponseReport {
             contact_id: None,
             decision_id: Some(decision_id.to_owned()),
             offer: Some(offer.to_owned()),
+            address: None,
+            channel: None,
             response,
+            permanent: None,
             at: None,
             response_id: Some(response_id),
             reason: None,
@@ -88,9 +105,23 @@ impl ResponseReport {
     /// # Errors
     /// `bad_request` when it names neither contact nor decision, `bad_text`, `id_too_long`, `text_too_long`.
     pub fn into_response(self) -> Result<Response, FieldError> {
-        if self.contact_id.is_none() && self.decision_id.is_none() {
-            return Err(FieldError::new("bad_request", "contact_id or decision_id is needed"));
+        if self.contact_id.is_none() && self.decision_id.is_none() && self.address.is_none() {
+            return Err(FieldError::new("bad_request", "contact_id or decision_id is needed, or an address"));
         }
+        if self.permanent.is_some() && self.response != ResponseWord::Bounced {
+            return Err(FieldError::new(
+                "bad_request",
+                "permanent belongs to the response bounced; leave it out",
+            ));
+        }
+        limits::check_optional_name("address", self.address.as_deref(), ADDRESS_BYTES_MAX)?;
+        limits::check_optional_name("channel", self.channel.as_deref(), NAME_BYTES_MAX)?;
+        let usual_reason = match self.response {
+            ResponseWord::Bounced if self.permanent == Some(false) => Some("soft bounce"),
+            ResponseWord::Bounced => Some("bounced"),
+            ResponseWord::Complained => Some("complained"),
+            _ => None,
+        };
         for (field, id) in [
             ("contact_id", &self.contact_id),
             ("decision_id", &self.decision_id),
@@ -107,7 +138,7 @@ impl ResponseReport {
             kind: self.response.into(),
             at: self.at.map(|at| at.0),
             response_id: self.response_id,
-            reason: self.reason,
+            reason: self.reason.or(usual_reason.map(str::to_owned)),
             by: self.by.map_or(ResponseBy::Customer, ResponseBy::from),
             shown: None,
             presentation: None,
@@ -128,13 +159,13 @@ impl From<ResponseWord> for ResponseKind {
     fn from(word: ResponseWord) -> Self {
         match word {
             ResponseWord::Sent => ResponseKind::Sent,
-            ResponseWord::Delivered => ResponseKind::Delivered,
+            ResponseWord::Delivered | ResponseWord::Complained => ResponseKind::Delivered,
             ResponseWord::Seen => ResponseKind::Seen,
             ResponseWord::Clicked => ResponseKind::Clicked,
             ResponseWord::Accepted => ResponseKind::Accepted,
             ResponseWord::Rejected => ResponseKind::Rejected,
             ResponseWord::Ignored => ResponseKind::Ignored,
-            ResponseWord::Failed => ResponseKind::Failed,
+            ResponseWord::Failed | ResponseWord::Bounced => ResponseKind::Failed,
             ResponseWord::Expired => ResponseKind::Expired,
             ResponseWord::Cancelled => ResponseKind::Cancelled,
         }
@@ -146,6 +177,12 @@ impl From<ResponseWord> for ResponseKind {
 pub struct ResponseAnswer {
     /// False when it had been received before, or came after the offer's time to be answered.
     pub applied: bool,
+    /// For a complaint, a hard bounce and a response by address: whether it is about a known customer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub matched: Option<bool>,
+    /// For a complaint and a hard bounce: whether an address is on the blocklist `suppression` now. None is where the channel has no `to`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub blocklisted: Option<bool>,
     /// The contact's state afterwards.
     #[schemars(with = "Option<ContactStateWord>")]
     pub contact_state: Option<Word>,
@@ -166,6 +203,8 @@ impl From<ResponseOutcome> for ResponseAnswer {
     fn from(outcome: ResponseOutcome) -> Self {
         ResponseAnswer {
             applied: outcome.applied,
+            matched: None,
+            blocklisted: None,
             contact_state: outcome.contact_state.map(Into::into),
             suppressed: outcome.suppressed,
             code: outcome.code.map(Into::into),
@@ -210,7 +249,8 @@ pub struct ClearanceAnswer {
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct ObjectionAnswer {
     /// expired, not_reserved, offer_gone, journey_gone, not_rolled_out, not_yet_valid, no_longer_valid, channel,
-    /// not_eligible, not_applicable, consent, calendar, off_limits, paused, refused, suppressed, blocked, cap or
+    /// not_eligible, not_applicable, consent, no_address, blocklisted, blocklist_stale,
+    /// blocklist_unavailable, calendar, off_limits, paused, refused, suppressed, blocked, cap or
     /// quiet_hours.
     pub code: &'static str,
     /// For people.

@@ -20,6 +20,10 @@ pub struct ReplyReport {
     /// Its id with the gateway: the same one has one effect.
     #[schemars(length(min = 1, max = 256))]
     pub reply_id: String,
+    /// The phone number or e-mail address that it came from. Required by `POST /v1/replies`, and allowed only there.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 254))]
+    pub address: Option<String>,
     /// The channel by which it came.
     #[schemars(length(min = 1, max = 128))]
     pub channel: Name,
@@ -71,6 +75,9 @@ pub struct ReplyAnswer {
     pub means: Word,
     /// Whether a consent was withdrawn or an offer answered by it.
     pub applied: bool,
+    /// For a STOP, and a reply by address: whether it came from a known customer. If not, a STOP is stored all the same.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub matched: Option<bool>,
     /// The contact that it answers.
     pub contact_id: Option<String>,
     /// The purpose and channel for which consent was withdrawn.
@@ -99,12 +106,13 @@ pub struct WithdrawnConsent {
 
 impl From<TextOutcome> for ReplyAnswer {
     fn from(heard: TextOutcome) -> Self {
-        let TextOutcome { means, applied, contact_id, withdrawn, kept, code, detail, given_back } = heard;
-        let means = if given_back.is_some() { Meaning::Start } else { means };
+        let TextOutcome { means, applied, contact_id, withdrawn, kept, code, detail, given_back, matched } =
+            heard;
+        let matched = (means == Meaning::Stop).then_some(matched);
         let consent = |(purpose, channel)| WithdrawnConsent { purpose, channel };
         let withdrawn = withdrawn.map(consent);
         let given_back = given_back.into_iter().flatten().map(consent).collect();
         let (means, code) = (means.word().into(), code.map(Into::into));
-        ReplyAnswer { means, applied, contact_id, withdrawn, given_back, kept, code, detail }
+        ReplyAnswer { means, applied, matched, contact_id, withdrawn, given_back, kept, code, detail }
     }
 }

@@ -59,7 +59,7 @@ words! {
     /// An entry in the ledger of plans.
     LedgerWord: "issued", "cancelled";
     /// Why a message waits.
-    WaitWord: "gateway_down", "retry", "in_hand", "queue_full", "quiet_hours", "best_hour", "in_order", "held";
+    WaitWord: "gateway_down", "retry", "in_hand", "queue_full", "quiet_hours", "best_hour", "in_order", "held", "blocklist";
     /// What became of a message that was tried out.
     TestResultWord: "sent", "not_sent", "doubtful", "refused";
     /// The stage of a decision at which an offer left.

@@ -13,6 +13,7 @@ use actors::base::timestamp::DAY_MS;
 use actors::command::{Command, Reply};
 use actors::decision::Decision;
 use actors::decision::best_hour;
+use actors::decision::blocklists::retry_after_ms;
 use actors::decision::log::LoggedDecision;
 use actors::decision::obstacle::main_reason;
 use actors::playbook::text_message::parts_paid;
@@ -156,7 +157,9 @@ impl AskOutcome {
         if let Some(item) = decision.items.first() {
             return AskOutcome::Delivered(parts_paid(&decision.channel, &item.content) as u64);
         }
-        let waits = |code: &&str| *code == "quiet_hours" || *code == best_hour::CODE;
+        let waits = |code: &&str| {
+            *code == "quiet_hours" || *code == best_hour::CODE || retry_after_ms(code).is_some()
+        };
         let later = decision.withheld.iter().map(|one| &*one.code).find(waits);
         match later {
             Some(code) => AskOutcome::Deferred(code.to_owned()),

@@ -95,7 +95,7 @@ impl Look {
             batch.counts.walked += 1;
             let (channel, playbook) = (&self.run.question.channel, &self.active.playbook);
             let belongs = |rule: &Arc<Rule>| is_in(rule, &customer, playbook, channel, self.now);
-            let is_hidden = |rule: &Arc<Rule>| is_hidden(rule, &customer, channel, self.now);
+            let is_hidden = |rule: &Arc<Rule>| is_hidden(rule, &customer, playbook, channel, self.now);
             if self.segment.as_ref().is_none_or(belongs) {
                 if !self.was_asked_as_another(&customer) {
                     batch.members.push(BatchMember { ids: customer.ids().collect() });

@@ -159,7 +159,8 @@ pub async fn reach(
         customer.refresh(&active.playbook, now);
         let (channel, playbook) = (&question.channel, &active.playbook);
         let belongs = segment.as_ref().is_none_or(|rule| is_in(rule, &customer, playbook, channel, now));
-        let is_hidden = || segment.as_ref().is_some_and(|rule| is_hidden(rule, &customer, channel, now));
+        let is_hidden =
+            || segment.as_ref().is_some_and(|rule| is_hidden(rule, &customer, playbook, channel, now));
         let mut reach = Reach::default();
         let mut example = None;
         if belongs {

@@ -12,6 +12,9 @@ use node_api::overrides::{OverrideBody, OverrideChangeAnswer, OverrideQuery};
 use node_api::understood::UnderstoodWord;
 use node_runtime::routing::Priority;
 use node_web::access::caller::Caller;
+use node_web::access::rights::Right;
+use node_web::admission::require;
+use node_web::customer::RecordedConsents;
 use node_web::customer::{load_view, record_consents};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
@@ -58,6 +61,7 @@ pub async fn consents(request: HttpRequest, core: web::Data<Core>) -> Result<Htt
 pub async fn put_consents(
     request: HttpRequest,
     core: web::Data<Core>,
+    caller: Caller,
     payload: web::Payload,
 ) -> Result<HttpResponse, Problem> {
     let customer = request::customer_id(&request)?;
@@ -72,14 +76,30 @@ pub async fn put_consents(
         note.into_record(now)
             .map_err(|error| Problem::bad("bad_consents", format!("[{place}].{}", error.detail)))
     };
-    let records = notes.into_iter().enumerate().map(record).collect::<Result<Vec<_>, _>>()?;
+    let mut records = notes.into_iter().enumerate().map(record).collect::<Result<Vec<_>, _>>()?;
+    let has_opt_out = records.iter().any(|record| record.state.is_opt_out());
+    if records.iter().any(|record| !record.state.is_opt_out())
+        && let Err(forbidden) = require(&caller, Right::Consents)
+    {
+        if !has_opt_out {
+            return Err(forbidden);
+        }
+        records.retain(|record| record.state.is_opt_out());
+        record_consents(&core, &customer, records, Priority::Event).await?;
+        let detail = format!("the opt-outs are recorded, and nothing else: {}", forbidden.answer().detail);
+        return Err(forbidden.with_detail(detail));
+    }
     let active = core.node.playbook();
     let understood = active
         .map(|active| UnderstoodWord::in_consents(&records, &active.playbook.vocabulary))
         .unwrap_or_default();
-    let (origin, noted, outweighed) = record_consents(&core, &customer, records, Priority::Event).await?;
+    let RecordedConsents { origin, noted, outweighed, matched } =
+        record_consents(&core, &customer, records, Priority::Event).await?;
     let not_undone = outweighed.iter().map(StandingNoAnswer::of).collect();
-    Ok(reply::customer_json(origin, &PutConsentsAnswer { noted, understood, not_undone }))
+    Ok(reply::customer_json(
+        origin,
+        &PutConsentsAnswer { noted, matched: has_opt_out.then_some(matched), understood, not_undone },
+    ))
 }
 
 /// `PUT /v1/customers/{id}/overrides`

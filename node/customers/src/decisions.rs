@@ -1,4 +1,4 @@
-//! What channels send: questions for the next best action, responses, replies, contacts of other tools.
+//! What channels send: questions for the next best action, responses, contacts of other tools.
 
 use crate::fallback::{check_remembered, decide_or_fall_back};
 use crate::looks::look;
@@ -20,12 +20,11 @@ use actors::playbook::vouchers::pool_of;
 use node_api::decision::{DecisionAnswer, DecisionQuestion};
 use node_api::external_contact::{ContactReport, NoteContactAnswer};
 use node_api::outbound::ResendAnswer;
-use node_api::response::{ClearanceAnswer, ResponseAnswer, ResponseReport};
-use node_api::text_reply::{ReplyAnswer, ReplyReport};
+use node_api::response::ClearanceAnswer;
 use node_api::understood::UnderstoodWord;
 use node_runtime::routing::Priority;
 use node_web::access::caller::Caller;
-use node_web::admission::{note_change, require_channel};
+use node_web::admission::require_channel;
 use node_web::customer::load_view;
 use node_web::customer_rows::CustomerRows;
 use node_web::error::Problem;
@@ -151,33 +150,10 @@ pub async fn find_decision(
     found.ok_or_else(|| Problem::missing("unknown_decision", "the customer has no such decision"))
 }
 
-/// `POST /v1/customers/{id}/responses`. A decision that the customer does not remember is looked up in the
-/// log.
+/// Tells a customer what became of a contact or an offer. A decision that the customer does not remember is looked up in the log.
 ///
 /// # Errors
-/// Those of the request, the call and the store, 422 `unknown_decision`, `fallback_decision` and `only_looked`, and a
-/// refusal of the customer's.
-pub async fn respond(
-    request: HttpRequest,
-    core: web::Data<Core>,
-    caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
-    let report: ResponseReport = request::read_object(&request, payload, &core).await?;
-    let response = report.into_response()?;
-    note_change(&request, None, Some(response.kind.word().to_owned()));
-    let (origin, mut outcome) = record_response(&core, &caller, &customer, response).await?;
-    if let Some(order) = &mut outcome.order {
-        wait_for_code(&core, &customer, order).await;
-    }
-    Ok(reply::customer_json(origin, &ResponseAnswer::from(outcome)))
-}
-
-/// Tells a customer what became of a contact or an offer.
-///
-/// # Errors
-/// As [`respond`], but for those of the request.
+/// Those of the call and the store, 422 `unknown_decision`, `fallback_decision` and `only_looked`, and a refusal of the customer's.
 pub async fn record_response(
     core: &Core,
     caller: &Caller,
@@ -205,7 +181,7 @@ pub async fn record_response(
 }
 
 /// Whoever accepts a voucher wants to see its code. It comes a moment after the yes; where it does not, the customer's view has it later.
-async fn wait_for_code(core: &Core, customer: &CustomerId, receipt: &mut OrderReceipt) {
+pub(crate) async fn wait_for_code(core: &Core, customer: &CustomerId, receipt: &mut OrderReceipt) {
     let is_for_code = core.node.playbook().is_some_and(|active| {
         let order = active.playbook.orders.get(&receipt.order);
         order.is_some_and(|order| pool_of(&order.to).is_some())
@@ -237,30 +213,6 @@ async fn logged_decision(
         return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_decision", detail));
     };
     Ok(logged)
-}
-
-/// `POST /v1/customers/{id}/replies`: the customer has written back.
-///
-/// # Errors
-/// Those of the request, the call, and a refusal of the customer's: `unknown_contact`.
-pub async fn post_reply(
-    request: HttpRequest,
-    core: web::Data<Core>,
-    caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
-    let report: ReplyReport = request::read_object(&request, payload, &core).await?;
-    let text = report.into_text()?;
-    require_channel(&caller, &text.channel)?;
-    let command = Command::HearText(Box::new(text));
-    let answer = core.router.call(&customer, command, Priority::Event).await?;
-    let origin = (&answer).into();
-    match answer.reply {
-        Reply::TextHeard(heard) => Ok(reply::customer_json(origin, &ReplyAnswer::from(heard))),
-        Reply::Refused(refusal) => Err(refusal.into()),
-        _ => Err(reply::unexpected_reply()),
-    }
 }
 
 /// `POST /v1/customers/{id}/contacts`: another tool has contacted the customer.

@@ -3,6 +3,8 @@
 
 mod routes;
 pub mod decisions;
+mod receipts;
+mod replies;
 mod fallback;
 pub mod looks;
 pub mod customers;

@@ -146,7 +146,7 @@ async fn look_by_draft(
             None => Snapshot::none(),
         };
         let active = as_if_active(draft, in_force, now);
-        let turn = Turn { active: &active, now, before: snapshot.bytes(), left: &[] };
+        let turn = Turn { active: &active, now, before: snapshot.bytes(), left: &[], addresses: None };
         let command = Command::Look(Box::new(question));
         let (outcome, _) = StoredEntry::open(&customer, &snapshot).apply(&customer, &command, None, turn);
         let looked = looked(outcome.reply)?;

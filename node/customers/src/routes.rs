@@ -3,6 +3,7 @@
 use crate::{
     customers, decisions, explain, export, history, identity, looks, orders, plans, scans, tag_quality,
 };
+use crate::{receipts, replies};
 use node_api::consent::{ConsentBody, ConsentsAnswer, PutConsentsAnswer};
 use node_api::customer::{CustomerAnswer, ReceiptAnswer, TagsAnswer, TagsPatch};
 use node_api::decision::{DecisionAnswer, DecisionQuestion};
@@ -63,7 +64,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .query::<OfferQuery>()
         .gives::<TraceAnswer>()
         .errors(&[400, 404, 429, 503]),
-    route!(Post, "/v1/customers/{id}/responses", "postResponse", Respond, decisions::respond)
+    route!(Post, "/v1/customers/{id}/responses", "postResponse", Respond, receipts::post_for_customer)
         .summary("Report what became of a contact or an offer.")
         .takes::<ResponseReport>()
         .gives::<ResponseAnswer>()
@@ -89,8 +90,8 @@ pub(crate) const ROUTES: &[Route] = &[
     .summary("Whether a reserved contact may leave now: consent, refusals, calendar, caps, quiet hours.")
     .gives::<ClearanceAnswer>()
     .errors(&[400, 422, 429, 503]),
-    route!(Put, "/v1/customers/{id}/consents", "putConsents", Consents, customers::put_consents)
-        .summary("Note consents.")
+    route!(Put, "/v1/customers/{id}/consents", "putConsents", OptOut, customers::put_consents)
+        .summary("Record consents. Anything but a denial or a withdrawal needs the right `consents` too.")
         .takes::<Vec<ConsentBody>>()
         .gives::<PutConsentsAnswer>()
         .errors(&[400, 413, 422, 429, 503]),
@@ -103,13 +104,23 @@ pub(crate) const ROUTES: &[Route] = &[
         .takes::<TagsPatch>()
         .gives::<TagsAnswer>()
         .errors(&[400, 413, 422, 429, 503]),
-    route!(Post, "/v1/customers/{id}/replies", "postReply", Reply, decisions::post_reply)
+    route!(Post, "/v1/customers/{id}/replies", "postReply", Reply, replies::post_for_customer)
         .summary(
             "Report what a customer wrote back. STOP, YES and NO count as the playbook's replies say; \
              every text counts as an event.",
         )
         .takes::<ReplyReport>()
         .gives::<ReplyAnswer>()
+        .errors(&[400, 413, 422, 429, 503]),
+    route!(Post, "/v1/replies", "postReplyByAddress", Reply, replies::post_by_address)
+        .summary("Report what was written back from an address. It goes to the customer last sent to there.")
+        .takes::<ReplyReport>()
+        .gives::<ReplyAnswer>()
+        .errors(&[400, 413, 422, 429, 503]),
+    route!(Post, "/v1/responses", "postResponseByAddress", Respond, receipts::post_by_address)
+        .summary("Report what became of the last message to an address, such as a bounce.")
+        .takes::<ResponseReport>()
+        .gives::<ResponseAnswer>()
         .errors(&[400, 413, 422, 429, 503]),
     route!(Post, "/v1/customers/{id}/contacts", "noteContact", Ingest, decisions::note_contact)
         .summary("Note a contact that another tool made, at its own time.")

@@ -60,7 +60,8 @@ pub async fn segment(
     let found = scan_page(&core, query.page()?, move |mut customer: Customer| {
         customer.refresh(&playbook, now);
         let belongs = rule.as_ref().is_none_or(|rule| is_in(rule, &customer, &playbook, &channel, now));
-        let is_hidden = || rule.as_ref().is_some_and(|rule| is_hidden(rule, &customer, &channel, now));
+        let is_hidden =
+            || rule.as_ref().is_some_and(|rule| is_hidden(rule, &customer, &playbook, &channel, now));
         (belongs || is_hidden()).then(|| belongs.then(|| customer.id().to_owned()))
     });
     let (found, walked, next_cursor) = found.await?;

@@ -1,10 +1,15 @@
 //! The routes of this crate, and their handlers.
 
+pub mod blocklists;
 pub mod holds;
 pub mod links;
 pub mod message_tests;
 pub mod vouchers;
 
+use node_api::blocklist::{
+    AddressLookup, BlocklistAnswer, BlocklistChange, BlocklistChangeAnswer, BlocklistLoadAnswer,
+    BlocklistsAnswer, ListedAnswer,
+};
 use node_api::hold::{HeldAnswer, HeldCustomersAnswer, HeldCustomersBody, HoldAnswer, HoldBody, HoldsAnswer};
 use node_api::message_test::{MessageTest, MessageTestAnswer};
 use node_api::voucher::{AddedCodesAnswer, VoucherCodes, VoucherPoolsAnswer};
@@ -44,6 +49,38 @@ pub(crate) const ROUTES: &[Route] = &[
         .summary("Release what was held. Messages that waited are decided again before they leave.")
         .gives::<HoldAnswer>()
         .errors(&[400, 404, 503]),
+    route!(Get, "/v1/blocklists", "listBlocklists", Report, blocklists::list)
+        .summary("The blocklists, and whether each is up to date.")
+        .gives::<BlocklistsAnswer>()
+        .errors(&[429, 503]),
+    route!(Get, "/v1/blocklists/{id}", "getBlocklist", Report, blocklists::show)
+        .summary("One blocklist, and whether it is up to date.")
+        .gives::<BlocklistAnswer>()
+        .errors(&[400, 404, 429, 503]),
+    route!(Post, "/v1/blocklists/{id}", "changeBlocklist", LoadConsents, blocklists::change)
+        .summary("Add addresses to a blocklist or to a load of it, or remove some.")
+        .takes::<BlocklistChange>()
+        .gives::<BlocklistChangeAnswer>()
+        .errors(&[400, 404, 409, 413, 429, 503]),
+    route!(Post, "/v1/blocklists/{id}/loads", "beginBlocklistLoad", LoadConsents, blocklists::begin_load)
+        .summary("Begin to replace a whole blocklist. A load that is not committed yet is abandoned.")
+        .gives::<BlocklistLoadAnswer>()
+        .errors(&[400, 404, 429, 503]),
+    route!(
+        Post,
+        "/v1/blocklists/{id}/loads/{load}/commit",
+        "commitBlocklistLoad",
+        LoadConsents,
+        blocklists::commit_load
+    )
+    .summary("Switch a blocklist to the addresses of a load, atomically.")
+    .gives::<BlocklistAnswer>()
+    .errors(&[400, 404, 409, 429, 503]),
+    route!(Post, "/v1/blocklists/{id}/lookup", "lookUpAddress", SeeMessages, blocklists::look_up)
+        .summary("Whether an address is on a blocklist.")
+        .takes::<AddressLookup>()
+        .gives::<ListedAnswer>()
+        .errors(&[400, 404, 413, 429, 503]),
     route!(Get, "/v1/vouchers", "listVouchers", Report, vouchers::list)
         .summary("The playbook's pools of voucher codes: how many each has left.")
         .gives::<VoucherPoolsAnswer>()

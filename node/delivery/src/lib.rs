@@ -1,8 +1,10 @@
-//! Delivers messages to the gateways of their channels: queues and rate limits, holds (sending pauses), links in messages, and vouchers.
+//! Delivers messages to the gateways of their channels: queues and rate limits, holds (sending pauses), blocklists, links in messages, and
+//! vouchers.
 //!
 //! What is sent, and when it is retried, is the customer's decision.
 
 pub mod gateway;
+pub mod addresses;
 mod vouchers;
 mod http;
 mod metrics;
@@ -12,7 +14,7 @@ use gateway::holds::HoldRegistry;
 use node_web::feature::Feature;
 use std::sync::Arc;
 
-/// Gateways, holds, links and vouchers.
+/// Gateways, holds, blocklists, links and vouchers.
 pub const FEATURE: Feature = Feature {
     routes: http::ROUTES,
     pages: http::links::configure,
@@ -20,14 +22,22 @@ pub const FEATURE: Feature = Feature {
     init: |setup| {
         setup.states.insert(Gateway::new(setup));
         setup.states.insert(HoldRegistry::new(Arc::clone(setup.store)));
+        setup.states.insert(Arc::new(addresses::Addresses::new(setup.store, setup.clock)));
         Ok(())
     },
     start_jobs: |core| {
         gateway::start_jobs(core);
         gateway::holds::start_job(core);
+        addresses::lists::start_job(core);
         vouchers::watch::start_job(core);
     },
     describe_metrics: metrics::describe,
-    erase: Some(|core, ids| Box::pin(gateway::erase_from_files(core, ids))),
+    erase: Some(|core, ids| {
+        Box::pin(async move {
+            addresses::erase(core, ids).await?;
+            gateway::erase_from_files(core, ids).await
+        })
+    }),
+    export: Some(("addresses", |core, ids| Box::pin(addresses::export(core, ids)))),
     ..Feature::NONE
 };

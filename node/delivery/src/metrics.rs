@@ -6,13 +6,15 @@ const MESSAGES: &str = "node_messages_total";
 const GATEWAY_UP: &str = "node_gateway_up";
 const GATEWAY_WAITING: &str = "node_gateway_waiting_messages";
 const GATEWAY_WAIT: &str = "node_gateway_longest_wait_seconds";
+const BLOCKLIST_STALE: &str = "node_blocklist_stale";
+const FAILED_LOOKUPS: &str = "node_address_lookups_failed_total";
 const VOUCHERS_LEFT: &str = "node_vouchers_left";
 
 /// Describes these metrics to the recorder.
 pub(crate) fn describe() {
     describe_counter!(
         MESSAGES,
-        "attempts to send a message, by outcome: sent, refused, not_sent, doubtful, held, held_back, too_late, \
+        "attempts to send a message, by outcome: sent, refused, not_sent, doubtful, held, held_back, too_late, opted_out, \
          dropped or unheard"
     );
     describe_gauge!(
@@ -27,6 +29,14 @@ pub(crate) fn describe() {
         GATEWAY_WAIT,
         Unit::Seconds,
         "how long the first of them has waited, counted from the start of the node at the earliest"
+    );
+    describe_gauge!(
+        BLOCKLIST_STALE,
+        "1 while a blocklist is older than its max_age and stops marketing; by the playbook's lists"
+    );
+    describe_counter!(
+        FAILED_LOOKUPS,
+        "lookups of addresses that the store answered with an error; their marketing is deferred"
     );
     describe_gauge!(VOUCHERS_LEFT, "codes that a pool of vouchers can still give; by the playbook's pools");
 }
@@ -46,4 +56,14 @@ pub(crate) fn set_gateway_gauges(channel: &str, is_up: bool, waiting: usize, lon
 /// What a pool of vouchers has left.
 pub(crate) fn set_vouchers_left(pool: &str, left: u64) {
     gauge!(VOUCHERS_LEFT, "pool" => pool.to_owned()).set(left as f64);
+}
+
+/// Whether a blocklist is older than its `max_age`.
+pub(crate) fn set_blocklist_stale(list: &str, is_stale: bool) {
+    gauge!(BLOCKLIST_STALE, "list" => list.to_owned()).set(f64::from(u8::from(is_stale)));
+}
+
+/// An address could not be looked up.
+pub(crate) fn count_failed_lookup() {
+    counter!(FAILED_LOOKUPS).increment(1);
 }

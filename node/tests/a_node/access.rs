@@ -75,6 +75,30 @@ fn every_route_lets_in_the_roles_that_have_its_right_and_no_others() {
 }
 
 #[test]
+fn whoever_may_present_an_offer_may_record_an_opt_out_but_no_grant() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let consent = |state| json!({"purpose": "marketing", "channel": "any", "state": state});
+    for role in ["channel", "gateway", "publisher"] {
+        let (_, secret) = token(&client, &json!({"name": role, "role": role}));
+        let put = |customer: &str, records: Json| {
+            let path = format!("/v1/customers/{role}-{customer}/consents");
+            let status = ask(&client, &secret, "PUT", &path, &records).status;
+            let history = ask(&client, ADMIN, "GET", &path, &Json::Null).json()["history"].take();
+            (status, history.as_array().unwrap().iter().map(|one| one["state"].clone()).collect::<Json>())
+        };
+        assert_eq!(put("a", json!([consent("withdrawn")])), (200, json!(["withdrawn"])), "{role}");
+        assert_eq!(put("b", json!([consent("granted")])), (403, json!([])), "{role}");
+        assert_eq!(
+            put("c", json!([consent("granted"), consent("denied")])),
+            (403, json!(["denied"])),
+            "{role}"
+        );
+    }
+    node.stop().unwrap();
+}
+
+#[test]
 fn the_roles_are_what_their_names_say() {
     let check = |operation: &str, expected: &[&str]| {
         let route = ROUTES.iter().find(|route| route.operation == operation).unwrap();

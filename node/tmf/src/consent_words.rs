@@ -8,12 +8,18 @@ use actors::playbook::Vocabulary;
 use actors::{Name, Timestamp};
 use node_api::consent::{ConsentBody, ConsentWord};
 use node_api::time::Time;
+use node_playbooks::catalogue::resource::is_among;
 use node_web::Core;
 use node_web::error::Problem;
 use serde_json::{Map, Value as Json, json};
 
 /// Where a profile has them.
 pub const CHARACTERISTICS: &str = "partyPrivacyProfileCharacteristic";
+/// The source of what profiles say.
+pub const SOURCE: &str = "tmf644";
+/// States of a profile that permits nothing.
+const ENDED: [&str; 7] =
+    ["terminated", "rejected", "revoked", "withdrawn", "cancelled", "expired", "inactive"];
 const YES: [&str; 8] = ["yes", "true", "y", "1", "granted", "agreed", "accepted", "opt-in"];
 const NO: [&str; 10] =
     ["no", "false", "n", "0", "denied", "refused", "rejected", "declined", "withdrawn", "opt-out"];
@@ -28,13 +34,7 @@ pub fn records(
     said: &Map<String, Json>,
 ) -> Result<Vec<ConsentRecord>, Problem> {
     let now = (core.clock)();
-    let time = |name: &str| match said.get("validFor").and_then(|times| times.get(name)) {
-        None | Some(Json::Null) => Ok(None),
-        Some(time) => serde_json::from_value::<Time>(time.clone())
-            .map(Some)
-            .map_err(|error| Problem::bad("bad_consents", format!("validFor.{name}: {error}"))),
-    };
-    let (at, expires_at) = (time("startDateTime")?, time("endDateTime")?);
+    let (at, expires_at) = (time_of(said, "startDateTime")?, time_of(said, "endDateTime")?);
     let Some(characteristics) = said.get(CHARACTERISTICS) else { return Ok(Vec::new()) };
     let Some(characteristics) = characteristics.as_array() else {
         return Err(Problem::bad("bad_consents", format!("{CHARACTERISTICS} must be a list")));
@@ -60,7 +60,7 @@ pub fn records(
             channel,
             state,
             basis: None,
-            source: Some("tmf644".to_owned()),
+            source: Some(SOURCE.to_owned()),
             text_version: None,
             at,
             expires_at: expires_at.filter(|_| matches!(state, ConsentWord::Granted)),
@@ -68,6 +68,29 @@ pub fn records(
         records.push(body.into_record(now).map_err(|error| wrong(&error.detail))?);
     }
     Ok(records)
+}
+
+/// A time of the profile's `validFor`.
+///
+/// # Errors
+/// 400 `bad_consents`.
+pub fn time_of(profile: &Map<String, Json>, name: &str) -> Result<Option<Time>, Problem> {
+    let time = profile.get("validFor").and_then(|times| times.get(name)).cloned().unwrap_or_default();
+    serde_json::from_value(time)
+        .map_err(|error| Problem::bad("bad_consents", format!("validFor.{name}: {error}")))
+}
+
+/// Whether the profile's status is one that permits nothing.
+#[must_use]
+pub fn has_ended_status(profile: &Map<String, Json>) -> bool {
+    profile.get("status").is_some_and(|status| is_among(status, &ENDED))
+}
+
+/// Whether the profile permits nothing, by its status or its end date.
+#[must_use]
+pub fn has_ended(profile: &Map<String, Json>, now: Timestamp) -> bool {
+    has_ended_status(profile)
+        || time_of(profile, "endDateTime").is_ok_and(|end| end.is_some_and(|end| end.0 <= now))
 }
 
 /// Purpose and channel of a characteristic, if the playbook has words for them.

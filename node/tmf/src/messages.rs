@@ -214,6 +214,9 @@ async fn report_state(
     let contact_id = ids::owner(id).map(|(_, name)| name.to_owned());
     for customer in customers {
         let report = ResponseReport {
+            address: None,
+            channel: None,
+            permanent: None,
             contact_id: contact_id.clone(),
             decision_id: None,
             offer: None,

@@ -4,14 +4,15 @@
 //! no word for is kept as it was said, and permits nothing. Leaves out agreements, and how consents are weighed.
 
 use super::consent_words::{
-    CHARACTERISTICS, as_it_stands, as_of, characteristic, meaning, records, same_name,
+    CHARACTERISTICS, SOURCE, as_it_stands, as_of, characteristic, has_ended, meaning, records, same_name,
+    time_of,
 };
 use super::query::ResourceQuery;
 use super::resource_store::PRIVACY;
 use super::{answers, ids};
 use actix_web::{HttpRequest, HttpResponse, web};
 use actors::Timestamp;
-use actors::base::consent::{ConsentRecord, ConsentState, MARKETING};
+use actors::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState, MARKETING};
 use actors::base::customer_id::CustomerId;
 use node_api::merge_patch::merged;
 use node_api::time::Time;
@@ -135,27 +136,88 @@ pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpR
     Ok(HttpResponse::NoContent().finish())
 }
 
-/// Withdraws what was said up to a time; `None`: all of it.
+/// Withdraws what was said up to a time, and forgets the profile; `None`: all of it.
 pub(super) async fn withdraw(
     core: &Core,
     customer: &CustomerId,
     until: Option<Timestamp>,
 ) -> Result<(), Problem> {
-    let at = until.unwrap_or_else(&*core.clock);
-    let (_, view) = load_view(core, customer).await?;
-    let withdrawn = |record: ConsentRecord| ConsentRecord {
-        state: ConsentState::Withdrawn,
-        source: Some(DELETED.to_owned()),
-        at: at.max(record.at.plus_ms(1)),
-        expires_at: None,
-        ..record
-    };
-    let is_meant = |record: &ConsentRecord| is_told(record) && until.is_none_or(|until| record.at <= until);
-    let records: Vec<ConsentRecord> = view.consents.into_iter().filter(is_meant).map(withdrawn).collect();
+    let records = withdrawals(core, customer, until, DELETED).await?;
     if !records.is_empty() {
         record_consents(core, customer, records, Priority::Event).await?;
     }
     PRIVACY.remove(core, &ids::of_customer(customer, NAME)).await
+}
+
+/// The records that end what was said up to a time, and what a default basis permits.
+async fn withdrawals(
+    core: &Core,
+    customer: &CustomerId,
+    until: Option<Timestamp>,
+    source: &str,
+) -> Result<Vec<ConsentRecord>, Problem> {
+    let at = until.unwrap_or_else(&*core.clock);
+    let (playbook, (_, view)) = (core.node.require_playbook()?.playbook, load_view(core, customer).await?);
+    let is_meant = |record: &&ConsentRecord| {
+        // A deletion hides the opt-outs too.
+        let needs_ending =
+            if source == DELETED { is_told(record) } else { record.state == ConsentState::Granted };
+        needs_ending && until.is_none_or(|until| record.at <= until)
+    };
+    let ended = |record: &ConsentRecord| {
+        ConsentRecord::withdrawal(&record.purpose, &record.channel, source, at.max(record.at.plus_ms(1)))
+    };
+    let by_default = playbook
+        .default_bases
+        .0
+        .iter()
+        .map(|(purpose, _)| ConsentRecord::withdrawal(purpose, ANY_CHANNEL, source, at));
+    Ok(view.consents.iter().filter(is_meant).map(ended).chain(by_default).collect())
+}
+
+/// Records what a create, a patch or an event says. `whole` is the profile with that applied, and `at` the time of an event.
+pub(super) async fn record_profile(
+    core: &Core,
+    customer: &CustomerId,
+    said: &Map<String, Json>,
+    whole: &Map<String, Json>,
+    at: Option<Timestamp>,
+) -> Result<(), Problem> {
+    let (playbook, now) = (core.node.require_playbook()?.playbook, (core.clock)());
+    let mut records = records(core, &playbook.vocabulary, said)?;
+    for opt_out in records.iter_mut().filter(|record| record.state.is_opt_out()) {
+        // Not from the start of the profile: a grant may have come in between.
+        opt_out.at = at.unwrap_or(now);
+    }
+    match time_of(whole, "endDateTime")?.map(|end| end.0) {
+        _ if has_ended(whole, now) => {
+            for record in &mut records {
+                (record.state, record.at, record.expires_at) =
+                    (ConsentState::Denied, at.unwrap_or(now), None);
+            }
+            records.extend(withdrawals(core, customer, at, SOURCE).await?);
+        }
+        Some(end) => {
+            records
+                .iter_mut()
+                .filter(|one| one.state == ConsentState::Granted)
+                .for_each(|one| one.expires_at = Some(end));
+            // Of two grants of one time, the one that ends sooner counts.
+            let lasts_longer = |one: &ConsentRecord| {
+                one.state == ConsentState::Granted
+                    && one.at < end
+                    && one.expires_at.is_none_or(|own| own > end)
+                    && at.is_none_or(|at| one.at <= at)
+            };
+            let grants = load_view(core, customer).await?.1.consents.into_iter().filter(lasts_longer);
+            records.extend(grants.map(|grant| ConsentRecord { expires_at: Some(end), ..grant }));
+        }
+        None => {}
+    }
+    if !records.is_empty() {
+        record_consents(core, customer, records, Priority::Event).await?;
+    }
+    Ok(())
 }
 
 /// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfileSpecification`
@@ -234,10 +296,7 @@ async fn note(
     mut whole: Map<String, Json>,
 ) -> Result<Json, Problem> {
     let playbook = core.node.require_playbook()?.playbook;
-    let records = records(core, &playbook.vocabulary, said)?;
-    if !records.is_empty() {
-        record_consents(core, customer, records, Priority::Event).await?;
-    }
+    record_profile(core, customer, said, &whole, None).await?;
     let id = ids::of_customer(customer, NAME);
     whole.insert("href".into(), json!(ids::href(request, COLLECTION, &id)));
     whole.insert("id".into(), json!(id));

@@ -63,7 +63,10 @@ const RESET: HeaderName = HeaderName::from_static("ratelimit-reset");
 /// The answer to somebody who may not even ask.
 pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<HttpResponse>> {
     let door = core.access.door();
-    origins::check(request, &core.options.web_origins, door)?;
+    // A signed link is its own credential. Mail programs post to it from their origin, and its page from `null`.
+    if !core.routes.is_signed(request.path()) {
+        origins::check(request, &core.options.web_origins, door)?;
+    }
     if core.routes.is_public(request.path()) {
         request.extensions_mut().insert(Caller::Nobody);
         return Ok(());

@@ -37,20 +37,34 @@ pub async fn load_customer(core: &Core, id: &CustomerId) -> Result<Customer, Pro
     Ok(stored.and_then(|stored| open_customer(id.as_str(), &stored)).unwrap_or_else(|| Customer::new(id)))
 }
 
-/// Tells a customer what was consented to or refused: how many records were news, and each no that stays in force.
+/// What a customer made of consent records.
+pub struct RecordedConsents {
+    /// Who answered.
+    pub origin: Origin,
+    /// How many were news.
+    pub noted: usize,
+    /// Each opt-out that stays in force, because the grant came without a time.
+    pub outweighed: Vec<ConsentRecord>,
+    /// Whether the customer was known before.
+    pub matched: bool,
+}
+
+/// Records consents. An entry point translates what it was sent into records; the customer's turn decides what they mean.
 ///
 /// # Errors
-/// Those of the call, and a refusal of the customer's.
+/// Those of the call, and a refusal of the grants. The opt-outs beside them are recorded even then.
 pub async fn record_consents(
     core: &Core,
     customer: &CustomerId,
     records: Vec<ConsentRecord>,
     priority: Priority,
-) -> Result<(Origin, usize, Vec<ConsentRecord>), Problem> {
+) -> Result<RecordedConsents, Problem> {
     let answer = core.router.call(customer, Command::PutConsents(records), priority).await?;
     let origin = Origin::from(&answer);
     match answer.reply {
-        Reply::Consents { noted, outweighed } => Ok((origin, noted, outweighed)),
+        Reply::Consents { noted, outweighed, matched } => {
+            Ok(RecordedConsents { origin, noted, outweighed, matched })
+        }
         Reply::Refused(refusal) => Err(refusal.into()),
         _ => Err(reply::unexpected_reply()),
     }

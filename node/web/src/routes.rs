@@ -234,8 +234,15 @@ impl RouteTable {
 
     /// Whether a path is served without a token.
     pub(crate) fn is_public(&self, path: &str) -> bool {
-        let mut prefixes = self.features.iter().filter_map(|feature| feature.public_prefix);
-        self.health_paths.contains(&path) || prefixes.any(|prefix| path.starts_with(prefix))
+        self.health_paths.contains(&path) || self.is_signed(path)
+    }
+
+    /// Whether a feature authenticates the path itself.
+    pub(crate) fn is_signed(&self, path: &str) -> bool {
+        self.features
+            .iter()
+            .filter_map(|feature| feature.public_prefix)
+            .any(|prefix| path.starts_with(prefix))
     }
 
     /// The metrics of the route with this name.

@@ -70,7 +70,15 @@ pub fn channels(source: &Source, look_up: &mut LookUp<'_>) -> BTreeMap<Name, Cha
         let provider = written.provider.as_ref().map(|text| Name::from(text.value.as_str()));
         let inbound_only = kind == Kind::Inbound;
         let orders_only = for_orders.iter().any(|one| is_same_word(one, name));
-        channels.insert(name.as_str().into(), Channel { inbound_only, orders_only, provider, adapter });
+        let to = super::addresses::address_source(written, &about, look_up);
+        if inbound_only && to.is_some() {
+            look_up.error(
+                written.kind.at,
+                format!("{about} is inbound, and sends to no address"),
+                "remove to",
+            );
+        }
+        channels.insert(name.as_str().into(), Channel { inbound_only, orders_only, provider, to, adapter });
     }
     channels
 }

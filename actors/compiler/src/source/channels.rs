@@ -3,6 +3,7 @@
 use super::fields::Fields;
 use super::keys;
 use super::{BestHour, Channel, EventSource, Feed, OffLimits, PreferredChannel, RecordMapping, Replies};
+use super::{Blocklist, Text};
 use crate::text::{Findings, Node, NodeKind};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -17,12 +18,46 @@ pub(super) fn channels(node: &Node, findings: &RefCell<Findings>) -> BTreeMap<St
         return BTreeMap::new();
     };
     let named = |(name, node): &(String, Node)| {
-        Some((
-            name.clone(),
-            channel(Fields::open(node, &format!("channel {name}"), &keys::CHANNEL, findings)?)?,
-        ))
+        let mut fields = Fields::open(node, &format!("channel {name}"), &keys::CHANNEL, findings)?;
+        let (to, to_alias) = address_source(node, &mut fields);
+        Some((name.clone(), Channel { to, to_alias, ..channel(fields)? }))
     };
     entries.iter().filter_map(named).collect()
+}
+
+/// A channel's `to`: a tag, or a kind of alias.
+fn address_source(channel: &Node, fields: &mut Fields<'_>) -> (Option<Text>, Option<Text>) {
+    let is_map = |(key, node): &(String, Node)| key == "to" && matches!(node.kind, NodeKind::Map(_));
+    if !matches!(&channel.kind, NodeKind::Map(entries) if entries.iter().any(is_map)) {
+        return (fields.text("to"), None);
+    }
+    let Some(mut inner) = fields.inner("to") else { return (None, None) };
+    let alias = inner.text("alias");
+    inner.close();
+    (None, alias)
+}
+
+pub(super) fn blocklist(fields: &mut Fields<'_>) -> Option<Blocklist> {
+    let (id, kind, country) = (fields.id("id", "blocklist"), fields.text("kind"), fields.text("country"));
+    let (channels, purposes, max_age) =
+        (fields.texts("channels"), fields.texts("purposes"), fields.text("max_age"));
+    Some(Blocklist { id: id?, kind: kind?, country, channels, purposes, max_age })
+}
+
+/// The section `purposes`.
+pub(super) fn default_bases(node: &Node, findings: &RefCell<Findings>) -> BTreeMap<String, Text> {
+    let NodeKind::Map(entries) = &node.kind else {
+        let fix = "write a map: {marketing: {default_basis: legitimate_interest}}";
+        findings.borrow_mut().error(node.at, format!("purposes is {}", node.word()), fix);
+        return BTreeMap::new();
+    };
+    let basis = |(purpose, node): &(String, Node)| {
+        let mut fields = Fields::open(node, &format!("purpose {purpose}"), &keys::PURPOSE, findings)?;
+        let basis = fields.text("default_basis");
+        fields.close();
+        Some((purpose.clone(), basis?))
+    };
+    entries.iter().filter_map(basis).collect()
 }
 
 /// One of `channels`, and `billing`, which is reached in the same ways.
@@ -63,6 +98,8 @@ fn way(fields: &mut Fields<'_>) -> Option<Channel> {
         give_up_after,
         rate,
         cost: None,
+        to: None,
+        to_alias: None,
     })
 }
 

@@ -93,6 +93,10 @@ keys! {
         "journeys": List(&Object(&JOURNEY));
         /// How customers are reached.
         "channels": Map(&Object(&CHANNEL)), title("map by channel");
+        /// Lists of addresses that must not be contacted, such as a national do-not-disturb register.
+        "blocklists": List(&Object(&BLOCKLIST));
+        /// For opt-out markets: purposes that are permitted until the customer objects.
+        "purposes": Map(&Object(&PURPOSE)), title("map by purpose");
         /// How billing hears of price plans that are issued or cancelled, in order. Left out: billing asks.
         "billing": Object(&BILLING);
         /// Who is told what happened: systems that get the [facts](runbook/send-facts-on.md) in their order.
@@ -937,6 +941,8 @@ keys! {
     CHANNEL {
         /// `inbound` channels ask and show. The others are sent to.
         "kind": OneOf(&["inbound", "webhook", "file", "kafka"]), required;
+        /// Where the customer's address is: `t.TAG`, `{alias: phone}` or `{alias: email}`. Left out: the gateway looks it up.
+        "to": Either(&Text, &Object(&ADDRESS_ALIAS));
         /// With `webhook`: address of the gateway.
         "url": Text;
         /// Who carries the messages. Rules read it as `c.provider`. Left out: the channel's name.
@@ -961,6 +967,31 @@ keys! {
         "give_up_after": Text, title("duration") => "24h";
         /// What a message costs, in the tenant's currency. Budgets of experiments and figures go by it.
         "cost": Number;
+    }
+
+    ADDRESS_ALIAS {
+        /// The customer's id if it is of this kind, or else the newest such alias.
+        "alias": OneOf(&["phone", "email"]), required;
+    }
+
+    BLOCKLIST {
+        /// Its name, as `rapport import blocklist` takes it.
+        "id": Text, required;
+        /// What its addresses are.
+        "kind": OneOf(&["phone", "email"]), required;
+        /// With `phone`: the country of numbers without a calling code. Two capital letters (ISO 3166): `DE`.
+        "country": Text;
+        /// The channels that it applies to. Each needs `to`.
+        "channels": List(&Text), required_later;
+        /// The purposes that it applies to. Left out: all that need consent.
+        "purposes": List(&Text);
+        /// Marketing on its channels waits while the last import is older than this. Left out: the list never expires.
+        "max_age": Text, title("duration");
+    }
+
+    PURPOSE {
+        /// The lawful basis for customers who have neither consented nor objected.
+        "default_basis": OneOf(&["legitimate_interest", "contract", "legal_obligation", "vital_interests", "public_task"]), required;
     }
 
     BILLING {

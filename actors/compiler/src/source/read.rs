@@ -92,6 +92,8 @@ fn section(name: &str, node: &Node, source: &mut Source, findings: &RefCell<Find
         "family_max" => source.family_max = whole_number(name, node, findings),
         "approvals" => source.approvals = whole_number(name, node, findings),
         "channels" => source.channels = channels::channels(node, findings),
+        "blocklists" => source.blocklists.extend(list("blocklist").read(channels::blocklist)),
+        "purposes" => source.default_bases = channels::default_bases(node, findings),
         "best_hour" => source.best_hour = channels::best_hour(node, findings),
         "replies" => source.replies = channels::replies(node, findings),
         "billing" => source.billing = Fields::section(node, name, findings).and_then(channels::channel),

@@ -86,6 +86,7 @@ impl PendingInstruction {
             line: None,
             content: Value::Null,
             script: String::new(),
+            to: None,
             instruction: Some(Box::new(self.instruction.clone())),
             order: None,
             marks: None,

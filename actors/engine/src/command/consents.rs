@@ -1,6 +1,7 @@
-//! What a customer consented to, or withdrew.
+//! The one path of consent changes: every entry point ends here.
 //!
-//! What is said is noted in the playbook's words ([`playbook::vocabulary`]). A no is always noted, whatever else was sent with it.
+//! Records are noted in the playbook's words ([`playbook::vocabulary`]). An opt-out is always noted, whatever its time and whatever else was
+//! sent with it.
 
 use crate::command::Reply;
 use crate::command::facts;
@@ -16,41 +17,65 @@ use playbook::base::timestamp::Timestamp;
 
 impl Customer {
     pub(crate) fn on_consents(&mut self, records: &[ConsentRecord], turn: Turn<'_>) -> Outcome {
-        let words = &turn.active.playbook.vocabulary;
-        let mut numbered = records.iter().enumerate();
-        let implausible = numbered.find_map(|(place, record)| implausible(place, record, turn.now));
-        if let Some(refusal) = implausible {
-            return Outcome::unchanged(Reply::Refused(refusal));
-        }
-        let (grants, others): (Vec<_>, Vec<_>) =
-            records.iter().partition(|record| record.state == ConsentState::Granted);
+        let (words, matched) = (&turn.active.playbook.vocabulary, self.is_known());
         let (mut noted, mut told) = (0, Vec::new());
-        for record in others {
-            noted += usize::from(self.record_consent(words.consent(record), &mut told));
-            for meant in words.meanings(record, records) {
-                self.record_consent(meant, &mut told);
+        for record in records.iter().filter(|record| record.state.is_opt_out()) {
+            let record = ConsentRecord { at: opt_out_time(record.at, turn.now), ..record.clone() };
+            noted += usize::from(self.record_opt_out(words.consent(&record), turn.now, &mut told));
+            for meant in words.meanings(&record, records) {
+                self.record_opt_out(meant, turn.now, &mut told);
             }
         }
-        let reply = match self.record_grants(&grants, records, turn, &mut told) {
+        let mut others = records.iter().enumerate().filter(|(_, record)| !record.state.is_opt_out());
+        let granted = match others.find_map(|(place, record)| implausible(place, record, turn.now)) {
+            Some(refusal) => Err(refusal),
+            None => {
+                for record in records.iter().filter(|record| record.state == ConsentState::Unknown) {
+                    noted += usize::from(self.record_consent(words.consent(record), &mut told));
+                }
+                self.record_grants(records, turn, &mut told)
+            }
+        };
+        let reply = match granted {
             Ok((granted, outweighed)) => {
                 noted += granted;
-                Reply::Consents { noted, outweighed }
+                Reply::Consents { noted, outweighed, matched }
             }
             Err(refusal) => Reply::Refused(refusal),
         };
-        if noted == 0 {
+        if told.is_empty() {
             return Outcome::unchanged(reply);
         }
-        self.forget_places(turn.now);
+        self.forget_places(&turn.active.playbook, turn.now);
         self.forget_unlawful(&turn.active.playbook, turn.now);
         self.changed_for_decisions();
         Outcome { facts: told, ..Outcome::changed(reply) }
     }
 
+    /// Whether anything but opt-outs is known of the customer. An opt-out for an unknown id may have been meant for somebody else.
+    #[must_use]
+    pub fn is_known(&self) -> bool {
+        *self.decision_count > 0
+            || self.consents.history().iter().any(|record| !record.state.is_opt_out())
+            || !self.tags.is_empty()
+            || !self.contacts.is_empty()
+            || !self.products.is_empty()
+            || !self.journeys.is_idle()
+            || self.ids().nth(1).is_some()
+    }
+
+    /// Whether the record was news. A recent opt-out also ends the grants that arrived before it with a later time.
+    fn record_opt_out(&mut self, mut record: ConsentRecord, now: Timestamp, told: &mut Vec<Fact>) -> bool {
+        if now.since_ms(record.at) <= FUTURE_MAX_MS && self.consents.is_news(&record) {
+            record.at =
+                self.consents.grant_ahead_of(&record, now).map_or(record.at, |ahead| ahead.max(record.at));
+        }
+        self.record_consent(record, told)
+    }
+
     /// Notes each yes, or none of them. Returns how many were news, and each no that stays in force beside one without a time.
     fn record_grants(
         &mut self,
-        grants: &[&ConsentRecord],
         records: &[ConsentRecord],
         turn: Turn<'_>,
         told: &mut Vec<Fact>,
@@ -60,7 +85,7 @@ impl Customer {
             return Err(refusal);
         }
         let (mut news, mut outweighed): (Vec<ConsentRecord>, Vec<ConsentRecord>) = Default::default();
-        for record in grants {
+        for record in records.iter().filter(|record| record.state == ConsentState::Granted) {
             let mut grant = words.consent(record);
             if grant.at == ConsentRecord::undated() {
                 let no = self.consents.standing_against(&grant).cloned();
@@ -92,6 +117,12 @@ impl Customer {
         }
         is_news
     }
+}
+
+/// When an opt-out counts: at its own time, or now if that can't be true. A clock that runs a little ahead is believed, so that a
+/// repeated request changes nothing.
+pub(super) fn opt_out_time(at: Timestamp, now: Timestamp) -> Timestamp {
+    if at.ms() < CONSENT_AT_MS_MIN || at.since_ms(now) > FUTURE_MAX_MS { now } else { at }
 }
 
 /// Why a yes can't be noted; the refusal names its place in the list.

@@ -8,13 +8,13 @@ use crate::customer::Customer;
 use crate::customer::contact_history::ContactHistory;
 use crate::customer::dedupe::{IdHash, UsedFor};
 use crate::customer::snapshot::logged::read_by_decision;
+use crate::decision::blocklists::{BLOCKLISTED, NO_ADDRESS};
 use crate::decision::log::LoggedDecision;
 use crate::decision::open_experiment::stopped;
 use crate::decision::totals::{CONTACT_CAPACITY, UnitMoves, UnitsLeft};
-use crate::decision::{DecisionEffects, Moment, best_hour, central, decide};
+use crate::decision::{Decision, DecisionEffects, Moment, QuietHold, best_hour, central, decide};
 use learning::rungs::Fallback;
-use playbook::Playbook;
-use playbook::base::question::{DecisionRequest, Delivery};
+use playbook::base::question::{DecisionRequest, Delivery, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::zones::zones_in_use;
 use playbook::channels::PREFERRED;
@@ -44,6 +44,13 @@ impl Customer {
         if let Some(refusal) = self.check_delivery_channel(&request, &turn.active.playbook) {
             return Outcome::unchanged(Reply::Refused(refusal));
         }
+        if request.direction == Direction::Outbound {
+            // Asked for first, so that the decision is not taken twice.
+            self.check_address(&request.channel, turn);
+            if turn.lacks_lookups() {
+                return Outcome::unchanged(Reply::Woken { next_at: None });
+            }
+        }
         let asked = PendingRequest { question: &request, since: turn.now, give_up_at: None };
         let outcome = self.decide_and_reserve(&asked, turn.before, turn);
         if let Some((_, hash, asked)) = named {
@@ -60,8 +67,8 @@ impl Customer {
         turn: Turn<'_>,
     ) -> Outcome {
         self.free_contact_capacity(turn);
-        let moment = self.moment(turn);
-        let (request, decided) = self.decide_in_turn(asked.question, &turn.active.playbook, &moment);
+        let mut moment = self.moment(turn);
+        let (request, decided) = self.decide_in_turn(asked.question, turn, &mut moment);
         self.record_decision(asked, request, decided, moment, before, turn)
     }
 
@@ -76,6 +83,7 @@ impl Customer {
             left: turn.left.iter().cloned().chain(no_room).chain(stopped(&turn.active.holds)).collect(),
             priors: Arc::clone(&turn.active.priors),
             holds: Arc::clone(&turn.active.holds),
+            address: None,
         }
     }
 
@@ -121,8 +129,9 @@ impl Customer {
             time_zones: Some(zones_in_use().into()),
             interactions: moment.priors.learned_name().cloned(),
             fallback: moment.priors.fallback().map(Fallback::text),
+            address: moment.address,
         };
-        let outcome = Outcome {
+        let mut outcome = Outcome {
             facts: told,
             contacts: decided.contacts,
             decisions: vec![logged],
@@ -132,23 +141,31 @@ impl Customer {
         };
         if asked.question.delivery.leaves() {
             self.put_into_outbox(asked, &decision, decided.rest, turn);
+        } else if let Some(contact) =
+            outcome.contacts.first().filter(|one| one.direction == Direction::Outbound).cloned()
+        {
+            // The caller sends it.
+            self.use_address(&contact, turn, &mut outcome);
         }
         outcome
     }
 
     /// Asks one channel after the other, as far as the question leaves that open or quiet hours say so. Returns the question
-    /// as it was answered: it is what the log replays.
+    /// as it was answered: it is what the log replays, with the address that is left in `moment`.
     pub(crate) fn decide_in_turn(
         &self,
         question: &DecisionRequest,
-        playbook: &Playbook,
-        moment: &Moment,
+        turn: Turn<'_>,
+        moment: &mut Moment,
     ) -> (DecisionRequest, DecisionEffects) {
+        let playbook = &*turn.active.playbook;
         let mut channels = self.channels_for(question, playbook).into_iter();
-        let mut first: Option<(DecisionRequest, DecisionEffects)> = None;
+        let mut empty = Vec::new();
         let mut may_switch = *question.channel != *PREFERRED;
         while let Some(channel) = channels.next() {
             let request = DecisionRequest { channel, ..question.clone() };
+            let is_outbound = request.direction == Direction::Outbound;
+            moment.address = is_outbound.then(|| self.check_address(&request.channel, turn)).flatten();
             let decided = decide(self, playbook, &request, moment);
             let switches = decided.rest.is_some_and(|rest| rest.on_hit == OnQuiet::SwitchChannel);
             if may_switch && switches {
@@ -160,9 +177,18 @@ impl Customer {
             {
                 return (request, decided);
             }
-            first.get_or_insert((request, decided));
+            empty.push((request, decided, moment.address.take()));
         }
-        first.expect("a question names a channel")
+        // The first channel answers, but one that waits for a blocklist comes before it, and one that can't reach the customer last.
+        let rank = |decision: &Decision| {
+            let is_unreachable =
+                decision.withheld.iter().any(|one| [NO_ADDRESS, BLOCKLISTED].contains(&&*one.code));
+            (QuietHold::for_blocklist(decision).is_none(), is_unreachable)
+        };
+        let first = empty.into_iter().min_by_key(|(_, decided, _)| rank(&decided.decision));
+        let (request, decided, address) = first.expect("a question names a channel");
+        moment.address = address;
+        (request, decided)
     }
 
     /// Unique: no two decisions of a customer share both count and time, even after an erasure.

@@ -6,6 +6,7 @@ use crate::command::send_and_retry::{MessageToSend, PendingRequest};
 use crate::customer::Customer;
 use crate::customer::contact_history::Contact;
 use crate::customer::outbox::{DeliveryState, OutboundContent, UnsentMessage};
+use crate::decision::blocklists::{BLOCKLISTED, NO_ADDRESS};
 use playbook::base::limits::SEND_ERROR_BYTES_MAX;
 use playbook::base::question::DecisionRequest;
 use playbook::base::response::ResponseKind;
@@ -86,7 +87,9 @@ impl Customer {
         self.move_up(turn.now);
         let Some(contact) = self.contacts.get(contact_id) else { return };
         let others = match code {
-            "failed" | "expired" | "no_adapter" if !message.is_doubtful() => message.others.clone(),
+            "failed" | "expired" | "no_adapter" | NO_ADDRESS | BLOCKLISTED if !message.is_doubtful() => {
+                message.others.clone()
+            }
             _ => Vec::new(),
         };
         let unsent = UnsentMessage {
@@ -151,8 +154,8 @@ impl Customer {
                 if self.check_delivery_channel(&question, playbook).is_some() {
                     return None;
                 }
-                let moment = self.moment(turn);
-                let (request, decided) = self.decide_in_turn(&question, playbook, &moment);
+                let mut moment = self.moment(turn);
+                let (request, decided) = self.decide_in_turn(&question, turn, &mut moment);
                 let waits = decided.rest.as_ref().is_some_and(|rest| rest.on_hit == OnQuiet::Defer);
                 if request.channel != question.channel || (decided.decision.items.is_empty() && !waits) {
                     return None;

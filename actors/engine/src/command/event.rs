@@ -160,7 +160,10 @@ impl Customer {
     fn record_location(&mut self, number: TagNumber, lat: f64, lon: f64, heard: &AppliedEvent<'_>) {
         let Some(tag) = heard.playbook.tags.get(&number) else { return };
         let Some(Derived::Dwell { group, .. }) = &tag.derived else { return };
-        if lat.abs() > 90.0 || lon.abs() > 180.0 || !self.consents.permits_location(heard.present.now) {
+        if lat.abs() > 90.0
+            || lon.abs() > 180.0
+            || !self.consents.permits_location(&heard.playbook.default_bases, heard.present.now)
+        {
             return;
         }
         let mut sighting = Sighting::default();

@@ -17,8 +17,8 @@ use playbook::base::value::Name;
 
 impl Customer {
     /// What may be known of the customer in a channel where no question is at hand.
-    pub(super) fn basis_at(&self, channel: &str, now: Timestamp) -> Basis {
-        match self.consents.permits_profiling(channel, now) {
+    pub(super) fn basis_at(&self, channel: &str, playbook: &Playbook, now: Timestamp) -> Basis {
+        match self.consents.permits_profiling(channel, &playbook.default_bases, now) {
             true => Basis::Full,
             false => Basis::ContextOnly,
         }
@@ -42,7 +42,7 @@ impl Customer {
     /// What the customer's affinities add to the log-odds of an offer.
     pub(super) fn lean(&self, offer: &Name, channel: &Name, playbook: &Playbook, now: Timestamp) -> f64 {
         let Some(ix) = playbook.offer_ix(offer) else { return 0.0 };
-        let basis = self.basis_at(channel, now);
+        let basis = self.basis_at(channel, playbook, now);
         let request = DecisionRequest::plain(&**channel, Direction::Inbound);
         let facts = CaseFacts { customer: self, playbook, request: &request, basis, now, offer: None };
         let mut lean = 0.0;
@@ -57,7 +57,7 @@ impl Customer {
             return;
         }
         let request = DecisionRequest::plain("", Direction::Inbound);
-        let basis = self.basis_at(ANY_CHANNEL, turn.now);
+        let basis = self.basis_at(ANY_CHANNEL, &turn.active.playbook, turn.now);
         let facts =
             CaseFacts { customer: self, playbook, request: &request, basis, now: turn.now, offer: None };
         let left: Vec<_> = turn.left.iter().cloned().chain(stopped(&turn.active.holds)).collect();

@@ -5,6 +5,7 @@
 
 use crate::command::view::CustomerView;
 use crate::customer::Customer;
+use crate::customer::addresses::UsedAddresses;
 use crate::customer::billing::Billing;
 use crate::customer::dedupe::RecentIds;
 use crate::customer::derived_tags::Derivations;
@@ -91,6 +92,9 @@ pub struct ExportState {
     pub journeys: Journeys,
     /// At which hours it looks at what we send.
     pub hours: Hours,
+    /// The addresses that messages went to.
+    #[serde(skip_serializing_if = "UsedAddresses::is_empty")]
+    pub addresses: UsedAddresses,
     /// What became of messages in the last weeks, step by step.
     #[serde(skip_serializing_if = "Trace::is_empty")]
     pub trace: Trace,
@@ -135,6 +139,7 @@ impl Customer {
             overrides,
             journeys,
             hours,
+            addresses,
             stirred: _,
         } = self;
         let undeclared = tags.iter().filter(|entry| !playbook.tags.contains_key(&entry.number));
@@ -165,6 +170,7 @@ impl Customer {
             overrides: (**overrides).clone(),
             journeys: (**journeys).clone(),
             hours: (**hours).clone(),
+            addresses: (**addresses).clone(),
             trace: feedback.trace.clone(),
         };
         Export { view: self.view(playbook, now), state: KeptState::Here(Box::new(state)) }

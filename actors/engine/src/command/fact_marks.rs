@@ -44,7 +44,7 @@ impl Customer {
         }
         let request = DecisionRequest::plain("", Direction::Inbound);
         // Whoever does not consent to profiling is in none.
-        let basis = self.basis_at(ANY_CHANNEL, turn.now);
+        let basis = self.basis_at(ANY_CHANNEL, &turn.active.playbook, turn.now);
         let facts = CaseFacts { basis, ..self.facts_at(&request, turn) };
         let is_in = rules.iter().filter(|segment| segment.matches.holds(&facts) == Some(true));
         is_in.map(|segment| Name::clone(&segment.id)).collect()

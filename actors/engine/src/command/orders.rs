@@ -13,6 +13,7 @@ use crate::command::tags::plausible_time;
 use crate::customer::Customer;
 use crate::customer::orders::{JourneyWay, Order, OrderState};
 use crate::customer::outbox::patience_ms;
+use crate::decision::blocklists::NO_ADDRESS;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::limits::CONTACT_LIVES_MS;
 use playbook::base::timestamp::Timestamp;
@@ -190,13 +191,26 @@ impl Customer {
 
     fn order_due(&mut self, key: &Name, turn: Turn<'_>, outcome: &mut Outcome) {
         let customer = self.id.clone();
+        let address = self
+            .orders()
+            .get(key)
+            .and_then(|order| self.address(&order.channel, &turn.active.playbook, turn.now));
         let Some(order) = self.billing.orders.get_mut(key) else { return };
+        let needs_address = turn.active.playbook.address_source(&order.channel).is_some();
         let adapter = turn.active.playbook.adapter(&order.channel);
         let why = match (order.state, adapter) {
             (OrderState::Taken, _) => "no result was reported in time".to_owned(),
             (_, None) => format!("channel {} has no adapter any more", order.channel),
             (_, Some(adapter)) if turn.now < order.give_up_at => {
-                return outcome.dispatches.push(order.hand_out(customer, adapter, turn.now));
+                let message = order.hand_out(customer, adapter, turn.now);
+                match address {
+                    // It is tried again: the address may yet come.
+                    None if needs_address => order.reason = Some(NO_ADDRESS.into()),
+                    _ => outcome
+                        .dispatches
+                        .push(OutboundMessage { to: address.map(|it| it.written), ..message }),
+                }
+                return;
             }
             _ => {
                 let last = order.reason.as_deref().unwrap_or("nothing was heard of it");
@@ -276,6 +290,7 @@ impl Order {
             line: self.line.clone(),
             content: Value::Null,
             script: String::new(),
+            to: None,
             instruction: None,
             order: Some(Box::new(self.clone())),
             marks: None,

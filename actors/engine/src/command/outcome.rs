@@ -1,6 +1,7 @@
 //! What a command has at hand besides the customer, and what it did.
 
 use crate::command::Reply;
+use crate::command::addresses::{AddressLookups, RecipientChange};
 use crate::command::send_and_retry::OutboundMessage;
 use crate::command::wake::DueMoves;
 use crate::customer::contact_history::Contact;
@@ -27,6 +28,8 @@ pub struct Turn<'a> {
     pub before: &'a [u8],
     /// Totals that have little or nothing left for this turn; of all others there is enough.
     pub left: &'a [UnitsLeft],
+    /// What the blocklists say of the customer's addresses; `None` where nothing is sent, and they are taken as empty.
+    pub addresses: Option<&'a AddressLookups>,
 }
 
 /// What a command did.
@@ -52,6 +55,8 @@ pub struct Outcome {
     pub plans: Vec<LedgerEntry>,
     /// What leaves for the channels' adapters once the turn is saved.
     pub dispatches: Vec<OutboundMessage>,
+    /// To be written to the address index before anything leaves.
+    pub recipients: Vec<RecipientChange>,
     /// What others are told of the turn.
     pub facts: Vec<Fact>,
     /// Each change of an order to another system, as the order was then: made, taken, done or failed.
@@ -84,6 +89,7 @@ impl Outcome {
             due: DueMoves::default(),
             plans: Vec::new(),
             dispatches: Vec::new(),
+            recipients: Vec::new(),
             facts: Vec::new(),
             orders: Vec::new(),
             turned_away: 0,
@@ -108,6 +114,7 @@ impl Outcome {
         self.units.absorb(other.units);
         self.plans.extend(other.plans);
         self.dispatches.extend(other.dispatches);
+        self.recipients.extend(other.recipients);
         self.facts.extend(other.facts);
         self.orders.extend(other.orders);
         self.turned_away += other.turned_away;

@@ -13,6 +13,7 @@ use crate::command::dispatch_report::shortened;
 use crate::command::facts;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::respond::Response;
+use crate::command::waiting::KeptBack;
 use crate::customer::Customer;
 use crate::customer::billing::Instruction;
 use crate::customer::contact_history::{Contact, ContactSubject, MESSAGE, Reservation};
@@ -21,6 +22,7 @@ use crate::customer::outbox::drafts::MessageDraft;
 use crate::customer::outbox::{
     AwaitedAnswer, Deferred, DeliveryState, OutboundContent, UnsentMessage, WaitingMessage,
 };
+use crate::decision::blocklists::retry_after_ms;
 use crate::decision::clearance::{Objection, caps_matched, may_send, units_shared};
 use crate::decision::holds::{hold_against, keys_of, marks_of_contact};
 use crate::decision::reason::CONTACTS_FULL;
@@ -53,6 +55,8 @@ pub struct OutboundMessage {
     pub offer: Name,
     /// To which line; `None`: whichever.
     pub line: Option<Name>,
+    /// The customer's address, if the channel has `to`.
+    pub to: Option<String>,
     /// What the channel shows.
     pub content: Value,
     /// What an agent can say.
@@ -100,7 +104,7 @@ impl Customer {
         let first = decision.items.first().and_then(|item| Some((item, item.contact_id.clone()?)));
         let Some((item, contact_id)) = first else {
             if let Some(rest) = rest.filter(|rest| rest.on_hit == OnQuiet::Defer) {
-                self.defer(asked, rest, turn);
+                self.defer(asked, rest, QuietHold::for_blocklist(decision).is_some(), turn);
             }
             return;
         };
@@ -124,7 +128,7 @@ impl Customer {
         self.outbox.keep_draft(draft);
     }
 
-    fn defer(&mut self, asked: &PendingRequest<'_>, rest: QuietHold, turn: Turn<'_>) {
+    fn defer(&mut self, asked: &PendingRequest<'_>, rest: QuietHold, awaits_blocklist: bool, turn: Turn<'_>) {
         let delivery = Delivery::OutboxNow;
         let question = DecisionRequest { request_id: None, delivery, ..asked.question.clone() };
         let give_up_at = asked.give_up_at.unwrap_or_else(|| turn.now.plus_ms(rest.expire_ms));
@@ -136,7 +140,13 @@ impl Customer {
                 turn,
             );
         }
-        self.outbox.defer(Deferred { question, since: asked.since, next_at: rest.until, give_up_at });
+        self.outbox.defer(Deferred {
+            question,
+            since: asked.since,
+            next_at: rest.until,
+            give_up_at,
+            awaits_blocklist,
+        });
     }
 
     pub(super) fn give_up_request(
@@ -191,6 +201,10 @@ impl Customer {
             let Some(adapter) = playbook.adapter(channel) else { continue };
             let mut contact = self.contact_for(&id, message, channel, turn);
             let mut objections = may_send(&contact, self, playbook, turn.now);
+            // One that only has to wait for a blocklist does so in the outbox.
+            objections.extend(
+                self.address_objection(&contact, turn).filter(|one| retry_after_ms(one.code).is_none()),
+            );
             let taken = units_shared(&contact, self, playbook, turn.now);
             objections.extend(used_up(&taken, turn.left));
             contact.units = taken.iter().map(|one| one.unit.clone()).collect();
@@ -312,8 +326,18 @@ impl Customer {
         }
         let is_decided_now =
             message.question.is_some() && outcome.contacts.iter().any(|one| one.id == *contact_id);
-        let objections =
-            if is_decided_now { Vec::new() } else { may_send(contact, self, playbook, turn.now) };
+        let mut objections = Vec::new();
+        if !is_decided_now {
+            objections = may_send(contact, self, playbook, turn.now);
+            let of_address = self.address_objection(contact, turn);
+            match of_address.as_ref().and_then(|one| retry_after_ms(one.code)) {
+                Some(after_ms) if objections.is_empty() => {
+                    return self.await_blocklist(contact_id, turn.now.plus_ms(after_ms));
+                }
+                Some(_) => {}
+                None => objections.extend(of_address),
+            }
+        }
         let hold = hold_against(contact, self, playbook, &turn.active.holds);
         if let Some(hold) = hold.filter(|_| objections.is_empty()) {
             let next_evaluation_at = hold.looks_again_at(contact_id, turn.now);
@@ -339,6 +363,13 @@ impl Customer {
                 let (code, detail) = (first.code, first.detail.clone());
                 self.end_message(contact_id, code, detail, turn, outcome);
             }
+        }
+    }
+
+    fn await_blocklist(&mut self, contact_id: &str, until: Timestamp) {
+        if let Some(message) = self.outbox.message_mut(contact_id) {
+            message.next_at = until.min(message.give_up_at);
+            message.last_error = Some(KeptBack::Blocklist.sentence().into());
         }
     }
 
@@ -373,7 +404,7 @@ impl Customer {
         let message = self.outbox.take(contact_id)?;
         self.record_contact_status(contact_id, ResponseKind::Cancelled, turn.now, turn, outcome);
         let question = *message.question?;
-        Some(Deferred { question, since, next_at, give_up_at: message.give_up_at })
+        Some(Deferred { question, since, next_at, give_up_at: message.give_up_at, awaits_blocklist: false })
     }
 
     pub(super) fn decide_again(&mut self, deferred: Deferred, turn: Turn<'_>, outcome: &mut Outcome) {
@@ -386,11 +417,27 @@ impl Customer {
         }
         self.free_contact_capacity(turn);
         let before = self.encode();
-        let moment = self.moment(turn);
-        let (request, decided) = self.decide_in_turn(&question, &turn.active.playbook, &moment);
+        let mut moment = self.moment(turn);
+        let (request, decided) = self.decide_in_turn(&question, turn, &mut moment);
         if let Some(hold) = decided.decision.held.first().filter(|_| decided.decision.items.is_empty()) {
             let next_at = hold.looks_again_at(self.id(), turn.now).min(give_up_at);
-            return self.outbox.defer(Deferred { question, since, next_at, give_up_at });
+            return self.outbox.defer(Deferred {
+                question,
+                since,
+                next_at,
+                give_up_at,
+                awaits_blocklist: false,
+            });
+        }
+        if let Some(wait) = QuietHold::for_blocklist(&decided.decision) {
+            let next_at = wait.until.min(give_up_at);
+            return self.outbox.defer(Deferred {
+                question,
+                since,
+                next_at,
+                give_up_at,
+                awaits_blocklist: true,
+            });
         }
         let asked = PendingRequest { question: &question, since, give_up_at: Some(give_up_at) };
         outcome.absorb(self.record_decision(&asked, request, decided, moment, &before, turn));
@@ -404,7 +451,7 @@ impl Customer {
         outcome: &mut Outcome,
     ) {
         let Some(contact) = self.contacts.get(contact_id).cloned() else { return };
-        let customer = self.id.clone();
+        let (customer, to) = (self.id.clone(), self.use_address(&contact, turn, outcome));
         let playbook = &turn.active.playbook;
         let marks = marks_of_contact(&contact, self, playbook);
         let marks = HoldMarks { customer: keys_of(self, playbook), ..marks };
@@ -419,6 +466,7 @@ impl Customer {
             purpose: contact.purpose,
             offer: contact.offer,
             line: contact.line,
+            to,
             content: message.content.clone(),
             script: message.script.clone(),
             instruction: None,

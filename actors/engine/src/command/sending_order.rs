@@ -94,7 +94,8 @@ impl Customer {
             DeliveryState::InHand => true,
             DeliveryState::Doubtful if message.attempts >= DOUBTFUL_ATTEMPTS_MAX => false,
             DeliveryState::Doubtful | DeliveryState::NotSent => {
-                !self.rests(contact, playbook, turn.now)
+                message.last_error.as_deref() != Some(KeptBack::Blocklist.sentence())
+                    && !self.rests(contact, playbook, turn.now)
                     && hold_against(contact, self, playbook, &turn.active.holds).is_none()
             }
         }

@@ -38,13 +38,15 @@ impl Customer {
     /// Hears a text. The same id has one effect.
     pub(super) fn on_text(&mut self, text: &TextReply, turn: Turn<'_>) -> Outcome {
         let playbook = &turn.active.playbook;
-        let at = text.at.unwrap_or(turn.now);
-        if let Err(refusal) = plausible_time("at", at, turn.now) {
-            return Outcome::unchanged(Reply::Refused(refusal));
-        }
         let text = &TextReply { channel: playbook.vocabulary.channels.spelt(&text.channel), ..text.clone() };
         let language = text.language.clone().or_else(|| self.language(playbook));
         let means = playbook.replies.meaning(&text.text, language.as_deref());
+        let (at, matched) = (text.at.unwrap_or(turn.now), self.is_known());
+        let at = match plausible_time("at", at, turn.now) {
+            Ok(()) => at,
+            Err(_) if means == Meaning::Stop => turn.now,
+            Err(refusal) => return Outcome::unchanged(Reply::Refused(refusal)),
+        };
         let (hash, written) = (IdHash::response(&format!("text\n{}", text.reply_id)), repeats::text(text));
         let is_known = self.recent.knows_response(hash);
         let used_for = self.recent.used_for(hash, written);
@@ -58,7 +60,7 @@ impl Customer {
             let heard = TextOutcome {
                 code: Some(REPEATED),
                 detail: Some("received before".to_owned()),
-                ..TextOutcome::nothing(means)
+                ..TextOutcome::nothing(means, matched)
             };
             return Outcome::unchanged(Reply::TextHeard(heard));
         }
@@ -66,17 +68,13 @@ impl Customer {
         if is_known && means != Meaning::Stop {
             return repeats::id_taken("reply_id", &text.reply_id);
         }
-        let contact = match &text.contact_id {
-            None => self.answered(text, means, at),
-            Some(id) => match self.contacts.get(id) {
-                Some(contact) => Some(contact.clone()),
-                None => {
-                    return Outcome::refused("unknown_contact", format!("this customer has no contact {id}"));
-                }
-            },
-        };
+        let named = text.contact_id.as_ref().and_then(|id| self.contacts.get(id)).cloned();
+        if let Some(id) = text.contact_id.as_ref().filter(|_| named.is_none() && means != Meaning::Stop) {
+            return Outcome::refused("unknown_contact", format!("this customer has no contact {id}"));
+        }
+        let contact = named.clone().or_else(|| self.answered(text, means, at));
         // A refusal counts for everything that it may have meant.
-        let others = match (&text.contact_id, &contact) {
+        let others = match (&named, &contact) {
             (None, Some(contact)) => self.others_meant(text, means, at, contact),
             _ => Vec::new(),
         };
@@ -86,16 +84,14 @@ impl Customer {
         let contact_id = contact.as_ref().map(|contact| contact.id.clone());
         let detail = is_known
             .then(|| format!("reply_id {} was used before; a STOP counts all the same", text.reply_id));
-        let mut heard = TextOutcome { contact_id, detail, ..TextOutcome::nothing(means) };
+        let mut heard = TextOutcome { contact_id, detail, ..TextOutcome::nothing(means, matched) };
         match means {
             Meaning::Stop => {
                 let purpose = contact.as_ref().map(|contact| &contact.purpose);
                 for other in others.iter().filter(|other| Some(&other.purpose) != purpose) {
                     self.stop(text, Some(other), at, turn, &mut heard, &mut outcome);
                 }
-                let stopped_more = heard.applied;
                 self.stop(text, contact.as_ref(), at, turn, &mut heard, &mut outcome);
-                heard.applied |= stopped_more;
             }
             Meaning::Start => self.start(text, at, turn, &mut heard, &mut outcome),
             Meaning::Yes => self.answer_offer(
@@ -191,22 +187,29 @@ impl Customer {
         outcome: &mut Outcome,
     ) {
         let of_contact = contact.map(|contact| &contact.purpose).filter(|purpose| needs_consent(purpose));
-        // STOP ends marketing where the message needed no consent, or nobody knows which message was meant.
+        let (playbook, channel) = (&turn.active.playbook, &text.channel);
+        // Where the message needed no consent, or nobody knows which one was meant, STOP ends all that the channel may bring.
         let purpose = of_contact.cloned().unwrap_or_else(|| MARKETING.into());
+        let is_meant = |other: &&Name| {
+            of_contact.is_none()
+                && **other != purpose
+                && self.consents.permits(other, channel, &playbook.default_bases, turn.now)
+        };
         let about = contact.map_or_else(String::new, |contact| format!(" in reply to {}", contact.id));
-        let record = ConsentRecord {
-            purpose: Name::clone(&purpose),
-            channel: Name::clone(&text.channel),
+        let record = |purpose: &Name| ConsentRecord {
+            purpose: Name::clone(purpose),
+            channel: Name::clone(channel),
             state: ConsentState::Withdrawn,
-            basis: Some(format!("wrote {:?} by {}{about}", text.text, text.channel)),
+            basis: Some(format!("wrote {:?} by {channel}{about}", text.text)),
             source: Some(format!("{REPLY_SOURCE}{}", text.reply_id)),
             text_version: None,
             at,
             expires_at: None,
         };
-        let noted = self.on_consents(&[record], turn);
-        heard.applied = noted.changed;
-        heard.withdrawn = Some((purpose, Name::clone(&text.channel)));
+        let purposes = playbook.vocabulary.of_messages.iter().filter(is_meant).chain([&purpose]);
+        let noted = self.on_consents(&purposes.map(record).collect::<Vec<_>>(), turn);
+        heard.applied |= noted.changed;
+        heard.withdrawn = Some((purpose, Name::clone(channel)));
         outcome.absorb(noted);
     }
 
@@ -219,7 +222,7 @@ impl Customer {
         heard: &mut TextOutcome,
         outcome: &mut Outcome,
     ) {
-        let taken = self.consents.taken_by_stop(&text.channel, at);
+        let taken = self.consents.taken_by_stop(&text.channel, &turn.active.playbook.default_bases, at);
         let grant = |before: &ConsentRecord| ConsentRecord {
             purpose: Name::clone(&before.purpose),
             channel: Name::clone(&text.channel),
@@ -339,8 +342,7 @@ pub struct TextReply {
 /// What became of a customer's text.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct TextOutcome {
-    /// What it means. Nodes of version 0.1.0 know no START: to them it is unknown, and `given_back` tells the others.
-    #[serde(serialize_with = "as_known_before")]
+    /// What it means.
     pub means: Meaning,
     /// Whether it changed what is known: a consent withdrawn, an offer answered.
     pub applied: bool,
@@ -358,13 +360,17 @@ pub struct TextOutcome {
     /// The purposes and channels for which START gave consent back; `None`: it was none.
     #[serde(default)]
     pub given_back: Option<Vec<(Name, Name)>>,
+    /// Whether the customer was known before ([`Customer::is_known`]).
+    pub matched: bool,
 }
 
 impl TextOutcome {
     /// A text that has changed nothing yet.
-    fn nothing(means: Meaning) -> Self {
+    #[must_use]
+    pub fn nothing(means: Meaning, matched: bool) -> Self {
         TextOutcome {
             means,
+            matched,
             applied: false,
             contact_id: None,
             withdrawn: None,
@@ -374,9 +380,4 @@ impl TextOutcome {
             given_back: (means == Meaning::Start).then(Vec::new),
         }
     }
-}
-
-fn as_known_before<S: serde::Serializer>(means: &Meaning, serializer: S) -> Result<S::Ok, S::Error> {
-    let means = if *means == Meaning::Start { Meaning::Unknown } else { *means };
-    serde::Serialize::serialize(&means, serializer)
 }

@@ -3,6 +3,7 @@
 //! Leaves out how it is written down: the node turns it into JSON.
 
 use crate::customer::Customer;
+use crate::customer::addresses::UsedAddresses;
 use crate::customer::contact_history::{Contact, ContactView};
 use crate::customer::feedback::AgentFeedback;
 use crate::customer::journey::{JourneyInstance, MissedJourney};
@@ -36,6 +37,10 @@ pub struct CustomerView {
     pub customer: CustomerId,
     /// Tags by id, sorted, with values as the outside writes them.
     pub tags: Vec<TagView>,
+    /// Whether anything but opt-outs is known.
+    pub is_known: bool,
+    /// The addresses that messages went to.
+    pub addresses: UsedAddresses,
     /// Current consents.
     pub consents: Vec<ConsentRecord>,
     /// All consents ever recorded, oldest first.
@@ -213,6 +218,8 @@ impl Customer {
         CustomerView {
             customer: self.id.clone(),
             tags,
+            is_known: self.is_known(),
+            addresses: (*self.addresses).clone(),
             consents: self.consents.current(),
             consent_history: self.consents.history().to_vec(),
             answers: self.answers(&contacts, title),

@@ -40,6 +40,8 @@ pub enum WaitReason {
     InOrder,
     /// Somebody stopped the sending.
     Held,
+    /// A blocklist is stale, or could not be read.
+    Blocklist,
 }
 
 impl WaitReason {
@@ -55,6 +57,7 @@ impl WaitReason {
             WaitReason::BestHour => "best_hour",
             WaitReason::InOrder => "in_order",
             WaitReason::Held => CODE,
+            WaitReason::Blocklist => "blocklist",
         }
     }
 
@@ -77,11 +80,18 @@ pub enum KeptBack {
     NoFreePlace,
     /// A message that comes before it has not left.
     InOrder,
+    /// A blocklist is stale, or could not be read.
+    Blocklist,
 }
 
 impl KeptBack {
-    const ALL: [KeptBack; 4] =
-        [KeptBack::GatewayFails, KeptBack::QueueFull, KeptBack::NoFreePlace, KeptBack::InOrder];
+    const ALL: [KeptBack; 5] = [
+        KeptBack::GatewayFails,
+        KeptBack::QueueFull,
+        KeptBack::NoFreePlace,
+        KeptBack::InOrder,
+        KeptBack::Blocklist,
+    ];
 
     /// For people, and for [`KeptBack::of`].
     #[must_use]
@@ -90,6 +100,7 @@ impl KeptBack {
             KeptBack::GatewayFails => "the gateway has failed several times in a row",
             KeptBack::QueueFull => "too many messages wait for their gateways",
             KeptBack::NoFreePlace => "it waited too long for a free place of its channel",
+            KeptBack::Blocklist => "a blocklist is older than its max_age, or could not be read",
             KeptBack::InOrder => "a message that comes before it has not left",
         }
     }
@@ -105,6 +116,7 @@ impl KeptBack {
             KeptBack::GatewayFails => WaitReason::GatewayDown,
             KeptBack::QueueFull | KeptBack::NoFreePlace => WaitReason::QueueFull,
             KeptBack::InOrder => WaitReason::InOrder,
+            KeptBack::Blocklist => WaitReason::Blocklist,
         }
     }
 }
@@ -164,7 +176,7 @@ impl Customer {
     ) -> PendingDispatch {
         let kept_back = message.last_error.as_deref().and_then(KeptBack::of);
         let reason = match (message.standing, kept_back) {
-            (_, Some(KeptBack::InOrder)) => WaitReason::InOrder,
+            (_, Some(kept_back @ (KeptBack::InOrder | KeptBack::Blocklist))) => kept_back.reason(),
             _ if message.attempts == 0 && message.next_at > now => WaitReason::QuietHours,
             (DeliveryState::InHand, _) => WaitReason::InHand,
             (_, Some(kept_back)) => kept_back.reason(),
@@ -209,7 +221,11 @@ impl Customer {
             offer: None,
             journey: None,
             since: deferred.since,
-            reason: if is_quiet { WaitReason::QuietHours } else { WaitReason::BestHour },
+            reason: match is_quiet {
+                _ if deferred.awaits_blocklist => WaitReason::Blocklist,
+                true => WaitReason::QuietHours,
+                false => WaitReason::BestHour,
+            },
             attempts: 0,
             next_at: deferred.next_at,
             give_up_at: Some(deferred.give_up_at),

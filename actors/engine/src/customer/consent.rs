@@ -1,12 +1,14 @@
 //! Consent: what a customer said to each purpose and channel, with proof.
 //!
-//! Fails closed: what was not asked is not allowed, except for service and regulatory messages, which need no consent.
+//! Fails closed: what was not asked is not allowed, except for service and regulatory messages, which need no consent, and for
+//! purposes with a default basis.
 
 use playbook::Vocabulary;
 use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState};
 use playbook::base::sort::SharedSort;
 use playbook::base::spelling::is_same_word;
 use playbook::base::timestamp::Timestamp;
+use playbook::lawful::DefaultBases;
 use playbook::lawful::needs_consent;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -33,20 +35,22 @@ pub struct Consents {
 impl Consents {
     /// Whether messages of this purpose may go by this channel now.
     #[must_use]
-    pub fn permits(&self, purpose: &str, channel: &str, now: Timestamp) -> bool {
-        !needs_consent(purpose) || self.granted(purpose, channel, now)
+    pub fn permits(&self, purpose: &str, channel: &str, bases: &DefaultBases, now: Timestamp) -> bool {
+        !needs_consent(purpose)
+            || self.granted(purpose, channel, now)
+            || bases.of(purpose).is_some() && !self.about(purpose, channel).any(|record| objects(record, now))
     }
 
     /// Whether tags may be used to decide.
     #[must_use]
-    pub fn permits_profiling(&self, channel: &str, now: Timestamp) -> bool {
-        self.granted(PROFILING, channel, now)
+    pub fn permits_profiling(&self, channel: &str, bases: &DefaultBases, now: Timestamp) -> bool {
+        self.permits(PROFILING, channel, bases, now)
     }
 
     /// Whether it may be noted where the customer is.
     #[must_use]
-    pub fn permits_location(&self, now: Timestamp) -> bool {
-        self.permits_use(LOCATION, now)
+    pub fn permits_location(&self, bases: &DefaultBases, now: Timestamp) -> bool {
+        self.permits(LOCATION, ANY_CHANNEL, bases, now)
     }
 
     /// Whether what was consented to under this purpose, whatever the channel, may be kept and used.
@@ -116,29 +120,40 @@ impl Consents {
         self.records.iter().filter(is_no).filter(meets).find(|no| !is_undone(no))
     }
 
-    /// What STOP took by this channel and nobody has decided on since: the yes to each purpose as it was.
+    /// What STOP took by this channel and nobody has decided on since: the grant of each purpose as it was. Where a default basis
+    /// applied, the STOP itself stands for it.
     #[must_use]
-    pub fn taken_by_stop(&self, channel: &str, now: Timestamp) -> Vec<&ConsentRecord> {
-        let by_channel = |one: &&ConsentRecord| covers(&one.channel, channel);
+    pub fn taken_by_stop(&self, channel: &str, bases: &DefaultBases, now: Timestamp) -> Vec<&ConsentRecord> {
         let stops = self.records.iter().filter(|one| is_stop(one) && is_same_word(&one.channel, channel));
         let mut taken: Vec<&ConsentRecord> = Vec::new();
         for stop in stops {
-            let said = || {
-                let of_purpose = self.records.iter().filter(by_channel);
-                of_purpose.filter(|one| is_same_word(&one.purpose, &stop.purpose))
-            };
+            let said = || self.about(&stop.purpose, channel);
             let is_last = said().max_by_key(|one| weight(one)).is_some_and(is_stop);
-            let before = said().filter(|one| !is_stop(one)).max_by_key(|one| weight(one));
-            let was_granted = before.filter(|one| {
-                one.state == ConsentState::Granted && one.expires_at.is_none_or(|end| now < end)
-            });
-            if let Some(grant) = was_granted.filter(|_| is_last)
+            let others = || said().filter(|one| !is_stop(one));
+            let was_granted = others()
+                .max_by_key(|one| weight(one))
+                .filter(|one| one.state == ConsentState::Granted && !objects(one, now));
+            let had_default = bases.of(&stop.purpose).is_some() && !others().any(|one| objects(one, now));
+            if let Some(grant) = was_granted.or(had_default.then_some(stop)).filter(|_| is_last)
                 && !taken.iter().any(|one| is_same_word(&one.purpose, &grant.purpose))
             {
                 taken.push(grant);
             }
         }
         taken
+    }
+
+    /// The time of the latest grant that an opt-out has to end although it is dated after `now`: its sender's clock ran ahead.
+    #[must_use]
+    pub fn grant_ahead_of(&self, opt_out: &ConsentRecord, now: Timestamp) -> Option<Timestamp> {
+        let ahead = self.records.iter().filter(|one| one.state == ConsentState::Granted && one.at > now);
+        let overlaps = |one: &ConsentRecord| {
+            covers(&one.channel, &opt_out.channel) || covers(&opt_out.channel, &one.channel)
+        };
+        ahead
+            .filter(|one| is_same_word(&one.purpose, &opt_out.purpose) && overlaps(one))
+            .map(|one| one.at)
+            .max()
     }
 
     /// What a no means that was noted for a channel that the playbook does not have, and is not noted yet.
@@ -177,18 +192,24 @@ impl Consents {
 
     /// A denial counts at once, even when the clock of whoever recorded it runs ahead.
     fn granted(&self, purpose: &str, channel: &str, now: Timestamp) -> bool {
+        self.about(purpose, channel)
+            .filter(|record| record.at <= now || record.state != ConsentState::Granted)
+            .max_by_key(|record| weight(record))
+            .is_some_and(|record| record.state == ConsentState::Granted && !objects(record, now))
+    }
+
+    /// The records that apply to a purpose on a channel.
+    fn about<'a>(&'a self, purpose: &str, channel: &str) -> impl Iterator<Item = &'a ConsentRecord> {
         self.records
             .iter()
-            .filter(|record| {
-                is_same_word(&record.purpose, purpose)
-                    && covers(&record.channel, channel)
-                    && (record.at <= now || record.state != ConsentState::Granted)
-            })
-            .max_by_key(|record| weight(record))
-            .is_some_and(|record| {
-                record.state == ConsentState::Granted && record.expires_at.is_none_or(|end| now < end)
-            })
+            .filter(move |one| is_same_word(&one.purpose, purpose) && covers(&one.channel, channel))
     }
+}
+
+/// Whether a record speaks against its purpose: an opt-out, or a grant that has expired.
+fn objects(record: &ConsentRecord, now: Timestamp) -> bool {
+    record.state.is_opt_out()
+        || record.state == ConsentState::Granted && record.expires_at.is_some_and(|end| end <= now)
 }
 
 /// Whether what is said of one channel is said of the other, too.
@@ -238,7 +259,11 @@ mod tests {
             consents.add(record.clone());
         }
         let now = Timestamp::from_ms(now);
-        assert_eq!(consents.permits("marketing", "sms", now), expected, "{records:?}");
+        assert_eq!(
+            consents.permits("marketing", "sms", &DefaultBases::default(), now),
+            expected,
+            "{records:?}"
+        );
     }
 
     #[test]
@@ -280,6 +305,30 @@ mod tests {
     }
 
     #[test]
+    fn a_default_basis_holds_until_the_customer_objects() {
+        use ConsentState::{Denied, Granted, Unknown, Withdrawn};
+        let bases = DefaultBases(vec![("marketing".into(), playbook::Ground::LegitimateInterest)]);
+        for (records, expected) in [
+            (vec![], true),
+            (vec![record("sms", Unknown, 1, None)], true),
+            (vec![record("email", Withdrawn, 1, None)], true),
+            (vec![record("any", Denied, 1, None)], false),
+            (vec![record("sms", Withdrawn, 1, None), record("sms", Unknown, 2, None)], false),
+            (vec![record("sms", Withdrawn, 1, None), record("sms", Granted, 2, None)], true),
+            (vec![record("sms", Granted, 1, Some(5))], false),
+        ] {
+            let mut consents = Consents::default();
+            consents.absorb(records.iter());
+            assert_eq!(
+                consents.permits("marketing", "sms", &bases, Timestamp::from_ms(10)),
+                expected,
+                "{records:?}"
+            );
+            assert!(!consents.permits("telesales", "sms", &bases, Timestamp::from_ms(10)));
+        }
+    }
+
+    #[test]
     fn service_messages_need_no_consent() {
         let none = Consents::default();
         for (purpose, expected) in [
@@ -289,7 +338,11 @@ mod tests {
             ("location", false),
             ("new", false),
         ] {
-            assert_eq!(none.permits(purpose, "sms", Timestamp::from_ms(0)), expected, "{purpose}");
+            assert_eq!(
+                none.permits(purpose, "sms", &DefaultBases::default(), Timestamp::from_ms(0)),
+                expected,
+                "{purpose}"
+            );
         }
     }
 }

@@ -358,6 +358,7 @@ impl Contact {
             text: None,
             sent_at: self.sent_at,
             direction: Some(self.direction),
+            decision_id: self.decision_id.clone(),
         }
     }
 
@@ -443,6 +444,8 @@ pub struct ContactView {
     /// Who began; `None`: a node of an earlier release does not tell.
     #[serde(default)]
     pub direction: Option<Direction>,
+    /// The decision that reserved it; empty for a journey's message.
+    pub decision_id: String,
 }
 
 #[cfg(test)]

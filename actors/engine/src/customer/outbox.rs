@@ -85,6 +85,9 @@ pub struct Deferred {
     pub next_at: Timestamp,
     /// Not at or after this.
     pub give_up_at: Timestamp,
+    /// Whether it waits for a blocklist that is stale or could not be read.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_blocklist: bool,
 }
 
 /// A message that was given up.

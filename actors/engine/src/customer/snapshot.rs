@@ -83,6 +83,7 @@ sections! {
     24 => hours,
     25 => billing,
     26 => trials,
+    28 => addresses,
 }
 
 const WHAT: &str = "customer snapshot";

@@ -41,6 +41,9 @@ impl Customer {
             self.billing.orders.absorb(other.orders());
         }
         self.journeys.take_in(&other.journeys);
+        if !other.addresses.is_empty() {
+            self.addresses.absorb(&other.addresses);
+        }
         if other.hours.count() > 0 {
             self.hours.absorb(&other.hours);
         }

@@ -27,7 +27,7 @@ use playbook::{Facts, Playbook, Rule, Scalar, TagNumber, TagValue};
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Objection {
     /// expired, not_reserved, offer_gone, journey_gone, not_rolled_out, not_yet_valid, no_longer_valid, channel, not_eligible,
-    /// not_applicable, consent, calendar, paused, refused, suppressed, blocked, cap or quiet_hours.
+    /// not_applicable, consent, a code of [`super::blocklists`], calendar, paused, refused, suppressed, blocked, cap or quiet_hours.
     #[serde(deserialize_with = "playbook::base::word::known")]
     pub code: Word,
     /// For people.
@@ -46,7 +46,8 @@ pub fn may_send(
     playbook: &Playbook,
     now: Timestamp,
 ) -> Vec<Objection> {
-    let tags_may_be_used = customer.consents.permits_profiling(&contact.channel, now);
+    let tags_may_be_used =
+        customer.consents.permits_profiling(&contact.channel, &playbook.default_bases, now);
     let facts = SendingFacts { contact, customer, playbook, tags_may_be_used, now };
     let zone = customer.zone(playbook, now);
     let sending = SendingSpan { from: now, until: contact.expires_at.max(now.plus_ms(1)) };
@@ -93,7 +94,8 @@ pub fn caps_matched(
     playbook: &Playbook,
     now: Timestamp,
 ) -> Vec<Name> {
-    let tags_may_be_used = customer.consents.permits_profiling(&contact.channel, now);
+    let tags_may_be_used =
+        customer.consents.permits_profiling(&contact.channel, &playbook.default_bases, now);
     let facts = SendingFacts { contact, customer, playbook, tags_may_be_used, now };
     let asked = playbook.caps.iter().filter(|cap| !is_total(cap) && is_evaluated_on_reservation(cap));
     asked.filter(|cap| facts.bound_by(&cap.matches)).map(|cap| Name::clone(&cap.id)).collect()
@@ -110,7 +112,8 @@ pub fn units_shared(
     if !is_capped(&contact.purpose) {
         return Vec::new();
     }
-    let tags_may_be_used = customer.consents.permits_profiling(&contact.channel, now);
+    let tags_may_be_used =
+        customer.consents.permits_profiling(&contact.channel, &playbook.default_bases, now);
     let facts = SendingFacts { contact, customer, playbook, tags_may_be_used, now };
     let sending = SendingSpan { from: now, until: contact.expires_at };
     let shared = playbook.caps.iter().filter(|cap| matches!(cap.subject, CapSubject::Shared(_)));
@@ -178,7 +181,8 @@ fn offer_withdrawn(facts: &SendingFacts<'_>, offer: &Offer) -> Option<(Word, Str
 
 fn consent(facts: &SendingFacts<'_>) -> Option<Objection> {
     let (contact, consents) = (facts.contact, &facts.customer.consents);
-    let permitted = consents.permits(&contact.purpose, &contact.channel, facts.now);
+    let permitted =
+        consents.permits(&contact.purpose, &contact.channel, &facts.playbook.default_bases, facts.now);
     let detail = || format!("no consent in force to {} by {}", contact.purpose, contact.channel);
     (!permitted).then(|| Objection { code: "consent", detail: detail(), until: None, on_hit: None })
 }

@@ -291,6 +291,10 @@ fn words(case: &Case<'_>, offer: &Offer, reason: ExclusionReason) -> (Option<Str
             format!("consent to {} by {}", offer.purpose, request.channel),
             "no consent in force".to_owned(),
         ),
+        ExclusionReason::Address(obstacle) => said(
+            format!("an address on {} that is on no blocklist", request.channel),
+            obstacle.detail(case.facts.playbook),
+        ),
         ExclusionReason::NotYetValid => said(
             format!("from {}", offer.valid.from().map_or_else(String::new, |from| from.to_string())),
             case.facts.now.to_string(),

@@ -3,6 +3,7 @@
 use crate::customer::Customer;
 use crate::customer::contact_history::{CapFinding, ContactFindings};
 use crate::decision::answer::Lineage;
+use crate::decision::blocklists::AddressCheck;
 use crate::decision::explanation::{Explanation, explain};
 use crate::decision::offer_checks::Case;
 use crate::decision::totals::{UnitsLeft, is_total};
@@ -55,6 +56,9 @@ pub struct LoggedDecision {
     /// The rung that would have decided, and what was wrong with it. Stands behind the rest as well.
     #[serde(skip)]
     pub fallback: Option<Name>,
+    /// The lookup of the customer's address, for an outbound decision on a channel with `to`. Stands behind the rest as well.
+    #[serde(skip)]
+    pub address: Option<AddressCheck>,
 }
 
 impl LoggedDecision {
@@ -64,8 +68,11 @@ impl LoggedDecision {
         let mut row = msgpack::to_vec(self);
         let behind = [&self.time_zones, &self.interactions, &self.fallback];
         let told = behind.iter().rposition(|one| one.is_some()).map_or(0, |last| last + 1);
-        for one in &behind[..told] {
+        for one in &behind[..if self.address.is_some() { behind.len() } else { told }] {
             msgpack::write(&mut row, one);
+        }
+        if let Some(address) = &self.address {
+            msgpack::write(&mut row, address);
         }
         row
     }
@@ -80,7 +87,8 @@ impl LoggedDecision {
             Self::deserialize(&mut input).map_err(|error| Unreadable::new("logged decision", error))?;
         let mut next = || Option::<Name>::deserialize(&mut input).ok().flatten();
         let (time_zones, interactions, fallback) = (next(), next(), next());
-        Ok(LoggedDecision { time_zones, interactions, fallback, ..logged })
+        let address = if input.is_at_end() { None } else { AddressCheck::deserialize(&mut input).ok() };
+        Ok(LoggedDecision { time_zones, interactions, fallback, address, ..logged })
     }
 
     /// Takes the decision again with the playbook and the evidence it names, and tells the fate of every offer.
@@ -147,6 +155,7 @@ impl LoggedDecision {
             left: self.left.clone(),
             priors: Arc::clone(priors),
             holds: Arc::new(Holds::of(self.decision.held.clone())),
+            address: self.address.clone(),
         };
         Ok((self.customer(id, playbook)?, moment))
     }

@@ -3,6 +3,7 @@
 //! What counts customers by reasons goes by this: a reach before a campaign, and its run. Leaves out why each offer left
 //! ([`super::explanation`]).
 
+use crate::decision::blocklists::AddressObstacle;
 use crate::decision::explanation::DecisionStage;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::{Basis, Withheld};
@@ -17,7 +18,7 @@ pub const PROFILING: &str = "profiling";
 pub const NO_OFFER: &str = "no_offer";
 
 /// One reason of each code that a decision tells beside others.
-const REASONS: [ExclusionReason; 44] = [
+const REASONS: [ExclusionReason; 48] = [
     ExclusionReason::Channel,
     ExclusionReason::Purpose,
     ExclusionReason::InboundOnly,
@@ -28,6 +29,10 @@ const REASONS: [ExclusionReason; 44] = [
     ExclusionReason::NoTrigger,
     ExclusionReason::Expired(Timestamp::MIN),
     ExclusionReason::NoConsent,
+    ExclusionReason::Address(AddressObstacle::Missing),
+    ExclusionReason::Address(AddressObstacle::Listed(None)),
+    ExclusionReason::Address(AddressObstacle::Stale(0)),
+    ExclusionReason::Address(AddressObstacle::Unavailable),
     ExclusionReason::Calendar,
     ExclusionReason::OffLimits(Timestamp::MIN),
     ExclusionReason::Paused,

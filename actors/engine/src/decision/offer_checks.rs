@@ -7,6 +7,7 @@ use crate::customer::Customer;
 use crate::customer::contact_history::Unit;
 use crate::customer::overrides::{Override, OverrideAction};
 use crate::decision::arbitration::includes;
+use crate::decision::blocklists::{AddressCheck, AddressObstacle};
 use crate::decision::contact_policy::{RequestedSlot, SendingSpan, binds, cap_use, is_capped};
 use crate::decision::context::CaseFacts;
 use crate::decision::holds::marks_of_offer;
@@ -70,6 +71,8 @@ pub struct Case<'a> {
     /// The customer's zone.
     zone: TimeZone,
     consents: RefCell<Vec<(&'a str, bool)>>,
+    /// The customer's address, for an outbound request on a channel with `to`.
+    address: Option<AddressCheck>,
     priors: Arc<PriorTable>,
     /// What this customer answers the learned model.
     held_answers: HeldAnswers,
@@ -90,7 +93,8 @@ impl<'a> Case<'a> {
         moment: &Moment,
     ) -> Case<'a> {
         let now = moment.now;
-        let basis = match customer.consents.permits_profiling(&request.channel, now) {
+        let basis = match customer.consents.permits_profiling(&request.channel, &playbook.default_bases, now)
+        {
             true => Basis::Full,
             false => Basis::ContextOnly,
         };
@@ -136,7 +140,14 @@ impl<'a> Case<'a> {
         let holds = holds.filter(|holds| !holds.is_empty());
         let held_offers =
             holds.as_ref().map_or_else(Vec::new, |holds| offers_held(holds, customer, playbook));
+        // Estimates read no blocklist, but can tell who has no address.
+        let lacks_address = || {
+            let has_source = outbound && playbook.address_source(&request.channel).is_some();
+            (has_source && customer.address(&request.channel, playbook, now).is_none())
+                .then_some(AddressCheck::Missing)
+        };
         Case {
+            address: moment.address.clone().filter(|_| outbound).or_else(lacks_address),
             facts,
             sending,
             holdout,
@@ -252,7 +263,7 @@ impl<'a> Case<'a> {
         }
     }
 
-    /// Validity, holds, consent, calendar and pauses. Reads of the offer its channels, purpose, validity and campaign.
+    /// Validity, holds, consent, the address, calendar and pauses. Reads of the offer its channels, purpose, validity and campaign.
     ///
     /// # Errors
     /// The reason why it left.
@@ -264,6 +275,9 @@ impl<'a> Case<'a> {
         if !self.consented(offer) {
             return Err(ExclusionReason::NoConsent);
         }
+        if let Some(obstacle) = self.address_obstacle(offer) {
+            return Err(ExclusionReason::Address(obstacle));
+        }
         if self.campaign_against(offer).is_some() {
             return Err(ExclusionReason::Calendar);
         }
@@ -274,6 +288,12 @@ impl<'a> Case<'a> {
             return Err(ExclusionReason::Paused);
         }
         Ok(())
+    }
+
+    /// What keeps the offer from the customer's address. Reads of the offer its purpose.
+    #[must_use]
+    pub fn address_obstacle(&self, offer: &Offer) -> Option<AddressObstacle> {
+        self.address.as_ref()?.obstacle(&self.facts.request.channel, &offer.purpose, self.facts.playbook)
     }
 
     /// Whether the question is about the offer. Reads of the offer its id and use case, by which no class is made.
@@ -594,7 +614,12 @@ impl<'a> Case<'a> {
             return *permitted;
         }
         let channel = &self.facts.request.channel;
-        let permitted = self.facts.customer.consents.permits(&offer.purpose, channel, self.facts.now);
+        let permitted = self.facts.customer.consents.permits(
+            &offer.purpose,
+            channel,
+            &self.facts.playbook.default_bases,
+            self.facts.now,
+        );
         known.push((&offer.purpose, permitted));
         permitted
     }

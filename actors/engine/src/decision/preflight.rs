@@ -209,7 +209,8 @@ impl Preflight {
         };
         let gets_others = self.fitting.iter().any(is_usual);
         // Who may not be told to be of a segment is of none.
-        let basis = match customer.consents.permits_profiling(&request.channel, now) {
+        let basis = match customer.consents.permits_profiling(&request.channel, &playbook.default_bases, now)
+        {
             true => Basis::Full,
             false => Basis::ContextOnly,
         };
@@ -240,6 +241,7 @@ impl Preflight {
                 learning_since: self.active.learning_since,
                 priors: std::sync::Arc::clone(&self.active.priors),
                 holds: std::sync::Arc::default(),
+                address: None,
             };
             let playbook = &self.active.playbook;
             let decision = decide(customer, playbook, &question(channel.clone()), &moment).decision;

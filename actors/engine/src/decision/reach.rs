@@ -232,5 +232,6 @@ pub(crate) fn moment(active: &Active, now: Timestamp) -> Moment {
         learning_since: active.learning_since,
         priors: Arc::clone(&active.priors),
         holds: Arc::clone(&active.holds),
+        address: None,
     }
 }

@@ -1,5 +1,6 @@
 //! Why an offer leaves: one small value for each reason, and its code.
 
+use crate::decision::blocklists::AddressObstacle;
 use crate::decision::explanation::DecisionStage;
 use crate::decision::{best_hour, holds};
 use playbook::base::timestamp::Timestamp;
@@ -36,6 +37,8 @@ pub enum ExclusionReason {
     Expired(Timestamp),
     /// The customer has not consented.
     NoConsent,
+    /// It can't go to the customer's address.
+    Address(AddressObstacle),
     /// Another campaign has the customer to itself.
     Calendar,
     /// Another campaign has just contacted the customer.
@@ -152,6 +155,7 @@ impl ExclusionReason {
             ExclusionReason::NoTrigger => (DecisionStage::Validity, "no_trigger"),
             ExclusionReason::Expired(_) => (DecisionStage::Validity, "expired"),
             ExclusionReason::NoConsent => (DecisionStage::Consent, "consent"),
+            ExclusionReason::Address(obstacle) => (DecisionStage::Consent, obstacle.code()),
             ExclusionReason::Calendar => (DecisionStage::Calendar, "calendar"),
             ExclusionReason::OffLimits(_) => (DecisionStage::Calendar, "off_limits"),
             ExclusionReason::Paused => (DecisionStage::Calendar, "paused"),

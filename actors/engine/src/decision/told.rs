@@ -91,6 +91,7 @@ fn has_full_cap(case: &Case<'_>, offer: &Offer, holds_unit: bool) -> bool {
 /// Whether another message may go out with it: that is a contact like any other.
 fn may_be_sent(case: &Case<'_>, offer: &Offer) -> bool {
     case.hold_of(offer).is_none()
+        && case.address_obstacle(offer).is_none()
         && case.campaign_against(offer).is_none()
         && (case.off_limits.is_none() || is_service(&offer.purpose))
         && case.find_full_cap_or_quiet_hours(offer).is_none()

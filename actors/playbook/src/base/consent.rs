@@ -34,6 +34,21 @@ pub struct ConsentRecord {
 }
 
 impl ConsentRecord {
+    /// A withdrawal.
+    #[must_use]
+    pub fn withdrawal(purpose: &str, channel: &str, source: &str, at: Timestamp) -> ConsentRecord {
+        ConsentRecord {
+            purpose: purpose.into(),
+            channel: channel.into(),
+            state: ConsentState::Withdrawn,
+            basis: None,
+            source: Some(source.to_owned()),
+            text_version: None,
+            at,
+            expires_at: None,
+        }
+    }
+
     /// Stands in `at` of a yes whose sender did not say when it was given. It is before all that customers have said, so that whoever
     /// does not know this sign takes the yes for the oldest word there is: it undoes nothing.
     #[must_use]
@@ -56,6 +71,12 @@ pub enum ConsentState {
 }
 
 impl ConsentState {
+    /// Whether it is a denial or a withdrawal.
+    #[must_use]
+    pub fn is_opt_out(self) -> bool {
+        matches!(self, ConsentState::Denied | ConsentState::Withdrawn)
+    }
+
     /// The word used in requests and answers.
     #[must_use]
     pub fn word(self) -> &'static str {

@@ -60,6 +60,7 @@ impl Region {
             left: Vec::new(),
             priors: active.priors,
             holds: active.holds,
+            address: None,
         };
         let playbook = &active.playbook;
         let Some((mut customer, line)) = saved else {

@@ -14,6 +14,7 @@ use crate::decision::totals::{TakenUnit, UnitMoves, UnitsLeft};
 use crate::serving::call::CustomerCall;
 use crate::serving::error::TurnError;
 use crate::serving::shard::Shard;
+use crate::serving::shard::addresses::TurnAddresses;
 use crate::serving::shard::turn::{ActiveCustomer, patiently};
 use std::collections::{BTreeMap, BTreeSet};
 use storage::TotalLease;
@@ -134,18 +135,29 @@ impl Slices {
 
 impl Shard {
     /// Applies the command; the units that it takes are taken from the slices before anybody else can. Each round asks for
-    /// slices of totals not yet asked for, so there are at most as many rounds as totals.
+    /// slices of totals not yet asked for, or for addresses not yet looked up, so there are at most as many rounds as totals and channels.
     pub(super) async fn apply_within_totals(
         &self,
         call: &CustomerCall,
         active: &ActiveCustomer,
     ) -> Result<(Outcome, EntryAfter), TurnError> {
         let mut asked: BTreeSet<Name> = BTreeSet::new();
+        let mut addresses = TurnAddresses::default();
         loop {
             let left = self.slices().left(&asked, self.shared.uptime_ms());
-            let (outcome, after) = self.apply(call, active, &left)?;
+            let (outcome, after) = self.apply(call, active, &left, &addresses.lookups)?;
+            let wanted = addresses.lookups.take_wanted();
+            if !wanted.is_empty() {
+                Box::pin(self.look_up(wanted, &mut addresses, call)).await;
+                continue;
+            }
             let short = self.slices().take(&outcome.units.taken);
             if short.is_empty() {
+                if !outcome.recipients.is_empty() {
+                    let indexed =
+                        Box::pin(self.index_recipients(&outcome.recipients, &addresses, call)).await;
+                    indexed.inspect_err(|_| self.untake(&outcome.units))?;
+                }
                 return Ok((outcome, after));
             }
             for one in short {

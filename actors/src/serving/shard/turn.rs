@@ -5,6 +5,7 @@
 use crate::base::customer_id::CustomerId;
 use crate::base::limits::{CONSENT_RESERVE_BYTES, SNAPSHOT_BYTES_MAX};
 use crate::base::timestamp::Timestamp;
+use crate::command::addresses::AddressLookups;
 use crate::command::entry::{EntryAfter, StoredEntry};
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::{Command, Receipt, Reply};
@@ -169,6 +170,7 @@ impl Shard {
         call: &CustomerCall,
         active: &ActiveCustomer,
         left: &[UnitsLeft],
+        lookups: &AddressLookups,
     ) -> Result<(Outcome, EntryAfter), TurnError> {
         let before = active.snapshot.as_ref().map_err(TurnError::clone)?;
         let playbook = self.shared.playbook.current();
@@ -180,7 +182,8 @@ impl Shard {
                 StoredEntry::Customer(customer) => active_for(customer, &playbook),
                 StoredEntry::Alias(_) => Cow::Borrowed(&playbook),
             };
-            let turn = Turn { active: &own, now, before: before.bytes(), left };
+            let addresses = self.shared.options.addresses.as_ref().map(|_| lookups);
+            let turn = Turn { active: &own, now, before: before.bytes(), left, addresses };
             entry.apply(id, &call.command, call.via.as_ref(), turn)
         }));
         let (outcome, after) = applied.map_err(|_| {

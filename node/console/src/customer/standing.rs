@@ -53,12 +53,25 @@ pub(super) fn next(visit: &Visit, customer: &CustomerAnswer, look: Option<&Expla
 /// What the customer agreed to, and the way to change it.
 pub(super) fn consents(visit: &Visit, customer: &CustomerAnswer) -> Markup {
     let consents = &customer.consents;
+    let is_open = |purpose: &str| {
+        !consents.iter().any(|one| {
+            *one.purpose == *purpose && *one.channel == *"any" && one.state != ConsentWord::Unknown
+        })
+    };
+    let bases =
+        visit.core.node.playbook().map(|active| active.playbook.default_bases.clone()).unwrap_or_default();
     let all = consents.iter().find(|one| *one.purpose == *"marketing" && *one.channel == *"any");
     html! {
         section.card {
             h2 { "What the customer agreed to" }
-            @if consents.is_empty() { p.quiet { "Nothing yet. Only service messages may be sent." } }
+            @if consents.is_empty() && bases.0.is_empty() { p.quiet { "Nothing yet. Only service messages may be sent." } }
             ul.plain {
+                @for (purpose, ground) in bases.0.iter().filter(|(purpose, _)| is_open(purpose)) {
+                    li.row {
+                        span { (sentence(&plain(purpose))) ": " strong { "yes" } span.quiet { " by default (" (plain(ground.word())) ")" } }
+                        (change(visit, purpose, "any", ConsentWord::Granted))
+                    }
+                }
                 @for one in consents {
                     li.row {
                         span {
@@ -70,7 +83,7 @@ pub(super) fn consents(visit: &Visit, customer: &CustomerAnswer) -> Markup {
                     }
                 }
             }
-            @if all.is_none() { (change(visit, "marketing", "any", ConsentWord::Unknown)) }
+            @if all.is_none() && bases.of("marketing").is_none() { (change(visit, "marketing", "any", ConsentWord::Unknown)) }
         }
     }
 }

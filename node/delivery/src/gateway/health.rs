@@ -212,6 +212,7 @@ mod tests {
             line: None,
             content: Value::Null,
             script: String::new(),
+            to: None,
             instruction: None,
             order: None,
             marks: None,

@@ -12,11 +12,12 @@ use crate::vouchers::CodeOrder;
 use actix_web::rt;
 use actors::Name;
 use actors::base::timestamp::Timestamp;
-use actors::command::Command;
 use actors::command::dispatch_report::{DispatchReport, DispatchResult};
 use actors::command::send_and_retry::OutboundMessage;
 use actors::command::waiting::KeptBack;
+use actors::command::{Command, Reply};
 use actors::customer::orders::Order;
+use actors::decision::blocklists::BLOCKLISTED;
 use actors::playbook::{Adapter, Destination, vouchers};
 use actors::serving::error::TurnError;
 use actors::serving::rate_limiter::RateLimiter;
@@ -39,6 +40,8 @@ const WAITING_MAX: usize = 1_024;
 const REPORT_TRIES_MAX: u32 = 6;
 /// The pause between two of these tries. Grows with each.
 const REPORT_PAUSE: Duration = Duration::from_millis(100);
+/// How long the clearance of a turn holds for a marketing message in the lane.
+const CLEARED_FOR_MS: i64 = 1_000;
 /// Timers fire a few milliseconds late. The rate limit makes up for that much, and no more.
 const BURST: Duration = Duration::from_millis(10);
 
@@ -151,6 +154,10 @@ impl LaneSender {
             let why = KeptBack::NoFreePlace.sentence().to_owned();
             return self.report(queued, DispatchResult::NotSent { why, not_before: None }, now).await;
         }
+        if let Err(why) = self.check_still_wanted(&queued.message, now).await {
+            metrics::count_message("opted_out");
+            return self.report(queued, DispatchResult::NotSent { why, not_before: None }, now).await;
+        }
         let admitted = self.with_breaker(|breaker, now_ms| breaker.admit(now_ms));
         if let Err(open_ms) = admitted {
             metrics::count_message("held_back");
@@ -180,6 +187,23 @@ impl LaneSender {
                 self.tell(queued, &Command::ReportOrder(reported), REPORT_TRIES_MAX).await;
             }
             None => self.report(queued, result, (self.context.clock)()).await,
+        }
+    }
+
+    /// Marketing that has waited in the lane is cleared again: the customer may have opted out since it was handed out.
+    async fn check_still_wanted(&self, message: &OutboundMessage, now: Timestamp) -> Result<(), String> {
+        let needs_consent = message.marks.as_ref().is_some_and(|marks| marks.needs_consent);
+        if !needs_consent || now.since_ms(message.handed_at) < CLEARED_FOR_MS {
+            return Ok(());
+        }
+        let clearance = Command::Clearance(message.contact_id.clone());
+        let answer = self.context.router.call(&message.customer, clearance, Priority::Event).await;
+        match answer.map_err(|error| format!("its consent could not be checked: {error}"))?.reply {
+            Reply::Clearance(objections) => {
+                let opt_out = objections.into_iter().find(|one| ["consent", BLOCKLISTED].contains(&one.code));
+                opt_out.map_or(Ok(()), |objection| Err(objection.detail))
+            }
+            _ => Err("the customer no longer has this contact".to_owned()),
         }
     }
 

@@ -14,11 +14,14 @@ use actix_web::http::header::{
     ACCEPT_LANGUAGE, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION, REFERRER_POLICY,
 };
 use actix_web::{HttpRequest, HttpResponse, rt, web};
-use actors::Name;
 use actors::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState, MARKETING};
 use actors::base::response::ResponseKind;
 use actors::command::Command;
 use actors::command::respond::Response;
+use actors::command::view::CustomerView;
+use actors::playbook::Playbook;
+use actors::playbook::lawful::needs_consent;
+use actors::{Name, Timestamp};
 use node_runtime::routing::Priority;
 use node_web::Core;
 use node_web::customer::{load_view, record_consents};
@@ -26,12 +29,15 @@ use node_web::error::Problem;
 use page::Preferences;
 use scanners::{OpenedLinks, SCANNED_WITHIN_MS};
 use serde::Deserialize;
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 use tokio::time::Instant;
 use words::Words;
 
 /// What one link can say at most: a form of a few fields.
 const FORM_BYTES_MAX: usize = 4_096;
+/// The source of the consents that are changed here.
+const SOURCE: &str = "link in a message";
 /// Nothing is loaded, no script runs, and the form leads back here.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
@@ -55,6 +61,8 @@ struct Choice {
     one_click: Option<String>,
     /// Which channel, or `any`.
     channel: Option<String>,
+    /// Which purpose. Left out: that of the message, or for `any` channel all.
+    purpose: Option<String>,
     /// `yes` or `no`.
     may: Option<String>,
 }
@@ -85,13 +93,14 @@ async fn open(
 
 /// Counts a click, unless it is a scanner's.
 async fn count_click(core: &Core, link: &SignedLink, opened_at: Instant) -> Result<(), Problem> {
-    let (id, now) = (link.contact_id(), (core.clock)());
+    let now = (core.clock)();
     let (_, view) = load_view(core, &link.customer).await?;
-    let contact = view.contacts.iter().find(|contact| contact.contact_id == id);
-    let is_new =
-        contact.is_some_and(|one| one.sent_at.is_none_or(|at| now.since_ms(at) <= SCANNED_WITHIN_MS));
+    let Some(contact) = view.contacts.iter().find(|contact| link.is_in(&contact.contact_id)) else {
+        return Ok(());
+    };
+    let is_new = contact.sent_at.is_none_or(|at| now.since_ms(at) <= SCANNED_WITHIN_MS);
     if !(is_new && OPENED.is_scan(link, opened_at).await) {
-        let click = Response::to_contact(&id, ResponseKind::Clicked, now);
+        let click = Response::to_contact(&contact.contact_id, ResponseKind::Clicked, now);
         core.router.call(&link.customer, Command::Respond(click), Priority::Event).await?;
     }
     Ok(())
@@ -108,30 +117,10 @@ async fn change(
         return Err(no_link());
     }
     let choice = choice.map(web::Form::into_inner).unwrap_or_default();
-    let channel: Name = match (&choice.one_click, &choice.channel) {
-        (None, Some(channel)) => known_channel(&core, channel)?,
-        _ => {
-            let (_, view) = load_view(&core, &link.customer).await?;
-            let id = link.contact_id();
-            let contact = view.contacts.iter().find(|contact| *contact.contact_id == *id);
-            contact.map_or_else(|| ANY_CHANNEL.into(), |contact| contact.channel.clone())
-        }
-    };
-    let state = match choice.may.as_deref() {
-        Some("yes") if choice.one_click.is_none() => ConsentState::Granted,
-        _ => ConsentState::Withdrawn,
-    };
-    let record = ConsentRecord {
-        purpose: MARKETING.into(),
-        channel,
-        state,
-        basis: None,
-        source: Some("link in a message".to_owned()),
-        text_version: None,
-        at: (core.clock)(),
-        expires_at: None,
-    };
-    record_consents(&core, &link.customer, vec![record], Priority::Care).await?;
+    let choice = if choice.one_click.is_some() { Choice::default() } else { choice };
+    let (_, view) = load_view(&core, &link.customer).await?;
+    let records = records_of(&choice, &link, &view, &core.node.require_playbook()?.playbook, (core.clock)())?;
+    record_consents(&core, &link.customer, records, Priority::Care).await?;
     show(&request, &core, &link, true).await
 }
 
@@ -143,11 +132,40 @@ fn no_link() -> Problem {
     Problem::missing("unknown_link", "this link is not whole; open it from the message once more")
 }
 
-fn known_channel(core: &Core, channel: &str) -> Result<Name, Problem> {
-    if channel == ANY_CHANNEL {
-        return Ok(ANY_CHANNEL.into());
+/// What a choice means. What it leaves open is taken from the message; if that is forgotten, an opt-out is about everything.
+fn records_of(
+    choice: &Choice,
+    link: &SignedLink,
+    view: &CustomerView,
+    playbook: &Playbook,
+    now: Timestamp,
+) -> Result<Vec<ConsentRecord>, Problem> {
+    let contact = view.contacts.iter().find(|contact| link.is_in(&contact.contact_id));
+    let of_message = contact.map(|contact| &contact.purpose).filter(|purpose| needs_consent(purpose));
+    let channel = match choice.channel.as_deref() {
+        Some(ANY_CHANNEL) => ANY_CHANNEL.into(),
+        Some(channel) => playbook.vocabulary.channel(&channel.into())?,
+        None => contact.map_or_else(|| ANY_CHANNEL.into(), |contact| contact.channel.clone()),
+    };
+    let all: BTreeSet<&Name> = playbook.vocabulary.of_messages.iter().chain(of_message).collect();
+    let named =
+        choice.purpose.as_deref().and_then(|named| all.iter().copied().find(|purpose| ***purpose == *named));
+    let record = |purpose: &str| ConsentRecord::withdrawal(purpose, &channel, SOURCE, now);
+    if choice.may.as_deref() == Some("yes") {
+        if choice.purpose.is_some() && named.is_none() {
+            return Err(Problem::bad(
+                "bad_request",
+                "this link can allow only the messages that its page lists",
+            ));
+        }
+        let purpose = named.or(of_message).map_or(MARKETING, |purpose| purpose);
+        return Ok(vec![ConsentRecord { state: ConsentState::Granted, ..record(purpose) }]);
     }
-    Ok(core.node.require_playbook()?.playbook.vocabulary.channel(&channel.into())?)
+    let is_of_message = choice.purpose.is_none() && *channel != *ANY_CHANNEL;
+    Ok(match named.or(of_message.filter(|_| is_of_message)) {
+        Some(purpose) => vec![record(purpose)],
+        None => all.into_iter().map(|purpose| record(purpose)).collect(),
+    })
 }
 
 async fn show(
@@ -163,7 +181,9 @@ async fn show(
     let own = own.and_then(|tag| view.tags.iter().find(|known| known.id == *tag));
     let own = own.and_then(|known| known.value.as_text());
     let words = Words::of(own.into_iter().chain(wanted));
-    let page = Preferences::of(&view, &playbook, (core.clock)()).page(words, is_saved);
+    let contact = view.contacts.iter().find(|contact| link.is_in(&contact.contact_id));
+    let page = Preferences::of(&view, contact.map(|contact| &contact.purpose), &playbook, (core.clock)())
+        .page(words, is_saved);
     Ok(HttpResponse::Ok()
         .insert_header((CONTENT_TYPE, "text/html; charset=utf-8"))
         .insert_header((CONTENT_SECURITY_POLICY, POLICY))

@@ -69,6 +69,7 @@ pub async fn send(
         left: Vec::new(),
         priors: Arc::clone(&active.priors),
         holds: Arc::clone(&active.holds),
+        address: None,
     };
     let Some(item) = write_sample(&customer, playbook, &question, &moment, &offer.id) else {
         return Err(Problem::ours("internal", "an offer of the playbook is not in it"));
@@ -85,6 +86,7 @@ pub async fn send(
         line: None,
         content: item.content.clone(),
         script: item.script,
+        to: None,
         instruction: None,
         order: None,
         marks: None,

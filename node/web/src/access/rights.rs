@@ -62,7 +62,9 @@ table_of_rights! {
     Ingest: "ingest", &["ingest"];
     /// Note what a customer consented to.
     Consents: "consents", &["ingest", "agent"];
-    /// Load consents of many customers, which holds what needs one.
+    /// Record that a customer denied or withdrew a consent.
+    OptOut: "opt_out", &["ingest", "channel", "gateway", "agent", "publisher"];
+    /// Load consents of many customers, which holds what needs one, and change blocklists.
     LoadConsents: "load_consents", &["publisher", "operator"];
     /// Ask for the next best action.
     Decide: "decide", &["channel", "agent", "publisher"];

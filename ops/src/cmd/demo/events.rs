@@ -338,7 +338,7 @@ mod tests {
         for number in 0..world.customers {
             let subscriber = Subscriber::of(&world, number);
             let mut customer = Customer::new(&CustomerId::new(&subscriber.id).expect("an id"));
-            let turn = Turn { active: &active, now: world.start, before: &[], left: &[] };
+            let turn = Turn { active: &active, now: world.start, before: &[], left: &[], addresses: None };
             let happened = PARTS.iter().flat_map(|part| of(&world, &subscriber, *part)).map(|event| {
                 let event: CloudEvent = serde_json::from_str(&event.to_string()).expect("a CloudEvent");
                 event.into_event().expect("whole").1

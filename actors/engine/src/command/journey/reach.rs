@@ -73,7 +73,7 @@ impl Customer {
             decided.decision.items.first().is_some_and(|first| first.offer == step.offer)
         };
         let mut moment = self.moment(turn);
-        let (mut request, mut decided) = self.decide_in_turn(&question, playbook, &moment);
+        let (mut request, mut decided) = self.decide_in_turn(&question, turn, &mut moment);
         for draw in 1..DRAWS_MAX {
             let was_drawn = decided.decision.arm == Arm::Test && decided.decision.lineage.is_none();
             if is_first(&decided) || !was_drawn {
@@ -81,7 +81,7 @@ impl Customer {
             }
             // Exploring put another one first, which says nothing against this one.
             moment.decision_id = self.next_decision_id(turn.now.plus_ms(draw));
-            (request, decided) = self.decide_in_turn(&question, playbook, &moment);
+            (request, decided) = self.decide_in_turn(&question, turn, &mut moment);
         }
         if is_first(&decided) {
             let before = self.encode();

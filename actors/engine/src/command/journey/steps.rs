@@ -58,7 +58,8 @@ impl<'a> JourneyFacts<'a> {
         event: Option<&'a CurrentEvent<'a>>,
         turn: Turn<'a>,
     ) -> Self {
-        let reads_tags = is_service(purpose) || customer.consents.permits_profiling("any", turn.now);
+        let reads_tags = is_service(purpose)
+            || customer.consents.permits_profiling("any", &turn.active.playbook.default_bases, turn.now);
         JourneyFacts { customer, playbook: &turn.active.playbook, event, now: turn.now, reads_tags }
     }
 }

@@ -84,7 +84,7 @@ impl AlikeSearch {
     }
 
     fn compared(&self, customer: &Customer, now: Timestamp) -> Option<Compared> {
-        if !customer.consents.permits_profiling(ANY_CHANNEL, now) {
+        if !customer.consents.permits_profiling(ANY_CHANNEL, &self.playbook.default_bases, now) {
             return None;
         }
         let mut tags = teaching_tags(customer, &self.playbook, now);

@@ -11,8 +11,6 @@ use subtle::ConstantTimeEq;
 
 /// Bytes of the signature.
 const SIGNATURE: usize = 8;
-/// How ids of contacts begin; sixteen hexadecimal digits follow.
-const CONTACT: &str = "c-";
 /// In the first byte: the id is of digits alone, the first a `+`, their number odd.
 const DIGITS: u8 = 0x10;
 const PLUS: u8 = 0x20;
@@ -45,15 +43,14 @@ impl SignedLink {
     /// A link in a message; `None`: its contact has an id of another kind.
     #[must_use]
     pub fn to(message: &OutboundMessage, purpose: LinkPurpose) -> Option<SignedLink> {
-        let digits = message.contact_id.strip_prefix(CONTACT).filter(|digits| digits.len() == 16)?;
-        let contact = u64::from_str_radix(digits, 16).ok()?;
+        let contact = number_of(&message.contact_id)?;
         Some(SignedLink { customer: message.customer.clone(), contact, purpose })
     }
 
-    /// The id of the message's contact.
+    /// Whether it stands in the message of this contact.
     #[must_use]
-    pub fn contact_id(&self) -> String {
-        format!("{CONTACT}{:016x}", self.contact)
+    pub fn is_in(&self, contact_id: &str) -> bool {
+        number_of(contact_id) == Some(self.contact)
     }
 
     /// The end of the link's address.
@@ -95,6 +92,12 @@ impl SignedLink {
         let customer = CustomerId::new(&unpacked(*form, id)?)?;
         Some(SignedLink { customer, contact: u64::from_be_bytes(*contact), purpose })
     }
+}
+
+/// The first sixteen hexadecimal digits of the id of a decision's contact, or of a journey's message.
+fn number_of(contact_id: &str) -> Option<u64> {
+    let digits = contact_id.strip_prefix("c-").or_else(|| contact_id.strip_prefix("m-"))?;
+    u64::from_str_radix(digits.get(..16)?, 16).ok()
 }
 
 fn packed(id: &str) -> (u8, Vec<u8>) {

@@ -1,46 +1,63 @@
-//! The page on which a customer sees and changes by which channels we may write.
+//! The page on which a customer sees and changes which messages we may send by which channel.
 
 use super::words::Words;
-use actors::base::consent::{ANY_CHANNEL, ConsentState, MARKETING};
+use actors::base::consent::{ANY_CHANNEL, MARKETING};
 use actors::command::view::CustomerView;
+use actors::customer::consent::Consents;
 use actors::playbook::Playbook;
+use actors::playbook::lawful::needs_consent;
 use actors::{Name, Timestamp};
 use maud::{DOCTYPE, Markup, html};
+use std::iter::once;
 
 const STYLE: &str = "body{font:1.1rem/1.5 system-ui,sans-serif;max-width:34rem;margin:2rem auto;padding:0 1rem;color:#1b2330;background:#fff}\
-h1{font-size:1.5rem}li{display:flex;align-items:center;gap:1rem;padding:.6rem 0;border-top:1px solid #ccd3dd}ul{list-style:none;padding:0}\
+h1{font-size:1.5rem}h2{font-size:1.15rem;text-transform:capitalize}li{display:flex;align-items:center;gap:1rem;padding:.6rem 0;border-top:1px solid #ccd3dd}ul{list-style:none;padding:0}\
 li span{flex:1}button{font:inherit;padding:.5rem 1rem;border:1px solid #1450ae;border-radius:.4rem;background:#fff;color:#1450ae;cursor:pointer}\
 button:focus-visible{outline:3px solid #1450ae;outline-offset:2px}p.saved{background:#e2f4e9;color:#0d5c2c;padding:.7rem 1rem;border-radius:.4rem}\
 @media(prefers-color-scheme:dark){body{background:#12161d;color:#e6eaf0}button{background:#12161d;color:#9cc2ff;border-color:#9cc2ff}}";
 
-/// By which channels the customer gets offers.
+/// Which messages the customer gets.
 pub struct Preferences {
-    channels: Vec<(Name, bool)>,
+    /// Each purpose, with its channels and whether it is permitted there.
+    purposes: Vec<(Name, Vec<(Name, bool)>)>,
 }
 
 impl Preferences {
-    /// Those of a customer, for every channel that sends to customers.
-    pub fn of(view: &CustomerView, playbook: &Playbook, now: Timestamp) -> Preferences {
-        let sends = |name: &&Name| {
-            playbook
+    /// Those of a customer, for every channel that sends to customers. The purpose of the message comes first. Others are listed if
+    /// they are or were permitted.
+    pub fn of(
+        view: &CustomerView,
+        of_message: Option<&Name>,
+        playbook: &Playbook,
+        now: Timestamp,
+    ) -> Preferences {
+        let mut consents = Consents::default();
+        consents.absorb(view.consent_history.iter());
+        let first =
+            of_message.filter(|purpose| needs_consent(purpose)).cloned().unwrap_or_else(|| MARKETING.into());
+        let others = playbook.vocabulary.of_messages.iter().filter(|purpose| **purpose != first);
+        let with_channels = |purpose: &Name| {
+            let sending = playbook
                 .channels
-                .get(*name)
-                .is_some_and(|channel| channel.adapter.is_some() && !channel.orders_only)
-        };
-        let may = |channel: &Name| {
-            let named = |name: &str| {
-                let known =
-                    view.consents.iter().filter(|one| *one.purpose == *MARKETING && *one.channel == *name);
-                known.max_by_key(|one| one.at)
+                .iter()
+                .filter(|(_, channel)| channel.adapter.is_some() && !channel.orders_only);
+            let may = |(name, _): (&Name, _)| {
+                (name.clone(), consents.permits(purpose, name, &playbook.default_bases, now))
             };
-            // What was said of all channels counts for those of which nothing newer was said.
-            let said = named(channel).into_iter().chain(named(ANY_CHANNEL)).max_by_key(|one| one.at);
-            said.is_some_and(|one| {
-                one.state == ConsentState::Granted && one.expires_at.is_none_or(|ends| now < ends)
-            })
+            (purpose.clone(), sending.map(may).collect::<Vec<_>>())
         };
-        let names = playbook.channels.keys().filter(sends);
-        Preferences { channels: names.map(|name| (Name::clone(name), may(name))).collect() }
+        let is_listed = |(purpose, channels): &(Name, Vec<(Name, bool)>)| {
+            let was_granted =
+                view.consent_history.iter().any(|one| one.purpose == *purpose && !one.state.is_opt_out());
+            was_granted
+                || playbook.default_bases.of(purpose).is_some()
+                || channels.iter().any(|(_, may)| *may)
+        };
+        Preferences {
+            purposes: once(with_channels(&first))
+                .chain(others.map(with_channels).filter(is_listed))
+                .collect(),
+        }
     }
 
     /// The page.
@@ -60,15 +77,20 @@ impl Preferences {
                         h1 { (words.title) }
                         @if is_saved { p.saved role="status" { (words.saved) } }
                         p { (words.intro) }
-                        ul {
-                            @for (channel, may) in &self.channels {
-                                li {
-                                    span { (name_of(channel)) ": " strong { (if *may { words.yes } else { words.no }) } }
-                                    (choice(channel, !may, if *may { words.stop } else { words.allow }))
+                        @for (purpose, channels) in &self.purposes {
+                            @if self.purposes.len() > 1 || **purpose != *MARKETING { h2 { (name_of(purpose)) } }
+                            ul {
+                                @for (channel, may) in channels {
+                                    li {
+                                        span { (name_of(channel)) ": " strong { (if *may { words.yes } else { words.no }) } }
+                                        (choice(Some(purpose), channel, !may, if *may { words.stop } else { words.allow }))
+                                    }
                                 }
                             }
                         }
-                        @if self.channels.iter().any(|(_, may)| *may) { (choice(ANY_CHANNEL, false, words.stop_all)) }
+                        @if self.purposes.iter().flat_map(|(_, channels)| channels).any(|(_, may)| *may) {
+                            (choice(None, ANY_CHANNEL, false, words.stop_all))
+                        }
                         p { small { (words.service) } }
                     }
                 }
@@ -77,9 +99,10 @@ impl Preferences {
     }
 }
 
-fn choice(channel: &str, may: bool, label: &str) -> Markup {
+fn choice(purpose: Option<&Name>, channel: &str, may: bool, label: &str) -> Markup {
     html! {
         form method="post" {
+            @if let Some(purpose) = purpose { input type="hidden" name="purpose" value=(purpose); }
             input type="hidden" name="channel" value=(channel);
             input type="hidden" name="may" value=(if may { "yes" } else { "no" });
             button { (label) }

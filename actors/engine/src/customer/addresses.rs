@@ -1,0 +1,106 @@
+//! The addresses that a customer's messages went to.
+//!
+//! A bounce may come after the address has changed, and an erasure has to find every address that leads to the customer.
+
+use crate::customer::Customer;
+use playbook::addresses::{ADDRESS_BYTES_MAX, AddressKind, AddressSource};
+use playbook::base::identity::LinkState;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::{Playbook, TagValue};
+use serde::{Deserialize, Serialize};
+
+/// Addresses kept for one customer at most, of all channels together.
+const ADDRESSES_MAX: usize = 32;
+
+/// An address that a channel has sent to.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct UsedAddress {
+    /// The channel.
+    pub channel: Name,
+    /// In the form in which addresses are compared.
+    pub address: String,
+    /// When the first contact to it was reserved.
+    pub since: Timestamp,
+}
+
+/// A customer's used addresses, oldest first.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct UsedAddresses(pub Vec<UsedAddress>);
+
+impl UsedAddresses {
+    /// Whether there are none.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Where the contact went that was reserved at this time.
+    #[must_use]
+    pub fn of_contact(&self, channel: &str, reserved_at: Timestamp) -> Option<&str> {
+        let used = self.0.iter().rfind(|one| *one.channel == *channel && one.since <= reserved_at)?;
+        Some(&used.address)
+    }
+
+    /// Adds an address. Returns those that had to make room, and are no longer known.
+    pub(crate) fn add(&mut self, used: UsedAddress) -> Vec<String> {
+        self.0.insert(self.0.partition_point(|one| one.since <= used.since), used);
+        let surplus = self.0.len().saturating_sub(ADDRESSES_MAX);
+        let mut dropped: Vec<String> = self.0.drain(..surplus).map(|one| one.address).collect();
+        dropped.retain(|address| self.0.iter().all(|one| one.address != *address));
+        dropped
+    }
+
+    /// Takes in those of a merged customer. The surplus goes with the next new address.
+    pub(crate) fn absorb(&mut self, other: &UsedAddresses) {
+        for used in &other.0 {
+            if !self.0.contains(used) {
+                self.0.insert(self.0.partition_point(|one| one.since <= used.since), used.clone());
+            }
+        }
+    }
+}
+
+/// Where a channel reaches a customer now.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Address {
+    /// As the gateway gets it.
+    pub written: String,
+    /// As it is compared.
+    pub normalized: String,
+}
+
+impl Customer {
+    /// The customer's address on a channel with `to`. It needs no consent to profiling, and may be in a private tag. A value that
+    /// one of the channel's blocklists could not be checked for is no address.
+    #[must_use]
+    pub fn address(&self, channel: &Name, playbook: &Playbook, now: Timestamp) -> Option<Address> {
+        let written = match playbook.address_source(channel)? {
+            AddressSource::Tag(tag) => match self.fresh_tag(tag, playbook, now)? {
+                TagValue::Text(text) => text.trim().to_owned(),
+                TagValue::Int(number) => number.to_string(),
+                _ => return None,
+            },
+            AddressSource::Alias(kind) => self.newest_id_of(kind, playbook)?,
+        };
+        let (normalized, kind) = playbook.normalize_address(&written);
+        let mut lists = playbook.blocklists.iter().filter(|list| list.channels.contains(channel)).peekable();
+        let can_be_checked = lists.peek().is_none() || lists.any(|list| Some(list.kind) == kind);
+        let is_text = (1..=ADDRESS_BYTES_MAX).contains(&written.len()) && !written.contains(char::is_control);
+        (can_be_checked && is_text).then_some(Address { written, normalized })
+    }
+
+    /// Bare digits count as a phone number only where `aliases` says so: they may be a customer number.
+    fn newest_id_of(&self, kind: AddressKind, playbook: &Playbook) -> Option<String> {
+        let as_address = |id: &str| {
+            let id = playbook.spelling(id).unwrap_or_else(|| id.to_owned());
+            let is_marked = kind == AddressKind::Email || id.starts_with('+') || id.contains(':');
+            kind.normalize(&id, playbook.phone_country()).filter(|_| is_marked)
+        };
+        as_address(self.id()).or_else(|| {
+            let links = self.identity.links(&self.id).filter(|link| link.state != LinkState::Ending);
+            let addresses = links.filter_map(|link| Some((link.since, as_address(link.alias.as_str())?)));
+            addresses.max_by_key(|(since, _)| *since).map(|(_, address)| address)
+        })
+    }
+}

@@ -1,0 +1,163 @@
+//! Addresses: where a channel finds a customer's phone number or e-mail address, how addresses are compared, and the blocklists.
+//!
+//! Leaves out what is on a list, which is in the store.
+
+use crate::alias_kinds::{AliasKind, email_spelling, phone_spelling, without_scheme};
+use crate::base::value::Name;
+use crate::lawful::needs_consent;
+use crate::{Playbook, TagNumber};
+use phonelib::PhoneNumber;
+
+/// The built-in blocklist: hard bounces, complaints, and STOP from addresses that belong to no customer.
+pub const SUPPRESSION: &str = "suppression";
+/// Bytes of an address at most: the longest e-mail address.
+pub const ADDRESS_BYTES_MAX: usize = 254;
+/// Digits of a phone number with its calling code.
+const PHONE_DIGITS: std::ops::RangeInclusive<usize> = 6..=15;
+/// A bare number of more digits begins with its calling code.
+const NATIONAL_DIGITS_MAX: usize = 10;
+
+/// What an address is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AddressKind {
+    /// A phone number.
+    Phone,
+    /// An e-mail address.
+    Email,
+}
+
+impl AddressKind {
+    /// All kinds, as playbooks name them.
+    pub const WORDS: [(&str, AddressKind); 2] =
+        [("phone", AddressKind::Phone), ("email", AddressKind::Email)];
+
+    /// The form in which addresses of this kind are compared: E.164, or lower case. `country` is that of national numbers.
+    /// `None`: the text is no such address.
+    #[must_use]
+    pub fn normalize(self, written: &str, country: Option<&str>) -> Option<String> {
+        match self {
+            AddressKind::Email => email_spelling(written.trim()),
+            AddressKind::Phone => e164(written.trim(), country),
+        }
+    }
+}
+
+/// A channel's `to`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AddressSource {
+    /// The value of this tag.
+    Tag(TagNumber),
+    /// The customer's id if it is of this kind, or else the newest such alias.
+    Alias(AddressKind),
+}
+
+/// A list of addresses that must not be contacted, such as a national do-not-disturb register.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Blocklist {
+    /// Its name.
+    pub id: Name,
+    /// What its addresses are.
+    pub kind: AddressKind,
+    /// The country of numbers without a calling code.
+    pub country: Option<Name>,
+    /// The channels that it applies to. Each has a `to`.
+    pub channels: Vec<Name>,
+    /// The purposes that it applies to; empty: all that need consent.
+    pub purposes: Vec<Name>,
+    /// How long after its last import it may be relied on.
+    pub age_max_ms: Option<i64>,
+}
+
+impl Blocklist {
+    /// Whether it applies to messages of this purpose on this channel.
+    #[must_use]
+    pub fn covers(&self, channel: &Name, purpose: &str) -> bool {
+        let is_of_purpose = match self.purposes.is_empty() {
+            true => needs_consent(purpose),
+            false => self.purposes.iter().any(|one| **one == *purpose),
+        };
+        is_of_purpose && self.channels.contains(channel)
+    }
+}
+
+impl Playbook {
+    /// Where a channel finds addresses.
+    #[must_use]
+    pub fn address_source(&self, channel: &str) -> Option<AddressSource> {
+        self.channels.get(channel)?.to
+    }
+
+    /// The country of customers' numbers without a calling code: that of `aliases`, or else of the first blocklist with one.
+    #[must_use]
+    pub fn phone_country(&self) -> Option<&str> {
+        let of_aliases = self.aliases.iter().find_map(|kind| match kind {
+            AliasKind::Phone { country } => Some(&**country),
+            AliasKind::Email => None,
+        });
+        of_aliases.or_else(|| self.blocklists.iter().find_map(|list| list.country.as_deref()))
+    }
+
+    /// The form in which an address is compared, and its kind. Other addresses, such as push tokens, stay as they are.
+    #[must_use]
+    pub fn normalize_address(&self, written: &str) -> (String, Option<AddressKind>) {
+        let as_kind = |(_, kind): (&str, AddressKind)| {
+            Some((kind.normalize(written, self.phone_country())?, Some(kind)))
+        };
+        AddressKind::WORDS.into_iter().find_map(as_kind).unwrap_or_else(|| (written.trim().to_owned(), None))
+    }
+}
+
+/// Unlike an id, an address is known to be a phone number, so one that no numbering plan has is read too.
+fn e164(written: &str, country: Option<&str>) -> Option<String> {
+    if let Some(valid) = country.and_then(|country| phone_spelling(written, country)) {
+        return Some(valid);
+    }
+    let bare = without_scheme(written, &["msisdn:", "tel:"]).unwrap_or(written).replace("(0)", "");
+    let bare: String = bare.chars().filter(|c| !c.is_whitespace() && !"()-./".contains(*c)).collect();
+    let international = bare.strip_prefix('+').or_else(|| bare.strip_prefix("00"));
+    if !international.unwrap_or(&bare).bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    let as_national = || {
+        let country = country.filter(|_| bare.len() <= NATIONAL_DIGITS_MAX)?;
+        Some(PhoneNumber::parse_with_country(&bare, country)?.e164().to_owned())
+    };
+    let number = match (international, bare.strip_prefix('0')) {
+        (Some(digits), _) => format!("+{digits}"),
+        (None, Some(national)) => format!("+{}{national}", phonelib::country_by_code(country?)?.prefix),
+        (None, None) => as_national().unwrap_or_else(|| format!("+{bare}")),
+    };
+    (PHONE_DIGITS.contains(&(number.len() - 1)) && !number.starts_with("+0")).then_some(number)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn phone_numbers_are_compared_in_e164() {
+        let check = |country: Option<&str>, spellings: &[&str], expected: Option<&str>| {
+            for written in spellings {
+                assert_eq!(
+                    AddressKind::Phone.normalize(written, country).as_deref(),
+                    expected,
+                    "{written} in {country:?}"
+                );
+            }
+        };
+        let international = [
+            "+491701234567",
+            "491701234567",
+            " +49 170 123 45 67",
+            "0049170/1234567",
+            "tel:+49 (0)170-1234567",
+        ];
+        check(None, &international, Some("+491701234567"));
+        check(Some("DE"), &international, Some("+491701234567"));
+        check(Some("IN"), &international, Some("+491701234567"));
+        check(Some("DE"), &["0170 1234567", "1701234567"], Some("+491701234567"));
+        check(Some("IN"), &["9876543210", "09876543210", "919876543210"], Some("+919876543210"));
+        check(Some("DE"), &["436641234567"], Some("+436641234567"));
+        check(None, &["0170 1234567", "4711", "ann", "", "+", "+49+1701234567", "4.91701E+11"], None);
+    }
+}

@@ -1,0 +1,170 @@
+//! Responses, by customer or by address. Hard bounces and complaints also put their address on the built-in blocklist.
+//!
+//! The customer hears a bounce as a failure, and a complaint as a delivery.
+
+use crate::decisions::{record_response, wait_for_code};
+use crate::replies::{customer_at, required_address};
+use actix_web::http::StatusCode;
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::base::consent::{ANY_CHANNEL, ConsentRecord};
+use actors::base::customer_id::CustomerId;
+use actors::base::question::Direction;
+use actors::command::respond::{Response, ResponseOutcome};
+use actors::command::view::CustomerView;
+use actors::customer::contact_history::ContactView;
+use actors::playbook::Playbook;
+use node_api::response::{ResponseAnswer, ResponseReport, ResponseWord};
+use node_delivery::addresses::{Addresses, Cause};
+use node_runtime::routing::Priority;
+use node_web::access::caller::Caller;
+use node_web::admission::{note_change, require_channel};
+use node_web::customer::{load_view, record_consents};
+use node_web::error::Problem;
+use node_web::{Core, reply, request};
+
+/// `POST /v1/customers/{id}/responses`
+pub async fn post_for_customer(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let report: ResponseReport = request::read_object(&request, payload, &core).await?;
+    let response = report.clone().into_response()?;
+    note_change(&request, None, Some(response.kind.word().to_owned()));
+    if report.address.is_some() || cause_of(&report).is_some() {
+        return Box::pin(about_address(&core, &caller, Some(customer), &report, response)).await;
+    }
+    let (origin, mut outcome) = record_response(&core, &caller, &customer, response).await?;
+    if let Some(order) = &mut outcome.order {
+        wait_for_code(&core, &customer, order).await;
+    }
+    Ok(reply::customer_json(origin, &ResponseAnswer::from(outcome)))
+}
+
+/// `POST /v1/responses`
+pub async fn post_by_address(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let report: ResponseReport = request::read_object(&request, payload, &core).await?;
+    let playbook = core.node.require_playbook()?.playbook;
+    let (address, response) =
+        (required_address(report.address.as_deref(), &playbook)?, report.clone().into_response()?);
+    note_change(&request, None, Some(response.kind.word().to_owned()));
+    about_address(&core, &caller, customer_at(&core, &address, &playbook).await?, &report, response).await
+}
+
+fn cause_of(report: &ResponseReport) -> Option<Cause> {
+    match report.response {
+        ResponseWord::Bounced if report.permanent != Some(false) => Some(Cause::Bounced),
+        ResponseWord::Complained => Some(Cause::Complained),
+        _ => None,
+    }
+}
+
+/// Every step is safe to repeat, and the one that protects comes first.
+async fn about_address(
+    core: &Core,
+    caller: &Caller,
+    customer: Option<CustomerId>,
+    report: &ResponseReport,
+    mut response: Response,
+) -> Result<HttpResponse, Problem> {
+    let (playbook, cause) = (core.node.require_playbook()?.playbook, cause_of(report));
+    let named =
+        report.address.as_deref().map(|written| required_address(Some(written), &playbook)).transpose()?;
+    let view = match &customer {
+        Some(customer) => Some(load_view(core, customer).await?.1),
+        None => None,
+    };
+    let view = view.as_deref();
+    let contact = view.and_then(|view| find_contact(view, report, named.as_deref(), &playbook));
+    if let Some(channel) = contact.map(|contact| &contact.channel).or(report.channel.as_ref()) {
+        require_channel(caller, channel)?;
+    }
+    let used =
+        view.zip(contact).and_then(|(view, contact)| view.addresses.of_contact(&contact.channel, contact.at));
+    let (address, mut protected) = (named.as_deref().or(used), false);
+    match (cause, address, &customer) {
+        (Some(cause), Some(address), _) => protected = Addresses::of(core).suppress(address, cause).await?,
+        // With no address to list, a complaint is an opt-out from the channel.
+        (Some(Cause::Complained), None, Some(customer)) => {
+            let channel = contact.map_or(ANY_CHANNEL, |contact| &contact.channel);
+            let withdrawal = |purpose: &actors::Name| {
+                ConsentRecord::withdrawal(
+                    purpose,
+                    channel,
+                    "complaint",
+                    response.at.unwrap_or_else(&*core.clock),
+                )
+            };
+            let records = playbook.vocabulary.of_messages.iter().map(withdrawal).collect();
+            protected = record_consents(core, customer, records, Priority::Event).await?.noted > 0;
+        }
+        _ => {}
+    }
+    response.contact_id = contact.map(|contact| contact.contact_id.clone()).or(response.contact_id);
+    let is_about_something = response.contact_id.is_some() || response.decision_id.is_some();
+    let recorded = match customer.filter(|_| is_about_something) {
+        Some(customer) => record_response(core, caller, &customer, response).await,
+        None => Err(Problem::new(
+            StatusCode::UNPROCESSABLE_ENTITY,
+            "unknown_address",
+            "no remembered message went to this address",
+        )),
+    };
+    let has_effect = cause == Some(Cause::Complained) || cause.is_some() && address.is_some();
+    let outcome = match recorded {
+        Ok((_, outcome)) => outcome,
+        Err(refusal) if has_effect && refusal.status() == StatusCode::UNPROCESSABLE_ENTITY => {
+            ResponseOutcome { detail: Some(refusal.answer().detail), ..ResponseOutcome::default() }
+        }
+        Err(problem) => return Err(problem),
+    };
+    let mut answer = ResponseAnswer::from(outcome);
+    if protected {
+        (answer.applied, answer.code) = (true, None);
+        answer.detail.take_if(|_| answer.contact_state.is_some());
+    }
+    (answer.matched, answer.blocklisted) =
+        (Some(view.is_some_and(|view| view.is_known)), cause.map(|_| address.is_some()));
+    Ok(reply::json(&answer))
+}
+
+/// The contact that a report names, or else the last one that went to its address.
+fn find_contact<'a>(
+    view: &'a CustomerView,
+    report: &ResponseReport,
+    address: Option<&str>,
+    playbook: &Playbook,
+) -> Option<&'a ContactView> {
+    if let Some(id) = &report.contact_id {
+        return view.contacts.iter().find(|contact| contact.contact_id == *id);
+    }
+    if let Some(id) = &report.decision_id {
+        return view.contacts.iter().find(|contact| contact.decision_id == *id);
+    }
+    let channel = report.channel.as_ref().map(|channel| playbook.vocabulary.channels.spelt(channel));
+    let went_there = |contact: &&ContactView| {
+        let used = view.addresses.of_contact(&contact.channel, contact.at);
+        // Without `to`, the address is the customer's id.
+        let is_there = used == address
+            || used.is_none() && playbook.address_source(&contact.channel).is_none() && channel.is_some();
+        is_there
+            && contact.direction == Some(Direction::Outbound)
+            && !matches!(contact.state, "cancelled" | "expired")
+            && channel.as_ref().is_none_or(|channel| *channel == contact.channel)
+    };
+    // One that still waits has not gone anywhere.
+    let has_left =
+        |contact: &ContactView| contact.state != "reserved" || !view.outbox.holds_back(&contact.contact_id);
+    view.contacts
+        .iter()
+        .filter(went_there)
+        .filter(|contact| has_left(contact))
+        .max_by_key(|contact| contact.at)
+}

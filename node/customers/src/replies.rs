@@ -1,0 +1,135 @@
+//! Texts that customers write back, by customer or by address.
+//!
+//! A STOP from an address that belongs to no customer puts it on the built-in blocklist: it may be in somebody's tag.
+
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::base::customer_id::CustomerId;
+use actors::command::text_reply::{TextOutcome, TextReply};
+use actors::command::{Command, Reply};
+use actors::playbook::Playbook;
+use actors::playbook::addresses::ADDRESS_BYTES_MAX;
+use actors::playbook::replies::Meaning;
+use actors::serving::address_book::AddressBook;
+use node_api::limits::check_name;
+use node_api::text_reply::{ReplyAnswer, ReplyReport};
+use node_delivery::addresses::{Addresses, Cause};
+use node_runtime::routing::Priority;
+use node_web::access::caller::Caller;
+use node_web::admission::require_channel;
+use node_web::customer::load_view;
+use node_web::error::Problem;
+use node_web::reply::Origin;
+use node_web::{Core, reply, request};
+
+/// `POST /v1/customers/{id}/replies`. An id that is no customer's, but an address, is taken as that.
+pub async fn post_for_customer(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let customer = request::customer_id(&request)?;
+    let report: ReplyReport = request::read_object(&request, payload, &core).await?;
+    if report.address.is_some() {
+        return Err(Problem::bad(
+            "bad_request",
+            "address: the path names the customer; leave it out, or post to /v1/replies",
+        ));
+    }
+    let text = report.into_text()?;
+    require_channel(&caller, &text.channel)?;
+    let playbook = core.node.require_playbook()?.playbook;
+    let has_addresses = playbook.address_source(&playbook.vocabulary.channels.spelt(&text.channel)).is_some();
+    let (origin, heard) = match playbook.normalize_address(customer.as_str()) {
+        (address, Some(_)) if has_addresses && !load_view(&core, &customer).await?.1.is_known => {
+            from_address(&core, &playbook, &address, Some(customer), text).await?
+        }
+        _ => hear(&core, &customer, text).await.map(|(origin, heard)| (Some(origin), heard))?,
+    };
+    Ok(answer(origin, &ReplyAnswer::from(heard)))
+}
+
+/// `POST /v1/replies`
+pub async fn post_by_address(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    caller: Caller,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let report: ReplyReport = request::read_object(&request, payload, &core).await?;
+    let playbook = core.node.require_playbook()?.playbook;
+    let (address, text) = (required_address(report.address.as_deref(), &playbook)?, report.into_text()?);
+    require_channel(&caller, &text.channel)?;
+    let (origin, heard) = from_address(&core, &playbook, &address, None, text).await?;
+    Ok(answer(origin, &ReplyAnswer { matched: Some(heard.matched), ..heard.into() }))
+}
+
+/// The address of a report, normalized.
+pub(crate) fn required_address(written: Option<&str>, playbook: &Playbook) -> Result<String, Problem> {
+    let missing =
+        || Problem::bad("bad_request", "address is missing: the customer's phone number or e-mail address");
+    let written = written.map(str::trim).ok_or_else(missing)?;
+    check_name("address", written, ADDRESS_BYTES_MAX)?;
+    Ok(playbook.normalize_address(written).0)
+}
+
+/// The customer last sent to at an address, or else a known one who has it as an id.
+pub(crate) async fn customer_at(
+    core: &Core,
+    address: &str,
+    playbook: &Playbook,
+) -> Result<Option<CustomerId>, Problem> {
+    let recipient = Addresses::of(core).look_up(address, playbook).await?.recipient;
+    let as_id = [address, address.trim_start_matches('+')].into_iter().filter_map(CustomerId::new);
+    for id in recipient.into_iter().chain(as_id) {
+        if load_view(core, &id).await?.1.is_known {
+            return Ok(Some(id));
+        }
+    }
+    Ok(None)
+}
+
+/// `named` is the id under which a text is stored that matches nobody. Without one, such a text leaves no customer behind, unless
+/// it is a STOP.
+async fn from_address(
+    core: &Core,
+    playbook: &Playbook,
+    address: &str,
+    named: Option<CustomerId>,
+    text: TextReply,
+) -> Result<(Option<Origin>, TextOutcome), Problem> {
+    let (addresses, customer) = (Addresses::of(core), customer_at(core, address, playbook).await?);
+    let means = playbook.replies.meaning(&text.text, text.language.as_deref());
+    let changed_list = match means {
+        Meaning::Stop if customer.is_none() => addresses.suppress(address, Cause::Stopped).await?,
+        Meaning::Start => addresses.lift_stop(address).await?,
+        _ => false,
+    };
+    let stranger = || CustomerId::new(address).filter(|_| means == Meaning::Stop);
+    let (origin, mut heard) = match customer.or(named).or_else(stranger) {
+        Some(customer) => hear(core, &customer, text).await.map(|(origin, heard)| (Some(origin), heard))?,
+        None => (
+            None,
+            TextOutcome {
+                detail: Some("no customer has this address".into()),
+                ..TextOutcome::nothing(means, false)
+            },
+        ),
+    };
+    heard.applied |= changed_list;
+    Ok((origin, heard))
+}
+
+async fn hear(core: &Core, customer: &CustomerId, text: TextReply) -> Result<(Origin, TextOutcome), Problem> {
+    let answer = core.router.call(customer, Command::HearText(Box::new(text)), Priority::Event).await?;
+    let origin = (&answer).into();
+    match answer.reply {
+        Reply::TextHeard(heard) => Ok((origin, heard)),
+        Reply::Refused(refusal) => Err(refusal.into()),
+        _ => Err(reply::unexpected_reply()),
+    }
+}
+
+fn answer(origin: Option<Origin>, body: &ReplyAnswer) -> HttpResponse {
+    origin.map_or_else(|| reply::json(body), |origin| reply::customer_json(origin, body))
+}

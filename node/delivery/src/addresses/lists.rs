@@ -1,0 +1,129 @@
+//! Which load of each blocklist is active, and how old it is: one record for all lists, cached by every node.
+
+use super::Addresses;
+use crate::metrics;
+use actors::playbook::addresses::Blocklist;
+use actors::{Name, Timestamp};
+use node_runtime::jobs::Job;
+use node_runtime::store::kv::Document;
+use node_web::Core;
+use node_web::error::Problem;
+use serde::{Deserialize, Serialize};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use storage::{Store, StoreError};
+use tokio::time::Instant;
+use tracing::{info, warn};
+
+const RECORD: &str = "blocklists";
+/// Changes are pushed. The record is read this often all the same, in case a notification is lost.
+const REFRESH_EVERY: Duration = Duration::from_secs(10);
+/// An older copy is not relied on: a lookup reads the record itself, or fails.
+const CACHED_FOR: Duration = Duration::from_secs(30);
+
+/// The state of one list.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ListState {
+    /// The number of the active load; 0: none.
+    pub active: i64,
+    /// Which of the two sides holds it.
+    pub is_side_b: bool,
+    /// The number of a load that is not committed.
+    pub loading: Option<i64>,
+    /// When it was last imported or changed.
+    pub updated_at_ms: Option<i64>,
+}
+
+impl ListState {
+    /// Whether the list is older than its `max_age`. One that was never imported is.
+    pub fn is_stale(&self, list: &Blocklist, now: Timestamp) -> bool {
+        list.age_max_ms
+            .is_some_and(|age_max_ms| self.updated_at_ms.is_none_or(|at_ms| now.ms() - at_ms > age_max_ms))
+    }
+}
+
+type States = BTreeMap<String, ListState>;
+
+/// The states of all lists.
+pub struct Lists {
+    store: Arc<dyn Store>,
+    /// With the time at which its read began.
+    cache: Mutex<Option<(Instant, Arc<States>)>>,
+    /// Lets one of many lookups read the record.
+    reading: tokio::sync::Mutex<()>,
+}
+
+impl Lists {
+    pub fn new(store: Arc<dyn Store>) -> Self {
+        Lists { store, cache: Mutex::default(), reading: tokio::sync::Mutex::default() }
+    }
+
+    /// The states as this node last read them.
+    pub async fn cached(&self) -> Result<Arc<States>, StoreError> {
+        let fresh = || {
+            let cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+            cache.as_ref().filter(|(at, _)| at.elapsed() < CACHED_FOR).map(|(_, states)| Arc::clone(states))
+        };
+        if let Some(states) = fresh() {
+            return Ok(states);
+        }
+        let _reading = self.reading.lock().await;
+        match fresh() {
+            Some(states) => Ok(states),
+            None => self.read().await,
+        }
+    }
+
+    /// The states as stored.
+    pub async fn read(&self) -> Result<Arc<States>, StoreError> {
+        let began = Instant::now();
+        let states = Arc::new(Document::<States>::new(&*self.store, RECORD).get_or_default().await?);
+        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        if cache.as_ref().is_none_or(|(at, _)| *at <= began) {
+            *cache = Some((began, Arc::clone(&states)));
+        }
+        Ok(states)
+    }
+
+    /// Changes the state of a list, and returns it. It holds on this node at once.
+    pub async fn update(
+        &self,
+        list: &str,
+        edit: &(dyn Fn(&mut ListState) -> Result<(), Problem> + Sync),
+    ) -> Result<ListState, Problem> {
+        let change = |states: &mut States| {
+            let state = states.entry(list.to_owned()).or_default();
+            edit(state).map(|()| *state)
+        };
+        let state = Document::new(&*self.store, RECORD).try_update(change).await?;
+        self.read().await?;
+        Ok(state)
+    }
+}
+
+/// Keeps the cache fresh, and reports lists that are too old.
+pub(crate) fn start_job(core: &Arc<Core>) {
+    let reported = RefCell::new(BTreeSet::<Name>::new());
+    core.on_every_node(Job::periodic("blocklists", REFRESH_EVERY).watching(RECORD), async move |core, _| {
+        let Some(playbook) = core.node.playbook().map(|active| active.playbook) else { return Ok(()) };
+        let has_addresses = playbook.channels.values().any(|channel| channel.to.is_some());
+        let states = if has_addresses { Addresses::of(core).lists.read().await? } else { Arc::default() };
+        let mut stale = BTreeSet::new();
+        for list in &playbook.blocklists {
+            let is_stale = states.get(&*list.id).copied().unwrap_or_default().is_stale(list, (core.clock)());
+            metrics::set_blocklist_stale(&list.id, is_stale);
+            stale.extend(is_stale.then(|| list.id.clone()));
+        }
+        let before = reported.replace(stale.clone());
+        for list in stale.difference(&before) {
+            warn!(%list, "the blocklist is older than its max_age, so marketing on its channels waits; run `rapport import blocklist`");
+        }
+        for list in before.difference(&stale) {
+            metrics::set_blocklist_stale(list, false);
+            info!(%list, "the blocklist no longer stops marketing");
+        }
+        Ok(())
+    });
+}

@@ -1,0 +1,217 @@
+//! `/v1/blocklists`: loading and changing the lists.
+
+use crate::addresses::Addresses;
+use crate::addresses::lists::ListState;
+use actix_web::http::StatusCode;
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::Timestamp;
+use actors::playbook::Playbook;
+use actors::playbook::addresses::{ADDRESS_BYTES_MAX, AddressKind, Blocklist, SUPPRESSION};
+use actors::playbook::text::or_nearest;
+use actors::serving::address_book::AddressBook;
+use node_api::blocklist::{
+    ADDRESSES_MAX, AddressLookup, BlocklistAnswer, BlocklistChange, BlocklistChangeAnswer,
+    BlocklistLoadAnswer, BlocklistsAnswer, ListedAnswer, RejectedAddress,
+};
+use node_api::time::Time;
+use node_web::admission::note_change;
+use node_web::error::Problem;
+use node_web::{Core, reply, request};
+use std::sync::Arc;
+
+/// A list of the active playbook.
+#[derive(Clone)]
+struct NamedList {
+    playbook: Arc<Playbook>,
+    /// `None`: the built-in one.
+    declared: Option<Blocklist>,
+}
+
+impl NamedList {
+    fn of_path(request: &HttpRequest, core: &Core) -> Result<NamedList, Problem> {
+        let (id, playbook) =
+            (request::path_id(request, 3, "the blocklist's id")?, core.node.require_playbook()?.playbook);
+        let declared = playbook.blocklists.iter().find(|list| *list.id == *id).cloned();
+        if declared.is_none() && id != SUPPRESSION {
+            let meant =
+                or_nearest(&id, playbook.blocklists.iter().map(|list| &*list.id).chain([SUPPRESSION]));
+            return Err(Problem::missing(
+                "unknown_blocklist",
+                format!("the playbook has no blocklist {id}{meant}"),
+            ));
+        }
+        Ok(NamedList { playbook, declared })
+    }
+
+    fn id(&self) -> &str {
+        self.declared.as_ref().map_or(SUPPRESSION, |list| &list.id)
+    }
+
+    /// The built-in list takes addresses of every kind.
+    fn normalize(&self, written: &str) -> Result<String, &'static str> {
+        if !(1..=ADDRESS_BYTES_MAX).contains(&written.trim().len()) {
+            return Err("an address has 1 to 254 bytes");
+        }
+        let Some(list) = &self.declared else { return Ok(self.playbook.normalize_address(written).0) };
+        let country = list.country.as_deref().or(self.playbook.phone_country());
+        list.kind.normalize(written, country).ok_or(match (list.kind, country) {
+            (AddressKind::Email, _) => "not an e-mail address",
+            (AddressKind::Phone, Some(_)) => "not a phone number",
+            (AddressKind::Phone, None) => {
+                "not a phone number with a calling code; for national numbers give the list a country"
+            }
+        })
+    }
+
+    async fn state(&self, core: &Core) -> Result<ListState, Problem> {
+        Ok(Addresses::of(core).lists.read().await?.get(self.id()).copied().unwrap_or_default())
+    }
+
+    fn answer(&self, state: ListState, now: Timestamp) -> BlocklistAnswer {
+        let with_to = || self.playbook.channels.iter().filter(|(_, channel)| channel.to.is_some());
+        let channels = self.declared.as_ref().map(|list| list.channels.clone());
+        BlocklistAnswer {
+            id: self.id().into(),
+            channels: channels.unwrap_or_else(|| with_to().map(|(name, _)| name.clone()).collect()),
+            updated_at: state.updated_at_ms.map(|at_ms| Time(Timestamp::from_ms(at_ms))),
+            stale: self.declared.as_ref().is_some_and(|list| state.is_stale(list, now)),
+            load: state.loading,
+        }
+    }
+}
+
+/// `GET /v1/blocklists`
+pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let (playbook, states) =
+        (core.node.require_playbook()?.playbook, Addresses::of(&core).lists.read().await?);
+    let answer = |declared| {
+        let list = NamedList { playbook: Arc::clone(&playbook), declared };
+        list.answer(states.get(list.id()).copied().unwrap_or_default(), (core.clock)())
+    };
+    let lists = playbook.blocklists.iter().cloned().map(Some).chain([None]);
+    Ok(reply::json(&BlocklistsAnswer { blocklists: lists.map(answer).collect() }))
+}
+
+/// `GET /v1/blocklists/{id}`
+pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let list = NamedList::of_path(&request, &core)?;
+    Ok(reply::json(&list.answer(list.state(&core).await?, (core.clock)())))
+}
+
+/// `POST /v1/blocklists/{id}`
+pub async fn change(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let list = NamedList::of_path(&request, &core)?;
+    let body: BlocklistChange = request::read_object(&request, payload, &core).await?;
+    let (count, load) = (body.add.len() + body.remove.len(), body.load);
+    if !(1..=ADDRESSES_MAX).contains(&count) {
+        return Err(Problem::bad(
+            "bad_request",
+            format!("add and remove must hold 1 to {ADDRESSES_MAX} addresses, and hold {count}"),
+        ));
+    }
+    if load.is_some() && !body.remove.is_empty() {
+        return Err(Problem::bad(
+            "bad_request",
+            "a load takes only add: it removes whatever it does not name",
+        ));
+    }
+    let reader = list.clone();
+    let (add, remove, rejected) = core.long_work.run(move || normalized(&reader, &body)).await?;
+    let (addresses, state, applied) =
+        (Addresses::of(&core), list.state(&core).await?, count - rejected.len());
+    match load {
+        Some(load) if state.loading == Some(load) => addresses.load(list.id(), &state, load, &add).await?,
+        Some(load) => return Err(unknown_load(load)),
+        None if applied == 0 => {}
+        None => {
+            addresses.change(list.id(), &state, &add, &remove).await?;
+            let now_ms = (core.clock)().ms();
+            let touch = |state: &mut ListState| {
+                state.updated_at_ms = Some(now_ms);
+                Ok(())
+            };
+            addresses.lists.update(list.id(), &touch).await?;
+        }
+    }
+    note_change(&request, None, Some(format!("{} added, {} removed", add.len(), remove.len())));
+    Ok(reply::json(&BlocklistChangeAnswer { applied, rejected }))
+}
+
+/// The addresses to add, those to remove, and the texts that are none.
+fn normalized(list: &NamedList, body: &BlocklistChange) -> (Vec<String>, Vec<String>, Vec<RejectedAddress>) {
+    let (mut add, mut remove, mut rejected) = (Vec::new(), Vec::new(), Vec::new());
+    for (index, written) in body.add.iter().chain(&body.remove).enumerate() {
+        match list.normalize(written) {
+            Ok(address) if index < body.add.len() => add.push(address),
+            Ok(address) => remove.push(address),
+            Err(detail) => rejected.push(RejectedAddress { index, detail: detail.to_owned() }),
+        }
+    }
+    (add, remove, rejected)
+}
+
+/// `POST /v1/blocklists/{id}/loads`
+pub async fn begin_load(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let (list, addresses) = (NamedList::of_path(&request, &core)?, Addresses::of(&core));
+    if list.declared.is_none() {
+        return Err(Problem::bad(
+            "bad_request",
+            "replacing the built-in list would lose its bounces and complaints; add or remove addresses",
+        ));
+    }
+    let begin = |state: &mut ListState| {
+        state.loading = Some(addresses.next_version(state.loading.unwrap_or(state.active)));
+        Ok(())
+    };
+    let state = addresses.lists.update(list.id(), &begin).await?;
+    Ok(reply::json(&BlocklistLoadAnswer { load: state.loading.unwrap_or_default() }))
+}
+
+/// `POST /v1/blocklists/{id}/loads/{load}/commit`. Safe to repeat.
+pub async fn commit_load(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let (list, now) = (NamedList::of_path(&request, &core)?, (core.clock)());
+    let load = request::path_id(&request, 5, "the load")?.parse::<i64>().ok().filter(|load| *load > 0);
+    let load =
+        load.ok_or_else(|| Problem::bad("bad_id", "the load is the number that its beginning returned"))?;
+    let commit = |state: &mut ListState| {
+        if state.loading == Some(load) {
+            *state = ListState {
+                active: load,
+                is_side_b: !state.is_side_b,
+                loading: None,
+                updated_at_ms: Some(now.ms()),
+            };
+        }
+        if state.active == load { Ok(()) } else { Err(unknown_load(load)) }
+    };
+    Ok(reply::json(&list.answer(Addresses::of(&core).lists.update(list.id(), &commit).await?, now)))
+}
+
+/// `POST /v1/blocklists/{id}/lookup`
+pub async fn look_up(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let list = NamedList::of_path(&request, &core)?;
+    let query: AddressLookup = request::read_object(&request, payload, &core).await?;
+    let address = list
+        .normalize(&query.address)
+        .map_err(|why| Problem::bad("bad_request", format!("address: {why}")))?;
+    let record = Addresses::of(&core).look_up(&address, &list.playbook).await?;
+    Ok(reply::json(&ListedAnswer {
+        listed: record.listing.lists.iter().any(|id| **id == *list.id()),
+        address,
+    }))
+}
+
+fn unknown_load(load: i64) -> Problem {
+    let detail = format!(
+        "load {load} is not open: another one has begun since, or it is committed. The list is unchanged"
+    );
+    Problem::new(StatusCode::CONFLICT, "unknown_load", detail)
+}

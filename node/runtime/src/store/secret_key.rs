@@ -1,0 +1,38 @@
+//! Keys that all nodes of a store share. The first node that needs one makes it.
+
+use crate::random::random;
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
+use storage::{Store, StoreError};
+use tokio::sync::OnceCell;
+
+/// A key in a record of the store, read once.
+pub struct SecretKey {
+    record: &'static str,
+    key: OnceCell<Vec<u8>>,
+}
+
+impl SecretKey {
+    /// The key in this record.
+    #[must_use]
+    pub fn new(record: &'static str) -> Self {
+        SecretKey { record, key: OnceCell::new() }
+    }
+
+    /// Its bytes.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub async fn get(&self, store: &dyn Store) -> Result<&[u8], StoreError> {
+        let read = async || {
+            if let Some(known) = store.value(self.record).await? {
+                return Ok(known.into_bytes());
+            }
+            let made = BASE64_URL_SAFE_NO_PAD.encode(random::<32>().map_err(StoreError::Unavailable)?);
+            store.compare_and_set(self.record, None, &made).await?;
+            // Of two nodes that made one, the first has written it.
+            let known = store.value(self.record).await?.map(String::into_bytes);
+            known.ok_or_else(|| StoreError::Unavailable(format!("the record {:?} is gone", self.record)))
+        };
+        Ok(self.key.get_or_try_init(read).await?)
+    }
+}

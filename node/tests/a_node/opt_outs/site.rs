@@ -1,0 +1,271 @@
+//! A node, its store, its clock, and the gateway of its channels.
+
+use crate::{Client, Json, Reply, json};
+use actors::Timestamp;
+use node::NodeOptions;
+use node::harness::{TestClock, TestCluster};
+use node_api::url::encode;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use storage::{Faulty, Memory, Store};
+
+pub const MINUTE: Duration = Duration::from_secs(60);
+pub const HOUR: Duration = Duration::from_secs(3_600);
+/// The address of links.
+pub const LINKS: &str = "https://go.example";
+
+/// Every offer is for customers whose tag `gets` names it. `PURPOSE`, `TEXTS` and `GATEWAY` are filled in.
+const PLAYBOOK: &str = r#"
+tenant: {zone: UTC}
+tags: [{id: gets, type: string}, {id: msisdn, type: string, private: true}]
+events: [{type: joined}, {type: qualified}]
+explore: {start: 0, steady: 0, ramp: 1d}
+offers:
+  - {id: welcome, purpose: PURPOSE, value: {clv: 1}, answer_within: 1m, rules: {eligible: "t.gets == 'welcome'"}, content: TEXTS}
+  - {id: sale, purpose: PURPOSE, value: {clv: 1}, rules: {eligible: "t.gets == 'sale'"}, content: TEXTS}
+  - {id: afternoon, purpose: PURPOSE, value: {clv: 1}, rules: {eligible: "t.gets == 'afternoon'"}, content: TEXTS}
+  - {id: campaign, purpose: PURPOSE, value: {clv: 1}, rules: {eligible: "t.gets == 'campaign'"}, content: TEXTS}
+  - {id: notice, purpose: service, kind: service, value: {clv: 1}, rules: {eligible: "t.gets == 'notice'"}, content: TEXTS}
+journeys:
+  - id: greeting
+    entry: {on: joined}
+    steps:
+      - {id: rest, wait: {for: 1h}, then: greet}
+      - {id: greet, message: {channel: sms, purpose: PURPOSE, content: {text: Hello}}, then: end}
+  - id: upsell
+    entry: {on: qualified}
+    steps:
+      - {id: rest, wait: {for: 1h}, then: sell}
+      - {id: sell, offer: sale, send: sms, on_accept: end, on_reject: end, on_ignore: {after: 1h, then: end}}
+channels:
+  sms: {kind: webhook, url: "GATEWAY", to: t.msisdn, retry_first: 30m, retry_most: 30m}
+  mail: {kind: webhook, url: "GATEWAY", to: {alias: email}}
+  slow: {kind: webhook, url: "GATEWAY", in_flight: 1, retry_first: 30m, retry_most: 30m}
+"#;
+
+#[derive(Default)]
+struct GatewayState {
+    /// The messages that it took.
+    taken: Vec<Json>,
+    /// What it answers instead of 200.
+    status: Option<u16>,
+    /// The answers that were not 200.
+    failures: usize,
+}
+
+pub struct Site {
+    pub client: Client,
+    pub clock: TestClock,
+    pub store: Arc<Faulty>,
+    pub purpose: &'static str,
+    gateway: Arc<Mutex<GatewayState>>,
+    cluster: TestCluster,
+    _dir: tempfile::TempDir,
+}
+
+impl Site {
+    /// At noon of 10 March 2031. `more` is added to the playbook.
+    pub fn start(purpose: &'static str, more: &str) -> Site {
+        let (dir, (url, gateway)) = (tempfile::tempdir().unwrap(), start_gateway());
+        let playbook = dir.path().join("playbook");
+        std::fs::create_dir(&playbook).unwrap();
+        let text = PLAYBOOK.replace("TEXTS", "{sms: {text: Hi}, mail: {text: Hi}, slow: {text: Hi}}");
+        std::fs::write(
+            playbook.join("all.yaml"),
+            text.replace("PURPOSE", purpose).replace("GATEWAY", &url) + more,
+        )
+        .unwrap();
+        let options = NodeOptions {
+            playbook_dir: Some(playbook),
+            shard_count: 4,
+            log: "error".into(),
+            links_url: Some(LINKS.into()),
+            deadline_ms: 30_000,
+            ..NodeOptions::default()
+        };
+        let clock = TestClock::at(Timestamp::parse("2031-03-10T12:00:00Z").unwrap());
+        let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
+        let cluster =
+            TestCluster::start(1, dir.path(), &options, &(Arc::clone(&store) as Arc<dyn Store>), &clock)
+                .unwrap();
+        let client = Client(cluster.nodes[0].address());
+        until("the node is ready", || (client.get("/readyz").status == 200).then_some(()));
+        Site { client, clock, store, purpose, gateway, cluster, _dir: dir }
+    }
+
+    pub fn catch_up(&self) {
+        self.cluster.catch_up().unwrap();
+    }
+
+    /// The answer to a request that has to succeed.
+    pub fn call(&self, method: &str, path: &str, body: &Json) -> Json {
+        ok(&self.client.json(method, path, body)).json()
+    }
+
+    /// The same for a path below a customer.
+    pub fn call_for(&self, customer: &str, method: &str, path: &str, body: &Json) -> Json {
+        self.call(method, &format!("/v1/customers/{}{path}", encode(customer)), body)
+    }
+
+    pub fn view(&self, customer: &str) -> Json {
+        ok(&self.client.get(&format!("/v1/customers/{}", encode(customer)))).json()
+    }
+
+    pub fn tag(&self, customer: &str, set: &Json) {
+        self.call_for(customer, "PATCH", "/tags", &json!({"source": "crm", "set": set}));
+    }
+
+    pub fn grant(&self, customer: &str, purposes: &[&str]) {
+        let grant = |purpose| json!({"purpose": purpose, "channel": "any", "state": "granted", "at": "2031-03-01T00:00:00Z"});
+        self.call_for(customer, "PUT", "/consents", &purposes.iter().map(grant).collect());
+    }
+
+    /// A customer with this number, who consents.
+    pub fn add(&self, customer: &str, number: &str) {
+        self.grant(customer, &[self.purpose, "profiling"]);
+        self.tag(customer, &json!({"msisdn": number, "gets": "sale"}));
+    }
+
+    /// Decides what to send, and has the node send it.
+    pub fn deliver(&self, customer: &str, channel: &str) -> Json {
+        self.call_for(
+            customer,
+            "POST",
+            "/decisions",
+            &json!({"channel": channel, "direction": "outbound", "deliver": true}),
+        )
+    }
+
+    /// The same, and waits until the gateway has taken the message and the customer knows.
+    pub fn send(&self, customer: &str, channel: &str) -> Json {
+        let decision = self.deliver(customer, channel);
+        let contact_id = decision["items"][0]["contact_id"].as_str().unwrap_or_else(|| panic!("{decision}"));
+        let message = until("the message arrives", || {
+            self.taken(customer).into_iter().find(|one| one["contact_id"] == contact_id)
+        });
+        self.settle(customer);
+        message
+    }
+
+    /// Why nothing is sent now; `None`: something would be.
+    pub fn obstacle(&self, customer: &str, channel: &str) -> Option<String> {
+        let looked = self.call_for(
+            customer,
+            "POST",
+            "/decisions",
+            &json!({"channel": channel, "direction": "outbound", "look": true}),
+        );
+        if !looked["items"].as_array().unwrap().is_empty() {
+            return None;
+        }
+        let codes = looked["withheld"].as_array().unwrap().iter().map(|one| one["code"].as_str().unwrap());
+        Some(
+            codes
+                .filter(|code| !["not_eligible", "missing_tag"].contains(code))
+                .collect::<Vec<_>>()
+                .join(" "),
+        )
+    }
+
+    /// Waits until nothing waits for the customer any more.
+    pub fn settle(&self, customer: &str) {
+        until(&format!("nothing waits for {customer}"), || {
+            let outbox = self.view(customer)["outbox"].take();
+            (outbox["waiting"] == json!([]) && outbox["deferred"] == json!([])).then_some(())
+        });
+    }
+
+    /// The messages to a customer that the gateway took.
+    pub fn taken(&self, customer: &str) -> Vec<Json> {
+        self.gateway
+            .lock()
+            .unwrap()
+            .taken
+            .iter()
+            .filter(|message| message["customer"] == customer)
+            .cloned()
+            .collect()
+    }
+
+    /// Has the gateway answer the message that `send` causes with this status.
+    pub fn failing(&self, status: u16, send: impl FnOnce()) {
+        let before = {
+            let mut gateway = self.gateway.lock().unwrap();
+            gateway.status = Some(status);
+            gateway.failures
+        };
+        send();
+        until("the attempt fails", || (self.gateway.lock().unwrap().failures > before).then_some(()));
+        self.gateway.lock().unwrap().status = None;
+    }
+
+    /// Keeps the gateway from answering meanwhile.
+    pub fn stalling(&self, meanwhile: impl FnOnce()) {
+        let _gateway = self.gateway.lock().unwrap();
+        meanwhile();
+    }
+
+    /// Posts a form to the unsubscribe link of a message.
+    pub fn unsubscribe(&self, message: &Json, origin: &str, form: &str) -> String {
+        let path = message["unsubscribe_url"]
+            .as_str()
+            .and_then(|url| url.strip_prefix(LINKS))
+            .unwrap_or_else(|| panic!("{message}"));
+        let headers = [("origin", origin), ("content-type", "application/x-www-form-urlencoded")];
+        String::from_utf8(ok(&self.client.send("POST", path, &headers, form.as_bytes())).body.clone())
+            .unwrap()
+    }
+}
+
+#[track_caller]
+pub fn ok(reply: &Reply) -> &Reply {
+    assert!((200..400).contains(&reply.status), "{}: {}", reply.status, String::from_utf8_lossy(&reply.body));
+    reply
+}
+
+pub fn until<T>(what: &str, look: impl Fn() -> Option<T>) -> T {
+    for _ in 0..6_000 {
+        if let Some(found) = look() {
+            return found;
+        }
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    panic!("timed out waiting until {what}");
+}
+
+/// Its threads end with the test's process.
+fn start_gateway() -> (String, Arc<Mutex<GatewayState>>) {
+    let (listener, state) =
+        (TcpListener::bind("127.0.0.1:0").unwrap(), Arc::<Mutex<GatewayState>>::default());
+    let (url, shared) = (format!("http://{}/", listener.local_addr().unwrap()), Arc::clone(&state));
+    std::thread::spawn(move || {
+        for stream in listener.incoming().flatten() {
+            let state = Arc::clone(&shared);
+            std::thread::spawn(move || answer(&stream, &state));
+        }
+    });
+    (url, state)
+}
+
+fn answer(mut stream: &TcpStream, state: &Mutex<GatewayState>) {
+    let mut reader = BufReader::new(stream);
+    let head: Vec<String> =
+        reader.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+    let length =
+        head.iter().find_map(|line| line.to_lowercase().strip_prefix("content-length: ")?.parse().ok());
+    let mut body = vec![0; length.unwrap()];
+    reader.read_exact(&mut body).unwrap();
+    let mut state = state.lock().unwrap();
+    match state.status {
+        Some(_) => state.failures += 1,
+        None => state.taken.push(serde_json::from_slice(&body).unwrap()),
+    }
+    write!(
+        stream,
+        "HTTP/1.1 {} X\r\ncontent-length: 0\r\nconnection: close\r\n\r\n",
+        state.status.unwrap_or(200)
+    )
+    .unwrap();
+}
