@@ -317,3 +317,8 @@ impl ExplainExactly for LoggedDecision {
         Ok(explanation)
     }
 }
+
+/// How many times as many cases the dearest tests try: 3 in `./tests/run --long`.
+pub fn effort() -> usize {
+    if std::env::var("NEXTEST_PROFILE").is_ok_and(|profile| profile == "long") { 3 } else { 1 }
+}

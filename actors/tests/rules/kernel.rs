@@ -142,7 +142,7 @@ fn agree(seed: u64, offers: u64, lives: (u64, u64)) -> Result<(), TestCaseError>
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 150, max_shrink_iters: 40, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 50 * crate::fixture::effort() as u32, max_shrink_iters: 40, ..ProptestConfig::default() })]
     #[test]
     fn the_kernel_decides_what_the_walk_decides(seed: u64, offers in 1..40u64) {
         agree(seed, offers, (4, 5))?;

@@ -152,11 +152,11 @@ fn check(logged: &LoggedDecision, subject: &Subject) -> usize {
 }
 
 #[test]
-fn ten_thousand_logged_decisions_replay_to_the_byte() {
+fn thousands_of_logged_decisions_replay_to_the_byte() {
     let mut dice = Dice(0x5eed_0fa1_1d1c);
     let (mut decisions, mut items) = (0, 0);
     let (mut pins, mut plans, mut dealt) = (0, 0, 0);
-    for _ in 0..50 {
+    for _ in 0..17 * crate::fixture::effort() {
         let playbook = playbook(&mut dice);
         for name in 0..20 {
             let mut subject = Subject::named(&format!("c{name}"), Arc::clone(&playbook));
@@ -191,12 +191,12 @@ fn ten_thousand_logged_decisions_replay_to_the_byte() {
             }
         }
     }
-    assert_eq!(decisions, 10_000);
+    assert_eq!(decisions, 3_400 * crate::fixture::effort());
     assert!(
-        pins > 100 && plans > 100 && dealt > 1_000,
+        pins > decisions / 100 && plans > decisions / 100 && dealt > decisions / 10,
         "{pins} pins, {plans} plans, {dealt} in an experiment"
     );
-    assert!(items > 10_000, "{items} items: the playbooks give something to look at");
+    assert!(items > decisions, "{items} items: the playbooks give something to look at");
 }
 
 #[test]

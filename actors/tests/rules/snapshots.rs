@@ -209,7 +209,8 @@ fn a_snapshot_that_is_wrong_inside_never_panics() {
         try_all(&ann, sealed(whole[..cut].to_vec()));
     }
     for place in 1..whole.len() {
-        for value in [0, 1, 0x7f, 0x80, 0xc1, 0xdd, 0xdf, 0xff, whole[place] ^ 1] {
+        let values = [0, 1, 0x7f, 0x80, 0xc1, 0xdd, 0xdf, 0xff, whole[place] ^ 1];
+        for value in values.into_iter().cycle().skip(3 * (place % 3)).take(3 * crate::fixture::effort()) {
             let mut damaged = whole.clone();
             damaged[place] = value;
             try_all(&ann, sealed(damaged));
