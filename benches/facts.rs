@@ -193,6 +193,7 @@ fn granted(purpose: &str, at: Timestamp) -> ConsentRecord {
         text_version: None,
         at,
         expires_at: None,
+        zone_shift_ms: 0,
     }
 }
 

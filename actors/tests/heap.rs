@@ -71,6 +71,7 @@ fn known(active: &Active) -> (Customer, Moment) {
         text_version: None,
         at: now,
         expires_at: None,
+        zone_shift_ms: 0,
     };
     for command in [Command::PutConsents(vec![profiling]), Command::PatchTags(patch)] {
         assert!(

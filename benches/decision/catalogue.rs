@@ -236,6 +236,7 @@ fn snapshot(id: &CustomerId, active: &Active, now: Timestamp, law: TagLaw, who: 
         text_version: None,
         at: now,
         expires_at: None,
+        zone_shift_ms: 0,
     };
     let patch = TagPatch { source: "lake".into(), as_of: Some(now), set, unset: vec![] };
     let mut customer = Customer::new(id);

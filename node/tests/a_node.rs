@@ -21,6 +21,8 @@ mod message_tests;
 mod schedules;
 #[path = "a_node/jobs.rs"]
 mod jobs;
+#[path = "a_node/activations.rs"]
+mod activations;
 #[path = "a_node/access.rs"]
 mod access;
 #[path = "a_node/opt_outs.rs"]

@@ -35,6 +35,8 @@ const ALLOWED: &[(&str, &str, Kind, &str)] = &[
         "a step of the sender's choice: that there is none is told of steps",
     ),
     ("importModel", "map", Kind::EmptyMap, "every feature is named like its tag"),
+    ("importModel", "categories", Kind::EmptyMap, "the file names all categories"),
+    ("importModel", "check", Kind::Control, "padding around a cell is not read"),
     ("importModel", "model", Kind::Control, "what stands behind the trees is not read"),
     ("postReply", "text", Kind::Control, "a person writes several lines"),
     ("postReply", "text", Kind::Empty, "a person may send nothing"),

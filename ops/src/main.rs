@@ -10,6 +10,7 @@ mod chance;
 mod interrupt;
 mod output;
 mod error;
+mod text_file;
 #[cfg(test)]
 mod fixture;
 

@@ -2,6 +2,7 @@
 
 mod central;
 mod models;
+mod model_variants;
 
 use crate::harness::wait::until;
 use crate::harness::{Client, Home, rapport};

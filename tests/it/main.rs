@@ -18,6 +18,7 @@ mod identities;
 mod visibility;
 mod ndjson;
 mod imports;
+mod files;
 mod tmf;
 mod bad_input;
 mod clients;

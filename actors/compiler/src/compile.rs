@@ -43,6 +43,7 @@ use crate::text::{self, FilePosition, Findings};
 use look_up::LookUp;
 use playbook::base::msgpack;
 use playbook::base::sort::SharedSort;
+use playbook::base::typed_text;
 use playbook::base::value::Name;
 use playbook::index::OfferIndex;
 use playbook::offer::Offer;
@@ -109,6 +110,7 @@ fn compile_with(
     let lowered = lower(source, dictionary, &mut findings);
     let advice = if findings.has_errors() { Vec::new() } else { findings.advice };
     let mut mistakes = findings.diagnostics;
+    mistakes[unread..].iter_mut().for_each(name_typography);
     mistakes.extend(advice);
     let place = |file: &str| files.iter().position(|(name, _)| name == file);
     mistakes[..unread].shared_sort_by_key(|mistake| (place(&mistake.file), mistake.line));
@@ -123,11 +125,20 @@ fn compile_with(
     }
 }
 
+/// Points out a typographic character in the value that an error quotes, since it looks like the right one.
+fn name_typography(mistake: &mut Diagnostic) {
+    if mistake.severity == Severity::Error
+        && let Some(letter) = mistake.what.chars().find_map(typed_text::describe)
+    {
+        mistake.what += &format!(" (it contains {letter})");
+    }
+}
+
 /// The id of the playbook that these files make; `None` when they can't be read as one. Whether it is valid is not
 /// looked at, which takes most of [`compile`]'s time.
 #[must_use]
 pub fn id_of(files: &[(String, String)]) -> Option<Name> {
-    let mut findings = Findings::default();
+    let mut findings = Findings::of_stored();
     let nodes = text::read_all(files, &mut findings);
     let findings = RefCell::new(findings);
     let mut source = source::read(&nodes, &findings);

@@ -8,6 +8,7 @@ mod yaml;
 pub use playbook::base::nearest::{nearest, or_nearest, slip_of};
 
 use crate::parallel::cut_at;
+use playbook::base::typed_text::{BOM, Damage, find_damage};
 use playbook::diagnostic::{Diagnostic, Severity};
 use std::collections::HashSet;
 
@@ -160,7 +161,8 @@ impl Findings {
     /// Nothing found yet in the same files: for somebody who looks at a part of them.
     #[must_use]
     pub fn apart(&self) -> Findings {
-        Findings { files: self.files.clone(), is_sifting: self.is_sifting, ..Findings::default() }
+        let (is_sifting, unknown_words) = (self.is_sifting, self.unknown_words);
+        Findings { files: self.files.clone(), is_sifting, unknown_words, ..Findings::default() }
     }
 
     /// Adds what was found apart.
@@ -249,7 +251,18 @@ fn read(file: u32, text: &str, findings: &mut Findings) -> Option<Node> {
         findings.error(FilePosition { file, line }, what, fix);
         return None;
     }
-    yaml::document(file, text, findings)
+    if let Some(Damage { line, what, fix }) = find_damage(text) {
+        // A stored playbook was accepted as it is, and has to open.
+        findings.unknown_word(
+            FilePosition { file, line: u32::try_from(line).unwrap_or(u32::MAX) },
+            what,
+            fix,
+        );
+        if findings.unknown_words == Severity::Error {
+            return None;
+        }
+    }
+    yaml::document(file, text.trim_start_matches(BOM), findings)
 }
 
 /// Line, what and fix of a text that must not reach the parser.

@@ -8,6 +8,7 @@ mod windows_zones;
 pub mod value;
 pub mod value_map;
 pub mod spelling;
+pub mod typed_text;
 pub mod nearest;
 pub mod sort;
 pub mod msgpack;

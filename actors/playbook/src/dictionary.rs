@@ -149,7 +149,7 @@ impl Dictionary {
         self.enums.get(&tag)?.get(text).copied()
     }
 
-    /// The number of the value that a rule means: `'Prepaid'` is `prepaid`, unless both are values.
+    /// The number of the value that a rule or a caller means: `'Prepaid'` is `prepaid`, unless both are values.
     #[must_use]
     pub fn enum_value_meant(&self, tag: TagNumber, text: &str) -> Option<u16> {
         self.enum_value(tag, text).or_else(|| {
@@ -290,7 +290,9 @@ pub fn tag_value(dictionary: &Dictionary, tag: &Tag, value: &Value) -> Result<Ta
         (TagKind::Number, Value::Int(int)) => Some(TagValue::Number(*int as f64)),
         (TagKind::Number, Value::Number(number)) if number.is_finite() => Some(TagValue::Number(*number)),
         (TagKind::Bool, Value::Bool(bool)) => Some(TagValue::Bool(*bool)),
-        (TagKind::Enum, Value::Text(text)) => dictionary.enum_value(tag.number, text).map(TagValue::Enum),
+        (TagKind::Enum, Value::Text(text)) => {
+            dictionary.enum_value_meant(tag.number, text).map(TagValue::Enum)
+        }
         (TagKind::Text, Value::Text(text)) if text.len() <= TEXT_BYTES_MAX => {
             Some(TagValue::Text(text.as_str().into()))
         }

@@ -6,12 +6,18 @@
 use crate::affinity::number;
 use crate::base::timestamp::Timestamp;
 use crate::base::value::Name;
-use crate::{TagNumber, TagValue};
+use crate::dictionary::whole;
+use crate::{Dictionary, Tag, TagKind, TagNumber, TagValue};
 use smallvec::SmallVec;
 use std::fmt;
 
 /// Numbers nearer to zero are zero, where that counts as missing.
 const ZERO_MAX: f64 = 1e-35_f32 as f64;
+
+/// The [levels](ModelTree::depth) of all trees of all models, with their leaves: every turn pays for them.
+pub const LEVELS_MAX: usize = 50_000;
+/// Testing this many categories costs about as much as one level.
+const CATEGORIES_PER_LEVEL: usize = 32;
 
 /// One model.
 #[derive(Debug)]
@@ -47,8 +53,8 @@ pub struct ModelInput {
 #[derive(Debug)]
 pub struct ModelTree(Vec<(TreePoint, usize)>);
 
-/// A point of a tree. Written `0.25` or `3<=78.5:l`.
-#[derive(Clone, Copy, Debug, PartialEq)]
+/// A point of a tree. Written `0.25`, `3<=78.5:l` or `3|4|7=1:r`.
+#[derive(Clone, Debug, PartialEq)]
 pub enum TreePoint {
     /// This is added.
     Leaf(f64),
@@ -63,6 +69,36 @@ pub enum TreePoint {
         /// Whether zero counts as missing: `z`.
         zero_missing: bool,
     },
+    /// A categorical split: leads left if any of these inputs is 1. They are values of one tag.
+    AnyOf {
+        /// At least one.
+        inputs: Box<[u32]>,
+        /// Where a missing tag leads: `l` or `r`.
+        missing_left: bool,
+    },
+}
+
+impl ModelInput {
+    /// The input `TAG`, or `TAG=VALUE`; `None` if that gives no number.
+    #[must_use]
+    pub fn new(tag: &Tag, value: Option<&str>, dictionary: &Dictionary) -> Option<ModelInput> {
+        let equals = match (tag.kind, value) {
+            (TagKind::Int | TagKind::Number, None) => None,
+            (TagKind::Bool, value) => {
+                Some(TagValue::Bool(value.unwrap_or("true").to_lowercase().parse().ok()?))
+            }
+            (TagKind::Enum, Some(value)) => {
+                Some(TagValue::Enum(dictionary.enum_value_meant(tag.number, value)?))
+            }
+            (TagKind::Text, Some(value)) => Some(TagValue::Text(value.into())),
+            (TagKind::Int, Some(value)) => {
+                Some(TagValue::Int(value.parse().ok().or_else(|| whole(value.parse().ok()?))?))
+            }
+            (TagKind::Number, Some(value)) => Some(TagValue::Number(value.parse().ok()?)),
+            _ => return None,
+        };
+        Some(ModelInput { tag: tag.number, equals })
+    }
 }
 
 impl ImportedModel {
@@ -99,12 +135,15 @@ impl ModelTree {
                 points[split].1 = points.len();
             }
             let point = TreePoint::read(word).ok_or_else(|| format!("{word:.40} is no leaf and no split"))?;
-            match point {
-                TreePoint::Split { input, .. } if input >= inputs => {
-                    return Err(format!("there is no input {input}"));
-                }
-                TreePoint::Split { .. } => without_right.push(points.len()),
-                TreePoint::Leaf(_) => {}
+            let last_input = match &point {
+                TreePoint::Split { input, .. } => Some(*input),
+                TreePoint::AnyOf { inputs, .. } => inputs.iter().max().map(|input| *input as usize),
+                TreePoint::Leaf(_) => None,
+            };
+            match last_input {
+                Some(input) if input >= inputs => return Err(format!("there is no input {input}")),
+                Some(_) => without_right.push(points.len()),
+                None => {}
             }
             points.push((point, 0));
         }
@@ -114,12 +153,14 @@ impl ModelTree {
         }
     }
 
-    /// Splits on the longest way to a leaf.
+    /// Splits on the longest way to a leaf. One with many categories counts as several.
     #[must_use]
     pub fn depth(&self) -> usize {
         let mut depths = vec![0; self.0.len()];
-        for (at, (_, right)) in self.0.iter().enumerate().filter(|(_, (_, right))| *right > 0) {
-            (depths[at + 1], depths[*right]) = (depths[at] + 1, depths[at] + 1);
+        for (at, (point, right)) in self.0.iter().enumerate().filter(|(_, (_, right))| *right > 0) {
+            let categories = if let TreePoint::AnyOf { inputs, .. } = point { inputs.len() } else { 0 };
+            let below = depths[at] + 1 + categories / CATEGORIES_PER_LEVEL;
+            (depths[at + 1], depths[*right]) = (below, below);
         }
         depths.into_iter().max().unwrap_or_default()
     }
@@ -133,6 +174,10 @@ impl ModelTree {
                     let known = inputs[input].filter(|number| !zero_missing || number.abs() > ZERO_MAX);
                     at = if known.map_or(missing_left, |number| number <= most) { at + 1 } else { right };
                 }
+                (TreePoint::AnyOf { inputs: ref any, missing_left }, right) => {
+                    let is_left = |input: &u32| inputs[*input as usize].map_or(missing_left, |it| it == 1.0);
+                    at = if any.iter().any(is_left) { at + 1 } else { right };
+                }
             }
         }
     }
@@ -141,6 +186,10 @@ impl ModelTree {
 impl TreePoint {
     fn read(word: &str) -> Option<TreePoint> {
         let Some((input, rest)) = word.split_once("<=") else {
+            if let Some((inputs, way @ ("l" | "r"))) = word.split_once("=1:") {
+                let inputs = inputs.split('|').map(|input| input.parse().ok()).collect::<Option<_>>()?;
+                return Some(TreePoint::AnyOf { inputs, missing_left: way == "l" });
+            }
             return word.parse().ok().filter(|value: &f64| value.is_finite()).map(TreePoint::Leaf);
         };
         let (most, missing) = rest.split_once(':').filter(|(_, way)| ["l", "r", "lz", "rz"].contains(way))?;
@@ -161,6 +210,10 @@ impl fmt::Display for TreePoint {
                 let (side, zero) =
                     (if missing_left { "l" } else { "r" }, if zero_missing { "z" } else { "" });
                 write!(f, "{input}<={most:?}:{side}{zero}")
+            }
+            TreePoint::AnyOf { ref inputs, missing_left } => {
+                let inputs: Vec<String> = inputs.iter().map(u32::to_string).collect();
+                write!(f, "{}=1:{}", inputs.join("|"), if missing_left { "l" } else { "r" })
             }
         }
     }
@@ -188,6 +241,7 @@ mod tests {
         check("0<=1:l 1", "it lacks a leaf");
         check("1 2", "it goes on behind its last leaf");
         check("1<=1:l 1 2", "there is no input 1");
+        check("0|3=1:l 1 2", "there is no input 3");
         check("NaN", "NaN is no leaf and no split");
     }
 }

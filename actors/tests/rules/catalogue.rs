@@ -428,6 +428,7 @@ fn let_a_basis_run_out(subject: &mut Subject) {
         text_version: None,
         at: subject.now,
         expires_at: Some(subject.now.plus_ms(1)),
+        zone_shift_ms: 0,
     }]));
     subject.wait(1);
 }

@@ -156,6 +156,7 @@ fn any_record() -> impl Strategy<Value = ConsentRecord> {
                 text_version: None,
                 at,
                 expires_at: lasts.map(|days| at.plus_ms(days * DAY_MS)),
+                zone_shift_ms: 0,
             }
         },
     )

@@ -156,6 +156,7 @@ fn any_record() -> impl Strategy<Value = ConsentRecord> {
             text_version: Some(text),
             at: at("2026-11-01T00:00:00Z").plus_ms(day * DAY_MS),
             expires_at: None,
+            zone_shift_ms: 0,
         }
     })
 }

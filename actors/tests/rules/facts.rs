@@ -72,6 +72,7 @@ fn consents_and_what_is_decided_by_hand_are_told() {
         text_version: None,
         at: subject.now,
         expires_at: None,
+        zone_shift_ms: 0,
     };
     let no = Command::PutConsents(vec![consent(ConsentState::Withdrawn)]);
     assert_eq!(told(&subject.apply(&no).facts), ["consent withdrawn"]);

@@ -136,6 +136,7 @@ async fn a_region_reads_memory_then_the_store_and_waits_for_neither_for_long() {
         text_version: None,
         at: at("2026-11-10T12:00:00Z"),
         expires_at: None,
+        zone_shift_ms: 0,
     };
     let consents = Command::PutConsents(vec![granted("marketing"), granted("profiling")]);
     bench.call("ann", consents).await.expect("noted");

@@ -188,6 +188,7 @@ impl Subject {
             text_version: None,
             at: self.now,
             expires_at: None,
+            zone_shift_ms: 0,
         };
         self.apply(&Command::PutConsents(vec![record]));
     }

@@ -479,3 +479,29 @@ fn mistakes_are_found_with_their_place_and_their_fix() {
     );
     check("offer: stay, on", "offer: other, on", "for journeys only, and none offers it");
 }
+
+#[test]
+fn an_event_ends_the_wait_of_its_own_key_and_one_without_a_key_ends_all() {
+    let mut ann = consenting(
+        "tags: [{id: age, type: int}]
+offers: [{id: a, value: {clv: 1}}]
+events: [{type: filled, data: {cart: string}}, {type: paid, data: {cart: string?}}]
+journeys:
+  - id: cart
+    entry: {on: filled, reentry: per key, key: data.cart}
+    steps: [{id: unpaid, wait: {event: paid, timeout: 1d}, then: end, else: end}]",
+    );
+    let mut check = |kind: &str, cart: Option<&str>, waiting: &[&str]| {
+        let data: Vec<_> = cart.into_iter().map(|cart| ("cart", Value::Text(cart.into()))).collect();
+        ann.event(kind, &data);
+        let customer = ann.customer();
+        let keys: Vec<&str> = customer.journeys.under_way().filter_map(|one| one.key.as_deref()).collect();
+        assert_eq!(keys, waiting, "{kind} {cart:?}");
+    };
+    check("filled", Some("a"), &["a"]);
+    check("filled", Some("b"), &["a", "b"]);
+    check("filled", Some("c"), &["a", "b", "c"]);
+    check("paid", Some("a"), &["b", "c"]);
+    check("paid", Some("z"), &["b", "c"]);
+    check("paid", None, &[]);
+}

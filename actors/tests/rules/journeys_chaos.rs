@@ -341,6 +341,7 @@ fn run(steps: &[Step]) -> Result<(), TestCaseError> {
             text_version: None,
             at: at("2026-11-10T12:00:00Z"),
             expires_at: None,
+            zone_shift_ms: 0,
         });
         world.done(Command::PutConsents(consents.to_vec())).await;
         let mut started = false;

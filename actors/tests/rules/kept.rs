@@ -32,6 +32,7 @@ async fn consent(bench: &Bench) {
             text_version: None,
             at: at("2026-11-01T00:00:00Z"),
             expires_at: None,
+            zone_shift_ms: 0,
         };
         bench.call("ann", Command::PutConsents(vec![record])).await.expect("noted");
     }

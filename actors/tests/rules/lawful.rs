@@ -156,6 +156,7 @@ fn a_consent_that_runs_out_takes_the_tags_out_of_the_very_next_decision() {
         text_version: None,
         at: ann.now,
         expires_at: Some(ends),
+        zone_shift_ms: 0,
     }]));
     ann.now = ends.plus_ms(-1);
     assert!(offers(&mut ann).contains(&"data-s".to_owned()));

@@ -54,6 +54,7 @@ impl World {
             text_version: None,
             at: Timestamp::from_ms(at_ms),
             expires_at: None,
+            zone_shift_ms: 0,
         };
         self.say(customer, Command::PutConsents(vec![record])).await.map(|_| "noted".to_owned())
     }

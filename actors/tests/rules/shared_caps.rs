@@ -111,6 +111,7 @@ impl Town {
             text_version: None,
             at: Timestamp::from_ms(0),
             expires_at: None,
+            zone_shift_ms: 0,
         };
         self.call(customer, Command::PutConsents(vec![consent])).await;
         let set = vec![("home".into(), Value::Text(home.into()))];

@@ -44,6 +44,7 @@ fn consent(purpose: &str, channel: &str, state: ConsentState, ann: &Subject) -> 
         text_version: None,
         at: ann.now,
         expires_at: None,
+        zone_shift_ms: 0,
     }
 }
 

@@ -163,6 +163,7 @@ proptest! {
             ann.apply(&Command::PutConsents(vec![ConsentRecord {
                 purpose: (*purpose).into(), channel: (*channel).into(), state: *state, basis: None, source: None,
                 text_version: None, at: began.plus_ms(day * DAY_MS - 40 * DAY_MS), expires_at: None,
+zone_shift_ms: 0,
             }]));
         }
         ann.now = began;

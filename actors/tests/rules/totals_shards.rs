@@ -79,6 +79,7 @@ impl World {
                 text_version: None,
                 at: Timestamp::from_ms(0),
                 expires_at: None,
+                zone_shift_ms: 0,
             };
             world.call(customer, Command::PutConsents(vec![consent])).await.expect("noted");
         }

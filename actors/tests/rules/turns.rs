@@ -310,6 +310,7 @@ async fn a_customer_that_would_grow_too_large_is_refused_and_stays_as_it_was() {
                 text_version: None,
                 at: Timestamp::from_ms(n),
                 expires_at: None,
+                zone_shift_ms: 0,
             })
             .collect(),
     );

@@ -13,7 +13,7 @@ mod histories;
 mod tiers;
 pub(crate) mod shared;
 pub(crate) mod model_retention;
-pub(crate) mod model_files;
+pub mod model_files;
 
 use crate::metrics;
 use actors::Timestamp;

@@ -82,6 +82,7 @@ impl ConsentBody {
                 (None, _) => now,
             },
             expires_at: self.expires_at.map(|at| at.0),
+            zone_shift_ms: 0,
         })
     }
 }

@@ -99,14 +99,27 @@ pub struct ConsentLine {
     pub at: Option<Time>,
     /// When it ends.
     pub expires_at: Option<Time>,
+    /// The source gave `at` without an offset, and UTC was assumed. A grant then undoes a withdrawal only if it is later in the
+    /// tenant's zone too.
+    pub utc_assumed: Option<bool>,
 }
 
 impl ConsentLine {
     /// Whose consent, and the consent.
     #[must_use]
     pub fn split(self) -> (String, ConsentBody) {
-        let ConsentLine { customer, purpose, channel, state, basis, source, text_version, at, expires_at } =
-            self;
+        let ConsentLine {
+            customer,
+            purpose,
+            channel,
+            state,
+            basis,
+            source,
+            text_version,
+            at,
+            expires_at,
+            ..
+        } = self;
         (customer, ConsentBody { purpose, channel, state, basis, source, text_version, at, expires_at })
     }
 }

@@ -1,6 +1,6 @@
 //! Models: the card of each, and one that was trained elsewhere on its way in.
 
-use crate::playbook::SentFileAnswer;
+use crate::playbook::{ScheduledEntry, SentFileAnswer};
 use crate::strict;
 use crate::time::Time;
 use crate::words::Word;
@@ -25,6 +25,19 @@ pub struct ModelUpload {
     pub map: Option<BTreeMap<String, String>>,
     /// Only check it, and answer with the file.
     pub dry_run: Option<bool>,
+    /// An XGBoost model was trained on a sparse matrix or with `missing=0`, which its file does not show.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub zero_is_missing: Option<bool>,
+    /// For an XGBoost model that stopped early: true uses the trees up to its best iteration, false all. Left out: true if the
+    /// scikit-learn interface saved the file, as that interface predicts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub best_iteration: Option<bool>,
+    /// For categorical features whose file does not name their categories: these in the order of their codes, separated by commas.
+    #[serde(default, deserialize_with = "features_or_null", skip_serializing_if = "Option::is_none")]
+    pub categories: Option<BTreeMap<String, String>>,
+    /// A CSV table with a column for each feature or tag, and the column `score`. A model that does not reproduce these scores is refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub check: Option<String>,
 }
 
 /// A model as part of a playbook.
@@ -40,6 +53,15 @@ pub struct ImportedModelAnswer {
     pub inputs: Vec<String>,
     /// Its file, for the directory of the playbook.
     pub file: SentFileAnswer,
+    /// How many rows of `check` it reproduced.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checked: Option<usize>,
+    /// What was assumed about the model.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
+    /// Playbooks that are scheduled to replace the one with this model.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub scheduled: Vec<ScheduledEntry>,
 }
 
 /// All models.

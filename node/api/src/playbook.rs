@@ -124,6 +124,12 @@ pub struct PlaybookAnswer {
     pub tags: usize,
     /// What the author may not have meant.
     pub warnings: Vec<MistakeAnswer>,
+    /// After an activation: the preflight that checks it in the background. `GET /v1/playbooks/preflight` has its findings.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preflight: Option<String>,
+    /// After activating or scheduling it: the other playbooks that are scheduled.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub scheduled: Vec<ScheduledEntry>,
 }
 
 /// When to activate a playbook.
@@ -154,6 +160,9 @@ pub struct ScheduledEntry {
     /// How many people have to approve it until then; left out when nobody has to.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub approvals_missing: usize,
+    /// What was changed since it was scheduled, and it lacks. It is not activated unless it is scheduled again.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub overwrites: Vec<String>,
 }
 
 /// Something wrong with a playbook.
@@ -265,6 +274,12 @@ pub struct PlaybookSummary<Document = Source> {
     /// What its author wrote, section by section.
     #[schemars(with = "Json")]
     pub document: Document,
+    /// After an activation: the preflight that checks it in the background. `GET /v1/playbooks/preflight` has its findings.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preflight: Option<String>,
+    /// After activating or scheduling it: the other playbooks that are scheduled.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub scheduled: Vec<ScheduledEntry>,
 }
 
 /// An offer in short.
@@ -302,6 +317,8 @@ impl PlaybookSummary {
             caps: playbook.caps.iter().map(|cap| cap.id.to_string()).collect(),
             channels: playbook.channels.keys().map(ToString::to_string).collect(),
             document: written,
+            preflight: None,
+            scheduled: Vec::new(),
         }
     }
 }

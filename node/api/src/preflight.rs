@@ -41,6 +41,15 @@ impl BringsPlaybook for PreflightQuestion {
     }
 }
 
+/// Which preflight to show.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PreflightQuery {
+    /// That of the last activation, even if this node has run another one since.
+    #[serde(default)]
+    pub activation: bool,
+}
+
 /// How far a preflight is, and what it found.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PreflightAnswer {

@@ -242,6 +242,7 @@ channels: {sms: {kind: webhook, url: \"http://127.0.0.1:9/sms\"}}
             text_version: None,
             at: clock(),
             expires_at: None,
+            zone_shift_ms: 0,
         };
         router.call(&ann, Command::PutConsents(vec![granted]), Priority::Event).await.expect("noted");
         let question =

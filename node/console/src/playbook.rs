@@ -8,6 +8,7 @@ mod flow;
 mod versions;
 mod version;
 mod impact;
+mod findings;
 mod leaves;
 mod edit;
 
@@ -46,9 +47,11 @@ async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         let text = html! { h1 { "Playbook" } p { "None is in force yet. " code { "rapport playbook apply DIR" } " puts one in force." } };
         return Ok(visit.page("Playbook", Place::Playbook, &text));
     };
+    let findings = findings::section(&visit, &playbook.id).await;
     let journeys = playbook.journeys.iter().map(|one| &one.id);
     let text = html! {
         h1 { "Playbook" }
+        (findings)
         (year::section(&visit, playbook))
         div.columns {
             div {

@@ -9,6 +9,7 @@ use actors::base::hold::{Hold, HoldScope};
 use actors::decision::holds::keys_of_id;
 use node_delivery::gateway::holds::HeldPart;
 use node_delivery::gateway::holds::HoldRegistry;
+use node_tables::words::bare_id;
 use node_web::Core;
 use node_web::error::Problem;
 use serde::Deserialize;
@@ -69,7 +70,7 @@ pub async fn release_others(core: &Core, hold: &str, mut rows: ImportRows) -> Re
             let lines = part.lines.iter().filter_map(|line| line.text.as_ref().ok());
             let ids = lines.filter_map(|text| serde_json::from_slice::<Named>(text).ok());
             let ids: Vec<Name> = ids.map(|named| named.customer).collect();
-            let keys = ids.iter().flat_map(|id| keys_of_id(id, &playbook)).collect();
+            let keys = ids.iter().flat_map(|id| keys_of_id(bare_id(id), &playbook)).collect();
             HeldPart { after, ids: ids.len() as u64, keys, is_last: part.is_last }
         });
         let named = named.await?;

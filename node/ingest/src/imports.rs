@@ -13,12 +13,14 @@ use crate::lines;
 use crate::lines::{Line, LineFormat};
 use actix_web::http::header::CONTENT_TYPE;
 use actix_web::{HttpRequest, HttpResponse, web};
+use actors::base::consent::ConsentRecord;
 use actors::base::customer_id::CustomerId;
 use actors::command::{Command, Reply};
 use actors::learning::active::Active;
 use actors::playbook::{TagKind, Vocabulary};
 use actors::{Timestamp, Value};
 use futures_util::future::join;
+use node_api::consent::ConsentWord;
 use node_api::customer::TagsPatch;
 use node_api::import::{ConsentLine, ContactLine, ImportAnswer, ImportQuery, RejectedLine, TagLine};
 use node_api::limits::shortened;
@@ -27,10 +29,11 @@ use node_api::understood::UnderstoodWord;
 use node_delivery::gateway::holds::HoldRegistry;
 use node_runtime::call_error::CallError;
 use node_tables::column_plan::TableSubject;
+use node_tables::consent_line::{is_opt_out, normalize};
 use node_tables::fields::{FieldKind, FieldList, RowKind};
 use node_tables::mapping::Mapping;
 use node_tables::row::{Reject, lost_digits};
-use node_tables::words::was_taken_for_number;
+use node_tables::words::{bare_id, was_taken_for_number};
 use node_web::error::Problem;
 use node_web::{Core, reply, request};
 use serde::de::DeserializeOwned;
@@ -91,7 +94,11 @@ pub async fn consents(
     payload: web::Payload,
     query: web::Query<ImportQuery>,
 ) -> Result<HttpResponse, Problem> {
-    let mut tally = ImportTally::of(ConsentLines { now: (core.clock)() });
+    let mut tally = ImportTally::of(ConsentLines {
+        now: (core.clock)(),
+        active: core.node.playbook(),
+        mapping: mapping_of(&query)?,
+    });
     let hold = import_rows(&request, &core, payload, &query, RowKind::Consents, &mut tally).await?;
     if let Some(hold) = hold {
         match tally.first_failure {
@@ -131,8 +138,7 @@ async fn import_rows(
         }
         return Ok(None);
     }
-    let mapping = query.mapping.as_deref().map_or_else(|| Ok(Mapping::default()), Mapping::parse);
-    let mapping = mapping.map_err(|what| Problem::bad("bad_query", format!("mapping: {what}")))?;
+    let mapping = mapping_of(query)?;
     let subject = subject(kind, core, query, &mapping);
     let is_plain = !body.has_lines && !body.is_packed;
     if is_plain && kind != RowKind::Consents && mapping.says_how_it_is_written() {
@@ -161,6 +167,11 @@ async fn import_rows(
     }
     apply_all(core, rows, tally).await?;
     Ok(hold)
+}
+
+fn mapping_of(query: &ImportQuery) -> Result<Mapping, Problem> {
+    let mapping = query.mapping.as_deref().map_or_else(|| Ok(Mapping::default()), Mapping::parse);
+    mapping.map_err(|what| Problem::bad("bad_query", format!("mapping: {what}")))
 }
 
 /// Applies rows of a table, or of another body that was kept.
@@ -198,7 +209,7 @@ fn subject(kind: RowKind, core: &Core, query: &ImportQuery, mapping: &Mapping) -
         RowKind::Tags => vec![("source", imported()), ("as_of", at)],
         RowKind::Consents => TableSubject::opt_out(imported(), at),
         RowKind::Events => vec![("specversion", "1.0".to_owned()), ("source", imported())],
-        RowKind::Contacts | RowKind::Offers => source.into_iter().map(|source| ("source", source)).collect(),
+        _ => source.into_iter().map(|source| ("source", source)).collect(),
     };
     TableSubject { kind, free_fields, defaults }
 }
@@ -254,6 +265,26 @@ impl LineFormat for ContactLines {
 struct ConsentLines {
     /// When the import began.
     now: Timestamp,
+    active: Option<Active>,
+    mapping: Mapping,
+}
+
+impl ConsentLines {
+    /// An opt-out that the strict reader refuses, if only its times were the reason.
+    fn repaired(&self, line: &Line) -> Option<ConsentLine> {
+        let text = line.text.as_ref().ok()?;
+        let mut fields: serde_json::Map<String, serde_json::Value> = serde_json::from_slice(text).ok()?;
+        fields.get("state")?.as_str().filter(|state| is_opt_out(state))?;
+        normalize(&mut fields, &self.mapping);
+        serde_json::from_value(fields.into()).ok()
+    }
+
+    /// How much later a time that was read as UTC is in the tenant's zone. Nothing that was said is later than now.
+    fn zone_shift_ms(&self, at: Timestamp) -> i32 {
+        let local =
+            self.active.as_ref().map_or(at, |active| at.same_clock_time_in(&active.playbook.tenant.zone));
+        i32::try_from(local.min(self.now.max(at)).since_ms(at)).unwrap_or_default()
+    }
 }
 
 impl LineFormat for ConsentLines {
@@ -262,11 +293,17 @@ impl LineFormat for ConsentLines {
 
     fn read(&self, line: Line) -> Result<(CustomerId, Command), RejectedLine> {
         let index = line.index;
-        read_object(line).and_then(|line| consent_command(line, self.now)).map_err(|bad| bad.rejected(index))
+        let read = read_object(Line { index, text: line.text.clone() })
+            .or_else(|bad| self.repaired(&line).ok_or(bad));
+        read.and_then(|line| consent_command(line, self)).map_err(|bad| bad.rejected(index))
     }
 
     fn read_if_right(&self, line: &Line) -> Option<(CustomerId, Command)> {
-        consent_command(strict::object_if_right(line.text.as_ref().ok()?)?, self.now).ok()
+        consent_command(
+            strict::object_if_right(line.text.as_ref().ok()?).or_else(|| self.repaired(line))?,
+            self,
+        )
+        .ok()
     }
 }
 
@@ -337,11 +374,13 @@ fn contact_command(line: ContactLine) -> Result<(CustomerId, Command), BadLine> 
     }
 }
 
-fn consent_command(line: ConsentLine, now: Timestamp) -> Result<(CustomerId, Command), BadLine> {
+fn consent_command(line: ConsentLine, import: &ConsentLines) -> Result<(CustomerId, Command), BadLine> {
+    let assumed = line.at.filter(|_| line.utc_assumed == Some(true));
+    let zone_shift_ms = assumed.map_or(0, |at| import.zone_shift_ms(at.0));
     let (id, note) = line.split();
-    let customer = customer_of(&id)?;
-    match note.into_record(now) {
-        Ok(record) => Ok((customer, Command::PutConsents(vec![record]))),
+    let customer = customer_of(if note.state == ConsentWord::Granted { &id } else { bare_id(&id) })?;
+    match note.into_record(import.now) {
+        Ok(record) => Ok((customer, Command::PutConsents(vec![ConsentRecord { zone_shift_ms, ..record }]))),
         Err(error) => Err(BadLine { customer: Some(id), code: error.code, detail: error.detail }),
     }
 }

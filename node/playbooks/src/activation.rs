@@ -6,7 +6,7 @@
 
 use super::compiling::check_build;
 use super::editions::written_id;
-use super::{PlaybookError, Playbooks};
+use super::{PlaybookError, Playbooks, ScheduledPlaybook};
 use actors::Timestamp;
 use actors::learning::EvidenceTable;
 use actors::learning::active::Active;
@@ -24,12 +24,18 @@ use tracing::warn;
 const TRIES_MAX: usize = 10;
 
 impl Playbooks {
-    /// Puts a stored playbook in force: on this node when it returns, and on all others of a cluster.
+    /// Puts a stored playbook in force: on this node when it returns, and on all others of a cluster. `scheduled`: its entry, if
+    /// the schedule activates it.
     ///
     /// # Errors
     /// [`PlaybookError::Unsettled`]: it may be in force, now or later; the same call again settles it. All
     /// others: it is not, and never will be because of this call.
-    pub async fn activate(&self, id: &str, node: &NodeState) -> Result<(), PlaybookError> {
+    pub async fn activate(
+        &self,
+        id: &str,
+        node: &NodeState,
+        scheduled: Option<&ScheduledPlaybook>,
+    ) -> Result<(), PlaybookError> {
         let _one_at_a_time = self.changing.lock().await;
         let id = written_id(id);
         let next = self.by_id(id).await?;
@@ -42,13 +48,13 @@ impl Playbooks {
             }
             let checked = async |noted: &[Activation]| {
                 let last = noted.last().map(|last| last.playbook_id.as_str());
-                self.check_succession(last, &next, noted).await.map(|()| Some(id.to_owned()))
+                self.check_succession(last, &next, noted, scheduled).await.map(|()| Some(id.to_owned()))
             };
             let noted = self.note(checked).await?;
             node.activate_playbook(Active::new(whole, self.learning_since(&noted)));
             return Ok(());
         }
-        self.agree(&next, node.ownership()).await?;
+        self.agree(&next, node.ownership(), scheduled).await?;
         // Decided. What fails from here on is made up for by whoever follows the cluster.
         if let Err(error) = self.note_agreed(node.ownership()).await {
             warn!(playbook = id, %error, "could not note yet that the playbook is in force");
@@ -159,7 +165,12 @@ impl Playbooks {
     }
 
     /// Has the members agree on a playbook that may follow the one before it.
-    async fn agree(&self, next: &Playbook, cluster: &cluster::Handle) -> Result<(), PlaybookError> {
+    async fn agree(
+        &self,
+        next: &Playbook,
+        cluster: &cluster::Handle,
+        scheduled: Option<&ScheduledPlaybook>,
+    ) -> Result<(), PlaybookError> {
         for _ in 0..TRIES_MAX {
             // Without a majority nothing is proposed: a proposal could be agreed on when the others are back.
             let state = match confirmed_state(cluster).await {
@@ -169,7 +180,7 @@ impl Playbooks {
                 state => state?,
             };
             let noted = self.store.activations().await?;
-            self.check_succession(state.playbook.as_deref(), next, &noted).await?;
+            self.check_succession(state.playbook.as_deref(), next, &noted, scheduled).await?;
             let change = Ask::SetPlaybook { id: next.id.to_string() };
             match change_cluster(cluster, change, Some(state.version)).await {
                 Ok(_) => return Ok(()),

@@ -43,28 +43,39 @@ fn by_id(list: &Json) -> BTreeMap<&str, &Json> {
     items.iter().filter_map(|item| Some((item["id"].as_str()?, item))).collect()
 }
 
-/// Parts in which `next` says again what `known` said, although `newer` says something else, each with its ids.
+/// When a playbook counts as losing a value that another one has changed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Loss {
+    /// It has the value from before the change.
+    Reverted,
+    /// It has any other value.
+    Overwritten,
+}
+
+/// Parts in which `next` loses what `newer` changed in `known`, each with its ids.
 #[must_use]
-pub fn undone(known: &Json, newer: &Json, next: &Json) -> Vec<String> {
+pub fn undone(known: &Json, newer: &Json, next: &Json, loss: Loss) -> Vec<String> {
     let told = |key: &str| {
         let part = [known, newer, next].map(|document| &document[key]);
-        is_undone(part).then(|| name(key, &items_undone(part)))
+        is_undone(part, loss).then(|| name(key, &items_undone(part, loss)))
     };
     keys([known, newer]).into_iter().filter_map(told).collect()
 }
 
-fn is_undone([known, newer, next]: [&Json; 3]) -> bool {
+fn is_undone([known, newer, next]: [&Json; 3], loss: Loss) -> bool {
     if newer == known || next == newer {
         return false;
     }
     if next == known {
         return true;
     }
-    let is_field_undone = |key: &str| is_undone([known, newer, next].map(|one| &one[key]));
-    match next.is_object() {
-        true => keys([known, newer]).into_iter().any(is_field_undone),
-        false => !items_undone([known, newer, next]).is_empty(),
+    let is_field_undone = |key: &str| is_undone([known, newer, next].map(|one| &one[key]), loss);
+    if next.is_object() && (newer.is_object() || loss == Loss::Reverted) {
+        return keys([known, newer]).into_iter().any(is_field_undone);
     }
+    // A value without parts that have ids is replaced as a whole.
+    (loss == Loss::Overwritten && changed_items(known, newer).is_empty())
+        || !items_undone([known, newer, next], loss).is_empty()
 }
 
 fn keys<const N: usize>(objects: [&Json; N]) -> BTreeSet<&str> {
@@ -76,11 +87,11 @@ fn keys<const N: usize>(objects: [&Json; N]) -> BTreeSet<&str> {
         .collect()
 }
 
-fn items_undone<'a>([known, newer, next]: [&'a Json; 3]) -> Vec<&'a str> {
+fn items_undone<'a>([known, newer, next]: [&'a Json; 3], loss: Loss) -> Vec<&'a str> {
     let (before, since, then) = (by_id(known), by_id(newer), by_id(next));
     let item = |list: &BTreeMap<&str, &'a Json>, id: &str| list.get(id).copied().unwrap_or(&Json::Null);
     let mut ids = changed_items(known, newer);
-    ids.retain(|id| is_undone([item(&before, id), item(&since, id), item(&then, id)]));
+    ids.retain(|id| is_undone([item(&before, id), item(&since, id), item(&then, id)], loss));
     ids
 }
 
@@ -102,12 +113,26 @@ mod tests {
     }
 
     #[test]
+    fn a_change_is_overwritten_by_any_other_value() {
+        let offers = |a: Json, quiet: Json| json!({"offers": [a, {"id": "b"}], "quiet_hours": quiet});
+        let known = offers(json!({"id": "a", "price": 1}), json!([1]));
+        let newer = offers(json!({"id": "a", "price": 2}), json!([2]));
+        let check = |next: Json, expected: &[&str]| {
+            assert_eq!(undone(&known, &newer, &next, Loss::Overwritten), expected, "{next}");
+        };
+        check(offers(json!({"id": "a", "price": 2, "title": "A"}), json!([2])), &[]);
+        check(offers(json!({"id": "a", "price": 3}), json!([2])), &["offers: a"]);
+        check(offers(json!({"id": "c"}), json!([1, 3])), &["offers: a", "quiet_hours"]);
+    }
+
+    #[test]
     fn only_what_is_as_before_again_is_undone() {
         let known =
             json!({"offers": [{"id": "a", "price": 1, "title": "A"}, {"id": "b", "price": 1}], "kpi": "clv"});
         let newer = json!({"offers": [{"id": "a", "price": 1, "title": "B"}, {"id": "c"}], "kpi": "cash"});
-        let check =
-            |next: Json, expected: &[&str]| assert_eq!(undone(&known, &newer, &next), expected, "{next}");
+        let check = |next: Json, expected: &[&str]| {
+            assert_eq!(undone(&known, &newer, &next, Loss::Reverted), expected, "{next}");
+        };
         check(known.clone(), &["kpi", "offers: a, b, c"]);
         check(newer.clone(), &[]);
         // The price of another hand does not excuse the title.

@@ -1,29 +1,53 @@
-//! A playbook as a directory of YAML and JSON files.
+//! A playbook as a directory of YAML and JSON files. Every file in it is read or named.
 
 use super::compiling::run_blocking;
 use crate::PlaybookFiles;
 use actors::Name;
+use actors::base::typed_text::decode;
 use actors::playbook::compile;
 use node_runtime::error::NodeError;
+use std::fmt::Display;
 use std::fs;
-use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// Files of a playbook at most: one for each of many teams, and no wrong directory by accident.
 const FILES_MAX: usize = 1000;
 
-/// The files of a directory and its sub-directories, sorted by name, named relative to it.
+/// Levels of directories at most; more are a loop of links.
+const DEPTH_MAX: usize = 16;
+
+/// What a playbook's directory holds. Names are relative to it, and sorted.
+#[derive(Debug, Default)]
+pub struct Directory {
+    /// The files of the playbook.
+    pub files: PlaybookFiles,
+    /// All other files, and hidden directories.
+    pub ignored: Vec<String>,
+}
+
+impl Directory {
+    /// A sentence that names what is not read, if there is anything.
+    #[must_use]
+    pub fn ignored_note(&self) -> Option<String> {
+        let why = "a playbook's files end in .yaml, .yml or .json and are not hidden";
+        (!self.ignored.is_empty()).then(|| format!("not read: {} ({why})", self.ignored.join(", ")))
+    }
+}
+
+/// Reads a directory and its sub-directories.
 ///
 /// # Errors
 /// [`NodeError::Options`] naming the directory or file that can't be read.
-pub fn read_directory(dir: &Path) -> Result<PlaybookFiles, NodeError> {
-    let mut paths = Vec::new();
-    find_files(dir, &mut paths)?;
-    paths.sort();
-    if paths.is_empty() {
-        return Err(NodeError::Options(format!("{}: no .yaml, .yml or .json file", dir.display())));
+pub fn read_directory(dir: &Path) -> Result<Directory, NodeError> {
+    let mut found = Directory::default();
+    gather(dir, Path::new(""), &mut found)?;
+    found.files.sort();
+    found.ignored.sort();
+    if found.files.is_empty() {
+        let others = found.ignored_note().map(|note| format!("; {note}")).unwrap_or_default();
+        return Err(unreadable(dir, &format!("no .yaml, .yml or .json file in it{others}")));
     }
-    paths.into_iter().map(|path| read_file(dir, &path)).collect()
+    Ok(found)
 }
 
 /// The id of the directory's playbook; `None` when its files can't be read as one.
@@ -32,40 +56,39 @@ pub fn read_directory(dir: &Path) -> Result<PlaybookFiles, NodeError> {
 /// As [`read_directory`].
 pub async fn id_of(dir: &Path) -> Result<Option<Name>, NodeError> {
     let dir = dir.to_owned();
-    let read = move || read_directory(&dir).map(|files| compile::id_of(&files));
+    let read = move || read_directory(&dir).map(|found| compile::id_of(&found.files));
     run_blocking(read).await.map_err(|error| NodeError::Unreadable(error.to_string()))?
 }
 
-fn find_files(dir: &Path, paths: &mut Vec<PathBuf>) -> Result<(), NodeError> {
-    for entry in fs::read_dir(dir).map_err(|error| unreadable(dir, &error))? {
-        let path = entry.map_err(|error| unreadable(dir, &error))?.path();
-        if path.is_dir() {
-            find_files(&path, paths)?;
-        } else if path
-            .extension()
-            .is_some_and(|kind| ["yaml", "yml", "json"].iter().any(|known| kind == *known))
-        {
-            paths.push(path);
+fn gather(root: &Path, below: &Path, found: &mut Directory) -> Result<(), NodeError> {
+    let dir = root.join(below);
+    if below.components().count() > DEPTH_MAX {
+        return Err(unreadable(&dir, &format!("more than {DEPTH_MAX} levels of directories")));
+    }
+    for entry in fs::read_dir(&dir).map_err(|error| unreadable(&dir, &error))? {
+        let entry = entry.map_err(|error| unreadable(&dir, &error))?;
+        let (path, name) = (entry.path(), below.join(entry.file_name()));
+        let lower = entry.file_name().to_string_lossy().to_lowercase();
+        // Office programs begin their lock files with `~$`.
+        let is_hidden = lower.starts_with('.') || lower.starts_with("~$");
+        if !is_hidden && path.is_dir() {
+            gather(root, &name, found)?;
+        } else if !is_hidden && [".yaml", ".yml", ".json"].iter().any(|ending| lower.ends_with(ending)) {
+            let bytes = fs::read(&path).map_err(|error| unreadable(&path, &error))?;
+            let text = decode(bytes).map_err(|what| unreadable(&path, &what))?;
+            found.files.push((name.display().to_string(), text));
+        } else {
+            found.ignored.push(name.display().to_string());
         }
-        if paths.len() > FILES_MAX {
-            return Err(NodeError::Options(format!("{}: more than {FILES_MAX} files", dir.display())));
+        if found.files.len() > FILES_MAX {
+            return Err(unreadable(root, &format!("more than {FILES_MAX} files")));
         }
     }
     Ok(())
 }
 
-fn read_file(dir: &Path, path: &Path) -> Result<(String, String), NodeError> {
-    let text = fs::read_to_string(path).map_err(|error| unreadable(path, &error))?;
-    let name = path.strip_prefix(dir).unwrap_or(path).display().to_string();
-    Ok((name, text))
-}
-
-fn unreadable(path: &Path, error: &std::io::Error) -> NodeError {
-    let path = path.display();
-    NodeError::Options(match error.kind() {
-        ErrorKind::InvalidData => format!("{path} is not text in UTF-8; save it as UTF-8"),
-        _ => format!("{path}: {error}"),
-    })
+fn unreadable(path: &Path, why: &dyn Display) -> NodeError {
+    NodeError::Options(format!("{}: {why}", path.display()))
 }
 
 #[cfg(test)]
@@ -76,13 +99,18 @@ mod tests {
     fn a_directory_gives_its_files_in_one_order_whatever_the_disk_says() {
         let dir = tempfile::tempdir().unwrap();
         fs::create_dir(dir.path().join("offers")).unwrap();
-        for (name, text) in
-            [("tags.yaml", "t"), ("offers/b.json", "b"), ("offers/a.yml", "a"), ("README.md", "x")]
-        {
+        for (name, text) in [
+            ("tags.yaml", "t"),
+            ("offers/b.json", "b"),
+            ("offers/a.YML", "a"),
+            ("README.md", "x"),
+            (".old.yaml", "o"),
+        ] {
             fs::write(dir.path().join(name), text).unwrap();
         }
-        let files = read_directory(dir.path()).unwrap();
-        let expected = [("offers/a.yml", "a"), ("offers/b.json", "b"), ("tags.yaml", "t")];
+        let Directory { files, ignored } = read_directory(dir.path()).unwrap();
+        assert_eq!(ignored, [".old.yaml", "README.md"]);
+        let expected = [("offers/a.YML", "a"), ("offers/b.json", "b"), ("tags.yaml", "t")];
         assert_eq!(files, expected.map(|(name, text)| (name.to_string(), text.to_string())));
     }
 

@@ -3,7 +3,7 @@
 //! A draft of the console names the playbook it began from. Files of a directory name none: they may lack what was changed in drafts
 //! meanwhile.
 
-use super::difference::{difference, undone};
+use super::difference::{Loss, difference, undone};
 use super::patch::patch;
 use super::{PlaybookError, Playbooks, compiling::run_blocking};
 use actors::playbook::source::Source;
@@ -59,7 +59,7 @@ impl Playbooks {
                     return Ok(());
                 }
                 let (known, newer) = (self.document(&known).await?, self.document(&in_force).await?);
-                match undone(&known, &newer, &self.document(next).await?) {
+                match undone(&known, &newer, &self.document(next).await?, Loss::Reverted) {
                     undone if undone.is_empty() => Ok(()),
                     undone => Err(PlaybookError::Undoes { in_force, undone: undone.join("; ") }),
                 }

@@ -11,7 +11,7 @@ use node_api::playbook::{
     ActivateQuery, ChangesAnswer, ChangesQuery, PlaybookAnswer, PlaybookFilesAnswer, PlaybookSummary,
     PlaybookUpload, PlaybooksAnswer, ScheduledAnswer, UploadQuery,
 };
-use node_api::preflight::{PreflightAnswer, PreflightQuestion};
+use node_api::preflight::{PreflightAnswer, PreflightQuery, PreflightQuestion};
 use node_api::proposal::{
     AudienceAnswer, AudienceQuery, ProposalAnswer, ProposalBody, ProposalsAnswer, RefusalBody,
 };
@@ -65,9 +65,10 @@ pub(crate) const ROUTES: &[Route] = &[
         .gives::<PreflightAnswer>()
         .errors(&[400, 409, 413, 422, 503]),
     route!(Get, "/v1/playbooks/preflight", "showPreflight", SeePlaybooks, preflights::show)
-        .summary("How far the preflight is, or what the last one found.")
+        .summary("How far the preflight is, or what the last one found. Every activation is followed by one.")
+        .query::<PreflightQuery>()
         .gives::<PreflightAnswer>()
-        .errors(&[404]),
+        .errors(&[404, 503]),
     route!(Delete, "/v1/playbooks/preflight", "stopPreflight", Draft, preflights::stop)
         .summary("Stop the running preflight.")
         .gives::<PreflightAnswer>()

@@ -1,7 +1,7 @@
-//! The background jobs of playbooks: scheduled activations, the catalogue, and aliases for other spellings of ids.
+//! The background jobs of playbooks: scheduled activations, their preflight, the catalogue, and aliases for other spellings of ids.
 
 use crate::spelling_links::{self, SpellingLinks};
-use crate::{PlaybookError, Playbooks, schedule};
+use crate::{PlaybookError, Playbooks, activation_preflight, schedule};
 use node_runtime::jobs::Job;
 use node_web::Core;
 use std::sync::Arc;
@@ -20,7 +20,15 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 pub(crate) fn start(core: &Arc<Core>) {
     let job = Job::periodic(schedule::JOB, SCHEDULE_EVERY).watching(schedule::KEY);
-    core.on_every_node(job, async |core, _| Ok(core.state::<Playbooks>().activate_due(&core.node).await?));
+    core.on_every_node(job, async |core, _| {
+        while let Some(id) = core.state::<Playbooks>().activate_due(&core.node).await? {
+            activation_preflight::request(core, &id).await;
+        }
+        Ok(())
+    });
+    core.singleton(activation_preflight::job(), async |core, _| {
+        activation_preflight::run_requested(core).await
+    });
     core.on_every_node(
         Job::periodic("catalogue", CATALOGUE_EVERY).retry_after(PAUSE_MAX),
         async |core, _| {

@@ -2,7 +2,7 @@
 //!
 //! Reading order: a playbook's files ([`directory`]), what this build accepts (`compiling`), who decides what is in force
 //! (`activation`) and when (`schedule`), what may follow it (`succession`), who has seen it ([`approvals`]), journeys of earlier
-//! playbooks (`former_journeys`), trying a playbook with the stored customers ([`preflight`]), ids in other spellings
+//! playbooks (`former_journeys`), trying a playbook with the stored customers ([`preflight`], `activation_preflight`), ids in other spellings
 //! ([`spelling_links`]), files as their author wrote them ([`sent_files`]), what two playbooks differ in ([`difference`], [`patch`]),
 //! what was made of what ([`drafts`]), the catalogue's offers beside its own ([`editions`]).
 //! Leaves out what makes a playbook valid (the compiler) and how turns change over to another
@@ -16,6 +16,7 @@ mod succession;
 mod approvals;
 mod former_journeys;
 mod preflight;
+mod activation_preflight;
 mod proposals;
 mod spelling_links;
 pub mod sent_files;
@@ -101,6 +102,12 @@ pub enum PlaybookError {
         /// What would be as before.
         undone: String,
     },
+    /// A scheduled playbook lacks what was changed after it was scheduled.
+    #[error(
+        "it would overwrite what was changed after it was scheduled ({0}); add these changes to its files and schedule those, or \
+         schedule it again as it is"
+    )]
+    Overwrites(String),
     /// The playbook in force asks for more approvals.
     #[error(
         "playbook {id} is stored and waits until {}: `rapport playbook approve {}`",

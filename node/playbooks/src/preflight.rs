@@ -4,6 +4,7 @@
 //! One at a time, since it takes a share of the machine. Leaves out what is counted and judged
 //! ([`actors::decision::preflight`]).
 
+use crate::http::playbooks::active_id;
 use actors::base::customer_id::CustomerId;
 use actors::command::entry::StoredEntry;
 use actors::customer::snapshot::Snapshot;
@@ -11,8 +12,9 @@ use actors::decision::preflight::{Extent, Finding, Gravity, Preflight, Preflight
 use actors::learning::active::Active;
 use actors::playbook::Playbook;
 use actors::serving::options::Clock;
+use node_web::Core;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 use storage::{Store, StoreError, StoredCustomer, WalkPlace};
 use tokio::time::{Instant, sleep_until};
@@ -56,6 +58,8 @@ pub struct PreflightRun {
     unreadable: AtomicU64,
     stopped: AtomicBool,
     ended: Mutex<Option<PreflightEnd>>,
+    /// The playbook that was active when it ended.
+    ended_under: OnceLock<Option<String>>,
 }
 
 /// How a preflight ended.
@@ -96,31 +100,21 @@ impl Preflights {
     pub fn begin(
         &self,
         active: Active,
-        (pace, limits): (ScanPace, ScanLimits),
-        store: Arc<dyn Store>,
-        clock: Clock,
+        plan: (ScanPace, ScanLimits),
+        core: Arc<Core>,
     ) -> Option<Arc<PreflightRun>> {
         let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if last.as_ref().is_some_and(|run| run.ended().is_none()) {
             return None;
         }
-        let run = Arc::new(PreflightRun {
-            id: format!("pf-{:x}", (clock)().ms()),
-            playbook: Arc::clone(&active.playbook),
-            scanned: AtomicU64::new(0),
-            unreadable: AtomicU64::new(0),
-            stopped: AtomicBool::new(false),
-            ended: Mutex::new(None),
-        });
+        let id = format!("pf-{:x}", (core.clock)().ms());
+        let run = Arc::new(PreflightRun::new(id, Arc::clone(&active.playbook)));
         *last = Some(Arc::clone(&run));
         let work = Arc::clone(&run);
         // It ends by itself; whoever asks finds it under `last`.
         std::mem::drop(actix_web::rt::spawn(async move {
-            let preflight = Preflight::new(active).within(limits.counts);
-            let ended = scan_customers(&work, preflight, pace, &store, &clock).await;
-            let ended = check_cost(ended, limits.decision_us_max);
-            info!(preflight = work.id, customers = work.scanned(), "preflight ended");
-            *work.ended.lock().unwrap_or_else(PoisonError::into_inner) = Some(ended);
+            work.scan(active, plan, &core.store, &core.clock).await;
+            let _ = work.ended_under.set(active_id(&core));
         }));
         Some(run)
     }
@@ -133,6 +127,39 @@ impl Preflights {
 }
 
 impl PreflightRun {
+    /// One that has not begun.
+    pub fn new(id: String, playbook: Arc<Playbook>) -> Self {
+        PreflightRun {
+            id,
+            playbook,
+            scanned: AtomicU64::new(0),
+            unreadable: AtomicU64::new(0),
+            stopped: AtomicBool::new(false),
+            ended: Mutex::new(None),
+            ended_under: OnceLock::new(),
+        }
+    }
+
+    /// Runs it to its end.
+    pub async fn scan(
+        self: &Arc<Self>,
+        active: Active,
+        (pace, limits): (ScanPace, ScanLimits),
+        store: &Arc<dyn Store>,
+        clock: &Clock,
+    ) {
+        let preflight = Preflight::new(active).within(limits.counts);
+        let ended =
+            check_cost(scan_customers(self, preflight, pace, store, clock).await, limits.decision_us_max);
+        info!(preflight = self.id, customers = self.scanned(), "preflight ended");
+        *self.ended.lock().unwrap_or_else(PoisonError::into_inner) = Some(ended);
+    }
+
+    /// Whether another playbook was activated after it ended.
+    pub fn is_superseded(&self, core: &Core) -> bool {
+        self.ended_under.get().is_some_and(|playbook| *playbook != active_id(core))
+    }
+
     /// Customers looked at so far.
     #[must_use]
     pub fn scanned(&self) -> u64 {

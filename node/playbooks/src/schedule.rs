@@ -2,8 +2,12 @@
 //!
 //! The list is a document in the store. One node activates what is due: the owner of the first shard. All nodes compile a playbook
 //! some minutes before, so that they go by it at the same moment. One that can't be activated stays in the list and says why.
+//!
+//! A playbook is scheduled with the active one as its base. If it lacks what was changed since, such as a corrected price, it is not
+//! activated. Scheduling it again confirms it.
 
 use super::compiling::check_build;
+use super::difference::{Loss, undone};
 use super::editions::written_id;
 use super::{PlaybookError, Playbooks};
 use actors::Timestamp;
@@ -12,6 +16,7 @@ use node_runtime::jobs;
 use node_runtime::routing::NodeState;
 use node_runtime::store::kv::Document;
 use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
 use tracing::{error, info, warn};
 
 /// The key of the list.
@@ -33,6 +38,9 @@ pub struct ScheduledPlaybook {
     /// Why it could not be.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+    /// The active playbook when it was scheduled, or the one that the schedule has activated since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub base: Option<String>,
 }
 
 impl Playbooks {
@@ -48,15 +56,15 @@ impl Playbooks {
     ///
     /// # Errors
     /// [`PlaybookError::Unknown`], [`PlaybookError::NotBuilt`], [`PlaybookError::TooManyScheduled`], those of the store.
-    pub async fn schedule(&self, id: &str, at: Timestamp) -> Result<(), PlaybookError> {
-        let id = written_id(id);
+    pub async fn schedule(&self, id: &str, at: Timestamp, node: &NodeState) -> Result<(), PlaybookError> {
+        let (id, base) = (written_id(id), self.last_decided(node.ownership()).await?);
         check_build(&*self.by_id(id).await?)?;
         let change = |list: &mut Vec<ScheduledPlaybook>| {
             list.retain(|one| one.id != id);
             if list.len() >= SCHEDULED_MAX {
                 return Err(PlaybookError::TooManyScheduled(SCHEDULED_MAX));
             }
-            list.push(ScheduledPlaybook { id: id.to_owned(), at, error: None });
+            list.push(ScheduledPlaybook { id: id.to_owned(), at, error: None, base: base.clone() });
             list.sort_by_key(|one| one.at);
             Ok(())
         };
@@ -76,11 +84,44 @@ impl Playbooks {
         Ok(self.schedule_document().update(change).await?)
     }
 
-    /// Activates what is due, and compiles what soon will be. Asked every second or so; a node that is not to activate only compiles.
+    /// What the active playbook has changed since this one was scheduled, and this one lacks.
+    ///
+    /// # Errors
+    /// As [`Playbooks::by_id`].
+    pub async fn overwritten_by(
+        &self,
+        scheduled: &ScheduledPlaybook,
+        active: &str,
+    ) -> Result<Vec<String>, PlaybookError> {
+        let base = match &scheduled.base {
+            Some(base) => Some(base.clone()),
+            // Earlier releases did not record it.
+            None => {
+                let (stored_at_ms, noted) =
+                    (self.row(&scheduled.id).await?.stored_at_ms, self.store.activations().await?);
+                noted.into_iter().rfind(|one| one.at_ms < stored_at_ms).map(|one| one.playbook_id)
+            }
+        };
+        let known = match base {
+            _ if scheduled.id == active => return Ok(Vec::new()),
+            Some(base) if base == active => return Ok(Vec::new()),
+            Some(base) => self.document(&base).await?,
+            None => Json::Null,
+        };
+        Ok(undone(
+            &known,
+            &self.document(active).await?,
+            &self.document(&scheduled.id).await?,
+            Loss::Overwritten,
+        ))
+    }
+
+    /// Activates the first playbook that is due and returns its id, and compiles what soon will be. Asked every second or so; a node
+    /// that is not to activate only compiles.
     ///
     /// # Errors
     /// Those of the store.
-    pub async fn activate_due(&self, node: &NodeState) -> Result<(), PlaybookError> {
+    pub async fn activate_due(&self, node: &NodeState) -> Result<Option<String>, PlaybookError> {
         let now = (self.clock)();
         let soon = now.plus_ms(PREPARED_MS);
         for due in self.scheduled().await?.into_iter().filter(|one| one.at <= soon && one.error.is_none()) {
@@ -92,10 +133,10 @@ impl Playbooks {
             if !jobs::is_owner(JOB, node.ownership()) {
                 continue;
             }
-            match self.activate(&due.id, node).await {
+            match self.activate_scheduled(&due, node).await {
                 Ok(()) => {
                     info!(playbook = due.id, at = %due.at, "activated a playbook at its time");
-                    self.unschedule(&due.id).await?;
+                    return Ok(Some(due.id));
                 }
                 Err(why) if passes(&why) => warn!(playbook = due.id, %why, "a scheduled playbook waits"),
                 Err(why) => {
@@ -109,7 +150,31 @@ impl Playbooks {
                 }
             }
         }
-        Ok(())
+        Ok(None)
+    }
+
+    /// Playbooks that were planned to follow it may undo it, as the end of a promotion does. So it becomes their base, unless they
+    /// lack an earlier change.
+    async fn activate_scheduled(
+        &self,
+        due: &ScheduledPlaybook,
+        node: &NodeState,
+    ) -> Result<(), PlaybookError> {
+        let (active, mut followers) = (self.last_decided(node.ownership()).await?, Vec::new());
+        for other in self.scheduled().await? {
+            match &active {
+                Some(active) if other == *due || !self.overwritten_by(&other, active).await?.is_empty() => {}
+                _ => followers.push(other),
+            }
+        }
+        self.activate(&due.id, node, Some(due)).await?;
+        let change = |list: &mut Vec<ScheduledPlaybook>| {
+            list.retain(|one| one.id != due.id);
+            list.iter_mut()
+                .filter(|one| followers.contains(one))
+                .for_each(|one| one.base = Some(due.id.clone()));
+        };
+        Ok(self.schedule_document().update(change).await?)
     }
 
     fn schedule_document(&self) -> Document<'_, Vec<ScheduledPlaybook>> {

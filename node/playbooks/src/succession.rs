@@ -1,8 +1,9 @@
 //! Which playbook may follow the one in force: none that skips a stage, undoes what its author has not seen, or lacks an approval.
 //!
-//! One that was in force before may always come back: whoever has to go back at night needs nobody else for it.
+//! One that was in force before may always come back: whoever has to go back at night needs nobody else for it. On a schedule it
+//! may not overwrite later changes either.
 
-use super::{PlaybookError, Playbooks};
+use super::{PlaybookError, Playbooks, ScheduledPlaybook};
 use actors::playbook::Playbook;
 use actors::playbook::use_cases::skipped;
 use storage::Activation;
@@ -14,8 +15,15 @@ impl Playbooks {
         in_force: Option<&str>,
         next: &Playbook,
         noted: &[Activation],
+        scheduled: Option<&ScheduledPlaybook>,
     ) -> Result<(), PlaybookError> {
         let Some(in_force) = in_force else { return Ok(()) };
+        if let Some(scheduled) = scheduled {
+            let overwritten = self.overwritten_by(scheduled, in_force).await?;
+            if !overwritten.is_empty() {
+                return Err(PlaybookError::Overwrites(overwritten.join("; ")));
+            }
+        }
         if *next.id == *in_force || noted.iter().any(|one| one.playbook_id == *next.id) {
             return Ok(());
         }

@@ -277,7 +277,9 @@ impl NodeOptions {
     /// # Errors
     /// [`NodeError::Options`] naming file, line and key.
     pub fn from_file(path: &Path) -> Result<NodeOptions, NodeError> {
-        let text = std::fs::read_to_string(path)
+        let text = std::fs::read(path)
+            .map_err(|error| error.to_string())
+            .and_then(actors::base::typed_text::decode)
             .map_err(|error| NodeError::Options(format!("{}: {error}", path.display())))?;
         NodeOptions::default().with_yaml(&text, &path.display().to_string())
     }

@@ -58,7 +58,11 @@ pub(super) async fn resume_playbook(
 }
 
 async fn store_directory(core: &Core, dir: &Path) -> Result<String, NodeError> {
-    let files = directory::read_directory(dir)?;
+    let found = directory::read_directory(dir)?;
+    if let Some(note) = found.ignored_note() {
+        warn!(directory = %dir.display(), "{note}");
+    }
+    let files = found.files;
     let accepted = core.state::<Playbooks>().accept(files.into()).await.map_err(playbook_error)?;
     for warning in &accepted.warnings {
         warn!(%warning, "the playbook may not be as meant");

@@ -1,16 +1,19 @@
 //! What the columns of one table become: a line of JSON for each record, as the API takes it.
 
 use crate::cells::Cells;
-use crate::dates::{DateOrder, DateStyle};
+use crate::consent_line::{UTC_ASSUMED, is_opt_out, is_plausible};
+use crate::dates::{DateOrder, DateStyle, WrittenTime};
 use crate::fields::{FieldKind, FieldList, RowKind, name_key};
+use crate::first_line::looks_like_value;
 use crate::mapping::{CellType, Column, Empty, Mapping, ValueColumn};
 use crate::numbers::{Decimal, read_number, read_whole};
 use crate::row::{ReadyRow, Reject, Row, lost_digits, ready};
 use crate::text_form::shown;
 use crate::words::{
-    TruthWords, consent_state, is_no_value, is_nothing, is_total, unwrapped, was_taken_for_number,
+    TruthWords, bare_id, consent_state, is_no_value, is_nothing, is_total, unwrapped, was_taken_for_number,
 };
 use actors::playbook::text::nearest;
+use jiff::tz::TimeZone;
 use serde_json::Value;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -47,6 +50,7 @@ pub struct ColumnPlan {
     pub nameless: Vec<usize>,
     defaults: Vec<(&'static str, String)>,
     truths: TruthWords,
+    zone: Option<TimeZone>,
 }
 
 /// A column whose cells are values.
@@ -64,6 +68,8 @@ pub struct PlannedColumn {
     pub decimal: Decimal,
     /// How its days are written.
     pub dates: DateStyle,
+    /// Nothing tells whether its days or its months come first, so only cells that leave one reading are read.
+    pub is_order_open: bool,
 }
 
 /// Where in the row's JSON a value stands.
@@ -85,6 +91,7 @@ enum CellValue<'a> {
     /// A number or a truth, as JSON has it.
     Bare(Cow<'a, str>),
     Json(&'a Value),
+    Time(WrittenTime),
 }
 
 /// Why a cell can't be used.
@@ -152,6 +159,7 @@ impl ColumnPlan {
             nameless,
             defaults,
             truths: mapping.truths.clone(),
+            zone: mapping.zone.clone(),
         })
     }
 
@@ -159,9 +167,9 @@ impl ColumnPlan {
     #[must_use]
     pub fn row(&self, line: u64, cells: &Cells, written: String) -> Row {
         let customer =
-            Some(unwrapped(cells.get(self.customer))).filter(|id| !is_no_value(id)).unwrap_or_default();
+            Some(bare_id(cells.get(self.customer))).filter(|id| !is_no_value(id)).unwrap_or_default();
         if is_total(customer) {
-            let detail = format!("`{customer}` is no customer: a line of totals");
+            let detail = format!("`{customer}` is no {}: a line of totals", self.kind.customer_field());
             let reject = Reject::new(line, "bad_customer", detail);
             return Row::Rejected(Reject { customer: Some(customer.to_owned()), written, ..reject });
         }
@@ -180,6 +188,26 @@ impl ColumnPlan {
         }
     }
 
+    /// Whether a record is a consent that forbids something. Without a column of states all are.
+    #[must_use]
+    pub fn is_opt_out(&self, cells: &Cells) -> bool {
+        let forbids = |column: &PlannedColumn| match column.read(cells.get(column.place), &self.truths) {
+            Ok(CellValue::Text(state)) => is_opt_out(&state),
+            Ok(CellValue::Json(state)) => state.as_str().is_some_and(is_opt_out),
+            _ => false,
+        };
+        let state = self.columns.iter().find(|column| column.rule.target == "state");
+        self.kind == RowKind::Consents && state.is_none_or(forbids)
+    }
+
+    /// A time as a value of the API.
+    fn time_text(&self, time: WrittenTime, kind: FieldKind) -> String {
+        match kind == FieldKind::Day && time.is_date() {
+            true => time.as_utc.to_string().chars().take_while(|letter| *letter != 'T').collect(),
+            false => time.in_zone(self.zone.as_ref()).to_string(),
+        }
+    }
+
     fn write_row(&self, customer: &str, cells: &Cells) -> Result<Vec<u8>, CellFault> {
         let mut row = Vec::with_capacity(64 + 24 * self.columns.len());
         row.push(b'{');
@@ -189,7 +217,16 @@ impl ColumnPlan {
         let (mut set, mut data, mut unset) = (Vec::new(), Vec::new(), Vec::new());
         let (mut given, mut is_grant) = (0_u32, false);
         for column in &self.columns {
-            let value = column.read(cells.get(column.place), &self.truths)?;
+            let value = column.read(cells.get(column.place), &self.truths);
+            let is_usable = match &value {
+                Ok(CellValue::Time(time)) => is_plausible(time.as_utc),
+                value => value.is_ok(),
+            };
+            // An opt-out is never rejected for a time: it counts like one that has none.
+            if !is_usable && column.kind == FieldKind::Time && self.is_opt_out(cells) {
+                continue;
+            }
+            let value = value?;
             let part = match column.part {
                 Part::Own => &mut row,
                 Part::Set => &mut set,
@@ -206,7 +243,11 @@ impl ColumnPlan {
                 given |= 1 << place;
             }
             is_grant |= column.kind == FieldKind::Consent
-                && matches!(&value, CellValue::Text(state) if &**state == "granted");
+                && match &value {
+                    CellValue::Text(state) => state == "granted",
+                    CellValue::Json(state) => **state == "granted",
+                    _ => false,
+                };
             match value {
                 CellValue::Unset => write_item(&mut unset, |list| write_text(list, &column.rule.target)),
                 CellValue::Bare(value) => {
@@ -217,6 +258,15 @@ impl ColumnPlan {
                 }
                 CellValue::Json(value) => {
                     write_field(part, &column.rule.target, |part| write_json(part, value));
+                }
+                CellValue::Time(time) => {
+                    write_field(part, &column.rule.target, |part| {
+                        write_text(part, &self.time_text(time, column.kind));
+                    });
+                    let is_said_at = self.kind == RowKind::Consents && column.rule.target == "at";
+                    if is_said_at && !time.has_offset && self.zone.is_none() {
+                        write_field(part, UTC_ASSUMED, |part| write_bare(part, "true"));
+                    }
                 }
                 CellValue::Nothing => {}
             }
@@ -265,7 +315,16 @@ impl PlannedColumn {
         };
         let rule = ValueColumn { target: target.to_owned(), ..rule };
         let (decimal, dates) = (Decimal::default(), DateStyle::default());
-        Ok(PlannedColumn { place, name: name.to_owned(), rule, kind, part, decimal, dates })
+        Ok(PlannedColumn {
+            place,
+            name: name.to_owned(),
+            rule,
+            kind,
+            part,
+            decimal,
+            dates,
+            is_order_open: false,
+        })
     }
 
     /// Whether its cells tell how numbers are written.
@@ -277,7 +336,13 @@ impl PlannedColumn {
     /// Whether its cells tell how days are written.
     #[must_use]
     pub fn has_days(&self) -> bool {
-        self.rule.values.is_none() && self.kind == FieldKind::Time
+        self.rule.values.is_none() && matches!(self.kind, FieldKind::Time | FieldKind::Day)
+    }
+
+    /// A cell as a time.
+    #[must_use]
+    pub fn time(&self, cell: &str) -> Option<WrittenTime> {
+        if self.is_order_open { DateStyle::either(cell) } else { self.dates.parse(cell) }
     }
 
     /// A cell as a number that is written so.
@@ -288,7 +353,7 @@ impl PlannedColumn {
 
     fn read<'a>(&'a self, cell: &'a str, truths: &TruthWords) -> Result<CellValue<'a>, CellFault> {
         let trimmed = cell.trim();
-        let cell = unwrapped(cell);
+        let cell = if self.kind == FieldKind::Id { bare_id(cell) } else { unwrapped(cell) };
         if let Some(values) = &self.rule.values
             && let Some(value) = values.get(trimmed).or_else(|| values.get(cell))
         {
@@ -319,15 +384,20 @@ impl PlannedColumn {
             FieldKind::Bool => {
                 bare(truths.read(cell).map(|truth| if truth { "true" } else { "false" }.into()))
             }
-            FieldKind::Time => self.dates.read(cell).map(|at| CellValue::Text(at.to_string().into())),
+            FieldKind::Time | FieldKind::Day => self.time(cell).map(CellValue::Time),
         };
         value.ok_or_else(|| self.fault(cell))
     }
 
     fn fault(&self, cell: &str) -> CellFault {
         let hint = match (self.kind, self.decimal, self.dates.order) {
-            (FieldKind::Time, _, DateOrder::DayFirst) => "; write it like 2026-03-31T09:00:00Z or 31.03.2026",
-            (FieldKind::Time, _, DateOrder::MonthFirst) => {
+            (FieldKind::Time, ..) if self.is_order_open => {
+                "; say in the mapping how days are written: `dates: DD/MM/YYYY` or `dates: MM/DD/YYYY`"
+            }
+            (FieldKind::Time | FieldKind::Day, _, DateOrder::DayFirst) => {
+                "; write it like 2026-03-31T09:00:00Z or 31.03.2026"
+            }
+            (FieldKind::Time | FieldKind::Day, _, DateOrder::MonthFirst) => {
                 "; write it like 2026-03-31T09:00:00Z or 03/31/2026"
             }
             (FieldKind::Int | FieldKind::Number, Decimal::Comma, _) => "; its decimals follow a comma",
@@ -337,7 +407,7 @@ impl PlannedColumn {
         let detail =
             format!("column {}: `{}` can't be read as {}{hint}", self.name, shown(cell), self.kind.told());
         match (self.part, self.kind) {
-            (Part::Own, FieldKind::Time) => CellFault::new("bad_time", detail),
+            (Part::Own, FieldKind::Time | FieldKind::Day) => CellFault::new("bad_time", detail),
             (Part::Set, _) if self.rule.kind == CellType::OfTarget => {
                 let tag = Some(self.rule.target.as_str().into());
                 CellFault { tag, ..CellFault::new("bad_tag_value", detail) }
@@ -368,9 +438,16 @@ fn customer_place(header: &[String], mapping: &Mapping, subject: &TableSubject) 
     }
     let first = header.first().map_or("", String::as_str);
     let digits = first.bytes().filter(u8::is_ascii_digit).count();
-    if digits >= 5 || first.contains('@') {
+    let is_known =
+        |name: &String| own_field(subject.kind, name).is_some() || subject.free_fields.find(name).is_some();
+    let is_row =
+        digits >= 5 || first.contains('@') || (looks_like_value(first) && !header.iter().any(is_known));
+    // The only column of a list was judged by the lines below it.
+    if is_row && mapping.header.is_none() && !(subject.kind.may_be_list() && header.len() == 1) {
         let detail = "the file begins with a row and not with the names of its columns; add a first line that names them";
-        return Err(format!("{detail}, such as `{field}`"));
+        return Err(format!(
+            "{detail}, such as `{field}`, or say in a mapping `header: false` and `names: [..]`"
+        ));
     }
     if first.is_empty()
         || own_field(subject.kind, first).is_some()
@@ -397,6 +474,9 @@ fn unknown_column(column: &str, target: &str, subject: &TableSubject) -> String 
         RowKind::Contacts => format!("a contact has no field {target}"),
         RowKind::Consents => format!("a consent has no field {target}"),
         RowKind::Offers => format!("an offer is made of no field {target}"),
+        RowKind::Codes | RowKind::Customers => {
+            format!("there are several columns; keep only `{}`", subject.kind.customer_field())
+        }
     };
     format!(
         "column {column}: {what}{meant} A mapping can name it otherwise or leave it out: `{column}: skip`"

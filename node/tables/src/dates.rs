@@ -1,6 +1,31 @@
-//! Days and times as people write them. A time without an offset is taken as UTC.
+//! Days and times as people write them. A time without an offset is in the mapping's zone, or else in UTC.
 
 use actors::Timestamp;
+use actors::base::timestamp::DAY_MS;
+use jiff::tz::TimeZone;
+
+/// A time as it was written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WrittenTime {
+    /// The moment, with UTC in the place of a missing offset.
+    pub as_utc: Timestamp,
+    /// Whether it names its offset.
+    pub has_offset: bool,
+}
+
+impl WrittenTime {
+    /// The moment, with this zone in the place of a missing offset.
+    #[must_use]
+    pub fn in_zone(self, zone: Option<&TimeZone>) -> Timestamp {
+        zone.filter(|_| !self.has_offset).map_or(self.as_utc, |zone| self.as_utc.same_clock_time_in(zone))
+    }
+
+    /// Whether it is a date alone. Databases and pandas write those with the time 00:00.
+    #[must_use]
+    pub fn is_date(self) -> bool {
+        !self.has_offset && self.as_utc.ms() % DAY_MS == 0
+    }
+}
 
 /// Whether the day or the month comes first, where the year does not.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -39,11 +64,28 @@ impl DateStyle {
         }
     }
 
-    /// A moment; `None` when it is none that is written so.
+    /// A moment, in UTC unless it has an offset; `None` when it is none that is written so.
     #[must_use]
     pub fn read(self, cell: &str) -> Option<Timestamp> {
-        if let Some(at) = Timestamp::parse(cell) {
-            return Some(at);
+        self.parse(cell).map(|time| time.as_utc)
+    }
+
+    /// A time whose day and month can't be mistaken for each other.
+    #[must_use]
+    pub fn either(cell: &str) -> Option<WrittenTime> {
+        match [DateOrder::DayFirst, DateOrder::MonthFirst]
+            .map(|order| DateStyle { order, short_years: false }.parse(cell))
+        {
+            [Some(one), Some(other)] => (one == other).then_some(one),
+            [one, other] => one.or(other),
+        }
+    }
+
+    /// A time with or without an offset; `None` when it is none that is written so.
+    #[must_use]
+    pub fn parse(self, cell: &str) -> Option<WrittenTime> {
+        if let Some(as_utc) = Timestamp::parse(cell) {
+            return Some(WrittenTime { as_utc, has_offset: true });
         }
         let (day, clock) =
             match cell.find([' ', 'T']).filter(|at| cell[..*at].ends_with(|c: char| c.is_ascii_digit())) {
@@ -51,7 +93,9 @@ impl DateStyle {
                 _ => (cell, "00:00"),
             };
         let (year, month, day) = self.read_day(day)?;
-        Timestamp::parse(&format!("{year:04}-{month:02}-{day:02}T{}", read_clock(clock)?))
+        let (clock, has_offset) = read_clock(clock)?;
+        let as_utc = Timestamp::parse(&format!("{year:04}-{month:02}-{day:02}T{clock}"))?;
+        Some(WrittenTime { as_utc, has_offset })
     }
 
     fn read_day(self, text: &str) -> Option<(u16, u16, u16)> {
@@ -89,8 +133,8 @@ fn month(name: &str) -> Option<u16> {
     MONTHS.iter().position(|month| *month == begin).and_then(|place| u16::try_from(place + 1).ok())
 }
 
-/// `9:05 PM`, `21:05:00.5+0200` as RFC 3339 has it.
-fn read_clock(text: &str) -> Option<String> {
+/// `9:05 PM`, `21:05:00.5+0200` as RFC 3339 has it, and whether it names its offset.
+fn read_clock(text: &str) -> Option<(String, bool)> {
     let upper = text.to_ascii_uppercase();
     let (text, shift) = match (upper.strip_suffix("AM"), upper.strip_suffix("PM")) {
         (Some(clock), _) => (clock.trim(), Some(0)),
@@ -99,6 +143,7 @@ fn read_clock(text: &str) -> Option<String> {
     };
     let end = text.find(['Z', '+', '-', ' ']).unwrap_or(text.len());
     let (clock, offset) = (&text[..end], text[end..].trim());
+    let has_offset = !offset.is_empty();
     let offset = match offset {
         "" | "Z" | "UTC" | "GMT" => "Z".to_owned(),
         given if given.len() == 3 => format!("{given}:00"),
@@ -115,7 +160,7 @@ fn read_clock(text: &str) -> Option<String> {
         None => hour,
     };
     let seconds = if rest.contains(':') { "" } else { ":00" };
-    Some(format!("{hour:02}:{rest}{seconds}{offset}"))
+    Some((format!("{hour:02}:{rest}{seconds}{offset}"), has_offset))
 }
 
 #[cfg(test)]

@@ -17,6 +17,10 @@ pub enum RowKind {
     Consents,
     /// Campaigns of another tool, each with the id of an offer.
     Offers,
+    /// A list of voucher codes.
+    Codes,
+    /// A list of customers, about whom it says nothing.
+    Customers,
 }
 
 /// What a field holds.
@@ -34,6 +38,8 @@ pub enum FieldKind {
     Bool,
     /// A moment.
     Time,
+    /// A date, which is left to the playbook's zone and may stand for a whole day; or a moment.
+    Day,
     /// A yes or a no to a purpose.
     Consent,
 }
@@ -61,6 +67,7 @@ impl FieldKind {
             FieldKind::Number => "a number",
             FieldKind::Bool => "a yes or no",
             FieldKind::Time => "a time",
+            FieldKind::Day => "a date",
             FieldKind::Consent => "a consent",
         }
     }
@@ -73,15 +80,23 @@ impl RowKind {
         match self {
             RowKind::Events => "subject",
             RowKind::Offers => "id",
-            RowKind::Tags | RowKind::Contacts | RowKind::Consents => "customer",
+            RowKind::Codes => "code",
+            RowKind::Tags | RowKind::Contacts | RowKind::Consents | RowKind::Customers => "customer",
         }
+    }
+
+    /// Whether one column is a whole table of the kind. Such lists often come without a header.
+    #[must_use]
+    pub fn may_be_list(self) -> bool {
+        !matches!(self, RowKind::Tags | RowKind::Events | RowKind::Contacts)
     }
 
     /// Fields that every row of the kind can have, beside the customer.
     #[must_use]
     pub fn own_fields(self) -> &'static [(&'static str, FieldKind)] {
-        use FieldKind::{Consent, Id, Number, Text, Time};
+        use FieldKind::{Consent, Day, Id, Number, Text, Time};
         match self {
+            RowKind::Codes | RowKind::Customers => &[],
             RowKind::Tags => &[("as_of", Time)],
             RowKind::Events => &[("id", Id), ("source", Text), ("type", Text), ("time", Time)],
             RowKind::Contacts => &[
@@ -109,8 +124,8 @@ impl RowKind {
                 ("channel", Text),
                 ("purpose", Text),
                 ("segment", Text),
-                ("from", Time),
-                ("to", Time),
+                ("from", Day),
+                ("to", Day),
                 ("price", Number),
                 ("value", Number),
                 ("family", Text),

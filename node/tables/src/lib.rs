@@ -4,14 +4,15 @@
 //! file is refused with both, and the mapping says which one is meant. Both the command and the HTTP API read by this.
 //! Leaves out where the bytes come from, and what becomes of a row.
 //!
-//! Reading order: how bytes become lines ([`text_form`], [`file_lines`]), lines a table ([`cells`], [`table_form`]), how cells are
+//! Reading order: how bytes become lines ([`text_form`], [`file_lines`]), lines a table ([`cells`], [`table_form`], [`first_line`]), how cells are
 //! spelt ([`words`], [`numbers`], [`dates`]) and which spelling a column has ([`evidence`]), what the mapping says ([`mapping`]),
-//! what a row becomes ([`fields`], [`column_plan`], [`row`]), and all of it together ([`table`]).
+//! what a row becomes ([`fields`], [`column_plan`], [`consent_line`], [`row`]), and all of it together ([`table`]).
 
 pub mod text_form;
 pub mod file_lines;
 pub mod cells;
 pub mod table_form;
+pub mod first_line;
 pub mod words;
 mod numbers;
 pub mod dates;
@@ -19,6 +20,7 @@ mod evidence;
 pub mod mapping;
 pub mod fields;
 pub mod column_plan;
+pub mod consent_line;
 pub mod row;
 pub mod table;
 

@@ -8,7 +8,10 @@ use crate::fields::name_key;
 use crate::numbers::Decimal;
 use crate::text_form::encoding_named;
 use crate::words::TruthWords;
+use actors::base::typed_text::{BOM, Damage, find_damage};
+use actors::base::zones::find_zone;
 use encoding_rs::Encoding;
+use jiff::tz::TimeZone;
 use saphyr::{LoadableYamlNode, Yaml};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -32,6 +35,14 @@ pub struct Mapping {
     pub dates: Option<DateStyle>,
     /// Which words mean yes and no.
     pub truths: TruthWords,
+    /// The zone of times without an offset; `None`: UTC.
+    pub zone: Option<TimeZone>,
+    /// Whether a line names the columns; `None`: it is found out.
+    pub header: Option<bool>,
+    /// The names of the columns of a table without a header.
+    pub names: Vec<String>,
+    /// Which sheet of a workbook.
+    pub sheet: Option<String>,
 }
 
 /// What becomes of a column.
@@ -88,7 +99,8 @@ impl ValueColumn {
     }
 }
 
-const KEYS: &str = "customer, source, columns, encoding, separator, decimal, dates, yes and no";
+const KEYS: &str =
+    "customer, source, columns, encoding, separator, decimal, dates, zone, header, names, sheet, yes and no";
 
 impl Mapping {
     /// Reads a mapping file.
@@ -96,7 +108,11 @@ impl Mapping {
     /// # Errors
     /// What to mend.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let documents = Yaml::load_from_str(text).map_err(|error| error.to_string())?;
+        if let Some(Damage { line, what, fix }) = find_damage(text) {
+            return Err(format!("line {line}: {what}; {fix}"));
+        }
+        let documents =
+            Yaml::load_from_str(text.trim_start_matches(BOM)).map_err(|error| error.to_string())?;
         let file =
             documents.first().and_then(Yaml::as_mapping).ok_or_else(|| format!("expected some of {KEYS}"))?;
         let mut mapping = Mapping::default();
@@ -125,10 +141,25 @@ impl Mapping {
                         "dates: expected DD.MM.YYYY, MM/DD/YYYY, YYYY-MM-DD or one of them with YY";
                     mapping.dates = Some(style.ok_or(expected)?);
                 }
+                "zone" => {
+                    let name = named("a name such as Europe/Berlin")?;
+                    let unknown =
+                        || format!("zone: {name} is unknown; use an IANA name such as Europe/Berlin");
+                    mapping.zone = Some(find_zone(&name).ok_or_else(unknown)?);
+                }
+                "header" => {
+                    let truth = TruthWords::default().read(&named("true or false")?);
+                    mapping.header = Some(truth.ok_or("header: expected true or false")?);
+                }
+                "names" => mapping.names = words(&key, value)?,
+                "sheet" => mapping.sheet = Some(named("the name of a sheet")?),
                 "yes" => mapping.truths.yes = words(&key, value)?,
                 "no" => mapping.truths.no = words(&key, value)?,
                 _ => return Err(format!("unknown key {key}; there are {KEYS}")),
             }
+        }
+        if !mapping.names.is_empty() && mapping.header != Some(false) {
+            return Err("names: they are for a table without a header; add `header: false`".to_owned());
         }
         match (&mapping.columns, &mapping.customer) {
             (Some(_), None) => Err("customer: name the column with the id".to_owned()),
@@ -267,6 +298,9 @@ mod tests {
         check("customer: [", "line 2");
         check("encoding: klingon", "encoding: klingon is none");
         check("separator: ab", "separator: expected one sign");
+        check("zone: Berlin", "zone: Berlin is unknown");
+        check("names: [a, b]", "add `header: false`");
+        check("decimal: ','\nsource: “crm”", "line 2: YAML does not take the typographic quote");
         check("decimal: point", "decimal: expected");
         check("dates: soon", "dates: expected DD.MM.YYYY");
         check("yes: {a: b}", "yes: expected a list");

@@ -2,17 +2,22 @@
 
 use crate::TableError;
 use crate::column_plan::{ColumnPlan, PlannedColumn, TableSubject, own_field};
+use crate::consent_line::is_plausible;
 use crate::dates::{DateOrder, DateStyle};
 use crate::evidence::{Evidence, Verdict};
-use crate::fields::name_key;
+use crate::fields::{FieldKind, name_key};
 use crate::mapping::Mapping;
 use crate::numbers::Decimal;
 use crate::row::Row;
 use crate::table_form::{TableForm, TableReader, TableRecord};
 use crate::text_form::{Reopen, TextForm, shown};
-use crate::words::unwrapped;
+use crate::words::{is_no_value, unwrapped};
 use std::fmt;
 use std::io::{self, Read};
+
+/// What a summary says when [`Table::assumes_utc`].
+pub const UTC_NOTE: &str =
+    "UTC is assumed for times without an offset (`zone` in a mapping names another zone)";
 
 /// A table, ready to be read.
 #[derive(Clone, Debug)]
@@ -21,6 +26,10 @@ pub struct Table {
     /// Where it stands in its file.
     pub form: TableForm,
     plan: ColumnPlan,
+    /// Some time has no offset, and the mapping names no zone.
+    pub assumes_utc: bool,
+    /// The first line with an opt-out whose time can't be read.
+    undated_opt_out: Option<u64>,
 }
 
 impl Table {
@@ -44,15 +53,15 @@ impl Table {
                 || subject.free_fields.find(name).is_some()
                 || own_field(subject.kind, name).is_some()
         };
-        let form = TableForm::find(text.lines(reopen()?), mapping.separator, &is_known)?;
+        let form = TableForm::of_rows(text.lines(reopen()?), mapping, subject.kind, &is_known)?;
         let plan =
             ColumnPlan::new(&form.columns, mapping, subject).map_err(|what| match form.header_line {
-                1 => TableError::Unclear(what),
+                0 | 1 => TableError::Unclear(what),
                 line => TableError::Unclear(format!(
                     "line {line}, which was taken for the names of the columns: {what}"
                 )),
             })?;
-        let mut table = Table { text, form, plan };
+        let mut table = Table { text, form, plan, assumes_utc: false, undated_opt_out: None };
         table.find_styles(reopen, mapping)?;
         Ok(table)
     }
@@ -86,11 +95,11 @@ impl Table {
         let numbers = |column: &PlannedColumn| mapping.decimal.is_none() && column.has_numbers();
         let days = |column: &PlannedColumn| mapping.dates.is_none() && column.has_days();
         let is_open = |column: &PlannedColumn| numbers(column) || days(column);
-        if self.plan.nameless.is_empty() && !self.plan.columns.iter().any(is_open) {
+        if self.plan.nameless.is_empty() && !self.plan.columns.iter().any(|it| is_open(it) || it.has_days()) {
             return Ok(());
         }
         let mut evidence = vec![Evidence::default(); self.plan.columns.len()];
-        let mut records = self.records(reopen()?);
+        let (mut records, mut has_opt_outs) = (self.records(reopen()?), false);
         while let Some(record) = records.next_record()? {
             let TableRecord::Cells { line, cells, .. } = record else { continue };
             if let Some(place) = self.plan.nameless.iter().find(|place| !cells.get(**place).trim().is_empty())
@@ -101,6 +110,20 @@ impl Table {
                     self.form.header_line
                 );
                 return Err(TableError::Unclear(detail));
+            }
+            let is_opt_out = self.plan.is_opt_out(&cells);
+            has_opt_outs |= is_opt_out;
+            for column in self.plan.columns.iter().filter(|column| column.has_days()) {
+                let cell = unwrapped(cells.get(column.place));
+                let month_first = DateStyle { order: DateOrder::MonthFirst, short_years: false };
+                let time = column.time(cell).or_else(|| mapping.dates.unwrap_or(month_first).parse(cell));
+                self.assumes_utc |= mapping.zone.is_none()
+                    && time.is_some_and(|time| {
+                        !(time.has_offset || column.kind == FieldKind::Day && time.is_date())
+                    });
+                if is_opt_out && !is_no_value(cell) && !time.is_some_and(|time| is_plausible(time.as_utc)) {
+                    self.undated_opt_out.get_or_insert(line);
+                }
             }
             for (column, evidence) in
                 self.plan.columns.iter().zip(&mut evidence).filter(|(column, _)| is_open(column))
@@ -122,7 +145,14 @@ impl Table {
         let chosen =
             choose(&self.plan.columns, &evidence, numbers, is_point).map_err(|open| open.about_numbers())?;
         let chosen_days =
-            choose(&self.plan.columns, &evidence, days, |_| false).map_err(|open| open.about_days())?;
+            match choose(&self.plan.columns, &evidence, days, |_| false).map_err(|open| open.about_days()) {
+                // Opt-outs do not wait for a better mapping.
+                Err(_) if has_opt_outs => {
+                    self.plan.columns.iter_mut().for_each(|column| column.is_order_open = column.has_days());
+                    vec![false; chosen.len()]
+                }
+                chosen_days => chosen_days?,
+            };
         for ((column, second), second_day) in self.plan.columns.iter_mut().zip(chosen).zip(chosen_days) {
             if second {
                 column.decimal = Decimal::Comma;
@@ -145,6 +175,15 @@ impl fmt::Display for Table {
         }
         if columns.iter().any(|column| column.has_days() && column.dates.order == DateOrder::MonthFirst) {
             f.write_str(", months before days")?;
+        }
+        if self.assumes_utc {
+            write!(f, "; {UTC_NOTE}")?;
+        }
+        if columns.iter().any(|column| column.is_order_open) {
+            f.write_str("; opt-outs whose day and month could be swapped count from the import (`dates` in a mapping says which is which)")?;
+        }
+        if let Some(line) = self.undated_opt_out {
+            write!(f, "; opt-outs whose time can't be read, as in line {line}, count from the import")?;
         }
         Ok(())
     }

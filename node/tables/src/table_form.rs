@@ -4,10 +4,14 @@
 //! up after its first line, and reading goes on with the line after it.
 
 use crate::TableError;
-use crate::cells::Cells;
+use crate::cells::{Cells, quoted};
+use crate::fields::RowKind;
 use crate::file_lines::{FileLine, FileLines};
+use crate::first_line::{FirstLine, is_prose, judge, looks_like_value};
+use crate::mapping::Mapping;
 use crate::row::Reject;
-use crate::words::unwrapped;
+use crate::text_form::shown;
+use crate::words::{bare_id, unwrapped};
 use std::collections::VecDeque;
 use std::fmt;
 use std::io;
@@ -28,7 +32,7 @@ pub const REASONS: [&str; 4] = ["line", "customer", "code", "detail"];
 pub struct TableForm {
     /// What stands between cells.
     pub separator: char,
-    /// The line that names the columns.
+    /// The line that names the columns. Without one, the line before the first row.
     pub header_line: u64,
     /// That line as it came.
     pub header: String,
@@ -36,6 +40,7 @@ pub struct TableForm {
     pub columns: Vec<String>,
     /// Columns before those, which say why a row was rejected earlier.
     reasons: usize,
+    has_header: bool,
 }
 
 impl TableForm {
@@ -44,26 +49,64 @@ impl TableForm {
     /// # Errors
     /// [`TableError::Unclear`] when there is none.
     pub fn find(
-        mut lines: FileLines,
+        lines: FileLines,
         stated: Option<char>,
         is_known: &dyn Fn(&str) -> bool,
     ) -> Result<TableForm, TableError> {
-        let mut sample: Vec<(u64, String)> = Vec::new();
-        while sample.len() < SAMPLE_LINES
-            && let Some(line) = lines.next_line()?
-        {
-            if let Ok(text) = line.text()
-                && !line.is_blank()
-            {
-                sample.push((line.number, text.to_owned()));
+        TableForm::below_header(&Sample::read(lines, stated)?, is_known)
+    }
+
+    /// The same for a table that may lack a header: the mapping says so, or the first line of a list is a value.
+    ///
+    /// # Errors
+    /// [`TableError::Unclear`] when the first line could be either as well.
+    pub fn of_rows(
+        lines: FileLines,
+        mapping: &Mapping,
+        kind: RowKind,
+        is_known: &dyn Fn(&str) -> bool,
+    ) -> Result<TableForm, TableError> {
+        let sample = Sample::read(lines, mapping.separator)?;
+        let form = TableForm::below_header(&sample, is_known)?;
+        let lines = sample.cells(form.separator);
+        let is_list = kind.may_be_list() && lines.iter().all(|(_, cells)| cells.filled_width() == 1);
+        let only_column = || vec![mapping.customer.as_deref().unwrap_or(kind.customer_field()).to_owned()];
+        match mapping.header {
+            // A file of rejected rows has a header, and is imported with the mapping of its source.
+            _ if form.reasons > 0 => Ok(form),
+            Some(false) if !mapping.names.is_empty() => Ok(sample.without_header(mapping.names.clone())),
+            Some(false) if is_list => Ok(sample.without_header(only_column())),
+            Some(false) => Err(TableError::Unclear(
+                "with `header: false` the mapping has to name the columns in their order: `names: [..]`"
+                    .to_owned(),
+            )),
+            None if is_list && !lines.is_empty() => {
+                let cells: Vec<&str> = lines.iter().map(|(_, cells)| bare_id(cells.get(0))).collect();
+                let place = header_of_list(&cells, kind, is_known).map_err(|place| {
+                    TableError::Unclear(format!(
+                        "line {}: `{}` could be a row or the name of the column; let the file begin with the line `{}`, \
+                         or say in a mapping `header: true` or `header: false`",
+                        lines[place].0,
+                        shown(cells[place]),
+                        kind.customer_field()
+                    ))
+                })?;
+                let header = place.map(|place| (lines[place].0, cells[place]));
+                Ok(match header {
+                    Some((header_line, name)) => {
+                        let (header, columns) = (quoted(name, form.separator), vec![name.to_owned()]);
+                        TableForm { header_line, header, columns, ..form }
+                    }
+                    None => TableForm { separator: form.separator, ..sample.without_header(only_column()) },
+                })
             }
+            _ => Ok(form),
         }
-        let named = sample.first().and_then(|(_, text)| named_separator(text));
-        if named.is_some() {
-            sample.remove(0);
-        }
-        let separators = stated.or(named).map_or(SEPARATORS.to_vec(), |separator| vec![separator]);
-        let headers = separators.iter().filter_map(|separator| Header::find(&sample, *separator, is_known));
+    }
+
+    fn below_header(sample: &Sample, is_known: &dyn Fn(&str) -> bool) -> Result<TableForm, TableError> {
+        let Sample { lines: sample, separators } = sample;
+        let headers = separators.iter().filter_map(|separator| Header::find(sample, *separator, is_known));
         // The first of equals.
         let header = headers.reduce(|best, next| if next.rank() > best.rank() { next } else { best });
         let header = header.ok_or_else(|| TableError::Unclear("no line in it names columns".to_owned()))?;
@@ -76,6 +119,7 @@ impl TableForm {
             header: Cells::after(text, header.separator, reasons).to_owned(),
             columns: names[reasons..].to_vec(),
             reasons,
+            has_header: true,
         })
     }
 
@@ -96,8 +140,95 @@ impl fmt::Display for TableForm {
             (_, ',') => f.write_str("separated by commas")?,
             (_, other) => write!(f, "separated by `{other}`")?,
         }
-        if self.header_line > 1 { write!(f, ", columns named in line {}", self.header_line) } else { Ok(()) }
+        match (self.has_header, &self.columns[..]) {
+            (false, _) => f.write_str(", no header"),
+            (true, [name]) => write!(f, ", named `{}` in line {}", shown(name), self.header_line),
+            _ if self.header_line > 1 => write!(f, ", columns named in line {}", self.header_line),
+            _ => Ok(()),
+        }
     }
+}
+
+/// The first lines of a file that are not blank, with their numbers, and what may separate their cells.
+struct Sample {
+    lines: Vec<(u64, String)>,
+    separators: Vec<char>,
+}
+
+impl Sample {
+    fn read(mut file: FileLines, stated: Option<char>) -> io::Result<Sample> {
+        let mut lines: Vec<(u64, String)> = Vec::new();
+        while lines.len() < SAMPLE_LINES
+            && let Some(line) = file.next_line()?
+        {
+            if let Ok(text) = line.text()
+                && !line.is_blank()
+            {
+                lines.push((line.number, text.to_owned()));
+            }
+        }
+        let named = lines.first().and_then(|(_, text)| named_separator(text));
+        if named.is_some() {
+            lines.remove(0);
+        }
+        Ok(Sample {
+            lines,
+            separators: stated.or(named).map_or(SEPARATORS.to_vec(), |separator| vec![separator]),
+        })
+    }
+
+    /// The lines that have something in their cells.
+    fn cells(&self, separator: char) -> Vec<(u64, Cells)> {
+        let lines =
+            self.lines.iter().filter_map(|(number, text)| Some((*number, Cells::split(text, separator)?)));
+        lines.filter(|(_, cells)| cells.filled_width() > 0).collect()
+    }
+
+    /// A table whose first line is a row, with the separator that gives most lines as many cells as there are columns.
+    fn without_header(&self, columns: Vec<String>) -> TableForm {
+        let fitting = |separator: &char| {
+            let fits = |cells: &Cells| (cells.filled_width()..=cells.count()).contains(&columns.len());
+            let lines = self.cells(*separator);
+            let fitting = lines.iter().filter(|(_, cells)| fits(cells));
+            (fitting.clone().count(), fitting.map(|(_, cells)| cells.count()).max())
+        };
+        let separator = self.separators.iter().copied().rev().max_by_key(fitting).unwrap_or(',');
+        let names: Vec<String> = columns.iter().map(|name| quoted(name, separator)).collect();
+        TableForm {
+            separator,
+            header_line: self.lines.first().map_or(0, |(number, _)| number - 1),
+            header: names.join(&separator.to_string()),
+            columns,
+            reasons: 0,
+            has_header: false,
+        }
+    }
+}
+
+/// Which cell of a list names its column; `None` if the first is a row. Fails with the place of a cell that could be either.
+fn header_of_list(
+    cells: &[&str],
+    kind: RowKind,
+    is_known: &dyn Fn(&str) -> bool,
+) -> Result<Option<usize>, usize> {
+    if let Some(place) = cells.iter().position(|cell| is_known(cell)) {
+        // What stands above it is dropped as a title, so it must be no row.
+        let row = cells[..place].iter().position(|cell| looks_like_value(cell) && !is_prose(cell));
+        return row.map_or(Ok(Some(place)), Err);
+    }
+    let mut header = None;
+    for (place, cell) in cells.iter().enumerate() {
+        match judge(cell, &cells[place + 1..]) {
+            FirstLine::Header if is_prose(cell) => header = Some(place),
+            FirstLine::Header => return Ok(Some(place)),
+            // Nothing is stored for a list of customers, and an id too many is not found.
+            FirstLine::Unclear if kind != RowKind::Customers && (place == 0 || kind == RowKind::Codes) => {
+                return Err(place);
+            }
+            FirstLine::Unclear | FirstLine::Row => break,
+        }
+    }
+    Ok(header)
 }
 
 /// `sep=;`, which spreadsheets write and read before a table.
@@ -143,7 +274,10 @@ impl Header {
         let place = match known_max {
             0 => {
                 let is_header = |cells: &Cells| cells.count() == usual && cells.filled_width() > usual / 2;
-                lines.iter().position(is_header).or(Some(0))
+                lines
+                    .iter()
+                    .position(is_header)
+                    .or_else(|| lines.iter().position(|cells| cells.count() == usual))
             }
             _ => lines.iter().position(|cells| known_count(cells) == known_max),
         }?;
@@ -191,7 +325,12 @@ impl TableReader {
             let Some(first) = self.next_line()? else { return Ok(None) };
             let is_separator = |byte: &u8| u32::from(*byte) == u32::from(self.form.separator);
             let is_empty = |byte: &u8| is_separator(byte) || byte.is_ascii_whitespace() || *byte == b'"';
-            if first.number > self.form.header_line && (first.cut || !first.bytes.iter().all(is_empty)) {
+            // Files that were joined repeat their header.
+            let is_header = self.form.has_header && first.bytes == self.form.header.as_bytes();
+            if first.number > self.form.header_line
+                && !is_header
+                && (first.cut || !first.bytes.iter().all(is_empty))
+            {
                 return self.record(first).map(Some);
             }
         }
@@ -373,7 +512,7 @@ mod tests {
             "customer|price",
             &["2: c1|3,5", "3: c2|4,5"],
         );
-        check("customer\nc1\n", "one column", "customer", &["2: c1"]);
+        check("customer\nc1\n", "one column, named `customer` in line 1", "customer", &["2: c1"]);
         check(
             "customer,city,\nc1,Ulm,\n,,\nc2,Bonn\n",
             "separated by commas",

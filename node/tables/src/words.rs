@@ -1,6 +1,7 @@
 //! Words that stand for something else in tables: for nothing, for yes and no, for an id that was taken for a number.
 
 use actors::base::spelling::is_same_word;
+use actors::base::typed_text::is_invisible;
 
 /// What databases and spreadsheets write into a cell that has no value.
 const NOTHING: [&str; 13] = [
@@ -54,15 +55,37 @@ const NO: [&str; 19] = [
     "いいえ",
 ];
 
-/// A cell without what was written around its value: blanks, and `="..."`, by which spreadsheets keep a text.
+/// A cell without what was written around its value: blanks, and what keeps a spreadsheet from taking it for a number or a formula,
+/// as in `="0170"` and `'+49170`.
 #[must_use]
 pub fn unwrapped(cell: &str) -> &str {
-    let is_blank = |letter: char| letter.is_whitespace() || matches!(letter, '\u{feff}' | '\u{200b}' | '\0');
     let cell = cell.trim_matches(is_blank);
-    match cell.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"')) {
-        Some(text) => text.trim_matches(is_blank),
-        None => cell,
+    let between = |open: &str, close: &str| cell.strip_prefix(open)?.strip_suffix(close);
+    let is_numeric = |text: &&str| {
+        text.contains(|letter: char| letter.is_ascii_digit())
+            && text.chars().all(|letter| letter.is_ascii_digit() || "+-.,/() ".contains(letter))
+    };
+    let inner = between("=\"", "\"").or_else(|| between("=T(\"", "\")"));
+    inner
+        .or_else(|| cell.strip_prefix('\'').filter(is_numeric))
+        .map_or(cell, |text| text.trim_matches(is_blank))
+}
+
+/// An id or a code without any of the marks by which export tools protect it from spreadsheets: `'A-17`, `` `0170 ``, `="'A-17'"`.
+#[must_use]
+pub fn bare_id(cell: &str) -> &str {
+    let mut id = unwrapped(cell);
+    while let Some(mark) = id.chars().next().filter(|mark| "'\"`´‘’“„=".contains(*mark)) {
+        let rest = &id[mark.len_utf8()..];
+        // Base64 ends with `=`.
+        let closes = |last: char| mark != '=' && (last == mark || "’”“".contains(last));
+        id = unwrapped(rest.strip_suffix(closes).unwrap_or(rest));
     }
+    id
+}
+
+fn is_blank(letter: char) -> bool {
+    letter.is_whitespace() || letter == '\0' || is_invisible(letter)
 }
 
 /// Whether a cell has no value, whatever it is about.
@@ -169,6 +192,8 @@ mod tests {
         check("=", "=");
         check("\u{feff}customer", "customer");
         check("Ulm\0\0", "Ulm");
+        check("'-0,5", "-0,5");
+        check("'t Hart", "'t Hart");
     }
 
     #[test]

@@ -11,16 +11,16 @@ use storage::{Memory, Store};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
-struct Setup {
-    cluster: TestCluster,
-    clients: Vec<Client>,
-    clock: TestClock,
+pub struct Setup {
+    pub cluster: TestCluster,
+    pub clients: Vec<Client>,
+    pub clock: TestClock,
     store: Arc<dyn Store>,
     _dir: tempfile::TempDir,
 }
 
 /// Ready nodes, at noon of 10 March 2031.
-fn start(count: usize) -> Setup {
+pub fn start(count: usize) -> Setup {
     let dir = tempfile::tempdir().unwrap();
     let playbook = dir.path().join("playbook");
     std::fs::create_dir(&playbook).unwrap();

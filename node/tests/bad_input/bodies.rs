@@ -183,9 +183,10 @@ pub fn all(client: &Client) -> Vec<Body> {
                 "/v1/imports/consents".into(),
                 json!({
                     "customer": "ann", "purpose": "profiling", "channel": "any", "state": "granted", "basis": "consent",
-                    "source": "shop", "text_version": "3", "at": "2026-01-01T00:00:00Z", "expires_at": "2130-01-01T00:00:00Z"
+                    "source": "shop", "text_version": "3", "at": "2026-01-01T00:00:00Z", "expires_at": "2130-01-01T00:00:00Z",
+                    "utc_assumed": true
                 }),
-                &["basis", "source", "text_version", "at", "expires_at"],
+                &["basis", "source", "text_version", "at", "expires_at", "utc_assumed"],
             )
         },
         object("noteContact", "POST", of_ann("contacts"), told, &["purpose", "line"]),
@@ -320,8 +321,19 @@ pub fn all(client: &Client) -> Vec<Body> {
             "POST",
             "/v1/learning/models".into(),
             json!({"model": "tree\nobjective=cross_entropy\nfeature_names=age\nTree=0\nnum_cat=0\nleaf_value=1\nend of trees",
-                   "tag": "risk", "for": "data-xl", "map": {"age": "old"}, "dry_run": true}),
-            &["tag", "for", "map", "map.age", "dry_run"],
+                   "tag": "risk", "for": "data-xl", "map": {"age": "old"}, "dry_run": true, "zero_is_missing": false,
+                   "best_iteration": false, "categories": {}, "check": "age,score\n30,0.7310586"}),
+            &[
+                "tag",
+                "for",
+                "map",
+                "map.age",
+                "dry_run",
+                "zero_is_missing",
+                "best_iteration",
+                "categories",
+                "check",
+            ],
         ),
         object(
             "findAlike",

@@ -128,7 +128,10 @@ fn of_field(body: &Body, path: &[Step], slips: &mut Vec<Slip>) {
                 .any(|word| field.ends_with(word))
             {
                 put(Kind::Word, json!("perhaps"), "");
-                put(Kind::Word, json!(text.to_uppercase() + " "), "");
+                // The values of an enum tag are taken in any case.
+                if !field.ends_with("set.plan") {
+                    put(Kind::Word, json!(text.to_uppercase() + " "), "");
+                }
             }
         }
         Json::Number(_) => {

@@ -53,7 +53,7 @@ fn token_of_environment() -> Option<Secret> {
 }
 
 fn read_token(file: &str) -> Result<Secret, String> {
-    let text = std::fs::read_to_string(file).map_err(|error| error.to_string())?;
+    let text = crate::text_file::read_text(Path::new(file)).map_err(|error| error.to_string())?;
     let token = Secret::new(&text);
     if token.is_empty() { Err("the file is empty".to_owned()) } else { Ok(token) }
 }

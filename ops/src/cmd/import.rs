@@ -12,6 +12,7 @@ mod offers;
 mod opened;
 mod input_file;
 mod workbook;
+pub mod list;
 #[cfg(feature = "parquet")]
 mod parquet_table;
 mod json_row;
@@ -21,6 +22,8 @@ mod send;
 mod rejects;
 mod import_record;
 mod transfer;
+
+pub use send::TableArgs;
 
 use crate::error::Failure;
 use clap::Subcommand;

@@ -2,6 +2,7 @@
 
 mod cards;
 mod import;
+mod ubjson;
 mod alike;
 mod train;
 

@@ -4,6 +4,7 @@ use crate::client::raw_items;
 use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
 use crate::output::{Shape, Show, Table, format_count, print, print_json, say, show_or};
+use crate::text_file::read_text;
 use clap::Subcommand;
 use node_api::playbook::{MistakeAnswer, PlaybookFile};
 use node_api::proposal::{
@@ -71,7 +72,7 @@ pub fn run(command: &PartnerCommand) -> Result<(), Failure> {
     match command {
         PartnerCommand::Propose { partner, files, call } => {
             let read = |file: &PathBuf| {
-                let text = fs::read_to_string(file).map_err(|error| file_failure("read", file, &error))?;
+                let text = read_text(file)?;
                 Ok(PlaybookFile { name: file.display().to_string(), text })
             };
             let files = files.iter().map(read).collect::<Result<Vec<_>, Failure>>()?;

@@ -15,9 +15,10 @@ use diff::Changes;
 use files::Files;
 use node_api::playbook::{
     ChangesAnswer, ChangesQuery, MistakeAnswer, PlaybookAnswer, PlaybookFile, PlaybookSummary,
-    PlaybookUpload, PlaybooksAnswer, ScheduledAnswer,
+    PlaybookUpload, PlaybooksAnswer, ScheduledAnswer, ScheduledEntry,
 };
 use node_api::url::encode;
+use node_playbooks::directory::Directory;
 use preflight::PreflightArgs;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
@@ -144,7 +145,7 @@ fn open(call: &CallArgs) -> (Client, Shape) {
 
 /// Every mistake on stdout, then a sentence; fails when one of them is more than a warning.
 fn validate(dir: &Path, shape: Shape) -> Result<(), Failure> {
-    let files = files::read(dir)?;
+    let Directory { files, ignored } = files::read_all(dir)?;
     let (playbook, findings) = match compile::compile(&files, &Dictionary::default()) {
         Ok(compiled) => (Some(compiled.playbook), compiled.warnings),
         Err(mistakes) => (None, mistakes),
@@ -152,6 +153,7 @@ fn validate(dir: &Path, shape: Shape) -> Result<(), Failure> {
     match shape {
         Shape::Json => print_json(&json!({
             "valid": playbook.is_some(), "id": playbook.as_ref().map(|it| it.id.as_ref()), "findings": findings,
+            "ignored": ignored,
         })),
         Shape::Text => findings.iter().for_each(|mistake| print(mistake)),
     }
@@ -260,7 +262,24 @@ fn apply(
         Some(at) => format!("will be active from {}{unless}", at.show()),
     };
     outcome.print(shape, &format!("playbook {} {state}", outcome.id));
+    say_scheduled(&outcome.scheduled);
     Ok(())
+}
+
+/// Warns of the playbooks that are scheduled to replace one that was just applied.
+pub fn say_scheduled(scheduled: &[ScheduledEntry]) {
+    for ScheduledEntry { id, at, overwrites, error, .. } in scheduled {
+        let consequence = match (error, overwrites.is_empty()) {
+            (Some(_), _) => "It could not be activated: see `rapport playbook scheduled`".to_owned(),
+            (None, true) => "It then replaces the whole active playbook".to_owned(),
+            (None, false) => format!(
+                "It lacks later changes ({}), so it will not be activated. Add them to its files, apply those with --at, and \
+                 run `rapport playbook unschedule {id:.12}`; or apply it again as it is, to overwrite them",
+                overwrites.join("; ").show()
+            ),
+        };
+        say(&format_args!("warning: playbook {id} is scheduled for {}. {consequence}.", at.show()));
+    }
 }
 
 /// How a playbook is looked at before it is applied.
@@ -354,7 +373,12 @@ fn list_scheduled(call: &CallArgs) -> Result<(), Failure> {
 fn print_scheduled(answer: &Answer<ScheduledAnswer>, shape: Shape) {
     let mut table = Table::new(&["playbook", "active from", "why not"]);
     for one in &answer.scheduled {
-        let waits = if one.approvals_missing > 0 { "to be approved until then" } else { "" };
+        let lacks = format!("would overwrite later changes: {}", one.overwrites.join("; "));
+        let waits = match one.approvals_missing {
+            _ if !one.overwrites.is_empty() => &lacks,
+            1.. => "to be approved until then",
+            _ => "",
+        };
         table.push(&[&one.id, &one.at, &show_or(&one.error, waits)]);
     }
     answer.print(shape, if table.is_empty() { &"no playbook is scheduled" } else { &table });
@@ -377,6 +401,7 @@ fn rollback(id: &str, call: &CallArgs) -> Result<(), Failure> {
     let outcome =
         client.post_empty::<PlaybookSummary<Value>>(&format!("/v1/playbooks/{}/activate", encode(&full)))?;
     outcome.print(shape, &format!("playbook {} is active again", outcome.id));
+    say_scheduled(&outcome.scheduled);
     Ok(())
 }
 

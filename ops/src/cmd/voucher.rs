@@ -1,25 +1,19 @@
 //! `rapport voucher`: put codes into the playbook's pools, and see how many are left.
-//!
-//! A file of codes is read as other tools write it: any usual encoding, quotes, a heading. One with several columns is refused, since
-//! nobody knows which of them holds the codes.
 
 use crate::cmd::flags::CallArgs;
+use crate::cmd::import::TableArgs;
+use crate::cmd::import::list::read_list;
 use crate::error::Failure;
 use crate::output::{Shape, Show, Table, print, print_json, say};
 use clap::Subcommand;
 use node_api::url::encode;
 use node_api::voucher::{AddedCodesAnswer, VoucherCodes, VoucherPoolAnswer, VoucherPoolsAnswer};
-use node_tables::text_form::TextForm;
-use node_tables::words::{unwrapped, was_taken_for_number};
+use node_tables::fields::RowKind;
 use serde_json::json;
-use std::fs::File;
-use std::io::Read;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// Codes of one request.
 const CODES_AT_ONCE: usize = 20_000;
-/// What the first line is called where it is no code.
-const HEADINGS: [&str; 6] = ["code", "codes", "voucher", "vouchers", "voucher_code", "voucher code"];
 
 /// `rapport voucher`.
 #[derive(Debug, Subcommand)]
@@ -33,8 +27,10 @@ pub enum VoucherCommand {
     Add {
         /// The pool's id in the playbook
         pool: String,
-        /// A text file with one code a line
+        /// A list or table (.txt, .csv, .xlsx) with one code a line, with or without a header
         file: PathBuf,
+        #[command(flatten)]
+        table: TableArgs,
         #[command(flatten)]
         call: CallArgs,
     },
@@ -48,8 +44,8 @@ pub fn run(command: &VoucherCommand) -> Result<(), Failure> {
             let answer = client.get::<VoucherPoolsAnswer>("/v1/vouchers")?;
             answer.print(shape, &render(&answer.pools));
         }
-        VoucherCommand::Add { pool, file, call } => {
-            let codes = read_codes(file).map_err(Failure::Failed)?;
+        VoucherCommand::Add { pool, file, table, call } => {
+            let codes = read_list(file, &table.read_mapping()?, RowKind::Codes)?;
             let (client, shape) = call.open();
             let path = format!("/v1/vouchers/{}/codes", encode(pool));
             let (mut added, mut known, mut after) = (0, 0, None);
@@ -94,71 +90,10 @@ fn render(pools: &[VoucherPoolAnswer]) -> String {
     table.to_string()
 }
 
-/// The codes of a file.
-fn read_codes(file: &Path) -> Result<Vec<String>, String> {
-    let wrong = |what: &dyn std::fmt::Display| format!("{}: {what}", file.display());
-    let reopen = || File::open(file).map(|file| Box::new(file) as Box<dyn Read + Send>);
-    let text = TextForm::find(&reopen, None).map_err(|error| wrong(&error))?;
-    let mut lines = text.lines(reopen().map_err(|error| wrong(&error))?);
-    let mut codes = Vec::new();
-    while let Some(line) = lines.next_line().map_err(|error| wrong(&error))? {
-        let written = line.text().map_err(|reject| wrong(&reject.detail))?;
-        if let Some(code) =
-            code_of(written).map_err(|what| wrong(&format!("line {}: {what}", line.number)))?
-        {
-            let is_heading = codes.is_empty() && HEADINGS.contains(&&*code.to_lowercase());
-            if !is_heading {
-                codes.push(code.to_owned());
-            }
-        }
-    }
-    if codes.is_empty() {
-        return Err(wrong(&"there is no code in it; write one a line"));
-    }
-    Ok(codes)
-}
-
-/// The code that a line holds; `None`: it is blank.
-fn code_of(line: &str) -> Result<Option<&str>, String> {
-    let bare = line.trim().trim_end_matches([',', ';', '\t']);
-    if bare.is_empty() {
-        return Ok(None);
-    }
-    if bare.contains([',', ';', '\t']) {
-        return Err("there are several columns; keep the one with the codes".to_owned());
-    }
-    let code = unwrapped(bare).trim_matches('"').trim();
-    if was_taken_for_number(code) {
-        return Err(format!("{code} has lost digits; export the codes as text"));
-    }
-    Ok(Some(code))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::fixture::fixture;
-
-    #[test]
-    fn codes_are_read_as_other_tools_write_them() {
-        let check = |bytes: &[u8], expected: Result<&[&str], &str>| {
-            let dir = tempfile::tempdir().unwrap();
-            let file = dir.path().join("codes.csv");
-            std::fs::write(&file, bytes).unwrap();
-            match (read_codes(&file), expected) {
-                (Ok(codes), Ok(expected)) => assert_eq!(codes, expected),
-                (Err(told), Err(expected)) => assert!(told.contains(expected), "{told}"),
-                (told, _) => panic!("{told:?} of {:?}", String::from_utf8_lossy(bytes)),
-            }
-        };
-        check(b"A-1\nA-2\n", Ok(&["A-1", "A-2"]));
-        check(b"\xEF\xBB\xBFVoucher\r\n\"A-1\"\r\n\r\n=\"0042\"\r\n", Ok(&["A-1", "0042"]));
-        check(b"\xFF\xFEA\0-\x001\0\n\0", Ok(&["A-1"]));
-        check(b"code;\nA-1;\n", Ok(&["A-1"]));
-        check(b"code,shop\nA-1,Ulm\n", Err("line 1: there are several columns"));
-        check(b"4.91703E+11\n", Err("lost digits"));
-        check(b"\n", Err("no code in it"));
-    }
 
     #[test]
     fn a_pool_that_runs_dry_says_so() {

@@ -4,12 +4,9 @@ use super::look_up::LookUp;
 use crate::source::{Model, Source, Text};
 use playbook::affinity::logit;
 use playbook::base::timestamp::Timestamp;
-use playbook::models::{ImportedModel, ModelInput, ModelTree};
+use playbook::models::{ImportedModel, LEVELS_MAX, ModelInput, ModelTree};
 use playbook::offer::Offer;
-use playbook::{Affinity, Tag, TagKind, TagValue};
-
-/// Points that a customer may pass in all models together: every turn pays for them.
-const POINTS_PASSED_MAX: usize = 50_000;
+use playbook::{Affinity, Tag, TagKind};
 
 /// All models, sorted by id.
 pub fn models(source: &Source, look_up: &mut LookUp<'_>) -> Vec<ImportedModel> {
@@ -17,9 +14,9 @@ pub fn models(source: &Source, look_up: &mut LookUp<'_>) -> Vec<ImportedModel> {
     look_up.unique(source.models.iter().filter_map(|model| model.offer.as_ref()), "a model for offer");
     let models: Vec<_> = source.models.iter().filter_map(|one| model(one, source, look_up)).collect();
     let passed: usize = models.iter().flat_map(|model| &model.trees).map(|tree| tree.depth() + 1).sum();
-    if let Some(last) = source.models.last().filter(|_| passed > POINTS_PASSED_MAX) {
+    if let Some(last) = source.models.last().filter(|_| passed > LEVELS_MAX) {
         let what = format!("the models are too slow: the depths of their trees add up to {passed}");
-        look_up.error(last.id.at, what, format!("train fewer or lower trees: {POINTS_PASSED_MAX} at most"));
+        look_up.error(last.id.at, what, format!("train fewer or lower trees: {LEVELS_MAX} at most"));
     }
     models
 }
@@ -92,20 +89,11 @@ fn input(text: &Text, answer: &Tag, source: &Source, look_up: &mut LookUp<'_>) -
     let about = format!("model {}, input {}", answer.id, text.value);
     let (id, value) = text.value.split_once('=').map_or((&*text.value, None), |(id, it)| (id, Some(it)));
     let tag = look_up.tag(&Text { value: id.to_owned(), at: text.at }, &about)?;
-    let equals = match (tag.kind, value) {
-        (TagKind::Bool, value) => value.unwrap_or("true").to_lowercase().parse().ok().map(TagValue::Bool),
-        (TagKind::Enum, Some(value)) => {
-            look_up.dictionary().enum_value_meant(tag.number, value).map(TagValue::Enum)
-        }
-        (TagKind::Text, Some(value)) => Some(TagValue::Text(value.into())),
-        (TagKind::Int, Some(value)) => value.parse().ok().map(TagValue::Int),
-        _ => None,
-    };
-    let is_number = value.is_none() && matches!(tag.kind, TagKind::Int | TagKind::Number);
+    let input = ModelInput::new(tag, value, look_up.dictionary());
     let serves_others =
         answer.purposes().is_empty() || answer.purposes().iter().any(|one| !tag.purposes().contains(one));
     let faults = [
-        (!is_number && equals.is_none(), "it is no number and no value of the tag", "write TAG or TAG=VALUE"),
+        (input.is_none(), "it is no number and no value of the tag", "write TAG or TAG=VALUE"),
         (!tag.learn, "the tag says learn: false", "train the model without it"),
         (
             tag.private && !answer.private,
@@ -127,5 +115,5 @@ fn input(text: &Text, answer: &Tag, source: &Source, look_up: &mut LookUp<'_>) -
         look_up.error(text.at, format!("{about}: {what}"), fix);
         return None;
     }
-    Some(ModelInput { tag: tag.number, equals })
+    input
 }

@@ -721,6 +721,7 @@ keys! {
         "inputs": List(&Text), required_later;
         /// Each a row of points: a number that is added, or a split followed by its left and its right side. `3<=7.5:l` leads left when input 3,
         /// counted from 0, is at most 7.5 or missing; with `:r` a missing one leads right, and with `:lz` and `:rz` zero counts as missing.
+        /// `3|4=1:l` leads left when input 3 or 4 is 1.
         "trees": List(&Text), required_later;
         /// What the sum of the trees begins with.
         "base": Number => 0;

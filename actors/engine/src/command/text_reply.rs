@@ -205,6 +205,7 @@ impl Customer {
             text_version: None,
             at,
             expires_at: None,
+            zone_shift_ms: 0,
         };
         let purposes = playbook.vocabulary.of_messages.iter().filter(is_meant).chain([&purpose]);
         let noted = self.on_consents(&purposes.map(record).collect::<Vec<_>>(), turn);
@@ -232,6 +233,7 @@ impl Customer {
             text_version: before.text_version.clone(),
             at,
             expires_at: before.expires_at,
+            zone_shift_ms: 0,
         };
         let grants: Vec<ConsentRecord> = taken.into_iter().map(grant).collect();
         if grants.is_empty() {

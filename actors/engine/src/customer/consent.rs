@@ -233,7 +233,7 @@ fn weight(record: &ConsentRecord) -> (Timestamp, u8, Reverse<Timestamp>) {
         ConsentState::Denied => 2,
         ConsentState::Withdrawn => 3,
     };
-    (record.at, no, Reverse(record.expires_at.unwrap_or(Timestamp::from_ms(i64::MAX))))
+    (record.ordered_at(), no, Reverse(record.expires_at.unwrap_or(Timestamp::from_ms(i64::MAX))))
 }
 
 #[cfg(test)]
@@ -250,6 +250,7 @@ mod tests {
             text_version: None,
             at: Timestamp::from_ms(at),
             expires_at: expires_at.map(Timestamp::from_ms),
+            zone_shift_ms: 0,
         }
     }
 

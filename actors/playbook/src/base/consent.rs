@@ -31,6 +31,13 @@ pub struct ConsentRecord {
     pub at: Timestamp,
     /// When it ends.
     pub expires_at: Option<Timestamp>,
+    /// For an `at` that came without an offset and was read as UTC: how much later it would be in the tenant's zone. Otherwise 0.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub zone_shift_ms: i32,
+}
+
+fn is_zero(ms: &i32) -> bool {
+    *ms == 0
 }
 
 impl ConsentRecord {
@@ -46,7 +53,19 @@ impl ConsentRecord {
             text_version: None,
             at,
             expires_at: None,
+            zone_shift_ms: 0,
         }
+    }
+
+    /// The time by which the record is ordered among others. Of two readings of `at` it is the one that permits less.
+    #[must_use]
+    pub fn ordered_at(&self) -> Timestamp {
+        let shift = self.zone_shift_ms;
+        self.at.plus_ms(i64::from(if self.state == ConsentState::Granted {
+            shift.min(0)
+        } else {
+            shift.max(0)
+        }))
     }
 
     /// Stands in `at` of a yes whose sender did not say when it was given. It is before all that customers have said, so that whoever

@@ -56,6 +56,13 @@ impl Timestamp {
         })
     }
 
+    /// The moment at which clocks in `zone` show what clocks in UTC show at this one. Skipped and repeated times count as in
+    /// [`Timestamp::parse_in`].
+    #[must_use]
+    pub fn same_clock_time_in(self, zone: &jiff::tz::TimeZone) -> Self {
+        zone.to_timestamp(jiff::tz::Offset::UTC.to_datetime(self.to_jiff())).map_or(self, Timestamp::from)
+    }
+
     /// The moment `ms` later (or earlier, when negative).
     #[must_use]
     #[inline]

@@ -31,6 +31,9 @@ pub(super) fn section(
                 p { (link(&one.id)) " follows " (visit.teller.moment(one.at))
                     @if one.approvals_missing > 0 { ", if somebody else approves it until then" } "."
                     @if let Some(error) = &one.error { span.bad { " It could not: " (error) } }
+                    @else if !one.overwrites.is_empty() {
+                        span.bad { " It lacks later changes (" (one.overwrites.join("; ")) "), so it will not be activated unless it is scheduled again." }
+                    }
                 }
             }
             ul.plain {

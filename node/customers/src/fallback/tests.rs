@@ -59,6 +59,7 @@ async fn decided_too_late(core: &web::Data<Core>, store: &Faulty, question: Deci
         text_version: None,
         at: (core.clock)(),
         expires_at: None,
+        zone_shift_ms: 0,
     };
     ask_customer(core, &customer, Command::PutConsents(vec![granted])).await;
     let gate = Gate::new();

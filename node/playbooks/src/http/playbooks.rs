@@ -6,7 +6,7 @@ use crate::drafts::Changes;
 use crate::editions::written_id;
 use crate::sent_files::SentFiles;
 use crate::spelling_links::SpellingLinks;
-use crate::{AcceptedPlaybook, PlaybookError, PlaybookFiles, ScheduledPlaybook};
+use crate::{AcceptedPlaybook, PlaybookError, PlaybookFiles, activation_preflight};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, rt, web};
 use actors::Timestamp;
@@ -26,7 +26,7 @@ use node_web::error::Problem;
 use node_web::{Core, reply, request};
 use serde::de::IgnoredAny;
 use std::collections::{HashMap, HashSet};
-use tracing::info;
+use tracing::{info, warn};
 
 /// `POST /v1/playbooks`
 ///
@@ -60,14 +60,15 @@ pub async fn post(
     let before = active_id(&core);
     note_change(&request, before.filter(|_| upload.activate), Some(accepted.playbook.id.to_string()));
     let later = later(&core, &accepted.playbook, upload.at.as_deref())?;
+    let (id, mut answer) = (&accepted.playbook.id, playbook_answer(&accepted, true, false));
     if let Some(at) = later {
-        core.state::<Playbooks>().schedule(&accepted.playbook.id, at).await?;
+        core.state::<Playbooks>().schedule(id, at, &core.node).await?;
+        answer.scheduled = others_scheduled(&core, id).await;
     } else if upload.activate {
-        activate_playbook(&core, &accepted.playbook.id).await?;
-        return Ok(reply::json(&playbook_answer(&accepted, true, true)));
+        let Activated { preflight, scheduled } = activate_playbook(&core, id).await?;
+        return Ok(reply::json(&PlaybookAnswer { active: true, preflight, scheduled, ..answer }));
     }
-    let answer = playbook_answer(&accepted, true, false);
-    let approvals_missing = approvals(&core).await?.missing(&accepted.playbook.id);
+    let approvals_missing = approvals(&core).await?.missing(id);
     Ok(reply::json(&PlaybookAnswer { scheduled_at: later.map(Time), approvals_missing, ..answer }))
 }
 
@@ -123,28 +124,73 @@ pub async fn activate(
         None => None,
         Some(at) => later(&core, &*core.state::<Playbooks>().by_id(&id).await?, Some(at))?,
     };
-    match later {
-        Some(at) => core.state::<Playbooks>().schedule(&id, at).await?,
+    let activated = match later {
+        Some(at) => {
+            core.state::<Playbooks>().schedule(&id, at, &core.node).await?;
+            Activated { preflight: None, scheduled: others_scheduled(&core, &id).await }
+        }
         None => {
             let before = active_id(&core);
-            activate_playbook(&core, &id).await?;
+            let activated = activate_playbook(&core, &id).await?;
             note_change(&request, before, Some(id.clone()));
+            activated
         }
-    }
-    playbook_summary(&core, &id).await
+    };
+    playbook_summary(&core, &id, activated).await
+}
+
+/// What the caller of an activation should know.
+#[derive(Default)]
+pub struct Activated {
+    /// The id of the preflight that follows it.
+    pub preflight: Option<String>,
+    /// Other playbooks that are scheduled.
+    pub scheduled: Vec<ScheduledEntry>,
 }
 
 /// Puts a stored playbook in force. Runs as a task of its own: a caller that hangs up midway must not stop it
 /// between two steps.
-pub async fn activate_playbook(core: &web::Data<Core>, id: &str) -> Result<(), Problem> {
+pub async fn activate_playbook(core: &web::Data<Core>, id: &str) -> Result<Activated, Problem> {
     let (core, id) = (core.clone(), id.to_string());
     let change = rt::spawn(async move {
-        core.state::<Playbooks>().activate(&id, &core.node).await?;
+        core.state::<Playbooks>().activate(&id, &core.node, None).await?;
         info!(playbook = id, "activated a playbook");
         core.state::<SpellingLinks>().settle(&core.router).await;
-        Ok::<(), Problem>(())
+        let preflight = activation_preflight::request(&core, &id).await;
+        Ok::<_, Problem>(Activated { preflight, scheduled: others_scheduled(&core, &id).await })
     });
     change.await.map_err(|error| Problem::ours("internal", error.to_string()))?
+}
+
+/// The schedule without this playbook. The change that it is reported with is made, so a failure is only logged.
+async fn others_scheduled(core: &Core, id: &str) -> Vec<ScheduledEntry> {
+    let entries =
+        scheduled_entries(core).await.inspect_err(|error| warn!(%error, "could not read the schedule"));
+    entries.into_iter().flatten().filter(|one| one.id != written_id(id)).collect()
+}
+
+async fn scheduled_entries(core: &Core) -> Result<Vec<ScheduledEntry>, PlaybookError> {
+    let (playbooks, mut entries) = (core.state::<Playbooks>(), Vec::new());
+    let scheduled = playbooks.scheduled().await?;
+    if scheduled.is_empty() {
+        return Ok(entries);
+    }
+    let approvals = approvals(core).await?;
+    for one in scheduled {
+        let overwrites = match active_id(core) {
+            Some(active) => playbooks.overwritten_by(&one, &active).await?,
+            None => Vec::new(),
+        };
+        let approvals_missing = approvals.missing(&one.id);
+        entries.push(ScheduledEntry {
+            id: one.id,
+            at: Time(one.at),
+            error: one.error,
+            approvals_missing,
+            overwrites,
+        });
+    }
+    Ok(entries)
 }
 
 /// `POST /v1/playbooks/{id}/approve`
@@ -165,7 +211,7 @@ pub async fn approve(
     list(core).await
 }
 
-fn active_id(core: &Core) -> Option<String> {
+pub(crate) fn active_id(core: &Core) -> Option<String> {
     core.node.playbook().map(|active| written_id(&active.playbook.id).to_owned())
 }
 
@@ -219,15 +265,7 @@ pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
 /// # Errors
 /// Those of the store.
 pub async fn scheduled(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let approvals = approvals(&core).await?;
-    let entry = |one: ScheduledPlaybook| ScheduledEntry {
-        approvals_missing: approvals.missing(&one.id),
-        id: one.id,
-        at: Time(one.at),
-        error: one.error,
-    };
-    let scheduled = core.state::<Playbooks>().scheduled().await?.into_iter().map(entry).collect();
-    Ok(reply::json(&ScheduledAnswer { scheduled }))
+    Ok(reply::json(&ScheduledAnswer { scheduled: scheduled_entries(&core).await? }))
 }
 
 /// `DELETE /v1/playbooks/scheduled/{id}`
@@ -250,7 +288,7 @@ pub async fn active(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let Some(active) = core.node.playbook() else {
         return Err(Problem::missing("no_playbook", "no playbook is in force; post one to /v1/playbooks"));
     };
-    playbook_summary(&core, written_id(&active.playbook.id)).await
+    playbook_summary(&core, written_id(&active.playbook.id), Activated::default()).await
 }
 
 /// `GET /v1/playbooks/schema`: JSON Schema of a playbook's files.
@@ -263,7 +301,7 @@ pub async fn schema() -> HttpResponse {
 /// # Errors
 /// 404 `unknown_playbook`, those of the store.
 pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    playbook_summary(&core, &request::path_id(&request, 3, "the playbook's id")?).await
+    playbook_summary(&core, &request::path_id(&request, 3, "the playbook's id")?, Activated::default()).await
 }
 
 /// `GET /v1/playbooks/{id}/changes`
@@ -296,10 +334,17 @@ pub async fn files(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRe
     Ok(reply::json(&PlaybookFilesAnswer { id, began_from: sent.began_from, files }))
 }
 
-async fn playbook_summary(core: &Core, id: &str) -> Result<HttpResponse, Problem> {
+async fn playbook_summary(core: &Core, id: &str, activated: Activated) -> Result<HttpResponse, Problem> {
     let playbook = core.state::<Playbooks>().by_id(id).await?;
     let in_force = active_id(core).is_some_and(|active| active == written_id(id));
-    let summary = move |written| serde_json::to_vec(&PlaybookSummary::of(&playbook, written, in_force));
+    let Activated { preflight, scheduled } = activated;
+    let summary = move |written| {
+        serde_json::to_vec(&PlaybookSummary {
+            preflight,
+            scheduled,
+            ..PlaybookSummary::of(&playbook, written, in_force)
+        })
+    };
     Ok(reply::json_bytes(core.state::<Playbooks>().with_source(id, summary).await?))
 }
 
@@ -313,6 +358,8 @@ fn playbook_answer(accepted: &AcceptedPlaybook, stored: bool, active: bool) -> P
         offers: accepted.playbook.offers.len(),
         tags: accepted.playbook.tags.len(),
         warnings: accepted.warnings.iter().map(MistakeAnswer::of).collect(),
+        preflight: None,
+        scheduled: Vec::new(),
     }
 }
 

@@ -1,10 +1,10 @@
 //! Preflights over HTTP: begin one, see how far it is, stop it.
 
-use crate::Playbooks;
 use crate::preflight::Preflights;
 use crate::preflight::{
     CUSTOMERS_PER_SECOND, PreflightEnd, PreflightResult, PreflightRun, ScanLimits, ScanPace,
 };
+use crate::{Playbooks, activation_preflight};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
 use actors::Name;
@@ -13,7 +13,8 @@ use actors::learning::active::Active;
 use actors::playbook::Playbook;
 use node_api::limits::FieldError;
 use node_api::preflight::{
-    CalendarMeetingAnswer, FindingAnswer, OfferAnswer, PreflightAnswer, PreflightQuestion, PreflightReport,
+    CalendarMeetingAnswer, FindingAnswer, OfferAnswer, PreflightAnswer, PreflightQuery, PreflightQuestion,
+    PreflightReport,
 };
 use node_web::error::Problem;
 use node_web::{Core, reply, request};
@@ -43,21 +44,23 @@ pub async fn begin(
     let now = (core.clock)();
     let learning_since = core.node.playbook().map_or(now, |active| active.learning_since);
     let active = Active::new(accepted.playbook, learning_since);
-    let (store, clock) = (Arc::clone(&core.store), Arc::clone(&core.clock));
-    let Some(run) = core.state::<Preflights>().begin(active, (pace, limits), store, clock) else {
+    let Some(run) = core.state::<Preflights>().begin(active, (pace, limits), Arc::clone(&core)) else {
         let detail = "a preflight is running on this node; wait for its end, or stop it with DELETE";
         return Err(Problem::new(StatusCode::CONFLICT, "preflight_running", detail));
     };
     Ok(reply::json(&answer(&run)))
 }
 
-/// `GET /v1/playbooks/preflight`: the one at work, or the last one.
+/// `GET /v1/playbooks/preflight`: the one at work on this node, or the last one, which may be that of an activation.
 ///
 /// # Errors
-/// 404 `no_preflight`.
-pub async fn show(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let run = core.state::<Preflights>().last().ok_or_else(no_preflight)?;
-    Ok(reply::json(&answer(&run)))
+/// 404 `no_preflight`, those of the store.
+pub async fn show(core: web::Data<Core>, query: web::Query<PreflightQuery>) -> Result<HttpResponse, Problem> {
+    let shown = match core.state::<Preflights>().last().filter(|_| !query.activation) {
+        Some(run) if !run.is_superseded(&core) => Some(answer(&run)),
+        run => activation_preflight::last(&core).await?.or_else(|| run.as_deref().map(answer)),
+    };
+    Ok(reply::json(&shown.ok_or_else(no_preflight)?))
 }
 
 /// `DELETE /v1/playbooks/preflight`: asks it to stop.
@@ -90,7 +93,7 @@ fn pace(question: &PreflightQuestion) -> Result<ScanPace, FieldError> {
     Ok(ScanPace { per_second, customers_max: question.customers_max })
 }
 
-fn answer(run: &PreflightRun) -> PreflightAnswer {
+pub(crate) fn answer(run: &PreflightRun) -> PreflightAnswer {
     let (state, detail, report) = match run.ended() {
         None => ("walking", None, None),
         Some(PreflightEnd::Stopped) => ("stopped", None, None),

@@ -17,7 +17,7 @@ impl From<PlaybookError> for Problem {
             PlaybookError::StageSkipped(_) => {
                 Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "stage_skipped", text)
             }
-            PlaybookError::Newer { .. } | PlaybookError::Undoes { .. } => {
+            PlaybookError::Newer { .. } | PlaybookError::Undoes { .. } | PlaybookError::Overwrites(_) => {
                 Problem::new(StatusCode::CONFLICT, "newer_playbook", shortened(text))
             }
             PlaybookError::NotApproved { .. } => Problem::new(StatusCode::CONFLICT, "not_approved", text),

@@ -2,6 +2,7 @@
 //!
 //! Leaves out what the keys mean.
 
+use actors::base::typed_text::{BOM, Damage, find_damage};
 use saphyr::{LoadableYamlNode, MarkedYaml, Scalar, YamlData};
 use serde_json::Value;
 
@@ -20,7 +21,10 @@ pub(super) struct FileError {
 
 /// The entries in the order of the file; none for a file of comments.
 pub(super) fn read(text: &str) -> Result<Vec<FileEntry>, FileError> {
-    let documents = MarkedYaml::load_from_str(text)
+    if let Some(Damage { line, what, fix }) = find_damage(text) {
+        return Err(FileError { line, what: format!("{what}; {fix}") });
+    }
+    let documents = MarkedYaml::load_from_str(text.trim_start_matches(BOM))
         .map_err(|error| FileError { line: error.marker().line(), what: error.info().to_string() })?;
     let [document] = documents.as_slice() else {
         return match documents.get(1) {

@@ -6,7 +6,7 @@
 //! releases it.
 
 use super::import_record::{Again, ImportRecord};
-use super::json_row::read_with_defaults;
+use super::json_row::read_adjusted;
 use super::opened::OpenedFile;
 use super::preview::show_first;
 use super::send::{ImportRoute, TransferArgs, send_and_count};
@@ -19,12 +19,15 @@ use clap::Args;
 use node_api::hold::{HeldAnswer, HeldCustomersBody, HoldBody, HoldScopeWord};
 use node_api::url::encode;
 use node_tables::column_plan::TableSubject;
+use node_tables::consent_line::{UTC_ASSUMED, normalize};
 use node_tables::fields::{FieldList, RowKind};
 use node_tables::row::Row;
+use node_tables::table::UTC_NOTE;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Once;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -34,7 +37,7 @@ included; 1 when the transfer failed; 2 when the file leaves two readings.
 
 A table may have the columns customer, purpose, channel, state, basis, source, text_version, at and expires_at. A file that has \
 only customers is a list of opt-outs: purpose marketing, channel any, state withdrawn. A state may be granted, denied, withdrawn \
-or unknown, opt-in or opt-out, yes or no.
+or unknown, opt-in or opt-out, yes or no. Times without an offset are in the `zone` of the mapping, else in UTC.
 
 From the first row to the last, no message that needs a consent leaves to anybody in the file, and in a cluster to anybody at \
 all; it leaves afterwards, if it still may. Service messages go on. An import that was cut short leaves that hold: run it again, and it ends in the same state.";
@@ -82,7 +85,15 @@ pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
     let defaults = TableSubject::opt_out(source, at.to_string());
     let subject =
         || Ok(TableSubject { kind: RowKind::Consents, free_fields: FieldList::default(), defaults });
-    let read_line = Box::new(move |line, text: &str| read_with_defaults(line, text, &of_lines));
+    let (times, utc_said) = (mapping.clone(), Once::new());
+    let read_line = Box::new(move |line, text: &str| {
+        read_adjusted(line, text, &of_lines, &|fields| {
+            normalize(fields, &times);
+            if fields.contains_key(UTC_ASSUMED) {
+                utc_said.call_once(|| say(&UTC_NOTE));
+            }
+        })
+    });
     let mut file = OpenedFile::open(&args.file, &mapping, subject, read_line)?;
     say(&file);
     if args.transfer.dry_run {

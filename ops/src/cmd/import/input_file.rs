@@ -1,12 +1,11 @@
 //! The bytes of the file to import: read as often as needed, wherever they come from.
 
-use super::workbook::write_table;
+use super::workbook::{Sheet, read_sheets};
 use crate::error::{Failure, file_failure};
-use crate::output::{bytes_bar, say};
+use crate::output::bytes_bar;
 use indicatif::ProgressBar;
-use std::fmt::Display;
 use std::fs::File;
-use std::io::{self, BufWriter, Cursor, Read};
+use std::io::{self, Cursor, Read};
 use std::path::{Path, PathBuf};
 use tempfile::NamedTempFile;
 
@@ -22,6 +21,12 @@ pub struct InputFile {
     /// The file itself, or a copy of what came by a pipe.
     place: Place,
     bytes: u64,
+    /// The name of the sheet that it was made from.
+    pub sheet: Option<String>,
+    /// Where it differs from what a person sees in that sheet.
+    pub notes: Vec<String>,
+    /// Whether it was made from a workbook or from Parquet: it is then in UTF-8, with commas.
+    pub is_converted: bool,
 }
 
 enum Place {
@@ -33,13 +38,15 @@ enum Place {
 pub enum Input {
     /// A file.
     Kept(InputFile),
+    /// The sheets of a workbook, of which one is to be imported.
+    Sheets(Vec<InputFile>),
     /// Lines of JSON that come by a pipe, perhaps for hours: they can be read once.
     Stream(Box<dyn Read + Send>),
 }
 
 impl Input {
     /// Opens a file, or what comes by a pipe. Of a table that comes so a copy is made: all of it has to be seen before its first row.
-    pub fn open(path: &Path) -> Result<Input, Failure> {
+    pub fn open(path: &Path, sheet: Option<&str>) -> Result<Input, Failure> {
         let failure = |error: io::Error| open_failure(path, &error);
         let mut file = File::open(path).map_err(failure)?;
         let about = file.metadata().map_err(failure)?;
@@ -49,12 +56,11 @@ impl Input {
         let mut head = Vec::new();
         if about.is_file() {
             file.take(ZIP.len() as u64).read_to_end(&mut head).map_err(failure)?;
-            let place = match &*head {
-                ZIP => Place::Copy(table_of_workbook(path)?),
-                PARQUET => Place::Copy(table_of_parquet(path)?),
-                _ => Place::Named(path.to_owned()),
-            };
-            return Ok(Input::Kept(InputFile { place, bytes: about.len() }));
+            return Ok(match &*head {
+                ZIP => Input::Sheets(sheets_of(path, sheet)?),
+                PARQUET => Input::Kept(InputFile::converted(table_of_parquet(path)?)),
+                _ => Input::Kept(InputFile::new(Place::Named(path.to_owned()), about.len())),
+            });
         }
         while head.trim_ascii_start().is_empty() && head.len() < HEAD_BYTES_MAX {
             if file.by_ref().take(1).read_to_end(&mut head).map_err(failure)? == 0 {
@@ -68,11 +74,20 @@ impl Input {
         }
         let mut copy = NamedTempFile::new().map_err(failure)?;
         let bytes = io::copy(&mut whole, &mut copy).map_err(failure)?;
-        Ok(Input::Kept(InputFile { place: Place::Copy(copy), bytes }))
+        Ok(Input::Kept(InputFile::new(Place::Copy(copy), bytes)))
     }
 }
 
 impl InputFile {
+    fn new(place: Place, bytes: u64) -> InputFile {
+        InputFile { place, bytes, sheet: None, notes: Vec::new(), is_converted: false }
+    }
+
+    fn converted(table: NamedTempFile) -> InputFile {
+        let bytes = table.as_file().metadata().map_or(0, |about| about.len());
+        InputFile { is_converted: true, ..InputFile::new(Place::Copy(table), bytes) }
+    }
+
     /// All of it, from the beginning.
     pub fn read(&self) -> io::Result<Box<dyn Read + Send>> {
         Ok(Box::new(self.open()?))
@@ -92,32 +107,26 @@ impl InputFile {
     }
 }
 
-fn table_of_workbook(path: &Path) -> Result<NamedTempFile, Failure> {
-    let (sheet, table) = kept_table(path, |table| write_table(path, table))?;
-    say(&format_args!("{}: the sheet {sheet}", path.display()));
-    Ok(table)
+fn sheets_of(path: &Path, wanted: Option<&str>) -> Result<Vec<InputFile>, Failure> {
+    let sheets =
+        read_sheets(path, wanted).map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))?;
+    let file =
+        |Sheet { name, table, notes }| InputFile { sheet: Some(name), notes, ..InputFile::converted(table) };
+    Ok(sheets.into_iter().map(file).collect())
 }
 
 #[cfg(feature = "parquet")]
 fn table_of_parquet(path: &Path) -> Result<NamedTempFile, Failure> {
-    kept_table(path, |table| super::parquet_table::write_parquet_table(path, table)).map(|((), table)| table)
+    let mut table = io::BufWriter::new(NamedTempFile::new().map_err(|error| open_failure(path, &error))?);
+    super::parquet_table::write_parquet_table(path, &mut table)
+        .map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))?;
+    table.into_inner().map_err(|error| open_failure(path, error.error()))
 }
 
 #[cfg(not(feature = "parquet"))]
 fn table_of_parquet(path: &Path) -> Result<NamedTempFile, Failure> {
     let what = "this rapport was built without Parquet: build it with `--features parquet`, or save the table as CSV";
     Err(Failure::Usage(format!("{}: {what}", path.display())))
-}
-
-/// A table that is written once and read several times, with what its writer tells.
-fn kept_table<T, E: Display>(
-    path: &Path,
-    write: impl FnOnce(&mut BufWriter<NamedTempFile>) -> Result<T, E>,
-) -> Result<(T, NamedTempFile), Failure> {
-    let mut table = BufWriter::new(NamedTempFile::new().map_err(|error| open_failure(path, &error))?);
-    let told = write(&mut table).map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))?;
-    let table = table.into_inner().map_err(|error| open_failure(path, error.error()))?;
-    Ok((told, table))
 }
 
 /// Why a file that the operator named can't be opened.

@@ -12,10 +12,21 @@ pub type ReadLine = Box<dyn Fn(u64, &str) -> Row + Send + Sync>;
 
 /// A line of `{"customer", "source", "as_of", "set", "unset"}`, or of another kind; what it leaves out comes from `defaults`.
 pub fn read_with_defaults(line: u64, text: &str, defaults: &[(&'static str, String)]) -> Row {
+    read_adjusted(line, text, defaults, &|_| {})
+}
+
+/// The same, with a change of its fields before the defaults are added.
+pub fn read_adjusted(
+    line: u64,
+    text: &str,
+    defaults: &[(&'static str, String)],
+    adjust: &dyn Fn(&mut Map<String, Value>),
+) -> Row {
     let mut fields: Map<String, Value> = match serde_json::from_str(text) {
         Ok(fields) => fields,
         Err(error) => return bad_json(line, text, &error),
     };
+    adjust(&mut fields);
     // A yes without a time of its own must not undo a no.
     let is_grant = fields.get("state").is_some_and(|state| state == "granted");
     for (field, value) in defaults.iter().filter(|(field, _)| *field != "at" || !is_grant) {

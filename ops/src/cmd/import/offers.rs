@@ -3,15 +3,14 @@
 //! Nothing is sent to a node, and nobody gets a draft. What a rule can't be made of is written beside the offer, which then is for nobody
 //! until somebody writes the rule. Leaves out the table's form ([`node_tables`]).
 
-use super::input_file::open_failure;
 use super::opened::OpenedFile;
+use super::send::TableArgs;
 use crate::error::{Failure, file_failure};
 use crate::output::{Shape, print, print_json, say};
 use actors::playbook::rules::parse::parse;
 use clap::Args;
 use node_tables::column_plan::TableSubject;
 use node_tables::fields::{FieldList, RowKind};
-use node_tables::mapping::Mapping;
 use node_tables::row::{Reject, Row, ready};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -20,7 +19,7 @@ use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 pub const OFFERS_HELP: &str = "Columns are id, title, text, channel, purpose, segment, from, to, price, value, family and group; only id is \
-needed. A mapping can name them: `columns: {Aktion: {field: title}}`. A segment that is a rule, such as `t.age < 30`, stays one; any other is \
+needed. A date in `to` counts in full. A mapping can name them: `columns: {Aktion: {field: title}}`. A segment that is a rule, such as `t.age < 30`, stays one; any other is \
 kept as a comment, and its offer is for nobody until you write the rule.
 
 Then look at them with `rapport playbook validate`, and let their use case become a pilot.";
@@ -36,9 +35,8 @@ pub struct OffersArgs {
     /// Directory of the playbook to which the offers are added, as a file of their own
     #[arg(long, value_name = "DIR")]
     pub out: PathBuf,
-    /// What the columns are, as a mapping file
-    #[arg(long, value_name = "FILE")]
-    pub mapping: Option<PathBuf>,
+    #[command(flatten)]
+    pub table: TableArgs,
     /// The use case that the offers are drafts of
     #[arg(long, value_name = "ID", default_value = "imported")]
     pub use_case: String,
@@ -49,7 +47,7 @@ pub struct OffersArgs {
 
 /// Writes the offers.
 pub fn run(args: &OffersArgs) -> Result<(), Failure> {
-    let mapping = read_mapping(args.mapping.as_deref())?;
+    let mapping = args.table.read_mapping()?;
     let subject = || {
         Ok(TableSubject { kind: RowKind::Offers, free_fields: FieldList::default(), defaults: Vec::new() })
     };
@@ -58,6 +56,7 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
         ready(line, offer["id"].as_str(), text.as_bytes().to_vec())
     });
     let mut file = OpenedFile::open(&args.file, &mapping, subject, read_line)?;
+    say(&file);
     let (rows, bar) = file.rows()?;
     let (mut drafts, mut seen, mut rejected) = (Vec::new(), BTreeSet::new(), Vec::new());
     for row in rows {
@@ -81,12 +80,6 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
     write_new(&path, &document(&drafts, args))?;
     tell(&drafts, &rejected, &path, Shape::of(args.json));
     Ok(())
-}
-
-fn read_mapping(path: Option<&Path>) -> Result<Mapping, Failure> {
-    let Some(path) = path else { return Ok(Mapping::default()) };
-    let text = std::fs::read_to_string(path).map_err(|error| open_failure(path, &error))?;
-    Mapping::parse(&text).map_err(|what| Failure::Usage(format!("{}: {what}", path.display())))
 }
 
 /// An offer as lines of YAML, and what is left to do about it.
@@ -231,8 +224,13 @@ mod tests {
                      loyal;Twice;;;;;;\n";
         std::fs::write(&file, table).expect("written");
         let out = dir.path().join("playbook");
-        let args =
-            OffersArgs { file, out: out.clone(), mapping: None, use_case: "spring".into(), json: true };
+        let args = OffersArgs {
+            file,
+            out: out.clone(),
+            table: TableArgs::default(),
+            use_case: "spring".into(),
+            json: true,
+        };
         run(&args).expect("imported");
         let text = std::fs::read_to_string(out.join(FILE)).expect("a file");
         assert!(text.contains("To do: write %NAME% as a placeholder"), "{text}");

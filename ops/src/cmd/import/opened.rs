@@ -3,13 +3,13 @@
 use super::input_file::{Input, InputFile};
 use super::json_row::{ReadLine, original};
 use super::rejects::RejectsForm;
-use super::send::TransferArgs;
 use crate::error::{Failure, file_failure};
 use crate::output::bytes_bar;
 use indicatif::ProgressBar;
 use node_tables::TableError;
 use node_tables::column_plan::TableSubject;
 use node_tables::file_lines::FileLines;
+use node_tables::first_line::is_prose;
 use node_tables::mapping::Mapping;
 use node_tables::row::Row;
 use node_tables::table::Table;
@@ -58,8 +58,14 @@ impl OpenedFile {
     ) -> Result<OpenedFile, Failure> {
         let failure = |error: TableError| table_failure(path, error);
         let (path, read_line) = (path.to_owned(), Arc::new(read_line));
-        let file = match Input::open(&path)? {
-            Input::Kept(file) => file,
+        let file = match Input::open(&path, mapping.sheet.as_deref())? {
+            Input::Kept(file) if !file.is_converted => file,
+            Input::Kept(file) => {
+                return OpenedFile::of_converted(path, vec![file], mapping, &subject()?, read_line);
+            }
+            Input::Sheets(sheets) => {
+                return OpenedFile::of_converted(path, sheets, mapping, &subject()?, read_line);
+            }
             Input::Stream(stream) => {
                 let (source, contents) = (Source::Stream(Some(stream)), Contents::Lines(TextForm::plain()));
                 return Ok(OpenedFile { path, source, contents, read_line });
@@ -88,6 +94,52 @@ impl OpenedFile {
             Contents::Table(Box::new(Table::find(&reopen, text, mapping, &subject()?).map_err(failure)?))
         };
         Ok(OpenedFile { path, source: Source::Kept(file), contents, read_line })
+    }
+
+    /// The only one of these tables that fits the subject. Sheets with notes or look-up lists don't; of two that do, none is dropped.
+    fn of_converted(
+        path: PathBuf,
+        files: Vec<InputFile>,
+        mapping: &Mapping,
+        subject: &TableSubject,
+        read_line: Arc<ReadLine>,
+    ) -> Result<OpenedFile, Failure> {
+        let mapping = Mapping { separator: Some(','), ..mapping.clone() };
+        let (mut fitting, mut unfit) = (Vec::new(), Vec::new());
+        let is_choice = files.len() > 1;
+        for file in files {
+            match (Table::find(&|| file.read(), TextForm::plain(), &mapping, subject), &file.sheet) {
+                (Ok(table), Some(sheet)) if is_choice && has_only_remarks(&file, &table) => {
+                    unfit.push(format!("sheet {sheet} is not read: it has remarks and no rows"));
+                }
+                (Ok(table), _) => fitting.push((file, table)),
+                (Err(error), Some(sheet)) => unfit.push(format!("sheet {sheet} is not read: {error}")),
+                (Err(error), None) => return Err(table_failure(&path, error)),
+            }
+        }
+        if fitting.len() > 1 {
+            let names: Vec<&str> = fitting.iter().filter_map(|(file, _)| file.sheet.as_deref()).collect();
+            let what = format!(
+                "several sheets could be meant: {}; name one at a time with --sheet",
+                names.join(", ")
+            );
+            return Err(Failure::Usage(format!("{}: {what}", path.display())));
+        }
+        let Some((mut file, table)) = fitting.pop() else {
+            return Err(Failure::Usage(format!("{}: {}", path.display(), unfit.join("\n"))));
+        };
+        file.notes.append(&mut unfit);
+        Ok(OpenedFile {
+            path,
+            source: Source::Kept(file),
+            contents: Contents::Table(Box::new(table)),
+            read_line,
+        })
+    }
+
+    /// Whether a table has times without an offset, and no zone for them.
+    pub fn assumes_utc(&self) -> bool {
+        matches!(&self.contents, Contents::Table(table) if table.assumes_utc)
     }
 
     /// Its rows from the first, and a bar that moves as they are read.
@@ -151,11 +203,21 @@ impl OpenedFile {
 impl fmt::Display for OpenedFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: ", self.path.display())?;
+        let file = if let Source::Kept(file) = &self.source { Some(file) } else { None };
+        file.iter().flat_map(|file| &file.sheet).try_for_each(|sheet| write!(f, "the sheet {sheet}, "))?;
         match &self.contents {
-            Contents::Table(table) => table.fmt(f),
-            Contents::Lines(text) | Contents::LinesInCells(text, _) => write!(f, "{text}, lines of JSON"),
+            Contents::Table(table) => table.fmt(f)?,
+            Contents::Lines(text) | Contents::LinesInCells(text, _) => write!(f, "{text}, lines of JSON")?,
         }
+        file.iter().flat_map(|file| &file.notes).try_for_each(|note| write!(f, "\nwarning: {note}"))
     }
+}
+
+/// A sheet of remarks has the form of a list.
+fn has_only_remarks(file: &InputFile, table: &Table) -> bool {
+    let is_remark =
+        |row: io::Result<Row>| matches!(row, Ok(Row::Ready(row)) if is_prose(row.customer.as_str()));
+    file.read().is_ok_and(|bytes| table.rows(bytes).all(is_remark))
 }
 
 /// One row for every line that is not blank.
@@ -193,19 +255,11 @@ fn named_as_lines(path: &Path) -> bool {
     [".ndjson", ".jsonl", ".json"].iter().any(|ending| name.ends_with(ending))
 }
 
-fn table_failure(path: &Path, error: TableError) -> Failure {
+/// Why a table is not read, with the name of its file.
+pub fn table_failure(path: &Path, error: TableError) -> Failure {
     match error {
         TableError::Io(error) => Failure::Failed(format!("can't read {}: {error}", path.display())),
         TableError::Unclear(what) => Failure::Usage(format!("{}: {what}", path.display())),
-    }
-}
-
-impl TransferArgs {
-    /// The mapping, if there is one.
-    pub fn read_mapping(&self) -> Result<Mapping, Failure> {
-        let Some(path) = &self.mapping else { return Ok(Mapping::default()) };
-        let text = std::fs::read_to_string(path).map_err(|error| file_failure("read", path, &error))?;
-        Mapping::parse(&text).map_err(|what| Failure::Usage(format!("{}: {what}", path.display())))
     }
 }
 

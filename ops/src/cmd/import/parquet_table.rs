@@ -5,6 +5,7 @@
 use super::workbook::{number_text, plain_decimal};
 use actors::base::timestamp::{DAY_MS, Timestamp};
 use node_tables::cells::quoted;
+use parquet::basic::{LogicalType, TimeUnit};
 use parquet::errors::ParquetError;
 use parquet::file::reader::{FileReader, SerializedFileReader};
 use parquet::record::Field;
@@ -44,7 +45,9 @@ pub fn write_parquet_table(file: &Path, table: &mut impl Write) -> Result<(), Pa
             if place > 0 {
                 table.write_all(b",")?;
             }
-            let text = text_of(&field).map_err(|what| ParquetTableError::Nested { row, column, what })?;
+            let kind = schema.get(place).and_then(|column| column.get_basic_info().logical_type_ref());
+            let text =
+                text_of(&field, kind).map_err(|what| ParquetTableError::Nested { row, column, what })?;
             table.write_all(quoted(&text, ',').as_bytes())?;
         }
         writeln!(table)?;
@@ -52,13 +55,27 @@ pub fn write_parquet_table(file: &Path, table: &mut impl Write) -> Result<(), Pa
     Ok(())
 }
 
-fn text_of(field: &Field) -> Result<String, &'static str> {
+fn text_of(field: &Field, kind: Option<&LogicalType>) -> Result<String, &'static str> {
+    if let (
+        Field::Long(count) | Field::TimestampMillis(count) | Field::TimestampMicros(count),
+        Some(LogicalType::Timestamp(kind)),
+    ) = (field, kind)
+    {
+        let per_ms = match kind.unit {
+            TimeUnit::MILLIS => 1,
+            TimeUnit::MICROS => 1_000,
+            TimeUnit::NANOS => 1_000_000,
+        };
+        let text = Timestamp::from_ms(count.div_euclid(per_ms)).to_string();
+        // pandas writes times without a zone as they are on the clock.
+        return Ok(if kind.is_adjusted_to_u_t_c { text } else { text.trim_end_matches('Z').to_owned() });
+    }
     Ok(match field {
         Field::Null => String::new(),
         Field::Str(text) => text.clone(),
         // Some tools do not say that their text is text.
         Field::Bytes(bytes) => bytes.as_utf8().map_err(|_| "bytes that are no text")?.to_owned(),
-        Field::Float(number) => number_text(f64::from(*number)),
+        Field::Float(number) => number_text(number.to_string().parse().unwrap_or(f64::NAN)),
         Field::Double(number) => number_text(*number),
         Field::Decimal(_) => plain_decimal(field.to_string()),
         Field::Date(days) => day_of(*days),
@@ -82,12 +99,22 @@ mod tests {
     use super::*;
 
     #[test]
+    fn nanoseconds_are_times_and_have_an_offset_only_if_they_have_a_zone() {
+        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/data/tables/nanoseconds.parquet");
+        let mut table = Vec::new();
+        write_parquet_table(Path::new(file), &mut table).expect("read");
+        let expected =
+            "customer,local,zoned,short\nc1,2026-03-02T10:30:00.123,2026-03-02T09:30:00.123Z,39.95\n";
+        assert_eq!(String::from_utf8(table).expect("text"), expected);
+    }
+
+    #[test]
     fn a_file_of_another_tool_is_a_table() {
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/tags.parquet");
         let mut table = Vec::new();
         write_parquet_table(Path::new(file), &mut table).expect("read");
         let expected = "customer,age,monthly_charges,total_charges,partner,home_city,contract_end,last_seen\n\
-                        491700000001,31,39.95,1234.5000,true,Köln,2027-03-04,2026-11-09T08:30:15.25Z\n\
+                        491700000001,31,39.95,1234.5000,true,Köln,2027-03-04,2026-11-09T08:30:15.25\n\
                         491700000002,,2.3450,7.0050,false,\"\"\"Ulm\"\", Süd\",,\n\
                         491700000003,58,,,,,1999-12-31,\n";
         assert_eq!(String::from_utf8(table).expect("text"), expected);

@@ -7,22 +7,46 @@ use super::transfer::{self, ChunkAnswer, RejectedRow, RowCounts};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, format_count, print, print_json, say};
+use crate::text_file::read_text;
 use clap::Args;
 use node_api::event::EventsAnswer;
 use node_api::import::ImportAnswer;
 use node_api::understood::UnderstoodWord;
+use node_tables::mapping::Mapping;
 use node_tables::row::Row;
 use serde_json::json;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
-/// How a file is read, how its rows travel and where rejected ones go.
-#[derive(Debug, Args)]
-pub struct TransferArgs {
+/// How a table is read.
+#[derive(Debug, Default, Args)]
+pub struct TableArgs {
     /// File that says how the table is written and what its columns are (YAML); what it leaves out is found in the file
     #[arg(long, value_name = "FILE")]
     pub mapping: Option<PathBuf>,
+    /// The sheet of a workbook; when left out, the only visible one that fits
+    #[arg(long, value_name = "NAME")]
+    pub sheet: Option<String>,
+}
+
+impl TableArgs {
+    /// The mapping, or an empty one.
+    pub fn read_mapping(&self) -> Result<Mapping, Failure> {
+        let read = |path: &PathBuf| {
+            Mapping::parse(&read_text(path)?)
+                .map_err(|what| Failure::Usage(format!("{}: {what}", path.display())))
+        };
+        let mapping = self.mapping.as_ref().map(read).transpose()?.unwrap_or_default();
+        Ok(Mapping { sheet: self.sheet.clone().or(mapping.sheet), ..mapping })
+    }
+}
+
+/// How a file is read, how its rows travel and where rejected ones go.
+#[derive(Debug, Args)]
+pub struct TransferArgs {
+    #[command(flatten)]
+    pub table: TableArgs,
     /// Only show the first rows as they would be stored
     #[arg(long)]
     pub dry_run: bool,
@@ -31,6 +55,13 @@ pub struct TransferArgs {
     pub rejects: Option<PathBuf>,
     #[command(flatten)]
     pub call: CallArgs,
+}
+
+impl TransferArgs {
+    /// The mapping, or an empty one.
+    pub fn read_mapping(&self) -> Result<Mapping, Failure> {
+        self.table.read_mapping()
+    }
 }
 
 /// Where rows go, and what the answer calls those that changed something and those that did not.
@@ -115,6 +146,9 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
             if understood.rows > 0 {
                 told["understood_count"] = understood.rows.into();
                 told["understood"] = json!(understood.examples);
+            }
+            if file.assumes_utc() {
+                told["assumed_zone"] = "UTC".into();
             }
             print_json(&told);
         }

@@ -42,6 +42,9 @@ that it does not list is an error:
     dates: DD.MM.YYYY
     yes: [ja, x]
     no: [nein]
+    zone: Europe/Berlin              # of times without an offset; UTC when left out
+    header: false                    # the first line is a row, and these are the columns:
+    names: [customer_id, tenure, contract, postcode, phone, churn]
 Without columns in a mapping the first column (or the one named `customer`) is the customer and every other one a tag of its name.
 Lines of JSON look like {\"customer\": \"c-1\", \"source\": \"crm\", \"as_of\": \"2026-03-01T00:00:00Z\", \"set\": {\"age\": 41}, \"unset\": []}.";
 

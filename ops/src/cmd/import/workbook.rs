@@ -1,15 +1,33 @@
-//! A workbook (.xlsx) as a table: the first sheet that has rows.
+//! The visible sheets of a workbook (.xlsx) as tables.
 //!
-//! Cells of a workbook have types, and are written so that each leaves one reading. An id that was kept as a number with more digits
-//! than a spreadsheet remembers is written as it is: without its last digits.
+//! Cells are written as a person sees them, in a spelling that leaves one reading. Where the table differs from what is on the screen, a
+//! note says so.
 
-use calamine::{DataRef, Reader, Xlsx, XlsxError, open_workbook};
+mod archive;
+mod cell_text;
+
+#[cfg(feature = "parquet")]
+pub use cell_text::{number_text, plain_decimal};
+
+use calamine::{DataRef, Dimensions, Reader, SheetType, SheetVisible, Xlsx, XlsxError, open_workbook};
 use node_tables::cells::quoted;
-use std::io::{self, Write};
+use std::collections::{BTreeMap, HashMap};
+use std::fs::File;
+use std::io::{self, BufReader, BufWriter, Write};
 use std::path::Path;
+use tempfile::NamedTempFile;
 
-/// A spreadsheet keeps fifteen digits of a number.
-const EXACT_MAX: f64 = 1e15;
+/// The size of a sheet in Excel.
+const ROWS_MAX: u32 = 1 << 20;
+const COLUMNS_MAX: u32 = 1 << 14;
+/// Cells in the rectangle around a sheet's values. Each takes room in the table, even if it is empty.
+const CELLS_MAX: u64 = 100_000_000;
+/// The tables of all sheets together. One shared text can fill any number of cells.
+const TABLE_BYTES_MAX: usize = 1 << 30;
+/// Visible sheets that are read when none is named.
+const SHEETS_MAX: usize = 256;
+
+type Workbook = Xlsx<BufReader<File>>;
 
 /// Why a workbook is not read.
 #[derive(Debug, thiserror::Error)]
@@ -17,88 +35,206 @@ pub enum WorkbookError {
     /// It is none, or damaged.
     #[error("it is no workbook that can be read ({0}); save the table as CSV")]
     Unreadable(#[from] XlsxError),
-    /// There is no room for the table.
-    #[error("can't keep its table: {0}")]
+    /// It exceeds a limit.
+    #[error("{0}; save the table as CSV")]
+    TooLarge(String),
+    /// The operator has to change it, or name a sheet.
+    #[error("{0}")]
+    Unclear(String),
+    /// It is damaged, or there is no room for the table.
+    #[error("can't unpack it: {0}")]
     Io(#[from] io::Error),
 }
 
-/// Writes the table with commas between its cells, each row in the line of its number. Returns the name of its sheet.
-pub fn write_table(workbook: &Path, table: &mut impl Write) -> Result<String, WorkbookError> {
-    let mut workbook: Xlsx<_> = open_workbook(workbook)?;
-    for sheet in workbook.sheet_names() {
-        let mut cells = workbook.worksheet_cells_reader(&sheet)?;
-        let (mut row, mut column, mut widest) = (0, 0, 0);
-        while let Some(cell) = cells.next_cell()? {
-            let text = text_of(cell.get_value());
-            if text.is_empty() {
-                continue;
+/// A sheet that has values.
+pub struct Sheet {
+    /// Its name.
+    pub name: String,
+    /// Its cells, separated by commas, each row in the line of its number.
+    pub table: NamedTempFile,
+    /// Where the table differs from what a person sees.
+    pub notes: Vec<String>,
+}
+
+/// The sheet that is `wanted`, or else all visible ones that have values: at least one.
+pub fn read_sheets(path: &Path, wanted: Option<&str>) -> Result<Vec<Sheet>, WorkbookError> {
+    let common_notes = archive::inspect(path)?;
+    let mut workbook: Workbook = open_workbook(path)?;
+    let all = workbook.sheets_metadata().iter().filter(|sheet| sheet.typ == SheetType::WorkSheet);
+    let (chosen, others): (Vec<_>, Vec<_>) = all.cloned().partition(|sheet| match wanted {
+        Some(name) => sheet.name.trim().to_lowercase() == name.trim().to_lowercase(),
+        None => sheet.visible == SheetVisible::Visible,
+    });
+    if chosen.len() > SHEETS_MAX {
+        return Err(WorkbookError::Unclear(format!(
+            "it has more than {SHEETS_MAX} sheets; name one with --sheet"
+        )));
+    }
+    let others = others.iter().map(|sheet| &*sheet.name).collect::<Vec<_>>().join(", ");
+    let (mut sheets, mut room) = (Vec::new(), TABLE_BYTES_MAX);
+    for sheet in chosen {
+        sheets.extend(read_sheet(&mut workbook, sheet.name, &mut room)?);
+    }
+    for sheet in &mut sheets {
+        sheet.notes.extend(common_notes.iter().map(|note| (*note).to_owned()));
+        if wanted.is_none() && !others.is_empty() {
+            sheet.notes.push(format!("hidden sheets are not read: {others}"));
+        }
+    }
+    if !sheets.is_empty() {
+        return Ok(sheets);
+    }
+    Err(WorkbookError::Unclear(match wanted {
+        Some(name) => format!("it has no sheet {name} with values; its other sheets are: {others}"),
+        None if others.is_empty() => "it has no sheet with values".to_owned(),
+        None => format!("no visible sheet has values; name a hidden one with --sheet: {others}"),
+    }))
+}
+
+fn read_sheet(
+    workbook: &mut Workbook,
+    name: String,
+    room: &mut usize,
+) -> Result<Option<Sheet>, WorkbookError> {
+    let mut notes = Notes::default();
+    let Some(used) = survey(workbook, &name, &mut notes)? else { return Ok(None) };
+    let merges = workbook.merge_cells_by_sheet_name(&name)?;
+    let merges: HashMap<(u32, u32), (u32, u32)> =
+        merges.iter().map(|range| (range.start, range.end)).collect();
+    let mut table = TableWriter {
+        out: BufWriter::new(NamedTempFile::new()?),
+        room,
+        row: 0,
+        cells: BTreeMap::new(),
+        widest: 0,
+    };
+    let mut cells = workbook.worksheet_cells_reader(&name)?;
+    while let Some((cell, style)) = cells.next_cell_with_style_id()? {
+        let (at, style) = (cell.get_position(), cells.styles().get(style));
+        let format = style.and_then(|style| style.number_format.as_ref()).map_or("", |it| &*it.format_code);
+        let (text, difference) = cell_text::of(cell.get_value(), format);
+        if let Some(difference) = difference {
+            notes.add(difference, at);
+        }
+        if text.is_empty() {
+            continue;
+        }
+        if style.and_then(|style| style.font.as_ref()).is_some_and(|font| font.strikethrough) {
+            notes.add("struck-through values are read like others", at);
+        }
+        let end = merges.get(&at).copied().unwrap_or(at);
+        if end != at {
+            notes.add("a merged cell counts in each of its rows, and in its first column only", at);
+        }
+        if at.0 < table.row {
+            return Err(WorkbookError::Unclear(format!(
+                "sheet {name}: its rows are out of order; open it and save it again"
+            )));
+        }
+        table.advance_to(at.0)?;
+        table.put(at.1 - used.start.1, &text, end.0)?;
+    }
+    table.advance_to(used.end.0 + 1)?;
+    let table = table.out.into_inner().map_err(io::IntoInnerError::into_error)?;
+    Ok(Some(Sheet { name, table, notes: notes.into_lines() }))
+}
+
+/// The rectangle around a sheet's values; `None` if it has none. Notes formulas whose results the file lacks.
+fn survey(
+    workbook: &mut Workbook,
+    name: &str,
+    notes: &mut Notes,
+) -> Result<Option<Dimensions>, WorkbookError> {
+    let (mut cells, mut used) = (workbook.worksheet_cells_reader(name)?, None::<Dimensions>);
+    while let Some(cell) = cells.next_cell_with_formula_metadata()? {
+        let (row, column) = cell.pos;
+        if cell.value == DataRef::Empty {
+            if cell.formula.is_some() {
+                notes.add(
+                    "formulas without a stored result are read as empty; open the workbook and save it again",
+                    cell.pos,
+                );
             }
-            let at = cell.get_position();
-            while row < at.0 {
-                end_row(table, column, widest)?;
-                (row, column) = (row + 1, 0);
+            continue;
+        }
+        let Dimensions { start, end } = used.get_or_insert(Dimensions { start: cell.pos, end: cell.pos });
+        (start.1, *end) = (start.1.min(column), (end.0.max(row), end.1.max(column)));
+        if row >= ROWS_MAX || column >= COLUMNS_MAX || u64::from(end.0 + 1) * u64::from(end.1 + 1) > CELLS_MAX
+        {
+            let at = cell_name(cell.pos);
+            return Err(WorkbookError::TooLarge(format!(
+                "sheet {name}: with cell {at} it exceeds {ROWS_MAX} rows, {COLUMNS_MAX} columns or {CELLS_MAX} cells"
+            )));
+        }
+    }
+    Ok(used)
+}
+
+/// Writes cells row by row.
+struct TableWriter<'a> {
+    out: BufWriter<NamedTempFile>,
+    /// Bytes that may still be written.
+    room: &'a mut usize,
+    row: u32,
+    /// The row's cells by column, each with the last row that it covers.
+    cells: BTreeMap<u32, (String, u32)>,
+    widest: u32,
+}
+
+impl TableWriter<'_> {
+    fn put(&mut self, column: u32, text: &str, last_row: u32) -> Result<(), WorkbookError> {
+        self.take_room(text.len())?;
+        self.cells.insert(column, (quoted(text, ','), last_row));
+        self.widest = self.widest.max(column + 1);
+        Ok(())
+    }
+
+    /// Ends the rows before this one. Each has as many cells as the widest so far, or none.
+    fn advance_to(&mut self, row: u32) -> Result<(), WorkbookError> {
+        while self.row < row {
+            for column in 0..if self.cells.is_empty() { 0 } else { self.widest } {
+                self.out.write_all(if column > 0 { b"," } else { b"" })?;
+                self.out.write_all(self.cells.get(&column).map_or(b"", |(text, _)| text.as_bytes()))?;
             }
-            // Separators stand before each cell but the first.
-            let separators = (at.1 + 1).saturating_sub(column.max(1));
-            table.write_all(",".repeat(separators as usize).as_bytes())?;
-            table.write_all(quoted(&text, ',').as_bytes())?;
-            column = at.1 + 1;
-            widest = widest.max(column);
+            self.out.write_all(b"\n")?;
+            self.row += 1;
+            self.cells.retain(|_, (_, last_row)| *last_row >= self.row);
+            self.take_room(
+                self.widest as usize + self.cells.values().map(|(text, _)| text.len()).sum::<usize>(),
+            )?;
         }
-        if widest > 0 {
-            end_row(table, column, widest)?;
-            return Ok(sheet);
-        }
+        Ok(())
     }
-    Ok(String::new())
-}
 
-/// Ends a row, which has as many cells as the widest before it, or none.
-fn end_row(table: &mut impl Write, cells: u32, widest: u32) -> io::Result<()> {
-    let missing = if cells == 0 { 0 } else { widest - cells };
-    writeln!(table, "{}", ",".repeat(missing as usize))
-}
-
-fn text_of(value: &DataRef<'_>) -> String {
-    match value {
-        DataRef::Int(number) => number.to_string(),
-        DataRef::Float(number) => number_text(*number),
-        DataRef::String(text) | DataRef::DateTimeIso(text) | DataRef::DurationIso(text) => text.clone(),
-        DataRef::SharedString(text) => (*text).to_owned(),
-        DataRef::Bool(truth) => truth.to_string(),
-        DataRef::DateTime(at) if at.is_datetime() => {
-            let (year, month, day, hour, minute, second, milli) = at.to_ymd_hms_milli();
-            format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{milli:03}Z")
-        }
-        DataRef::DateTime(span) => number_text(span.as_f64()),
-        DataRef::Error(_) | DataRef::Empty => String::new(),
+    fn take_room(&mut self, bytes: usize) -> Result<(), WorkbookError> {
+        let too_large =
+            || WorkbookError::TooLarge(format!("its cells hold more than {} MiB", TABLE_BYTES_MAX >> 20));
+        *self.room = self.room.checked_sub(bytes).ok_or_else(too_large)?;
+        Ok(())
     }
 }
 
-/// A number that leaves one reading.
-pub fn number_text(number: f64) -> String {
-    if number.abs() >= EXACT_MAX {
-        return format!("{number:E}").replace('E', "E+");
+/// Differences between the screen and the table, each with its first cell and the number of cells.
+#[derive(Default)]
+struct Notes(BTreeMap<&'static str, ((u32, u32), u64)>);
+
+impl Notes {
+    fn add(&mut self, note: &'static str, at: (u32, u32)) {
+        self.0.entry(note).or_insert((at, 0)).1 += 1;
     }
-    plain_decimal(number.to_string())
+
+    fn into_lines(self) -> Vec<String> {
+        let line = |(note, (first, count))| match count {
+            1_u64 => format!("cell {}: {note}", cell_name(first)),
+            _ => format!("cell {} and {} more: {note}", cell_name(first), count - 1),
+        };
+        self.0.into_iter().map(line).collect()
+    }
 }
 
-/// `1.234` could be a thousand and more.
-pub fn plain_decimal(text: String) -> String {
-    let is_ambiguous = text.split_once('.').is_some_and(|(_, decimals)| decimals.len() == 3);
-    if is_ambiguous { text + "0" } else { text }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_number_of_a_workbook_leaves_one_reading() {
-        let check = |number: f64, expected: &str| assert_eq!(number_text(number), expected);
-        check(491_700_000_001.0, "491700000001");
-        check(-39.95, "-39.95");
-        check(2.345, "2.3450");
-        check(8.949_020_000_001_23e19, "8.94902000000123E+19");
-    }
+/// `B7`
+fn cell_name((row, column): (u32, u32)) -> String {
+    let columns = std::iter::successors(Some(column), |column| (column / 26).checked_sub(1));
+    let letters: Vec<char> = columns.map(|column| char::from(b'A' + (column % 26) as u8)).collect();
+    format!("{}{}", letters.iter().rev().collect::<String>(), u64::from(row) + 1)
 }

@@ -1,11 +1,14 @@
 //! `rapport learning alike`: people like these, as a segment for a campaign.
 
 use crate::cmd::flags::CallArgs;
-use crate::error::{Failure, file_failure};
+use crate::cmd::import::list::read_list;
+use crate::error::Failure;
 use crate::output::{Show, format_count};
 use actors::learning::alike::THESE_MIN;
 use clap::Args;
 use node_api::alike::{AlikeAnswer, AlikeQuestion, LISTED_MAX};
+use node_tables::fields::RowKind;
+use node_tables::mapping::Mapping;
 use std::path::{Path, PathBuf};
 
 /// `rapport learning alike`.
@@ -31,9 +34,9 @@ pub fn run(args: &AlikeArgs) -> Result<(), Failure> {
 }
 
 fn read_ids(path: &Path) -> Result<Vec<String>, Failure> {
-    let text = std::fs::read_to_string(path).map_err(|error| file_failure("read", path, &error))?;
-    let ids = text.trim_start_matches('\u{feff}').lines().map(str::trim).filter(|id| !id.is_empty());
-    Ok(ids.clone().step_by(ids.count().div_ceil(LISTED_MAX).max(1)).map(str::to_owned).collect())
+    let ids = read_list(path, &Mapping::default(), RowKind::Customers)?;
+    let step = ids.len().div_ceil(LISTED_MAX).max(1);
+    Ok(ids.into_iter().step_by(step).collect())
 }
 
 fn render(found: &AlikeAnswer) -> String {

@@ -1,9 +1,14 @@
 //! `rapport learning import`: sends a model's file to the node, which makes it part of the playbook.
 
+use super::ubjson;
 use crate::cmd::flags::CallArgs;
+use crate::cmd::import::list::read_table_text;
+use crate::cmd::playbook::{print_mistakes, say_scheduled};
 use crate::error::{Failure, file_failure};
-use crate::output::Show;
+use crate::output::{Show, say};
+use actors::base::typed_text::decode;
 use clap::Args;
+use node_analytics::learner::model_files::CHECKED_ROWS_MAX;
 use node_api::model::{ImportedModelAnswer, ModelUpload};
 use node_api::playbook::SentFileAnswer;
 
@@ -12,7 +17,7 @@ use std::path::{Path, PathBuf};
 /// `rapport learning import`.
 #[derive(Debug, Args)]
 pub struct ImportModelArgs {
-    /// What `save_model` wrote: LightGBM's text, or XGBoost's JSON
+    /// What `save_model` wrote: LightGBM's text, or XGBoost's .ubj or .json
     file: PathBuf,
     /// Its answer is the propensity of this offer
     #[arg(long = "for", value_name = "OFFER", required_unless_present = "tag")]
@@ -23,6 +28,18 @@ pub struct ImportModelArgs {
     /// What a feature reads that is not named like a tag; may be given several times
     #[arg(long, value_name = "FEATURE=TAG[=VALUE]", value_parser = mapped)]
     map: Vec<(String, String)>,
+    /// A table with a column for each feature or tag, and the expected `score`; refuse the model unless it reproduces these scores
+    #[arg(long, value_name = "FILE")]
+    check: Option<PathBuf>,
+    /// XGBoost was trained on a sparse matrix or with missing=0
+    #[arg(long)]
+    zero_is_missing: bool,
+    /// After XGBoost stopped early: use its best iteration, or with =false all trees; as the interface that saved it when left out
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    best_iteration: Option<bool>,
+    /// The categories of a feature in the order of their codes, where the file does not name them; may be given several times
+    #[arg(long, value_name = "FEATURE=A,B,C", value_parser = mapped)]
+    categories: Vec<(String, String)>,
     /// Put nothing in force: write the model into this directory of a playbook
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
@@ -31,13 +48,9 @@ pub struct ImportModelArgs {
 }
 
 pub fn run(args: &ImportModelArgs) -> Result<(), Failure> {
-    let bytes = std::fs::read(&args.file).map_err(|error| file_failure("read", &args.file, &error))?;
-    let model = String::from_utf8(bytes).map_err(|_| {
-        Failure::Usage(format!(
-            "{} is no text: save the model as .txt (LightGBM) or .json (XGBoost)",
-            args.file.display()
-        ))
-    })?;
+    let model = read_model(&args.file)?;
+    // Titles may stand above the header.
+    let check = args.check.as_deref().map(|rows| read_table_text(rows, CHECKED_ROWS_MAX + 64)).transpose()?;
     let (client, shape) = args.call.open();
     let map = Some(args.map.iter().cloned().collect());
     let body = ModelUpload {
@@ -46,8 +59,20 @@ pub fn run(args: &ImportModelArgs) -> Result<(), Failure> {
         offer: args.offer.clone(),
         map,
         dry_run: Some(args.out.is_some()),
+        zero_is_missing: args.zero_is_missing.then_some(true),
+        best_iteration: args.best_iteration,
+        categories: (!args.categories.is_empty()).then(|| args.categories.iter().cloned().collect()),
+        check,
     };
-    let answer = client.for_playbooks().post::<ImportedModelAnswer>("/v1/learning/models", &body)?;
+    let answer = client
+        .for_playbooks()
+        .post::<ImportedModelAnswer>("/v1/learning/models", &body)
+        .map_err(print_mistakes)?;
+    answer.notes.iter().for_each(|note| say(&format_args!("note: {}", note.show())));
+    match answer.checked {
+        Some(rows) => say(&format_args!("the scores of {rows} rows were reproduced")),
+        None => say(&"its scores were not checked; --check FILE compares them with the library's"),
+    }
     let SentFileAnswer { name, text } = &answer.file;
     let next = match &args.out {
         Some(dir) => {
@@ -61,7 +86,23 @@ pub fn run(args: &ImportModelArgs) -> Result<(), Failure> {
         ),
     };
     answer.print(shape, &format!("Model {} reads {}\n{next}", answer.id, answer.inputs.join(", ").show()));
+    say_scheduled(&answer.scheduled);
     Ok(())
+}
+
+/// The model as text.
+fn read_model(path: &Path) -> Result<String, Failure> {
+    let bytes = std::fs::read(path).map_err(|error| file_failure("read", path, &error))?;
+    let text = match ubjson::is_ubjson(&bytes) {
+        true => ubjson::to_json(&bytes).ok_or("it is damaged or cut off"),
+        false => decode(bytes).map_err(|_| "it is no text and no UBJSON"),
+    };
+    text.map_err(|what| {
+        Failure::Usage(format!(
+            "{}: {what}; use save_model of LightGBM or of XGBoost, not pickle",
+            path.display()
+        ))
+    })
 }
 
 fn mapped(text: &str) -> Result<(String, String), String> {

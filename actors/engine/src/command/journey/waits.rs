@@ -8,7 +8,7 @@ use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::customer::journey::JourneyInstance;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
-use playbook::journeys::{Action, Awaits, Wait};
+use playbook::journeys::{Action, Awaits, Reentry, Wait};
 use playbook::{Derived, Journey, Rule, Tag, TagNumber, TagValue};
 
 impl Customer {
@@ -28,7 +28,8 @@ impl Customer {
                     && (event.at >= instance.since || !journey.entry.is_history(event.at, turn.now)) =>
             {
                 let facts = JourneyFacts::of(customer, journey, Some(event), turn);
-                let meant = when.as_ref().is_none_or(|when| when.holds(&facts) == Some(true));
+                let meant = !names_another_key(journey, instance, &facts)
+                    && when.as_ref().is_none_or(|when| when.holds(&facts) == Some(true));
                 if !meant {
                     return NextStep::Stay;
                 }
@@ -118,6 +119,12 @@ impl Customer {
             _ => known.filter(|_| self.tags.get(tag).is_some()),
         }
     }
+}
+
+/// Whether an event is about another instance of a journey that has one per key. An event that yields no key is about all of them.
+fn names_another_key(journey: &Journey, instance: &JourneyInstance, facts: &JourneyFacts<'_>) -> bool {
+    matches!(&journey.entry.reentry, Reentry::PerKey(key) if !key.reads_data().is_empty())
+        && key_of(journey, facts).is_some_and(|key| key != instance.key)
 }
 
 /// When a waiting step checks its rule without an event: at its timeout, and daily before that if time alone can make the

@@ -1,6 +1,6 @@
 //! A model that was trained elsewhere becomes one more file of the playbook in force, as a draft of the console would.
 
-use crate::learner::model_files::{ModelPlace, TrainedModel};
+use crate::learner::model_files::{GivenFeatures, ModelPlace, ReadOptions, TrainedModel, check};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
 use actors::Timestamp;
@@ -54,7 +54,7 @@ pub async fn import(
     }
     let id = &submit(&core, &caller, SentFiles { files, began_from: began_from.clone() }).await?.playbook.id;
     note_change(&request, began_from, Some(id.to_string()));
-    activate_playbook(&core, id).await?;
+    answer.scheduled = activate_playbook(&core, id).await?.scheduled;
     (answer.playbook, answer.active) = (id.clone(), true);
     Ok(reply::json(&answer))
 }
@@ -70,23 +70,39 @@ fn write_file(
     let bad = |why| {
         Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "bad_model", format!("the model can't be used: {why}"))
     };
-    let model = TrainedModel::read(&upload.model).map_err(bad)?;
-    let inputs = model.inputs(playbook, &upload.map.unwrap_or_default()).map_err(bad)?;
+    let options = ReadOptions {
+        zero_is_missing: upload.zero_is_missing == Some(true),
+        best_iteration: upload.best_iteration,
+    };
+    let given = GivenFeatures {
+        map: upload.map.unwrap_or_default(),
+        categories: upload.categories.unwrap_or_default(),
+    };
+    let model = TrainedModel::read(&upload.model, options)
+        .and_then(|model| model.translate(playbook, &given))
+        .map_err(bad)?;
+    let checked = upload.check.map(|table| check(&model, playbook, &table)).transpose().map_err(bad)?;
     let name = format!("model-{id}.yaml");
     let before = files.iter().find(|(known, _)| *known == name).map(|(_, text)| text);
     let declares = playbook.tag(&id).is_none() || before.is_some_and(|text| text.contains("\ntags:"));
-    let place = ModelPlace {
-        tag: &id,
-        declared_as: declares.then_some(&words),
-        offer: upload.offer.as_deref(),
-        inputs: &inputs,
-    };
+    let place =
+        ModelPlace { tag: &id, declared_as: declares.then_some(&words), offer: upload.offer.as_deref() };
     let known = playbook.models.iter().find(|known| *playbook.tags[&known.tag].id == id);
     let same =
         known.and_then(|known| Some(model.yaml(place, known.since?))).filter(|text| before == Some(text));
     let active = same.is_some();
     let file = SentFileAnswer { name, text: same.unwrap_or_else(|| model.yaml(place, now)) };
-    Ok(ImportedModelAnswer { id, playbook: playbook.id.clone(), active, inputs, file })
+    let (inputs, notes) = (model.reads(), model.notes);
+    Ok(ImportedModelAnswer {
+        id,
+        playbook: playbook.id.clone(),
+        active,
+        inputs,
+        file,
+        checked,
+        notes,
+        scheduled: Vec::new(),
+    })
 }
 
 /// The tag that has the model's answer, and what it is in plain words.

@@ -1,33 +1,134 @@
 //! The JSON that XGBoost's `save_model` writes. Its numbers have 32 bits.
 
-use super::{CATEGORIES, TrainedModel, write_tree};
-use actors::playbook::models::TreePoint;
+use super::trees::{DAMAGED, Node, POINTS_MAX, Split, Test, too_large};
+use super::{Categories, FEATURES_MAX, Library, ReadOptions, TrainedModel, too_many_features};
+use actors::playbook::models::LEVELS_MAX;
 use serde::Deserialize;
-use serde_json::Value as Json;
+use serde::de::{Deserializer, Error, IgnoredAny, SeqAccess, Visitor};
+use serde_json::value::RawValue;
+use std::fmt;
 
-/// Features without names that a file may claim.
-const FEATURES_MAX: usize = 100_000;
+/// Bytes of the names of one feature's categories.
+const NAMES_BYTES_MAX: usize = 2 << 20;
+
+type PerNode<T> = Bounded<T, POINTS_MAX>;
+
+#[derive(Deserialize)]
+struct SavedModel {
+    learner: Learner,
+    #[serde(default)]
+    version: [u32; 3],
+}
+
+#[derive(Deserialize)]
+struct Learner {
+    #[serde(default)]
+    attributes: Attributes,
+    #[serde(default)]
+    feature_names: Bounded<String, FEATURES_MAX>,
+    gradient_booster: Booster,
+    learner_model_param: Parameters,
+    objective: Objective,
+}
+
+#[derive(Default, Deserialize)]
+struct Attributes {
+    best_iteration: Option<String>,
+    scikit_learn: Option<IgnoredAny>,
+}
+
+#[derive(Deserialize)]
+struct Parameters {
+    base_score: String,
+    num_feature: String,
+    num_target: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Objective {
+    name: String,
+}
+
+/// The booster `dart` wraps a `gbtree` and has the weights of its trees. Later versions keep those with the trees.
+#[derive(Deserialize)]
+struct Booster {
+    model: Option<Forest>,
+    gbtree: Option<Box<Booster>>,
+    weight_drop: Option<Bounded<f32, LEVELS_MAX>>,
+}
+
+#[derive(Deserialize)]
+struct Forest {
+    trees: Option<Bounded<SavedTree, LEVELS_MAX>>,
+    weight_drop: Option<Bounded<f32, LEVELS_MAX>>,
+    /// The first tree of each iteration.
+    iteration_indptr: Option<PerNode<u32>>,
+    gbtree_model_param: Option<ForestParameters>,
+    cats: Option<SavedCategories>,
+}
+
+#[derive(Deserialize)]
+struct ForestParameters {
+    num_parallel_tree: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct SavedCategories {
+    enc: Bounded<CategoryNames, FEATURES_MAX>,
+}
+
+/// Numbers, or with `offsets` the bytes of texts.
+#[derive(Deserialize)]
+struct CategoryNames {
+    offsets: Option<Bounded<usize, FEATURES_MAX>>,
+    values: Bounded<i64, NAMES_BYTES_MAX>,
+}
 
 #[derive(Deserialize)]
 struct SavedTree {
-    left_children: Vec<i64>,
-    right_children: Vec<i64>,
-    split_indices: Vec<usize>,
+    left_children: PerNode<i32>,
+    right_children: PerNode<i32>,
+    split_indices: PerNode<u32>,
     /// Of a leaf: its value.
-    split_conditions: Vec<f32>,
-    default_left: Vec<Json>,
+    split_conditions: PerNode<Number>,
+    default_left: PerNode<Flag>,
+    /// The nodes that split by categories, and the part of `categories` that leads right in each.
     #[serde(default)]
-    split_type: Vec<u8>,
+    categories_nodes: PerNode<u32>,
+    #[serde(default)]
+    categories_segments: PerNode<u32>,
+    #[serde(default)]
+    categories_sizes: PerNode<u32>,
+    #[serde(default)]
+    categories: PerNode<u32>,
 }
 
-pub fn read(text: &str) -> Result<TrainedModel, String> {
-    let unknown =
-        |what: &dyn std::fmt::Display| format!("{what}; use save_model of XGBoost's booster gbtree");
-    let file: Json = serde_json::from_str(text).map_err(|error| unknown(&error))?;
-    let learner = &file["learner"];
-    let trees = Vec::<SavedTree>::deserialize(&learner["gradient_booster"]["model"]["trees"]);
-    let trees = trees.map_err(|_| unknown(&"its trees can't be read"))?;
-    let is_logistic = match learner["objective"]["name"].as_str().unwrap_or_default() {
+/// NaN where the file has null.
+#[derive(Deserialize)]
+#[serde(from = "Option<f32>")]
+struct Number(f32);
+
+impl From<Option<f32>> for Number {
+    fn from(number: Option<f32>) -> Self {
+        Number(number.unwrap_or(f32::NAN))
+    }
+}
+
+/// Written as 1 and 0, or by older versions as true and false.
+struct Flag(bool);
+
+impl<'de> Deserialize<'de> for Flag {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Ok(Flag(matches!(<&RawValue>::deserialize(deserializer)?.get(), "1" | "true")))
+    }
+}
+
+pub fn read(text: &str, options: ReadOptions) -> Result<TrainedModel, String> {
+    // Some versions write NaN as the threshold of a categorical split, which JSON does not have.
+    let repaired = text.contains("NaN").then(|| text.replace(",NaN", ",null").replace("[NaN", "[null"));
+    let SavedModel { learner, version } = serde_json::from_str(repaired.as_deref().unwrap_or(text))
+        .map_err(|error| format!("{:.200}; use save_model of XGBoost", error.to_string()))?;
+    let is_logistic = match &*learner.objective.name {
         "binary:logistic" | "reg:logistic" => true,
         "reg:squarederror" | "reg:absoluteerror" | "reg:pseudohubererror" => false,
         other => {
@@ -36,37 +137,139 @@ pub fn read(text: &str) -> Result<TrainedModel, String> {
             ));
         }
     };
-    let number = |key: &str| {
-        learner["learner_model_param"][key].as_str()?.trim_matches(['[', ']']).parse::<f32>().ok()
-    };
-    let base = number("base_score").filter(|_| number("num_target").is_none_or(|targets| targets <= 1.0));
+    let Parameters { base_score, num_feature, num_target } = learner.learner_model_param;
+    let base = base_score.trim_matches(['[', ']']).parse::<f32>().ok();
+    let base = base.filter(|_| num_target.is_none_or(|targets| targets == "1"));
     let base = base.ok_or("it does not answer with one number; train a model for each target")?;
-    let named = Vec::<String>::deserialize(&learner["feature_names"]).ok().filter(|names| !names.is_empty());
-    let count = (number("num_feature").unwrap_or_default() as usize).min(FEATURES_MAX);
+    let count =
+        num_feature.parse().ok().filter(|count| *count <= FEATURES_MAX).ok_or_else(too_many_features)?;
+    let features = match learner.feature_names.0 {
+        names if names.is_empty() => (0..count).map(|place: usize| format!("f{place}")).collect(),
+        names => names,
+    };
+    let Booster { model, gbtree, weight_drop } = learner.gradient_booster;
+    let no_trees = "it has no trees; train it with the booster gbtree or dart";
+    let forest = model.or_else(|| gbtree?.model).ok_or(no_trees)?;
+    let saved = &forest.trees.as_ref().ok_or(no_trees)?.0;
+    let weights = weight_drop.as_ref().or(forest.weight_drop.as_ref()).map_or(&[][..], |it| &it.0);
+    if !weights.is_empty() && weights.len() != saved.len() {
+        return Err(DAMAGED.to_owned());
+    }
+    let (used, note) = trees_used(&forest, saved.len(), &learner.attributes, options.best_iteration);
+    let size = |tree: &SavedTree| {
+        tree.left_children.0.len() + tree.categories_sizes.0.iter().map(|size| *size as usize).sum::<usize>()
+    };
+    if saved[..used].iter().map(size).sum::<usize>() > POINTS_MAX {
+        return Err(too_large());
+    }
+    let trees = saved[..used].iter().enumerate().map(|(place, saved)| {
+        tree(saved, weights.get(place).copied().unwrap_or(1.0), options.zero_is_missing).ok_or(DAMAGED)
+    });
     Ok(TrainedModel {
-        features: named.unwrap_or_else(|| (0..count).map(|place| format!("f{place}")).collect()),
+        library: Library::XgBoost,
+        features,
         base: f64::from(if is_logistic { -(1.0 / base - 1.0).ln() } else { base }),
         sigmoid: is_logistic.then_some(1.0),
-        bits: 32,
-        trees: trees.iter().map(tree).collect::<Result<_, _>>()?,
+        trees: trees.collect::<Result<_, _>>()?,
+        categories: categories(forest.cats.as_ref(), version),
+        notes: note.into_iter().collect(),
     })
 }
 
-fn tree(saved: &SavedTree) -> Result<String, String> {
-    if saved.split_type.iter().any(|kind| *kind != 0) {
-        return Err(CATEGORIES.to_owned());
+/// How many trees predict. After early stopping the scikit-learn interface predicts with the best iteration, and `Booster` with all.
+fn trees_used(
+    forest: &Forest,
+    all: usize,
+    attributes: &Attributes,
+    use_best: Option<bool>,
+) -> (usize, Option<String>) {
+    let Some(best) = attributes.best_iteration.as_ref().and_then(|best| best.parse::<u32>().ok()) else {
+        return (all, None);
+    };
+    let rounds = best as usize + 1;
+    let parallel =
+        forest.gbtree_model_param.as_ref().and_then(|it| it.num_parallel_tree.as_ref()?.parse().ok());
+    let listed = forest.iteration_indptr.as_ref().and_then(|firsts| firsts.0.get(rounds));
+    let until_best = listed.map_or(rounds.saturating_mul(parallel.unwrap_or(1)), |first| *first as usize);
+    if until_best >= all {
+        return (all, None);
     }
-    write_tree(0, saved.left_children.len(), |at| {
-        let at = usize::try_from(at).ok()?;
-        let below = [*saved.left_children.get(at)?, *saved.right_children.get(at)?];
-        let (number, left) = (*saved.split_conditions.get(at)?, saved.default_left.get(at)?);
-        let split = TreePoint::Split {
-            input: *saved.split_indices.get(at)?,
-            // It goes left below the number, not up to it.
-            most: f64::from(number.next_down()),
-            missing_left: *left == 1 || *left == true,
-            zero_missing: false,
+    let (used, other) = match use_best.unwrap_or(attributes.scikit_learn.is_some()) {
+        true => (until_best, "--best-iteration=false uses all, as Booster.predict does".to_owned()),
+        false => (all, format!("--best-iteration uses {until_best}, as the scikit-learn interface does")),
+    };
+    (used, Some(format!("it stopped early, and {used} of its {all} trees are used; {other}")))
+}
+
+/// Versions before 3.1 don't store categories. Those before 3.4 may cut texts that are not ASCII at the wrong places.
+fn categories(saved: Option<&SavedCategories>, version: [u32; 3]) -> Categories {
+    let names = |saved: &CategoryNames| {
+        let Some(offsets) = &saved.offsets else {
+            return Some(saved.values.0.iter().take(FEATURES_MAX).map(i64::to_string).collect());
         };
-        Some((if below[0] == -1 { TreePoint::Leaf(f64::from(number)) } else { split }, below))
-    })
+        let bytes: Vec<u8> = saved.values.0.iter().map(|byte| *byte as u8).collect();
+        let text = String::from_utf8(bytes).ok().filter(|text| text.is_ascii() || version >= [3, 4, 0])?;
+        offsets.0.windows(2).map(|ends| Some(text.get(ends[0]..ends[1])?.to_owned())).collect()
+    };
+    saved.map_or(Categories::Unknown, |saved| Categories::ByFeature(saved.enc.0.iter().map(names).collect()))
+}
+
+fn tree(saved: &SavedTree, weight: f32, zero_missing: bool) -> Option<Vec<Node>> {
+    let node = |at: usize| {
+        let (left, right) = (saved.left_children.0[at], *saved.right_children.0.get(at)?);
+        let number = saved.split_conditions.0.get(at)?.0;
+        if left == -1 {
+            return Some(Node::Leaf(f64::from(number * weight)));
+        }
+        let (feature, children) = (*saved.split_indices.0.get(at)?, [left as u32, right as u32]);
+        let missing_left = saved.default_left.0.get(at)?.0;
+        let Ok(place) = saved.categories_nodes.0.binary_search(&(at as u32)) else {
+            // It goes left below the number, not up to it.
+            let test = Test::AtMost(f64::from(Some(number).filter(|it| !it.is_nan())?.next_down()));
+            return Some(Node::Split(Split { feature, test, missing_left, zero_missing }, children));
+        };
+        let (from, count) = (*saved.categories_segments.0.get(place)?, *saved.categories_sizes.0.get(place)?);
+        let mut codes = saved.categories.0.get(from as usize..)?.get(..count as usize)?.to_vec();
+        codes.sort_unstable();
+        let split =
+            Split { feature, test: Test::Among(codes.into()), missing_left: !missing_left, zero_missing };
+        Some(Node::Split(split, [children[1], children[0]]))
+    };
+    (0..saved.left_children.0.len()).map(node).collect()
+}
+
+/// A list that is refused as soon as it has more than `MAX` items.
+struct Bounded<T, const MAX: usize>(Vec<T>);
+
+impl<T, const MAX: usize> Default for Bounded<T, MAX> {
+    fn default() -> Self {
+        Bounded(Vec::new())
+    }
+}
+
+impl<'de, T: Deserialize<'de>, const MAX: usize> Deserialize<'de> for Bounded<T, MAX> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_seq(Bounded::default())
+    }
+}
+
+impl<'de, T: Deserialize<'de>, const MAX: usize> Visitor<'de> for Bounded<T, MAX> {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a list")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut items: A) -> Result<Self, A::Error> {
+        while let Some(item) = items.next_element()? {
+            if self.0.len() == MAX {
+                return Err(A::Error::custom(format_args!(
+                    "it is too large: a list of trees, nodes or features has more than {MAX} items"
+                )));
+            }
+            self.0.push(item);
+        }
+        self.0.shrink_to_fit();
+        Ok(self)
+    }
 }

@@ -1,0 +1,325 @@
+//! Text files that people edit: their encodings, and what word processors and chat tools do to YAML.
+//!
+//! Typographic quotes and invisible characters often leave valid YAML with another meaning, so they are looked for before parsing.
+//! Typography in quoted text, block scalars and comments is left alone. Leaves out tables, whose encoding is detected.
+
+/// The byte-order mark.
+pub const BOM: char = '\u{feff}';
+
+const TYPOGRAPHIC_QUOTES: [char; 7] = ['“', '”', '„', '‘', '’', '«', '»'];
+const DASHES: [char; 6] = ['–', '—', '−', '‑', '•', '·'];
+
+/// A place where an editing tool has changed YAML.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Damage {
+    /// The line, from 1.
+    pub line: usize,
+    /// What is there.
+    pub what: String,
+    /// What to do.
+    pub fix: &'static str,
+}
+
+/// Decodes UTF-8, or UTF-16 with a byte-order mark as Windows tools write it. The mark is kept.
+///
+/// # Errors
+/// Why the bytes are neither, and the fix.
+pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
+    let unit: fn([u8; 2]) -> u16 = match bytes[..] {
+        [0xff, 0xfe, ..] => u16::from_le_bytes,
+        [0xfe, 0xff, ..] => u16::from_be_bytes,
+        [b'P', b'K', 3, 4, ..] | [b'{', b'\\', b'r', b't', b'f', ..] => {
+            return Err("it is an office document or an archive; save it as plain text in UTF-8".to_owned());
+        }
+        _ => {
+            let valid = std::str::from_utf8(&bytes).map_or_else(|error| error.valid_up_to(), str::len);
+            let valid = bytes[..valid].iter().position(|byte| *byte == 0).unwrap_or(valid);
+            if valid < bytes.len() {
+                let line = bytes[..valid].split(|byte| *byte == b'\n').count();
+                return Err(format!("line {line} is not text in UTF-8; save it as UTF-8"));
+            }
+            return String::from_utf8(bytes).map_err(|error| error.to_string());
+        }
+    };
+    let (units, rest) = bytes.as_chunks::<2>();
+    let text = char::decode_utf16(units.iter().copied().map(unit)).collect::<Result<String, _>>();
+    text.ok()
+        .filter(|text| rest.is_empty() && !text.contains('\0'))
+        .ok_or_else(|| "it is not text in UTF-8 or UTF-16; save it as UTF-8".to_owned())
+}
+
+/// Names a character that editing tools put in the place of an ASCII one, or insert unseen.
+#[must_use]
+pub fn describe(letter: char) -> Option<String> {
+    let name = match letter {
+        _ if TYPOGRAPHIC_QUOTES.contains(&letter) => return Some(format!("the typographic quote {letter}")),
+        _ if DASHES.contains(&letter) => return Some(format!("the typographic dash or bullet {letter}")),
+        _ if is_special_space(letter) => "a no-break or other special space",
+        _ if is_invisible(letter) => "an invisible character",
+        _ => return None,
+    };
+    Some(format!("{name} (U+{:04X})", u32::from(letter)))
+}
+
+/// Whether a character has no width: byte-order and direction marks, zero-width spaces, the soft hyphen.
+#[must_use]
+pub fn is_invisible(letter: char) -> bool {
+    matches!(letter, BOM | '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}' | '\u{2066}'..='\u{2069}')
+}
+
+fn is_special_space(letter: char) -> bool {
+    letter.is_whitespace() && !letter.is_ascii()
+}
+
+/// The first damaged place of a YAML text. What follows it can't be judged.
+#[must_use]
+pub fn find_damage(text: &str) -> Option<Damage> {
+    let text = text.trim_start_matches(BOM);
+    if text.is_ascii() && !["```", "\t", "&quot;", "&nbsp;", "* "].iter().any(|sign| text.contains(sign)) {
+        return None;
+    }
+    let (at, what, fix) = Scanner { text, at: 0, flow_depth: 0 }.scan().err()?;
+    Some(Damage { line: 1 + text[..at].matches('\n').count(), what, fix })
+}
+
+/// The offset of a damaged place, what is there, and the fix.
+type Found = (usize, String, &'static str);
+
+/// Finds the scalars of a YAML text, without checking its structure.
+struct Scanner<'a> {
+    text: &'a str,
+    at: usize,
+    flow_depth: usize,
+}
+
+impl<'a> Scanner<'a> {
+    fn scan(mut self) -> Result<(), Found> {
+        // `column`: where the line's last key or list item begins. A block scalar is indented further.
+        let (mut line_start, mut column, mut is_value) = (0, 0, false);
+        while let Some(first) = self.rest().chars().next() {
+            let rest = self.rest();
+            let stands_alone =
+                rest[first.len_utf8()..].chars().next().is_none_or(|c| c.is_ascii_whitespace());
+            match first {
+                '\n' | '\r' => (line_start, is_value) = (self.at + 1, false),
+                '\t' if self.at == line_start && self.flow_depth == 0 && !self.line_is_blank() => {
+                    return Err((
+                        self.at,
+                        "the line is indented with a tab".to_owned(),
+                        "indent with spaces",
+                    ));
+                }
+                ' ' | '\t' => {}
+                '#' => {
+                    self.at += self.line().len();
+                    continue;
+                }
+                '-' if stands_alone => column = self.at - line_start,
+                ':' if stands_alone || self.flow_depth > 0 => is_value = true,
+                '[' | '{' => (self.flow_depth, is_value) = (self.flow_depth + 1, false),
+                ']' | '}' => self.flow_depth = self.flow_depth.saturating_sub(1),
+                ',' if self.flow_depth > 0 => is_value = false,
+                '|' | '>' if self.flow_depth == 0 => {
+                    self.skip_block(column);
+                    continue;
+                }
+                _ => {
+                    let start = self.at;
+                    if matches!(first, '"' | '\'') { self.quoted(first) } else { self.plain(is_value) }?;
+                    if self.rest().starts_with(':') {
+                        column = start - line_start;
+                    }
+                    continue;
+                }
+            }
+            self.at += 1;
+        }
+        Ok(())
+    }
+
+    fn rest(&self) -> &'a str {
+        &self.text[self.at..]
+    }
+
+    fn line(&self) -> &'a str {
+        self.rest().split(['\n', '\r']).next().unwrap_or_default()
+    }
+
+    fn line_is_blank(&self) -> bool {
+        self.line().trim_start().chars().next().is_none_or(|first| first == '#')
+    }
+
+    /// Moves to the end of a block scalar's last line.
+    fn skip_block(&mut self, column: usize) {
+        self.at += self.line().len();
+        let is_inside = |line: &&str| {
+            line.trim_ascii().is_empty() || line.len() - line.trim_start_matches(' ').len() > column
+        };
+        let length: usize = self.rest().split_inclusive('\n').take_while(is_inside).map(str::len).sum();
+        self.at += self.rest()[..length].trim_end_matches('\n').len();
+    }
+
+    /// A scalar that was closed by a typographic quote runs on to the next opening quote, or to the end.
+    fn quoted(&mut self, quote: char) -> Result<(), Found> {
+        let (start, body) = (self.at, &self.rest()[1..]);
+        let (mut letters, mut end) = (body.char_indices().peekable(), None);
+        while let Some((at, letter)) = letters.next() {
+            if letter == '\\' && quote == '"' {
+                letters.next();
+            } else if letter == quote
+                && letters.next_if(|(_, next)| quote == '\'' && *next == quote).is_none()
+            {
+                end = Some(at);
+                break;
+            }
+        }
+        self.at += 1 + end.map_or(body.len(), |end| end + 1);
+        // Zero-width spaces have a purpose in other scripts. In an id or a rule they make it match nothing.
+        let foreign = || body[..end.unwrap_or(0)].char_indices().filter(|(_, letter)| !letter.is_ascii());
+        if foreign().all(|(_, letter)| matches!(letter, BOM | '\u{200b}' | '\u{2060}'))
+            && let Some((at, unseen)) = foreign().find_map(|(at, letter)| Some((at, describe(letter)?)))
+        {
+            return Err((start + 1 + at, format!("the line contains {unseen}"), "retype it"));
+        }
+        let next = self.rest().chars().next();
+        if end.is_some() && next.is_none_or(|next| next.is_ascii_whitespace() || ",]}:".contains(next)) {
+            return Ok(());
+        }
+        if next.is_some_and(|next| is_special_space(next) || is_invisible(next)) {
+            // The scalar that seems to follow is reported.
+            return Ok(());
+        }
+        let first_line = body[..end.unwrap_or(body.len())].lines().next().unwrap_or_default();
+        match first_line.chars().rfind(|letter| TYPOGRAPHIC_QUOTES.contains(letter)) {
+            Some(closing) => Err((
+                start,
+                format!("a text that begins with {quote} ends with the typographic quote {closing}"),
+                "type straight quotes",
+            )),
+            None => Ok(()),
+        }
+    }
+
+    fn plain(&mut self, is_value: bool) -> Result<(), Found> {
+        let (start, rest) = (self.at, self.rest().as_bytes());
+        let ends_here = |at: &usize| match rest[*at] {
+            b'\n' | b'\r' => true,
+            b':' => rest.get(at + 1).is_none_or(u8::is_ascii_whitespace),
+            b'#' => rest[at - 1].is_ascii_whitespace(),
+            b',' | b'[' | b']' | b'{' | b'}' => self.flow_depth > 0,
+            _ => false,
+        };
+        self.at += (1..rest.len()).find(ends_here).unwrap_or(rest.len());
+        match damage_of(self.text[start..self.at].trim_ascii_end(), is_value) {
+            Some((what, fix)) => Err((start, what, fix)),
+            None => Ok(()),
+        }
+    }
+}
+
+/// What is wrong with an unquoted scalar. `is_value`: it follows a key's colon.
+fn damage_of(scalar: &str, is_value: bool) -> Option<(String, &'static str)> {
+    let (first, last) = (scalar.chars().next()?, scalar.chars().next_back()?);
+    let after_first = &scalar[first.len_utf8()..];
+    let is_spaced = after_first.starts_with(char::is_whitespace);
+    if scalar.starts_with("```") {
+        return Some(("a Markdown code fence (```) was copied with the text".to_owned(), "remove this line"));
+    }
+    if let Some(entity) = ["&quot;", "&nbsp;"].iter().find(|entity| scalar.starts_with(**entity)) {
+        return Some((
+            format!("the HTML entity {entity} was copied with the text"),
+            "type the character itself",
+        ));
+    }
+    if !is_value && is_spaced && (first == '*' || DASHES.contains(&first)) {
+        return Some((format!("a list item begins with the dash or bullet {first}"), "type a hyphen: -"));
+    }
+    // A text may begin with a quotation, as long as it goes on after it.
+    let quotes_all =
+        !after_first.contains(TYPOGRAPHIC_QUOTES) || TYPOGRAPHIC_QUOTES.contains(&last) || last == '"';
+    if quotes_all && ("“”„‘".contains(first) || (first == '«' && is_spaced)) {
+        let what = format!("YAML does not take {} for a quote", describe(first)?);
+        return Some((what, "type straight quotes (\" or '), around the whole text if it is to keep these"));
+    }
+    let is_unseen = |letter: &char| is_special_space(*letter) || is_invisible(*letter);
+    let after_key = scalar.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || c == '_');
+    if !is_value && after_key.len() < scalar.len() && after_key.starts_with('：') {
+        return Some(("a key ends with the full-width colon ：".to_owned(), "type a colon and a space"));
+    }
+    // Within prose these characters have a purpose.
+    let is_prose = scalar.chars().any(|letter| !letter.is_ascii() && !is_unseen(&letter));
+    let after_indicator = after_key.strip_prefix([':', '-']).and_then(|rest| rest.chars().next());
+    let unseen = (after_indicator.filter(|letter| !is_value && is_unseen(letter)))
+        .or_else(|| {
+            Some(first).filter(|first| is_special_space(*first) || (!is_value && is_invisible(*first)))
+        })
+        .or_else(|| Some(last).filter(|last| !is_prose && is_unseen(last)))
+        .or_else(|| scalar.chars().find(|letter| !is_prose && is_invisible(*letter)))?;
+    Some((format!("the line contains {}", describe(unseen)?), "retype it with ordinary spaces"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn damage_is_named_with_its_line() {
+        for (text, line, cause) in [
+            ("a: 1\nb: “x”\n", 2, "typographic quote “"),
+            ("a: [x, ‘y’]\n", 1, "typographic quote ‘"),
+            ("a:\n  - {b: „x, y“}\n", 2, "typographic quote „"),
+            ("a: 1\nb: \"x”\nc: \"y\"\n", 2, "ends with the typographic quote ”"),
+            ("a: 1\r\nb: \"x”\r\n", 2, "ends with the typographic quote ”"),
+            ("a:\n\u{a0}\u{a0}b: 1\n", 2, "U+00A0"),
+            ("a:\u{a0}Grüße\n", 1, "U+00A0"),
+            ("a: {b:\u{a0}1}\n", 1, "U+00A0"),
+            ("a: \"x\"\u{a0}\n", 1, "U+00A0"),
+            ("a:\n  -\u{a0}x\n", 2, "U+00A0"),
+            ("a: sms\u{a0}\n", 1, "U+00A0"),
+            ("a: 1\nb: s\u{200b}ms\n", 2, "U+200B"),
+            ("a: 1\nb: [\"sms\u{200b}\"]\n", 2, "U+200B"),
+            ("a:\n  – b: 1\n", 2, "dash or bullet –"),
+            ("a:\n  • b\n", 2, "dash or bullet •"),
+            ("a:\n  * b\n", 2, "dash or bullet *"),
+            ("a：1\n", 1, "full-width colon"),
+            ("a:\n\tb: 1\n", 2, "tab"),
+            ("```yaml\na: 1\n```\n", 1, "code fence"),
+            ("a: &quot;x&quot;\n", 1, "&quot;"),
+            ("a: |\n  “x”\nb: “y”\n", 3, "typographic quote"),
+        ] {
+            let found = find_damage(text).unwrap_or_else(|| panic!("nothing found in {text:?}"));
+            assert!(found.line == line && found.what.contains(cause), "{text:?}: {found:?}");
+        }
+    }
+
+    #[test]
+    fn typography_in_texts_is_left_alone() {
+        for text in [
+            "\u{feff}a: 1\r\n",
+            "a: \"“x” – \\\"y\\\"\u{a0}\"\nb: 'it''s ‘so’'\n",
+            "a: Only 5\u{a0}euros – it’s “free”\n",
+            "a: „Hallo“ sagt er\nb: ’s-Hertogenbosch\nc: «Бонус»\nd: VIP：专享\n",
+            "- a: >-\n    “x”\n\n    – y\n    * z\n  b: 1 # “z”\n",
+            "a: \u{200f}שלום\n\t\n",
+            "{\n\t\"a\":\"“x”\",\n\t\"b\": [\"–\"]\n}\n",
+            "a: t.x * 2\n",
+        ] {
+            assert_eq!(find_damage(text), None, "{text:?}");
+        }
+    }
+
+    #[test]
+    fn utf_16_is_decoded_and_other_encodings_are_named_by_their_line() {
+        let units = || "\u{feff}a: ü\r\n".encode_utf16();
+        for bytes in
+            [units().flat_map(u16::to_le_bytes).collect(), units().flat_map(u16::to_be_bytes).collect()]
+        {
+            assert_eq!(decode(bytes).as_deref(), Ok("\u{feff}a: ü\r\n"));
+        }
+        let check =
+            |bytes: &[u8], expected: &str| assert!(decode(bytes.to_vec()).unwrap_err().contains(expected));
+        check(b"a: 1\nb: K\xf6ln\n", "line 2 is not text in UTF-8");
+        check(b"a\0:\0", "line 1 is not text in UTF-8");
+        check(b"{\\rtf1 a: 1}", "office document");
+    }
+}

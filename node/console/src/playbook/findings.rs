@@ -1,0 +1,32 @@
+//! What the preflight found in the active playbook after its activation.
+
+use crate::formatting::many;
+use crate::visit::Visit;
+use maud::{Markup, html};
+use node_api::preflight::PreflightAnswer;
+
+/// Findings on the page.
+const SHOWN_MAX: usize = 20;
+
+/// Empty if this playbook had no such preflight.
+pub(super) async fn section(visit: &Visit, playbook: &str) -> Markup {
+    let last = visit.api.get::<PreflightAnswer>("/v1/playbooks/preflight?activation=true").await;
+    let Some(preflight) = last.ok().filter(|it| playbook.starts_with(&*it.playbook)) else { return html! {} };
+    let findings = preflight.report.iter().flat_map(|report| &report.findings);
+    let findings: Vec<_> = findings.filter(|finding| finding.severity != "note").collect();
+    html! {
+        section.card {
+            h2 { "Preflight" }
+            @match (&preflight.report, &preflight.detail) {
+                (Some(_), _) => p { "The active version was checked against " (many(preflight.customers, "customer")) ": " (many(findings.len() as u64, "finding")) "." },
+                (None, Some(why)) => p.bad { "The check of the active version failed: " (why) },
+                (None, None) => p.quiet { "The active version is being checked against stored customers. Reload this page in a few seconds." },
+            }
+            ul.plain {
+                @for finding in findings.iter().take(SHOWN_MAX) {
+                    li { @if let Some(offer) = &finding.offer { strong { bdi { (offer) } } ": " } span.bad[finding.severity == "fail"] { (finding.text) } }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! The preflight that follows every activation, as a background job: it reports, and neither delays nor refuses.
+//!
+//! The activation stores a record in the state `walking`. One node scans a sample of the customers and completes the record, which
+//! all nodes show. A later activation replaces it.
+
+use crate::Playbooks;
+use crate::editions::written_id;
+use crate::http::preflights::answer;
+use crate::preflight::{CUSTOMERS_PER_SECOND, PreflightRun, ScanLimits, ScanPace};
+use actors::learning::active::Active;
+use node_api::preflight::PreflightAnswer;
+use node_runtime::jobs::{Job, JobResult};
+use node_runtime::store::kv::Document;
+use node_web::Core;
+use std::sync::Arc;
+use std::time::Duration;
+use storage::StoreError;
+use tracing::warn;
+
+const KEY: &str = "activation preflight";
+/// Covers a lost notification.
+const CHECK_EVERY: Duration = Duration::from_secs(10);
+/// The sample of `rapport playbook apply`: five seconds.
+const PACE: ScanPace = ScanPace { per_second: CUSTOMERS_PER_SECOND, customers_max: Some(10_000) };
+/// Findings, offers and calendar conflicts in the record, each: it is one value of the store.
+const LISTED_MAX: usize = 1_000;
+/// Findings that are logged, the gravest first.
+const LOGGED_MAX: usize = 20;
+
+pub(crate) fn job() -> Job {
+    Job::periodic("activation_preflight", CHECK_EVERY).watching(KEY)
+}
+
+/// Requests the preflight of a playbook that was just activated. Returns its id; `None` if the store failed, which is logged.
+pub(crate) async fn request(core: &Core, playbook: &str) -> Option<String> {
+    let playbook = written_id(playbook);
+    let id = format!("pf-{:x}-{playbook:.8}", (core.clock)().ms());
+    let requested = PreflightAnswer {
+        preflight: id.clone(),
+        playbook: playbook.into(),
+        state: "walking".into(),
+        detail: None,
+        customers: 0,
+        unreadable: 0,
+        report: None,
+    };
+    let stored = document(core).update_option(|record| {
+        *record = Some(requested.clone());
+        Ok::<_, StoreError>(())
+    });
+    stored
+        .await
+        .inspect_err(|error| warn!(playbook, %error, "could not request the preflight"))
+        .ok()
+        .map(|()| id)
+}
+
+/// The preflight of the last activation.
+pub(crate) async fn last(core: &Core) -> Result<Option<PreflightAnswer>, StoreError> {
+    document(core).get().await
+}
+
+/// Runs the preflight that is requested, if there is one.
+pub(crate) async fn run_requested(core: &Core) -> JobResult {
+    let (Some(requested), mut revision) = document(core).read().await? else { return Ok(()) };
+    if requested.state != "walking" {
+        return Ok(());
+    }
+    let playbook = core.state::<Playbooks>().with_catalogue(&requested.playbook).await?;
+    let learning_since = core.node.playbook().map_or_else(|| (core.clock)(), |active| active.learning_since);
+    let run = Arc::new(PreflightRun::new(requested.preflight, Arc::clone(&playbook)));
+    run.scan(Active::new(playbook, learning_since), (PACE, ScanLimits::default()), &core.store, &core.clock)
+        .await;
+    let mut ended = PreflightAnswer { playbook: requested.playbook, ..answer(&run) };
+    if let Some(report) = &mut ended.report {
+        report.findings.truncate(LISTED_MAX);
+        report.offers.truncate(LISTED_MAX);
+        report.calendar.truncate(LISTED_MAX);
+        let is_news = |code: &str| code != "no_customers";
+        for finding in
+            report.findings.iter().filter(|it| it.severity != "note" && is_news(&it.code)).take(LOGGED_MAX)
+        {
+            let (playbook, offer) = (&*ended.playbook, finding.offer.as_deref());
+            warn!(playbook, offer, code = %finding.code, finding = finding.text, "the preflight found a problem in the active playbook");
+        }
+    }
+    // Fails if a later activation has replaced the request. The next pass runs that one.
+    document(core).replace(&mut revision, &ended).await?;
+    Ok(())
+}
+
+fn document(core: &Core) -> Document<'_, PreflightAnswer> {
+    Document::new(&*core.store, KEY)
+}

@@ -1,0 +1,48 @@
+//! A consent as a line of JSON, read as leniently as a row of a table: an opt-out is never lost to the spelling of its time or id.
+
+use crate::dates::DateStyle;
+use crate::mapping::Mapping;
+use crate::words::bare_id;
+use actors::Timestamp;
+use actors::base::consent::CONSENT_AT_MS_MIN;
+use serde_json::{Map, Value};
+
+/// The field that marks an `at` which had no offset and was read as UTC.
+pub const UTC_ASSUMED: &str = "utc_assumed";
+
+/// Whether a state, in the word of the API, forbids something.
+#[must_use]
+pub fn is_opt_out(state: &str) -> bool {
+    matches!(state, "withdrawn" | "denied")
+}
+
+/// Whether a customer can have said something at this time. Databases and spreadsheets write earlier ones for "no date".
+#[must_use]
+pub fn is_plausible(at: Timestamp) -> bool {
+    at.ms() > CONSENT_AT_MS_MIN
+}
+
+/// Rewrites the id and the times of a line as the API takes them. An opt-out loses the times that can't be read, and so counts from now.
+pub fn normalize(fields: &mut Map<String, Value>, mapping: &Mapping) {
+    if let Some(Value::String(id)) = fields.get_mut("customer") {
+        *id = bare_id(id).to_owned();
+    }
+    let is_opt_out = fields.get("state").and_then(Value::as_str).is_some_and(is_opt_out);
+    for field in ["at", "expires_at"] {
+        let Some(written) = fields.get(field) else { continue };
+        let time = written.as_str().and_then(|text| match mapping.dates {
+            Some(style) => style.parse(text),
+            None => DateStyle::either(text),
+        });
+        match time.filter(|time| is_plausible(time.as_utc)) {
+            Some(time) => {
+                fields.insert(field.to_owned(), time.in_zone(mapping.zone.as_ref()).to_string().into());
+                if field == "at" && !time.has_offset && mapping.zone.is_none() {
+                    fields.insert(UTC_ASSUMED.to_owned(), true.into());
+                }
+            }
+            None if is_opt_out => drop(fields.remove(field)),
+            None => {}
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! Whether the first line of a one-column list names the column or is already a row.
+//!
+//! A wrong guess loses an opt-out or gives a customer the code "Coupon Code", so a line that could be either is reported as such.
+
+use crate::words::unwrapped;
+
+/// Words that name a column of ids or codes.
+const WORDS: [&str; 21] = [
+    "id", "ids", "no", "nr", "num", "key", "pin", "tel", "uid", "uuid", "cli", "mdn", "imsi", "iccid",
+    "name", "line", "bon", "kod", "sms", "user", "users",
+];
+/// The same as parts of a word: `Kundennummer`, `customerid`.
+const STEMS: [&str; 36] = [
+    "custom",
+    "kund",
+    "client",
+    "klient",
+    "klant",
+    "subscri",
+    "abon",
+    "teilnehm",
+    "account",
+    "konto",
+    "contract",
+    "vertrag",
+    "contact",
+    "member",
+    "userid",
+    "msisdn",
+    "phone",
+    "telef",
+    "mobil",
+    "handy",
+    "number",
+    "numm",
+    "numer",
+    "numér",
+    "númer",
+    "mail",
+    "addres",
+    "adres",
+    "ident",
+    "optout",
+    "code",
+    "codi",
+    "códi",
+    "voucher",
+    "coupon",
+    "gutschein",
+];
+
+/// What a line is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FirstLine {
+    /// The name of the column, or a title.
+    Header,
+    /// A value like the others.
+    Row,
+    /// It could be either.
+    Unclear,
+}
+
+/// Judges a cell by itself and by the cells below it.
+pub fn judge(cell: &str, below: &[&str]) -> FirstLine {
+    // Joined files repeat their header, and the upper half may hold further titles.
+    let below: Vec<&str> = below.iter().copied().filter(|row| *row != cell).collect();
+    let rows = &below[below.len() / 2..];
+    let names_column =
+        column_words(cell).any(|word| !rows.iter().any(|row| row.to_lowercase().contains(&word)));
+    let is_alike = |row: &&str| {
+        row.len() == cell.len()
+            && row.chars().map(char::is_uppercase).eq(cell.chars().map(char::is_uppercase))
+    };
+    let is_title = is_prose(cell) && !rows.is_empty() && !rows.iter().any(|row| is_prose(row));
+    match (looks_like_value(cell), names_column) {
+        _ if is_title => FirstLine::Header,
+        (false, true) => FirstLine::Header,
+        (true, true) if !rows.is_empty() && !cell.contains('@') => FirstLine::Unclear,
+        (true, _) => FirstLine::Row,
+        (false, false) if below.iter().all(is_alike) => FirstLine::Row,
+        (false, false) => FirstLine::Unclear,
+    }
+}
+
+/// Whether a cell has a digit or an `@`, as ids do and names of columns rarely.
+pub fn looks_like_value(cell: &str) -> bool {
+    cell.contains(|letter: char| letter.is_ascii_digit() || letter == '@')
+}
+
+/// Whether a cell has several words, one of them of three letters or more and nothing else.
+#[must_use]
+pub fn is_prose(cell: &str) -> bool {
+    let is_word = |word: &str| {
+        let word = word.trim_end_matches([':', ',', '.']);
+        word.chars().count() > 2 && word.chars().all(char::is_alphabetic)
+    };
+    let cell = unwrapped(cell);
+    cell.contains(char::is_whitespace) && cell.split_whitespace().any(is_word)
+}
+
+/// The words of a cell that could name a column, in lower case.
+fn column_words(cell: &str) -> impl Iterator<Item = String> {
+    let words = cell.split(|letter: char| !letter.is_alphabetic()).map(str::to_lowercase);
+    words.filter(|word| WORDS.contains(&word.as_str()) || STEMS.iter().any(|stem| word.contains(stem)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_first_line_is_judged_by_its_words_and_by_the_lines_below() {
+        use FirstLine::{Header, Row, Unclear};
+        for (lines, expected) in [
+            ("A-17|A-18", Row),
+            ("7|8", Row),
+            ("c1", Row),
+            ("ann|bob", Row),
+            ("QWERTZ|ASDFGH", Row),
+            ("ida@mail.example|+4917", Row),
+            ("customer-1|customer-2", Row),
+            ("CODE-ABCD|CODE-EFGH", Row),
+            ("MSISDN|4917", Header),
+            ("Kundennummer|A-17", Header),
+            ("Promo Code|ABCD", Header),
+            ("Export of 3 March 2031|A-17", Header),
+            ("ann|robert", Unclear),
+            ("Spring|A-17", Unclear),
+            ("msisdn_e164|4917", Unclear),
+        ] {
+            let cells: Vec<&str> = lines.split('|').collect();
+            assert_eq!(judge(cells[0], &cells[1..]), expected, "{lines}");
+        }
+    }
+}
