@@ -44,5 +44,6 @@ mod preflight;
 mod cli;
 mod lints;
 mod links;
+mod blocklists;
 mod learning;
 mod docs;

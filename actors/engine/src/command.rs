@@ -186,7 +186,7 @@ pub enum Reply {
         /// Each no that stays in force, because the yes to the same came without a time.
         #[serde(default)]
         outweighed: Vec<ConsentRecord>,
-        /// Whether the customer was known before ([`Customer::is_known`]).
+        /// False for an opt-out of a customer who was not known before ([`Customer::is_known`]).
         matched: bool,
     },
     /// To [`Command::PatchTags`].

@@ -131,6 +131,9 @@ pub struct ImportAnswer {
     pub applied: u64,
     /// Lines that said nothing new.
     pub unchanged: u64,
+    /// Opt-outs among both whose id is no known customer's. They are stored all the same.
+    #[serde(default, skip_serializing_if = "is_none")]
+    pub unmatched: u64,
     /// How many were not applied.
     pub rejected_count: u64,
     /// The first 1,000 that were not applied.

@@ -484,6 +484,7 @@ impl<F> ImportTally<F> {
 
     fn add(&mut self, index: u64, customer: &CustomerId, result: Result<Reply, CallError>) {
         let id = || Some(customer.as_str().to_string());
+        self.answer.unmatched += u64::from(matches!(result, Ok(Reply::Consents { matched: false, .. })));
         match result {
             Ok(Reply::ContactNoted { applied: true, .. }) => self.answer.applied += 1,
             Ok(Reply::ContactNoted { applied: false, .. }) => self.answer.unchanged += 1,

@@ -122,6 +122,7 @@ impl ColumnPlan {
                     nameless.push(place);
                     continue;
                 }
+                _ if subject.kind == RowKind::Addresses => continue,
                 (_, None) => ValueColumn::of(name),
                 (_, Some(listed)) => match listed.get(name) {
                     Some(Column::Skip) => continue,
@@ -449,6 +450,11 @@ fn customer_place(header: &[String], mapping: &Mapping, subject: &TableSubject) 
             "{detail}, such as `{field}`, or say in a mapping `header: false` and `names: [..]`"
         ));
     }
+    if subject.kind == RowKind::Addresses && header.iter().filter(|name| !name.is_empty()).count() > 1 {
+        return Err(format!(
+            "no column is called {field}; call one so, or name it under `customer` in a mapping"
+        ));
+    }
     if first.is_empty()
         || own_field(subject.kind, first).is_some()
         || subject.free_fields.find(first).is_some()
@@ -474,7 +480,7 @@ fn unknown_column(column: &str, target: &str, subject: &TableSubject) -> String 
         RowKind::Contacts => format!("a contact has no field {target}"),
         RowKind::Consents => format!("a consent has no field {target}"),
         RowKind::Offers => format!("an offer is made of no field {target}"),
-        RowKind::Codes | RowKind::Customers => {
+        RowKind::Codes | RowKind::Customers | RowKind::Addresses => {
             format!("there are several columns; keep only `{}`", subject.kind.customer_field())
         }
     };

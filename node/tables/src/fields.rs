@@ -21,6 +21,8 @@ pub enum RowKind {
     Codes,
     /// A list of customers, about whom it says nothing.
     Customers,
+    /// Phone numbers or e-mail addresses. Other columns, such as the date of an entry, are skipped.
+    Addresses,
 }
 
 /// What a field holds.
@@ -81,6 +83,7 @@ impl RowKind {
             RowKind::Events => "subject",
             RowKind::Offers => "id",
             RowKind::Codes => "code",
+            RowKind::Addresses => "address",
             RowKind::Tags | RowKind::Contacts | RowKind::Consents | RowKind::Customers => "customer",
         }
     }
@@ -96,7 +99,7 @@ impl RowKind {
     pub fn own_fields(self) -> &'static [(&'static str, FieldKind)] {
         use FieldKind::{Consent, Day, Id, Number, Text, Time};
         match self {
-            RowKind::Codes | RowKind::Customers => &[],
+            RowKind::Codes | RowKind::Customers | RowKind::Addresses => &[],
             RowKind::Tags => &[("as_of", Time)],
             RowKind::Events => &[("id", Id), ("source", Text), ("type", Text), ("time", Time)],
             RowKind::Contacts => &[

@@ -45,7 +45,7 @@ pub struct RecordedConsents {
     pub noted: usize,
     /// Each opt-out that stays in force, because the grant came without a time.
     pub outweighed: Vec<ConsentRecord>,
-    /// Whether the customer was known before.
+    /// False for an opt-out of a customer who was not known before.
     pub matched: bool,
 }
 

@@ -8,6 +8,7 @@ mod tags;
 mod events;
 mod contacts;
 mod consents;
+mod blocklist;
 mod offers;
 mod opened;
 mod input_file;
@@ -48,6 +49,8 @@ pub enum ImportCommand {
     /// Record what customers consented to or refused elsewhere; nothing marketing leaves meanwhile
     #[command(after_help = CONSENTS_HELP)]
     Consents(ConsentsArgs),
+    /// Load phone numbers or e-mail addresses that must not be contacted
+    Blocklist(blocklist::BlocklistArgs),
     /// Make draft offers of a table of another tool's campaigns, as a file of a playbook
     #[command(after_help = OFFERS_HELP)]
     Offers(OffersArgs),
@@ -60,6 +63,7 @@ pub fn run(command: &ImportCommand) -> Result<(), Failure> {
         ImportCommand::Events(args) => events::run(args),
         ImportCommand::Contacts(args) => contacts::run(args),
         ImportCommand::Consents(args) => consents::run(args),
+        ImportCommand::Blocklist(args) => blocklist::run(args),
         ImportCommand::Offers(args) => offers::run(args),
     }
 }

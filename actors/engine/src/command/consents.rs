@@ -17,7 +17,8 @@ use playbook::base::timestamp::Timestamp;
 
 impl Customer {
     pub(crate) fn on_consents(&mut self, records: &[ConsentRecord], turn: Turn<'_>) -> Outcome {
-        let (words, matched) = (&turn.active.playbook.vocabulary, self.is_known());
+        let words = &turn.active.playbook.vocabulary;
+        let matched = !records.iter().any(|record| record.state.is_opt_out()) || self.is_known();
         let (mut noted, mut told) = (0, Vec::new());
         for record in records.iter().filter(|record| record.state.is_opt_out()) {
             let record = ConsentRecord { at: opt_out_time(record.at, turn.now), ..record.clone() };

@@ -12,15 +12,20 @@ use node_tables::row::{Reject, Row};
 use node_tables::text_form::TextForm;
 use std::path::Path;
 
-/// The values of a one-column list. A line that is no value refuses the whole file.
-pub fn read_list(path: &Path, mapping: &Mapping, kind: RowKind) -> Result<Vec<String>, Failure> {
-    let wrong = |line: u64, what: &str| Failure::Usage(format!("{}: line {line}: {what}", path.display()));
+/// Opens a list of single values, and says how it is read.
+pub(super) fn open_list(path: &Path, mapping: &Mapping, kind: RowKind) -> Result<OpenedFile, Failure> {
     let subject = || Ok(TableSubject { kind, free_fields: FieldList::default(), defaults: Vec::new() });
     let read_line =
         |line, _: &str| Row::Rejected(Reject::new(line, "bad_value", "write one value a line, not JSON"));
-    let mut file = OpenedFile::open(path, mapping, subject, Box::new(read_line))?;
+    let file = OpenedFile::open(path, mapping, subject, Box::new(read_line))?;
     say(&file);
-    let (rows, bar) = file.rows()?;
+    Ok(file)
+}
+
+/// The values of a one-column list. A line that is no value refuses the whole file.
+pub fn read_list(path: &Path, mapping: &Mapping, kind: RowKind) -> Result<Vec<String>, Failure> {
+    let wrong = |line: u64, what: &str| Failure::Usage(format!("{}: line {line}: {what}", path.display()));
+    let (rows, bar) = open_list(path, mapping, kind)?.rows()?;
     bar.finish_and_clear();
     let mut values: Vec<String> = Vec::new();
     for row in rows {

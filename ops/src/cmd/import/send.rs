@@ -17,6 +17,7 @@ use node_tables::row::Row;
 use serde_json::json;
 use std::fmt;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 /// How a table is read.
@@ -107,6 +108,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     };
     let (client, shape) = args.call.open();
     let understood = Mutex::new(UnderstoodWords::default());
+    let unmatched = AtomicU64::new(0);
     let deliver = |lines: &[u8]| {
         let row = |index: u64, code, detail, retryable| RejectedRow {
             index: index as usize,
@@ -122,6 +124,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
             return Ok(ChunkAnswer { changed: accepted, unchanged: duplicate, rejected: rejected.collect() });
         }
         let answer = client.post_lines::<ImportAnswer>(path, lines)?.into_inner();
+        unmatched.fetch_add(answer.unmatched, Ordering::Relaxed);
         understood.lock().unwrap_or_else(PoisonError::into_inner).add(&answer);
         let rejected =
             answer.rejected.into_iter().map(|one| row(one.index, one.code, one.detail, one.retryable));
@@ -131,6 +134,14 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     bar.finish_and_clear();
     let ended = ended.and(rejects.finish());
     let understood = understood.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let unmatched = unmatched.into_inner();
+    if unmatched > 0 {
+        say(&format_args!(
+            "{} opt-outs match no known customer, and are stored under their ids. If the file names addresses that are no \
+             customers' ids, use `rapport import blocklist`",
+            format_count(unmatched)
+        ));
+    }
     match shape {
         Shape::Text => {
             print(&summary(&counts, outcomes));
@@ -146,6 +157,9 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
             if understood.rows > 0 {
                 told["understood_count"] = understood.rows.into();
                 told["understood"] = json!(understood.examples);
+            }
+            if unmatched > 0 {
+                told["unmatched"] = unmatched.into();
             }
             if file.assumes_utc() {
                 told["assumed_zone"] = "UTC".into();

@@ -1,0 +1,66 @@
+//! Blocklists as an operator loads them: from files, into a real node, and across a kill.
+
+use crate::harness::{Home, rapport};
+use serde_json::json;
+use std::fs;
+
+const PLAYBOOK: &str = "
+tags: [{id: msisdn, type: string}]
+offers: [{id: sale, value: {clv: 1}, content: {sms: {text: Sale}}}]
+purposes: {marketing: {default_basis: legitimate_interest}}
+channels: {sms: {kind: file, path: sms.ndjson, to: t.msisdn}}
+blocklists: [{id: dnd, kind: phone, country: DE, channels: [sms]}]
+";
+
+#[test]
+fn a_blocklist_is_loaded_changed_and_replaced_from_files() {
+    let home = Home::new();
+    let (dir, file) = (home.path().join("playbook"), home.path().join("list.csv"));
+    fs::create_dir_all(&dir).unwrap();
+    fs::write(dir.join("all.yaml"), PLAYBOOK).unwrap();
+    let home = home.playing(dir);
+    let mut node = home.start();
+    let customers = [("ann", "+491701111111"), ("bob", "+491702222222"), ("cyd", "+491703333333")];
+    for (customer, number) in customers {
+        node.client().tag(customer, &json!({"msisdn": number})).ok();
+    }
+    let cases: [(&str, &[&str], i32, &str, &str); 7] = [
+        ("0170 1111111\n0170 2222222\n", &[], 0, "2 addresses added", "ann bob"),
+        ("since;address\n2031-01-01;491702222222\n", &["--remove"], 0, "1 addresses removed", "ann"),
+        (
+            "MSISDN\n'+491702222222\nask at the desk\n+491703333333\n",
+            &["--replace"],
+            1,
+            "line 3: not a phone number",
+            "bob cyd",
+        ),
+        ("address\nann\nbob\n+491701111111\n", &["--replace"], 1, "the list is unchanged", "bob cyd"),
+        ("address\n", &["--replace"], 1, "the list is unchanged", "bob cyd"),
+        ("id,number\n1,+491701111111\n", &["--replace"], 2, "no column is called address", "bob cyd"),
+        ("+491701111111\n", &["--replace"], 0, "new content of blocklist dnd", "ann"),
+    ];
+    for (number, (text, flags, exit_code, says, blocked)) in cases.into_iter().enumerate() {
+        fs::write(&file, text).unwrap();
+        let import = ["import", "blocklist", "dnd", file.to_str().unwrap(), "--server", node.server()];
+        let said = rapport(&[&import, flags].concat());
+        assert!(
+            said.exit_code == exit_code && format!("{}{}", said.stdout, said.stderr).contains(says),
+            "{text}: {said:?}"
+        );
+        if number == 3 {
+            node.kill();
+            node = home.start();
+        }
+        let question = json!({"channel": "sms", "direction": "outbound"});
+        let is_blocked = |customer: &&str| {
+            node.client().decide(customer, &question).ok()["withheld"][0]["code"] == "blocklisted"
+        };
+        let found: Vec<&str> = customers.iter().map(|(customer, _)| *customer).filter(is_blocked).collect();
+        assert_eq!(found.join(" "), blocked, "{text}");
+    }
+
+    fs::write(&file, "customer\nann\n+491702222222\n").unwrap();
+    let said =
+        rapport(&["import", "consents", file.to_str().unwrap(), "--json", "--server", node.server()]).done();
+    assert!(said.json()["unmatched"] == 1 && said.stderr.contains("import blocklist"), "{said:?}");
+}
