@@ -109,6 +109,7 @@ pub async fn cluster(core: web::Data<Core>) -> HttpResponse {
         sources: core.state::<Arc<SourceHealth>>().statuses().into_iter().map(source_answer).collect(),
         ready: readiness.is_ok(),
         not_ready: readiness.err().map(|why| why.to_string()),
+        token_warnings: core.access.exposure_warnings(),
         time_zones: zones_in_use().to_owned(),
         access: core.access.door().word().into(),
         access_warning: core.access.warning().map(Into::into),

@@ -9,6 +9,12 @@ mod client;
 mod words;
 #[path = "a_node/requests.rs"]
 mod requests;
+#[path = "a_node/segment.rs"]
+mod segment;
+#[path = "a_node/segment_identity.rs"]
+mod segment_identity;
+#[path = "a_node/web_tokens.rs"]
+mod web_tokens;
 #[path = "a_node/cloud_events.rs"]
 mod cloud_events;
 #[path = "a_node/fallback.rs"]

@@ -4,7 +4,9 @@
 
 use crate::console::browser::Browser;
 use crate::harness::site::serve_files;
-use crate::harness::{Home, until};
+use crate::harness::{Home, Node, until};
+use ring::hmac;
+use serde_json::{Value as Json, json};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -39,25 +41,31 @@ tags: [{id: plan, type: string}, {id: spent, type: number}, {id: last_page, type
 events:
   - {type: order_completed, data: {total: number}, updates: [{tag: spent, add: data.total}]}
   - {type: page, data: {name: string}, updates: [{tag: last_page, set: data.name}]}
+web: {events: [order_completed, page], tags: [plan]}
 offers: [{id: more, title: More, value: {clv: 1}}]
 "#;
+const ADMIN: &str = "the-admins-own-secret-of-this-test";
 
 #[test]
 #[ignore = "needs npm"]
 fn calls_of_segments_sdk_for_node_arrive() {
-    walk_on("segment-node", &home_for_segment(&[]));
+    send_with_sdk("segment-node");
 }
 
 #[test]
 #[ignore = "needs python3, --long"]
 fn calls_of_segments_sdk_for_python_arrive() {
-    walk_on("segment-python", &home_for_segment(&[]));
+    send_with_sdk("segment-python");
 }
 
 /// A shop's page, on another site than the node.
 const SHOP: &str = r#"<!doctype html><script src="index.js"></script><script type="module">
-const analytics = AnalyticsNext.AnalyticsBrowser.load({ writeKey: "a-key", cdnURL: "NODE/segment" });
+const analytics = AnalyticsNext.AnalyticsBrowser.load({ writeKey: "WRITE_KEY", cdnURL: "NODE/segment" });
 await analytics.track("Order Completed", { total: 12.5 });
+await analytics.addSourceMiddleware(({ payload, next }) => {
+  payload.obj.context.userHash = "PROOF";
+  next(payload);
+});
 await analytics.identify("ann", { plan: "gold" });
 await analytics.page("Thank you");
 </script>"#;
@@ -75,34 +83,57 @@ fn calls_of_segments_sdk_for_web_pages_arrive() {
     let browser = Browser::start(&site);
     let home = home_for_segment(&[("RAPPORT_WEB_ORIGINS", &site)]);
     let node = home.start();
-    fs::write(pages.join("shop.html"), SHOP.replace("NODE", node.server())).expect("written");
+    let made = token(&node, "web");
+    let text = |field: &str| made[field].as_str().expect("text");
+    let proof = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, text("site_secret").as_bytes()), b"ann");
+    let shop = SHOP.replace("NODE", node.server()).replace("PROOF", &hex::encode(proof));
+    fs::write(pages.join("shop.html"), shop.replace("WRITE_KEY", text("token"))).expect("written");
     browser.open("/shop.html");
     until("all three calls to arrive", || {
-        let value = |tag| node.client().value("ann", tag);
+        let view = node
+            .client()
+            .send("GET", "/v1/customers/ann", &[("authorization", &format!("Bearer {ADMIN}"))], b"")
+            .json();
+        let value = |tag: &str| view["tags"][tag]["value"].clone();
         (value("spent") == 12.5 && value("plan") == "gold" && value("last_page") == "Thank you").then_some(())
     });
 }
 
+fn send_with_sdk(language: &str) {
+    let node = home_for_segment(&[]).start();
+    let key = token(&node, "ingest")["token"].as_str().expect("a token").to_owned();
+    run_client(language, &node, &[("WRITE_KEY", &key), ("ADMIN_TOKEN", ADMIN)]);
+}
+
+fn token(node: &Node, role: &str) -> Json {
+    let (bearer, body) = (format!("Bearer {ADMIN}"), json!({"name": "shop", "role": role}).to_string());
+    let headers = [("content-type", "application/json"), ("authorization", &*bearer)];
+    node.client().send("POST", "/v1/access/tokens", &headers, body.as_bytes()).ok()
+}
+
+/// The home of a node that asks for tokens.
 fn home_for_segment(settings: &[(&'static str, &str)]) -> Home {
     let home = Home::with(settings);
     let dir = home.path().join("playbook");
     fs::create_dir_all(&dir).expect("a directory");
     fs::write(dir.join("all.yaml"), TO_SEGMENT).expect("written");
-    home.playing(dir)
+    let file = home.path().join("admin-token");
+    fs::write(&file, ADMIN).expect("written");
+    let file = file.to_str().expect("text");
+    home.playing(dir).with_settings(&[("RAPPORT_ACCESS", "tokens"), ("RAPPORT_ADMIN_TOKEN_FILE", file)])
 }
 
 fn walk(language: &str) {
-    walk_on(language, &Home::new());
+    run_client(language, &Home::new().start(), &[]);
 }
 
-fn walk_on(language: &str, home: &Home) {
+fn run_client(language: &str, node: &Node, variables: &[(&str, &str)]) {
     let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
     let work = tests.join("../target/clients").join(language);
     fs::create_dir_all(&work).expect("a directory to work in");
-    let node = home.start();
-    let script = tests.join("clients").join(language).join("run");
-    let ended =
-        Command::new(script).arg(node.client().server()).arg(&work).output().expect("the script runs");
+    let mut script = Command::new(tests.join("clients").join(language).join("run"));
+    script.arg(node.client().server()).arg(&work).envs(variables.iter().copied());
+    let ended = script.output().expect("the script runs");
     let said = [ended.stdout, ended.stderr].map(|said| String::from_utf8_lossy(&said).into_owned()).concat();
     assert!(ended.status.success(), "{language}: {}\n{said}", ended.status);
 }

@@ -8,6 +8,7 @@ mod vocabulary;
 mod rule_words;
 mod tags;
 mod alias_kinds;
+mod web;
 mod events;
 mod offers;
 mod models;
@@ -259,6 +260,7 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
     let plans = price_plans::price_plans(source, &tenant.currency, &mut look_up);
     let use_cases = policy::use_cases(source, &mut look_up);
     let aliases = alias_kinds::alias_kinds(source, &mut look_up);
+    let web = web::web(source, &events, &mut look_up);
     let texts = shared_texts::SharedTexts::of(source, &mut look_up);
     let vouchers = vouchers::vouchers(source, &mut look_up);
     let orders = orders::orders(source, &events, &channels, &vouchers, &mut look_up);
@@ -336,6 +338,7 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
         aliases,
         blocklists,
         default_bases,
+        web,
         explore,
         learning,
         models,

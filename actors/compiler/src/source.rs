@@ -108,6 +108,8 @@ pub struct Source {
     pub texts: Vec<SharedText>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub aliases: Vec<Alias>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub web: Option<Web>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub orders: Vec<Order>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -375,6 +377,8 @@ sections! {
     }
     /// One of `feeds`; `way` has the keys that it shares with a channel
     Feed { id: Text, types: Vec<Text>, way: Channel, }
+    /// `web`
+    Web { events: Vec<Text>, tags: Vec<Text>, }
     /// `off_limits`
     OffLimits { matches: Option<Text>, lasts: Text, engaged_for: Option<Text>, }
     /// `best_hour`

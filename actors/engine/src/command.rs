@@ -282,6 +282,7 @@ impl Customer {
             _ => self.refresh(&turn.active.playbook, turn.now),
         }
         let mut outcome = self.execute(command, turn);
+        self.note_naming(command, &mut outcome);
         // Nothing leaves in the middle of a merge: it may yet be called off.
         let may_send = !matches!(command, Command::Identity(_));
         if may_send && outcome.changed && !Section::is_untouched(&self.billing) {
@@ -311,7 +312,7 @@ impl Customer {
             Command::Look(question) => self.on_preview(question, turn),
             Command::Respond(response) => self.on_response(response, turn),
             Command::HearText(text) => self.on_text(text, turn),
-            Command::PutConsents(records) => self.on_consents(records, turn),
+            Command::PutConsents(records) => self.on_consents(&self.without_sdk_repeats(records), turn),
             Command::PatchTags(patch) => self.on_patch(patch, turn),
             Command::PutOverride(wanted) => self.on_override(wanted, turn),
             Command::RemoveOverride(offer) => self.on_override_removed(offer, turn),

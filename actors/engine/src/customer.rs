@@ -37,6 +37,8 @@ pub mod section;
 mod packed;
 pub mod snapshot;
 
+pub use identity::ANONYMOUS_IDS_MAX;
+
 use crate::customer::life::Life;
 use crate::customer::standing::{StandingOffer, StandingOffers};
 use consent::Consents;

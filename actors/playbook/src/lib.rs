@@ -28,6 +28,7 @@ pub mod use_cases;
 pub mod outcomes;
 pub mod alias_kinds;
 pub mod addresses;
+pub mod web;
 pub mod affinity;
 pub mod models;
 mod governance;
@@ -118,6 +119,8 @@ pub struct Playbook {
     pub blocklists: Vec<addresses::Blocklist>,
     /// Purposes that are permitted until the customer objects.
     pub default_bases: lawful::DefaultBases,
+    /// What a token of the role `web` may write.
+    pub web: web::WebAccess,
     /// Exploration schedule.
     pub explore: Explore,
     /// Whether evidence from responses moves the priors.

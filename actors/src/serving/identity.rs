@@ -9,10 +9,12 @@
 mod alias;
 mod merge;
 mod erase;
+mod sign_in;
 
 pub use alias::{Aliased, add_alias, remove_alias, retire_alias};
 pub use erase::erase;
 pub use merge::{MergeOutcome, merge, unmerge};
+pub use sign_in::{link_previous_id, sign_in};
 
 use crate::base::command_error::CommandError;
 use crate::base::customer_id::CustomerId;
@@ -124,6 +126,13 @@ async fn step_of_customer<E: Entries>(
 
 /// What came of a change of who is who.
 pub type IdentityChange<T, E> = Result<Result<T, CommandError>, E>;
+
+/// Refuses to join ids of which one is a placeholder: strangers share it.
+fn check_joinable(ids: [&CustomerId; 2]) -> Result<(), CommandError> {
+    let Some(id) = ids.into_iter().find(|id| id.is_placeholder()) else { return Ok(()) };
+    let detail = format!("{:?} is a placeholder, not an id, and joins nobody; send the real id", id.as_str());
+    Err(CommandError { code: "placeholder_id", detail })
+}
 
 /// A mistake of ours. The answer is not told: it may be all that is known of a customer.
 fn out_of_place() -> TurnError {

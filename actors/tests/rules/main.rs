@@ -49,6 +49,7 @@ mod catalogue;
 mod identities;
 mod merges;
 mod retired_ids;
+mod sign_ins;
 mod rungs;
 mod central;
 mod models;

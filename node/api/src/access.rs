@@ -40,8 +40,8 @@ pub struct TokenBody {
     /// Whose it is: a program, or a person.
     #[schemars(length(min = 1, max = 128))]
     pub name: Name,
-    /// What its owner is: `ingest`, `channel`, `gateway`, `billing`, `agent`, `marketer`, `publisher`, `operator`, `reader`,
-    /// `partner:NAME` or `admin`.
+    /// What its owner is: `web`, `ingest`, `channel`, `gateway`, `billing`, `agent`, `marketer`, `publisher`, `operator`,
+    /// `reader`, `partner:NAME` or `admin`.
     #[schemars(length(min = 1, max = 128))]
     pub role: Name,
     /// The only channels for which it may ask and report; all when left out.
@@ -133,6 +133,9 @@ pub struct MadeTokenAnswer {
     pub id: String,
     /// What its owner sends with every request, as `authorization: Bearer TOKEN`. It is shown this once.
     pub token: String,
+    /// For the role `web`: the secret under which the site's server signs `userId`s. It is shown this once, and never goes into a page.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site_secret: Option<String>,
 }
 
 /// Whether tokens are asked for.

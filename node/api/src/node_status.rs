@@ -48,6 +48,9 @@ pub struct ClusterAnswer {
     pub access: Word,
     /// What an operator should do about that; null: nothing.
     pub access_warning: Option<Word>,
+    /// A warning for each `ingest` token that a browser has used, until it is revoked.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub token_warnings: Vec<String>,
     /// The certificate that this node shows to others; null when they talk without.
     pub certificate: Option<CertificateAnswer>,
     /// What the nodes have agreed on, as far as this one has heard.

@@ -187,6 +187,12 @@ pub const IDENTITY: Remedies = &[
     ("merge_interrupted", "Send the merge again. Nothing was merged."),
     ("too_many_merges", "Undo a merge of this customer first."),
     ("unknown_merge", "Correct the `merge_id`, or undo the later merge first."),
+    ("placeholder_id", "Send the real id, or none: `null`, `undefined`, zeros and the like name nobody."),
+    (
+        "proof_needed",
+        "With a `web` token, send a known customer's `userId` with `context.userHash`, signed by the site's server.",
+    ),
+    ("not_open_to_web", "List the event or tag under `web` in the playbook, or send it from a server."),
     ("erasure_begun", "Finish the erasure: `DELETE` the customer again."),
 ];
 

@@ -125,6 +125,7 @@ fn verdict(cluster: Option<&ClusterAnswer>, holds: Option<&HoldsAnswer>) -> Mark
         }
         let down = agreed.members.iter().filter(|one| one.down);
         wrong.extend(down.map(|one| format!("node {} is down", one.node)));
+        wrong.extend(cluster.token_warnings.iter().cloned());
         let gateways = cluster.gateways.iter().filter(|one| !one.up);
         wrong.extend(gateways.map(|one| format!("the gateway of {} does not answer", one.channel)));
         wrong.extend(cluster.access_warning.as_deref().map(str::to_owned));

@@ -4,6 +4,7 @@ use metrics::{Counter, counter, describe_counter, describe_gauge, gauge};
 use std::sync::LazyLock;
 
 const EVENTS: &str = "node_events_total";
+const SEGMENT_CALLS: &str = "node_segment_calls_total";
 const SOURCE_RECORDS: &str = "node_source_records_total";
 const SOURCE_RESETS: &str = "node_source_resets_total";
 const SOURCE_UP: &str = "node_source_up";
@@ -13,6 +14,10 @@ const SOURCE_LAG: &str = "node_source_lag_records";
 /// Describes these metrics to the recorder.
 pub(crate) fn describe() {
     describe_counter!(EVENTS, "events received, by outcome: accepted, duplicate or rejected");
+    describe_counter!(
+        SEGMENT_CALLS,
+        "calls of Segment's SDKs, by outcome: applied, passed_over (the playbook has no name for them) or rejected (in whole or in part)"
+    );
     describe_counter!(
         SOURCE_RECORDS,
         "records read from a source of the playbook, by outcome: accepted, duplicate, dead_letter, refused or skipped"
@@ -36,6 +41,13 @@ pub(crate) fn count_events(accepted: u64, duplicate: u64, rejected: u64) {
     });
     for (counter, count) in KEPT.iter().zip([accepted, duplicate, rejected]) {
         counter.increment(count);
+    }
+}
+
+/// The calls of a request to the Segment routes have their outcomes.
+pub(crate) fn count_segment_calls(applied: u64, passed_over: u64, rejected: u64) {
+    for (outcome, count) in [("applied", applied), ("passed_over", passed_over), ("rejected", rejected)] {
+        counter!(SEGMENT_CALLS, "outcome" => outcome).increment(count);
     }
 }
 

@@ -36,17 +36,17 @@ pub(crate) const ROUTES: &[Route] = &[
         .errors(&[400, 413, 415, 422, 429, 503]),
     route!(Options, "/v1/cloudevents", "admitSender", Ingest, event_sink::admit_sender)
         .summary("The handshake of webhooks: every sender may send."),
-    route!(Post, "/segment/v1/{call}", "segmentCall", Ingest, segment::post)
+    route!(Post, "/segment/v1/{call}", "segmentCall", Collect, segment::post)
         .summary(
             "Calls as Segment's SDKs send them: identify, track, page, screen, group, alias, and batches.",
         )
         .gives::<SegmentAnswer>()
         .errors(&[400, 404, 413, 429, 503]),
-    route!(Post, "/segment/{key}/v1/{call}", "segmentCallOfPage", Ingest, segment::post)
+    route!(Post, "/segment/{key}/v1/{call}", "segmentCallOfPage", Collect, segment::post)
         .summary("The same from web pages, whose SDK sends no header with its key.")
         .gives::<SegmentAnswer>()
         .errors(&[400, 404, 413, 429, 503]),
-    route!(Get, "/segment/v1/projects/{key}/settings", "segmentSettings", Ingest, segment::settings)
+    route!(Get, "/segment/v1/projects/{key}/settings", "segmentSettings", Collect, segment::settings)
         .summary("Tells Segment's SDK for web pages to send its calls here.")
         .gives::<JsonObject>(),
     route!(Post, "/v1/imports/tags", "importTags", Ingest, imports::tags)

@@ -12,3 +12,4 @@ pub mod admin_token;
 pub mod sign_on;
 pub mod caller;
 pub(crate) mod audit;
+pub mod write_key;

@@ -8,6 +8,7 @@ use crate::access::caller::Caller;
 use crate::access::rights::Right;
 use crate::access::token::KnownToken;
 use crate::access::token_registry::TokenError;
+use crate::access::write_key;
 use crate::error::Problem;
 use crate::metrics;
 use crate::page_session;
@@ -78,10 +79,18 @@ pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<
     };
     let is_key = request.path().starts_with(SEGMENT);
     let is_page = page_session::is_page(request.path());
-    let key = || sdk_key(request.headers(), request.path()).map(Cow::Owned);
+    let mut key = sdk_key(request.headers(), request.path());
+    if is_key && key.is_none() && bearer(request.headers()).is_none() && request.method().as_str() == "POST" {
+        key = Box::pin(write_key::in_body(core, request, needs_none)).await?;
+    }
+    let key = || key.map(Cow::Owned);
     let session = || page_session::cookie(request.headers(), SESSION).filter(|_| is_page).map(Cow::Borrowed);
     let caller = match bearer(request.headers()).map(Cow::Borrowed).or_else(key).or_else(session) {
         Some(secret) => match identify(core, &secret).await {
+            // A public key opens no page of the console.
+            Ok(token) if token.is_public() && page_session::is_page(request.match_info().as_str()) => {
+                Caller::Nobody
+            }
             Ok(token) => Caller::Known(token),
             // It may be meant for the proxy; and SDKs that know keys always show one.
             Err(_) if door == AuthMode::Open || (is_key || is_page) && needs_none => Caller::Anybody,
@@ -103,6 +112,7 @@ pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<
             }
             request.extensions_mut().insert(allowance);
         }
+        write_key::flag_browser_use(core, request, token).await;
         revocation::end_body(request, token);
     }
     request.extensions_mut().insert(caller);

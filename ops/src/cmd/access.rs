@@ -56,7 +56,7 @@ pub struct CreateArgs {
     /// Whose it is: a program, or a person
     #[arg(long)]
     name: Name,
-    /// ingest, channel, gateway, billing, agent, marketer, publisher, operator, reader, partner:NAME or admin
+    /// web, ingest, channel, gateway, billing, agent, marketer, publisher, operator, reader, partner:NAME or admin
     #[arg(long)]
     role: Name,
     /// The only channels it is for, separated by commas; all when left out
@@ -125,6 +125,9 @@ fn token_path(id: &str) -> String {
 fn show_made(made: &Answer<MadeTokenAnswer>, shape: Shape) {
     if shape == Shape::Text {
         say(&format_args!("made {}; this is the only time that its secret is shown", made.id));
+        if let Some(secret) = &made.site_secret {
+            say(&format_args!("site secret, for signing user ids on your server, never in a page: {secret}"));
+        }
     }
     made.print(shape, &made.token);
 }

@@ -194,6 +194,7 @@ fn render(cluster: &ClusterAnswer, server: &str) -> String {
     paragraphs.push(Vec::from_iter(cluster.holds.iter().map(hold_line)).join("\n"));
     paragraphs.push(Vec::from_iter(cluster.gateways.iter().filter_map(gateway_down)).join("\n"));
     paragraphs.push(Vec::from_iter(cluster.sources.iter().map(source_told)).join("\n"));
+    paragraphs.extend(cluster.token_warnings.iter().cloned());
     if let Some(CertificateAnswer { expires_at, warning: Some(why) }) = &cluster.certificate {
         paragraphs.push(format!("{why} ({})", expires_at.0));
     }

@@ -3,7 +3,8 @@ import { Analytics } from '@segment/analytics-node';
 import assert from 'node:assert/strict';
 
 const server = process.argv[2];
-const analytics = new Analytics({ writeKey: 'a-key', host: server, path: '/segment/v1/batch', maxRetries: 3 });
+const writeKey = process.env.WRITE_KEY ?? '';
+const analytics = new Analytics({ writeKey, host: server, path: '/segment/v1/batch', maxRetries: 3 });
 const failures = [];
 analytics.on('error', (error) => failures.push(error));
 
@@ -15,7 +16,8 @@ analytics.track({ userId: 'ann', event: 'Mouse Moved' });
 await analytics.closeAndFlush({ timeout: 20000 });
 assert.deepEqual(failures, []);
 
-const view = await (await fetch(`${server}/v1/customers/browser-1`)).json();
+const headers = { authorization: `Bearer ${process.env.ADMIN_TOKEN}` };
+const view = await (await fetch(`${server}/v1/customers/browser-1`, { headers })).json();
 assert.equal(view.customer, 'ann');
 assert.equal(view.tags.plan.value, 'gold');
 assert.equal(view.tags.spent.value, 20);

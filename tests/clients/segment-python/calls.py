@@ -1,6 +1,7 @@
 """What a server sends: a customer, what they bought, and their household."""
 
 import json
+import os
 import sys
 import urllib.request
 
@@ -8,7 +9,8 @@ from segment.analytics.client import Client
 
 server = sys.argv[1]
 failures = []
-client = Client("a-key", host=server + "/segment", on_error=lambda error, items: failures.append(error), gzip=True)
+key = os.environ["WRITE_KEY"]
+client = Client(key, host=server + "/segment", on_error=lambda error, items: failures.append(error), gzip=True)
 client.identify("bob", {"plan": "basic"})
 client.track("bob", "Order Completed", {"total": 5.5})
 client.group("bob", "household-7")
@@ -16,7 +18,8 @@ client.alias("bobs-old-id", "bob")
 client.shutdown()
 assert not failures, failures
 
-with urllib.request.urlopen(server + "/v1/customers/bobs-old-id") as answer:
+headers = {"authorization": "Bearer " + os.environ["ADMIN_TOKEN"]}
+with urllib.request.urlopen(urllib.request.Request(server + "/v1/customers/bobs-old-id", headers=headers)) as answer:
     view = json.load(answer)
 assert view["customer"] == "bob", view["customer"]
 told = {tag: known["value"] for tag, known in view["tags"].items()}

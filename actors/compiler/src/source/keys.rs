@@ -39,6 +39,8 @@ keys! {
         "events": List(&Object(&EVENT));
         /// Topics of Kafka from which events are read.
         "sources": List(&Object(&SOURCE));
+        /// All that a token of the role `web` may write.
+        "web": Object(&WEB);
         /// The stages of a customer's life, and the ways between them.
         "lifecycle": Object(&LIFECYCLE);
         /// Geofences: places of which the update `dwell` knows who is there.
@@ -1069,6 +1071,13 @@ keys! {
         "id": Text, required;
         /// With fewer codes left, operators are warned.
         "warn_below": Int, min(0) => 100;
+    }
+
+    WEB {
+        /// Event types that web pages may send, with all that these events update.
+        "events": List(&Expression), title("list of event types");
+        /// Tags that web pages may set and unset.
+        "tags": List(&Expression), title("list of tags");
     }
 
     PREFERRED_CHANNEL {

@@ -108,6 +108,7 @@ fn section(name: &str, node: &Node, source: &mut Source, findings: &RefCell<Find
         "fences" => source.fences.extend(list("fence").read(read_policy::fence)),
         "use_cases" => source.use_cases.extend(list("use case").read(read_policy::use_case)),
         "aliases" => source.aliases.extend(list("a kind of alias").read(read_policy::alias)),
+        "web" => source.web = Fields::section(node, name, findings).map(web),
         "orders" => source.orders.extend(list("order").read(order)),
         "vouchers" => source.vouchers.extend(list("a pool of vouchers").read(voucher)),
         "sources" => source.sources.extend(list("source").read(channels::event_source)),
@@ -188,6 +189,12 @@ fn tenant(node: &Node, findings: &RefCell<Findings>) -> Option<Tenant> {
     };
     fields.close();
     Some(tenant)
+}
+
+fn web(mut fields: Fields<'_>) -> super::Web {
+    let web = super::Web { events: fields.texts("events"), tags: fields.texts("tags") };
+    fields.close();
+    web
 }
 
 fn tag(fields: &mut Fields<'_>) -> Option<Tag> {

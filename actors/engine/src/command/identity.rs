@@ -4,13 +4,16 @@
 
 mod merge;
 mod retire;
+mod visitor;
 
 use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::customer::identity::{ALIASES_MAX, ListedAlias};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::identity::{Elsewhere, IdentityReply, IdentityStep, Link, LinkState, Pointer, Via};
+use playbook::base::identity::{
+    Elsewhere, IdKind, IdentityReply, IdentityStep, Link, LinkState, Pointer, Via,
+};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 
@@ -24,13 +27,25 @@ impl Customer {
 
     pub(super) fn on_identity(&mut self, step: &IdentityStep, turn: Turn<'_>) -> Outcome {
         match step {
-            IdentityStep::NoteAlias { alias, line } => self.record_alias(alias, line.as_ref(), turn.now),
+            IdentityStep::NoteAlias { alias, line } => {
+                self.record_alias(alias, line.as_ref(), IdKind::Known, turn.now)
+            }
+            IdentityStep::NoteAnonymousId(alias) => {
+                self.record_alias(alias, None, IdKind::Anonymous, turn.now)
+            }
+            IdentityStep::Named(kind) => self.on_named(*kind, turn),
+            IdentityStep::OpenSignIn { merge_id, from } => {
+                self.open_merge(merge_id, from, IdKind::Anonymous, turn)
+            }
+            IdentityStep::RetireSurplusIds => self.retire_surplus_ids(),
             IdentityStep::ConfirmAlias(via) => self.confirm_alias(via),
             IdentityStep::RetireAlias { alias, given_on_at: None } => self.retire_alias(alias),
             IdentityStep::RetireAlias { alias, given_on_at: Some(at) } => self.retire_id(alias, *at, turn),
             IdentityStep::ForgetAlias(via) => self.forget_alias(via),
             IdentityStep::Who if turn.before.is_empty() => said(IdentityReply::NotListed),
-            IdentityStep::OpenMerge { merge_id, from } => self.open_merge(merge_id, from, turn),
+            IdentityStep::OpenMerge { merge_id, from } => {
+                self.open_merge(merge_id, from, IdKind::Known, turn)
+            }
             IdentityStep::Absorb { proof, kept } => self.absorb(*proof, kept, turn),
             IdentityStep::SealMerge { proof } => self.seal_merge(*proof),
             IdentityStep::CallOff { proof } => self.call_off(*proof),
@@ -68,7 +83,13 @@ impl Customer {
     }
 
     /// Listed again, an alias keeps its number, unless it was about to end.
-    fn record_alias(&mut self, alias: &CustomerId, line: Option<&Name>, now: Timestamp) -> Outcome {
+    fn record_alias(
+        &mut self,
+        alias: &CustomerId,
+        line: Option<&Name>,
+        kind: IdKind,
+        now: Timestamp,
+    ) -> Outcome {
         if alias.as_str() == self.id() {
             return Outcome::refused("alias_is_the_customer", "an id needs no alias of itself");
         }
@@ -81,15 +102,17 @@ impl Customer {
         if self.has_taken_in(alias) {
             return Outcome::refused("alias_is_merged", "this id is the customer's already, by a merge");
         }
-        let names = self.id.clone();
+        let (names, anonymous) = (self.id.clone(), kind == IdKind::Anonymous);
+        let known_count = self.identity.aliases.iter().filter(|listed| !listed.anonymous).count();
         if let Some(listed) = self.identity.get_mut(alias) {
-            let changed = listed.line.as_ref() != line;
+            let changed = listed.line.as_ref() != line || listed.anonymous && !anonymous;
+            listed.anonymous &= anonymous;
             listed.line = line.cloned();
             if listed.state != LinkState::Ending {
                 let noted = said(IdentityReply::Noted(listed.link().pointer));
                 return Outcome { changed, ..noted };
             }
-        } else if self.identity.aliases.len() >= ALIASES_MAX {
+        } else if !anonymous && known_count >= ALIASES_MAX {
             let detail = format!("a customer has at most {ALIASES_MAX} aliases; remove one first");
             return Outcome::refused("too_many_aliases", detail);
         }
@@ -97,7 +120,8 @@ impl Customer {
         let pointer = Pointer { customer: names, line: line.cloned(), proof };
         let state = LinkState::Pending;
         let link = Link { alias: alias.clone(), pointer, since: now, state, merged: false };
-        let listed = ListedAlias::new(&link, None);
+        let mut listed = ListedAlias::new(&link, None);
+        listed.anonymous = anonymous;
         let noted = IdentityReply::Noted(listed.link().pointer);
         self.identity.aliases.retain(|other| other.alias != *alias);
         self.identity.aliases.push(listed);

@@ -14,6 +14,8 @@ use serde::{Deserialize, Serialize};
 
 /// Aliases of one customer at most: a person with more lines and devices than this is a loop somewhere.
 pub const ALIASES_MAX: usize = 64;
+/// Anonymous ids of one customer at most, aliases and merged visitors together. They count against no other limit.
+pub const ANONYMOUS_IDS_MAX: usize = 32;
 
 /// Other ids of a customer.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -29,6 +31,9 @@ pub struct Identity {
     /// Names of merges that were undone, the latest last.
     #[serde(default)]
     pub(crate) undone: Vec<Name>,
+    /// The record is a visitor's, named only by an anonymous id so far. Such a record has no other ids.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) anonymous: bool,
 }
 
 /// An alias on the list.
@@ -47,6 +52,9 @@ pub(crate) struct ListedAlias {
     /// A customer that the one which came here had taken in.
     #[serde(default)]
     merged: bool,
+    /// The id of a browser or device, linked at a sign-in.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) anonymous: bool,
 }
 
 impl ListedAlias {
@@ -60,6 +68,7 @@ impl ListedAlias {
             state: link.state,
             came_with,
             merged: link.merged,
+            anonymous: false,
         }
     }
 

@@ -21,6 +21,9 @@ pub(crate) struct Merge {
     pub(crate) depth: u32,
     pub(crate) over: TakenOver,
     pub(crate) lost: Vec<Name>,
+    /// An anonymous visitor was merged at a sign-in.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) anonymous: bool,
 }
 
 /// How far a merge has come.
@@ -52,12 +55,12 @@ impl Merge {
     }
 
     /// What has to be done before somebody else's turn; `None` when the merge is at its end.
-    pub(super) fn elsewhere(&self, into: &CustomerId) -> Option<Elsewhere> {
+    pub(crate) fn elsewhere(&self, into: &CustomerId) -> Option<Elsewhere> {
         let stage = self.unfinished()?;
         Some(Elsewhere::Unfinished(Unfinished { merge: self.named(into), stage }))
     }
 
-    pub(super) fn link(&self, into: &CustomerId) -> Link {
+    pub(crate) fn link(&self, into: &CustomerId) -> Link {
         let pointer = Pointer { customer: into.clone(), line: None, proof: self.proof };
         let state = match self.stage {
             MergeStage::Open => LinkState::Pending,

@@ -136,6 +136,11 @@ impl<T: SectionFormat> Section<T> {
         this.stored.is_some()
     }
 
+    /// Its size as it was read, without decoding it; 0 when it is new or may have been changed.
+    pub(crate) fn stored_bytes(this: &Self) -> usize {
+        this.stored.as_ref().map_or(0, |stored| stored.len())
+    }
+
     /// Writes the section at the end of `out`: nothing for one that holds nothing.
     pub(super) fn write(this: &Self, out: &mut Vec<u8>) {
         match (&this.stored, this.value.get()) {

@@ -8,6 +8,34 @@ use std::sync::Arc;
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct CustomerId(Arc<str>);
 
+/// What programs write in place of an id that they do not have, in lower case.
+const PLACEHOLDERS: [&str; 24] = [
+    "null",
+    "undefined",
+    "none",
+    "nil",
+    "nan",
+    "n/a",
+    "true",
+    "false",
+    "-1",
+    "unknown",
+    "anonymous",
+    "guest",
+    "not set",
+    "not_set",
+    "not_authenticated",
+    "object object",
+    "id",
+    "userid",
+    "user_id",
+    "anonymousid",
+    "anonymous_id",
+    "customer_id",
+    "distinct_id",
+    "email",
+];
+
 impl CustomerId {
     /// `None` when the text is empty, longer than 128 bytes or holds control characters.
     #[must_use]
@@ -20,6 +48,16 @@ impl CustomerId {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
+    }
+
+    /// Whether it stands for a missing id, such as `null`, zeros alone or an unfilled template. Many people share such an id.
+    #[must_use]
+    pub fn is_placeholder(&self) -> bool {
+        let id = self.0.trim();
+        let bare = id.trim_matches(['"', '\'', '(', ')', '[', ']', '<', '>', '#', ' ']);
+        id.bytes().all(|byte| matches!(byte, b'0' | b' ') || byte.is_ascii_punctuation())
+            || id.ends_with('}') && (id.starts_with("{{") || id.starts_with("${"))
+            || PLACEHOLDERS.iter().any(|word| word.eq_ignore_ascii_case(bare))
     }
 
     /// The id, shared.

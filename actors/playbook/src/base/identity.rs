@@ -9,6 +9,18 @@ use crate::base::timestamp::Timestamp;
 use crate::base::value::Name;
 use std::sync::Arc;
 
+/// The source of events, tags and consents that come from Segment's SDKs. Data of any other source makes a visitor a known customer.
+pub const SEGMENT_SOURCE: &str = "segment";
+
+/// What a caller says an id is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
+pub enum IdKind {
+    /// The id of a person.
+    Known,
+    /// The id of a browser or device, whose user is not known.
+    Anonymous,
+}
+
 /// Under which id a caller named the customer, as the entry of that id said. The customer checks it against its own list.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Via {
@@ -169,6 +181,19 @@ pub enum IdentityStep {
         /// Numbers of the links whose entries are gone.
         links: Vec<u64>,
     },
+    /// To a customer: you were named by an id of this kind. Creates one that was never seen. Answered [`IdentityReply::Kind`].
+    Named(IdKind),
+    /// As [`IdentityStep::NoteAlias`], for an anonymous id.
+    NoteAnonymousId(CustomerId),
+    /// As [`IdentityStep::OpenMerge`], for an anonymous visitor: the state of a known customer is not taken over.
+    OpenSignIn {
+        /// The name of the merge.
+        merge_id: Name,
+        /// The visitor.
+        from: CustomerId,
+    },
+    /// To the customer: the oldest anonymous ids beyond the limit are about to end. Answered [`IdentityReply::Linked`].
+    RetireSurplusIds,
 }
 
 /// What an entry says to a step.
@@ -180,7 +205,7 @@ pub enum IdentityReply {
     Noted(Pointer),
     /// The customer has no such link.
     NotListed,
-    /// These links have to be ended before the customer can be erased.
+    /// These links have to be ended.
     Linked(Vec<Link>),
     /// Where the merge stands; `None`: at its end.
     Merge(MergeRef, Option<UnfinishedStage>),
@@ -188,6 +213,8 @@ pub enum IdentityReply {
     Frozen(#[serde(with = "super::shared_bytes")] Arc<[u8]>),
     /// What the survivor gives the other back.
     Released(ReleasedState),
+    /// Whether the customer is known, or an anonymous visitor.
+    Kind(IdKind),
 }
 
 /// What a survivor gives back when a merge is undone.

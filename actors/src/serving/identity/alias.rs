@@ -3,10 +3,10 @@
 //! Making: list it with the customer, point its entry there, confirm it with the customer. Ending: mark it with the customer,
 //! empty its entry, drop it from the list. At every moment the list names every entry that points to the customer.
 
-use super::{Entries, IdentityChange, noted, out_of_place, step, step_of_customer};
+use super::{Entries, IdentityChange, check_joinable, noted, out_of_place, step, step_of_customer};
 use crate::base::command_error::CommandError;
 use crate::base::customer_id::CustomerId;
-use crate::base::identity::{IdentityReply, IdentityStep, Via};
+use crate::base::identity::{IdentityReply, IdentityStep, Pointer, Via};
 use crate::base::timestamp::Timestamp;
 use crate::base::value::Name;
 use crate::command::Reply;
@@ -25,14 +25,26 @@ pub struct Aliased {
 ///
 /// # Errors
 /// Inner: `alias_is_customer`, `alias_taken`, `too_many_aliases`, `alias_is_the_customer`, `erasure_begun`,
-/// `alias_removed`. Outer: those of the turns; the same call again completes what was begun.
+/// `alias_removed`, `placeholder_id`. Outer: those of the turns; the same call again completes what was begun.
 pub async fn add_alias<E: Entries>(
     entries: &E,
     customer: &CustomerId,
     alias: &CustomerId,
     line: Option<Name>,
 ) -> IdentityChange<Aliased, E::Error> {
-    let listed = IdentityStep::NoteAlias { alias: alias.clone(), line };
+    link(entries, customer, alias, IdentityStep::NoteAlias { alias: alias.clone(), line }).await
+}
+
+/// Makes an alias, beginning with the step that lists it.
+pub(super) async fn link<E: Entries>(
+    entries: &E,
+    customer: &CustomerId,
+    alias: &CustomerId,
+    listed: IdentityStep,
+) -> IdentityChange<Aliased, E::Error> {
+    if let Err(refusal) = check_joinable([customer, alias]) {
+        return Ok(Err(refusal));
+    }
     let (answer, reply) = match noted(step_of_customer(entries, customer, listed).await?)? {
         Ok(noted) => noted,
         Err(refusal) => return Ok(Err(refusal)),
@@ -100,11 +112,21 @@ async fn end_alias<E: Entries>(
         Err(refusal) => return Ok(Err(refusal)),
     };
     let IdentityReply::Noted(pointer) = reply else { return Ok(Ok(Aliased { answer, applied: false })) };
+    let answer = unlink(entries, &answer.customer, alias, pointer).await?;
+    Ok(Ok(Aliased { answer, applied: true }))
+}
+
+/// Empties the entry of a link, and then drops it from the customer's list.
+pub(super) async fn unlink<E: Entries>(
+    entries: &E,
+    customer: &CustomerId,
+    alias: &CustomerId,
+    pointer: Pointer,
+) -> Result<Answer, E::Error> {
     let via = Via { alias: alias.clone(), proof: pointer.proof };
     let ended = step(entries, alias, IdentityStep::EndAlias(pointer)).await?;
     if !matches!(ended.reply, Reply::Erased(_) | Reply::Identity(IdentityReply::Done)) {
         return Err(out_of_place().into());
     }
-    let answer = step_of_customer(entries, &answer.customer, IdentityStep::ForgetAlias(via)).await?;
-    Ok(Ok(Aliased { answer, applied: true }))
+    step_of_customer(entries, customer, IdentityStep::ForgetAlias(via)).await
 }

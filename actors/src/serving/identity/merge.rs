@@ -4,7 +4,7 @@
 //! close. The frozen one answers nobody; whoever asks it first brings the merge to its end, or calls it off where that is
 //! still possible ([`settle`]). So nothing is ever served from two states, and nothing waits for somebody who died.
 
-use super::{Entries, IdentityChange, noted, out_of_place, step, step_of_customer};
+use super::{Entries, IdentityChange, check_joinable, noted, out_of_place, step, step_of_customer};
 use crate::base::command_error::CommandError;
 use crate::base::customer_id::CustomerId;
 use crate::base::identity::{Elsewhere, IdentityReply, IdentityStep, MergeRef, Unfinished, UnfinishedStage};
@@ -32,7 +32,7 @@ pub struct MergeOutcome {
 ///
 /// # Errors
 /// Inner: `unknown_customer`, `same_customer`, `merge_undone`, `merge_id_taken`, `merge_interrupted`, `too_many_merges`,
-/// `too_many_aliases`, `customer_too_large`, `erasure_begun`. Outer: those of the turns; the same call again completes what
+/// `too_many_aliases`, `customer_too_large`, `erasure_begun`, `placeholder_id`. Outer: those of the turns; the same call again completes what
 /// was begun.
 pub async fn merge<E: Entries>(
     entries: &E,
@@ -40,11 +40,22 @@ pub async fn merge<E: Entries>(
     from: &CustomerId,
     merge_id: Name,
 ) -> IdentityChange<MergeOutcome, E::Error> {
+    if let Err(refusal) = check_joinable([customer, from]) {
+        return Ok(Err(refusal));
+    }
     let who = step_of_customer(entries, from, IdentityStep::Who).await?;
     if who.reply == Reply::Identity(IdentityReply::NotListed) {
         return Ok(Err(unknown()));
     }
-    let open = IdentityStep::OpenMerge { merge_id, from: who.customer };
+    take_in(entries, customer, IdentityStep::OpenMerge { merge_id, from: who.customer }).await
+}
+
+/// Carries out a merge, beginning with the step that opens it.
+pub(super) async fn take_in<E: Entries>(
+    entries: &E,
+    customer: &CustomerId,
+    open: IdentityStep,
+) -> IdentityChange<MergeOutcome, E::Error> {
     let (answer, reply) = match noted(step_of_customer(entries, customer, open).await?)? {
         Ok(noted) => noted,
         Err(refusal) => return Ok(Err(refusal)),

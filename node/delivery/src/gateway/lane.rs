@@ -226,7 +226,9 @@ impl LaneSender {
         adapter: &Adapter,
         now: Timestamp,
     ) -> (DispatchResult, Vec<u8>) {
-        let WrittenLinks { content, unsubscribe_url } = self.context.links.of(&queued.message).await;
+        let active = self.context.router.node().playbook();
+        let WrittenLinks { content, unsubscribe_url } =
+            self.context.links.of(&queued.message, active.as_ref()).await;
         let with_links = content.map(|content| OutboundMessage { content, ..queued.message.clone() });
         let message = with_links.as_ref().unwrap_or(&queued.message);
         let without_answer = |result| (result, Vec::new());

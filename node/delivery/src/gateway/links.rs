@@ -4,10 +4,13 @@
 //! The key is made by the first node that needs it, and stands in the store that all nodes share. Leaves out what happens when somebody
 //! follows a link ([`crate::http::links`]).
 
+mod authored;
 pub mod token;
 
 use actors::Value;
 use actors::command::send_and_retry::OutboundMessage;
+use actors::learning::active::Active;
+use authored::AuthoredUrls;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use bytes::Buf;
 use node_runtime::random::random;
@@ -59,9 +62,14 @@ impl MessageLinks {
     }
 
     /// What a message to a customer leaves with. When the store does not answer it leaves as it is: late is worse than uncounted.
-    pub async fn of(&self, message: &OutboundMessage) -> WrittenLinks {
+    pub async fn of(&self, message: &OutboundMessage, active: Option<&Active>) -> WrittenLinks {
         let (Some(base), Some(marks)) = (&self.base, &message.marks) else { return WrittenLinks::default() };
-        match self.write(base, message, marks.needs_consent).await {
+        let mut urls = urls_of(&message.content);
+        if !urls.is_empty() {
+            let authored = active.map(|active| AuthoredUrls::of(&message.offer, active)).unwrap_or_default();
+            urls.retain(|url| authored.contains(url));
+        }
+        match self.write(base, message, urls, marks.needs_consent).await {
             Ok(written) => written,
             Err(error) => {
                 warn!(%error, "a message leaves without short links");
@@ -74,6 +82,7 @@ impl MessageLinks {
         &self,
         base: &str,
         message: &OutboundMessage,
+        urls: Vec<String>,
         needs_consent: bool,
     ) -> Result<WrittenLinks, StoreError> {
         let link = |purpose| SignedLink::to(message, purpose);
@@ -81,7 +90,7 @@ impl MessageLinks {
         let key = self.key().await?;
         let address = |link: &SignedLink| format!("{base}{PATH}{}", link.sign(&key));
         let mut written = HashMap::new();
-        for url in urls_of(&message.content) {
+        for url in urls {
             if let Some(link) = self.number_of(&url).await?.and_then(|to| link(LinkPurpose::Click { to })) {
                 written.insert(url, address(&link));
             }

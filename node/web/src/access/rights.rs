@@ -7,7 +7,8 @@ use actors::playbook::text::or_nearest;
 use std::fmt;
 
 /// Every kind of role, as it is written. A partner's has its name behind it: `partner:acme`.
-pub const ROLES: [&str; 11] = [
+pub const ROLES: [&str; 12] = [
+    WEB,
     "ingest",
     "channel",
     "gateway",
@@ -21,8 +22,13 @@ pub const ROLES: [&str; 11] = [
     "admin",
 ];
 
+/// The role of keys that stand in web pages, where everybody can read them.
+pub const WEB: &str = "web";
+/// The roles whose tokens are secret.
+const OF_SECRETS: &[&str] = ROLES.split_at(1).1;
+
 /// Those of programs. What all others do is the work of people.
-const OF_PROGRAMS: &[&str] = &["ingest", "channel", "gateway", "billing"];
+const OF_PROGRAMS: &[&str] = &[WEB, "ingest", "channel", "gateway", "billing"];
 
 macro_rules! table_of_rights {
     ($($(#[doc = $does:literal])+ $right:ident: $word:literal, $roles:expr;)+) => {
@@ -57,7 +63,9 @@ table_of_rights! {
     /// Ask whether the node lives and serves; without a token too.
     Health: "health", &ROLES;
     /// Read what says nothing of anybody, such as the description of the API.
-    Describe: "describe", &ROLES;
+    Describe: "describe", OF_SECRETS;
+    /// Send the calls of Segment's SDKs; `web` only what the playbook opens to it.
+    Collect: "collect", &[WEB, "ingest"];
     /// Report events, tags and contacts of other tools.
     Ingest: "ingest", &["ingest"];
     /// Note what a customer consented to.

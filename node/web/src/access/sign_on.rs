@@ -256,6 +256,8 @@ impl SignOn {
             created_by: self.issuer.as_str().into(),
             expires_at: Some(Timestamp::from_ms(ends)),
             revoked_at: None,
+            site_secret: None,
+            seen_in_browser_at: None,
         }
     }
 

@@ -3,6 +3,7 @@
 //! The secret is random and long, so one round of SHA-256 is as good as many. Leaves out where tokens are kept.
 
 use crate::access::rights::Role;
+use crate::access::write_key::SiteSecret;
 use actors::serving::rate_limiter::{Allowance, RateLimiter};
 use actors::{Name, Timestamp};
 use base64::Engine;
@@ -50,6 +51,12 @@ pub struct StoredToken {
     /// When it was revoked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revoked_at: Option<Timestamp>,
+    /// For the role `web`: the key of the proofs that its site signs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site_secret: Option<SiteSecret>,
+    /// For the role `ingest`: when a browser first used it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seen_in_browser_at: Option<Timestamp>,
 }
 
 impl StoredToken {
@@ -203,6 +210,8 @@ mod tests {
             created_by: "ann".into(),
             expires_at: Some(Timestamp::from_ms(10)),
             revoked_at: None,
+            site_secret: None,
+            seen_in_browser_at: None,
         };
         assert!(stored.is_good(Timestamp::from_ms(9)) && !stored.is_good(Timestamp::from_ms(10)));
         let known = KnownToken::of(stored.clone(), None).expect("a hash");

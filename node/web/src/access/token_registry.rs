@@ -7,6 +7,7 @@ use crate::access::auth_mode::AuthMode;
 use crate::access::token::{
     KnownToken, SecretHash, StoredToken, hash_of, key_of, new_id, new_secret, write_hash,
 };
+use crate::access::write_key::SiteSecret;
 use actors::Timestamp;
 use actors::serving::options::Clock;
 use node_api::access::TokenWish;
@@ -215,6 +216,7 @@ impl TokenRegistry {
 
     fn stored_token(&self, wish: TokenWish, by: &str, hash: &SecretHash) -> Result<StoredToken, AccessError> {
         let TokenWish { name, role, channels, team, rate, expires_at } = wish;
+        let site_secret = SiteSecret::for_role(&role).map_err(AccessError::NoRandomness)?;
         Ok(StoredToken {
             id: new_id().map_err(AccessError::NoRandomness)?,
             name,
@@ -227,6 +229,8 @@ impl TokenRegistry {
             created_by: by.into(),
             expires_at,
             revoked_at: None,
+            site_secret,
+            seen_in_browser_at: None,
         })
     }
 
@@ -251,6 +255,35 @@ impl TokenRegistry {
         self.change(&mut change).await?;
         info!(token = id, "revoked a token");
         revoked.ok_or_else(|| AccessError::Unknown(id.to_owned()))
+    }
+
+    /// Records for all nodes that a browser has used a token. Returns whether that is news; a token of single sign-on is not listed.
+    pub(super) async fn flag_browser_use(&self, id: &str) -> Result<bool, AccessError> {
+        let is_unflagged = |token: &StoredToken| token.id == id && token.seen_in_browser_at.is_none();
+        if !self.known().list.tokens.iter().any(is_unflagged) {
+            return Ok(false);
+        }
+        let mut flag = |list: &mut TokenList, now: Timestamp| {
+            for token in list.tokens.iter_mut().filter(|token| is_unflagged(token)) {
+                token.seen_in_browser_at = Some(now);
+            }
+            Ok(())
+        };
+        self.change(&mut flag).await.map(|()| true)
+    }
+
+    /// A warning for each valid token that a browser has used although it should be secret.
+    #[must_use]
+    pub fn exposure_warnings(&self) -> Vec<String> {
+        let (known, now) = (self.known(), (self.clock)());
+        let warning = |token: &StoredToken| {
+            let (at, StoredToken { id, name, role, .. }) = (token.seen_in_browser_at?, token);
+            Some(format!(
+                "the {role} token {name} ({id}) was used from a browser at {at}, where anybody can read it: give the page a token \
+                 of the role web, and revoke this one"
+            ))
+        };
+        known.list.tokens.iter().filter(|token| token.is_good(now)).filter_map(warning).collect()
     }
 
     /// Has every node ask for tokens from now on, as its options say.

@@ -4,6 +4,7 @@ use crate::access::caller::Caller;
 use crate::access::rights::Role;
 use crate::access::token::StoredToken;
 use crate::access::token_registry::{AccessError, NewToken};
+use crate::access::write_key::SiteSecret;
 use crate::admission::note_change;
 use crate::error::Problem;
 use crate::{Core, reply, request};
@@ -61,7 +62,8 @@ pub async fn rotate(
 
 fn made(request: &HttpRequest, NewToken { stored, secret }: NewToken) -> Result<HttpResponse, Problem> {
     note_change(request, None, Some(format!("{}: {} of {}", stored.id, stored.role, stored.name)));
-    Ok(reply::json(&MadeTokenAnswer { id: stored.id, token: secret }))
+    let site_secret = stored.site_secret.map(SiteSecret::into_text);
+    Ok(reply::json(&MadeTokenAnswer { id: stored.id, token: secret, site_secret }))
 }
 
 /// `DELETE /v1/access/tokens/{id}`

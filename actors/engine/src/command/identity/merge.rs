@@ -13,7 +13,7 @@ use crate::customer::merges::{MERGES_MAX, Merge, MergeStage};
 use crate::customer::union::TakenOver;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
-use playbook::base::identity::{IdentityReply, MergeRef, ReleasedState, Via};
+use playbook::base::identity::{IdKind, IdentityReply, MergeRef, ReleasedState, Via};
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
 use std::sync::Arc;
@@ -24,7 +24,13 @@ const LINKS_MAX: usize = 256;
 const DEPTH_MAX: u32 = 8;
 
 impl Customer {
-    pub(super) fn open_merge(&mut self, merge_id: &Name, from: &CustomerId, turn: Turn<'_>) -> Outcome {
+    pub(super) fn open_merge(
+        &mut self,
+        merge_id: &Name,
+        from: &CustomerId,
+        kind: IdKind,
+        turn: Turn<'_>,
+    ) -> Outcome {
         if let Some(merge) = self.identity.merges.iter().find(|merge| merge.merge_id == *merge_id) {
             // Once the two are one, every id of the one that was taken in leads here.
             let is_same = merge.from == *from || merge.stage == MergeStage::Joined && *from == self.id;
@@ -54,7 +60,8 @@ impl Customer {
                 "this customer is being erased; finish that first (DELETE)",
             );
         }
-        if self.identity.merges.len() >= MERGES_MAX {
+        let anonymous = kind == IdKind::Anonymous;
+        if !anonymous && self.identity.merges.iter().filter(|merge| !merge.anonymous).count() >= MERGES_MAX {
             let detail = format!("a customer takes in at most {MERGES_MAX} others");
             return Outcome::refused("too_many_merges", detail);
         }
@@ -67,6 +74,7 @@ impl Customer {
             depth: 1,
             over: TakenOver::default(),
             lost: Vec::new(),
+            anonymous,
         };
         let opened = IdentityReply::Merge(merge.named(&self.id), merge.unfinished());
         self.identity.merges.push(merge);
@@ -78,13 +86,16 @@ impl Customer {
         if merge.stage != MergeStage::Open {
             return said(IdentityReply::Done);
         }
-        let from = merge.from.clone();
-        let Ok(other) = Customer::decode(&from, kept) else {
+        let (from, is_sign_in) = (merge.from.clone(), merge.anonymous);
+        let Ok(mut other) = Customer::decode(&from, kept) else {
             return Outcome::refused("corrupt", "the state of the customer to be merged can't be read");
         };
+        if is_sign_in && let Err(refusal) = other.prepare_sign_in() {
+            return Outcome::unchanged(Reply::Refused(refusal));
+        }
         let depth = other.identity.depth() + 1;
         let links = self.identity.links(&self.id).count() + other.identity.links(&from).count();
-        if depth > DEPTH_MAX || links > LINKS_MAX {
+        if !is_sign_in && (depth > DEPTH_MAX || links > LINKS_MAX) {
             let detail =
                 format!("together the two would have more than {LINKS_MAX} ids, or merges {DEPTH_MAX} deep");
             return Outcome::refused("too_many_aliases", detail);

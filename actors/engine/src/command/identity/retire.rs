@@ -89,10 +89,11 @@ impl Customer {
     pub(super) fn forget_merged(&mut self, id: &CustomerId, proof: u64) -> bool {
         let merge = self.identity.merge(proof);
         let found = merge.filter(|merge| merge.stage == MergeStage::Joined && merge.from == *id);
-        let Some(merge_id) = found.map(|merge| Name::clone(&merge.merge_id)) else { return false };
+        let Some(found) = found else { return false };
+        let undone = (!found.anonymous).then(|| Name::clone(&found.merge_id));
         let identity = &mut *self.identity;
         identity.merges.retain(|merge| merge.proof != proof);
-        identity.undone.push(merge_id);
+        identity.undone.extend(undone);
         let surplus = identity.undone.len().saturating_sub(MERGES_MAX);
         identity.undone.drain(..surplus);
         true

@@ -1,0 +1,294 @@
+//! One call of an SDK in the playbook's terms, cut down to what its sender may write. Touches no customer.
+
+use super::values::{Spellings, key, tag_value, text, time, typed};
+use super::{SharedFields, consent};
+use actors::base::consent::{ConsentRecord, ConsentState};
+use actors::base::customer_id::CustomerId;
+use actors::base::identity::{IdKind, SEGMENT_SOURCE};
+use actors::command::event::Event;
+use actors::command::tags::plausible_time;
+use actors::playbook::Playbook;
+use actors::{Name, Timestamp, Value};
+use node_api::limits::{FieldError, ID_BYTES_MAX, shortened};
+use node_api::strict;
+use node_web::access::write_key::SiteSecret;
+use serde_json::Value as Json;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The event by which Segment reports a changed choice. On all other calls the consents are a copy of unknown age.
+const CONSENT_UPDATED: &str = "segmentconsentpreferenceupdated";
+
+/// Who sends calls.
+pub enum Sender {
+    /// A caller whose key is secret.
+    Server,
+    /// Anybody who has read a `web` token in a page. The secret verifies proofs.
+    Page(Option<SiteSecret>),
+}
+
+/// What a call does.
+#[derive(Default)]
+pub struct Call {
+    /// Its place in the body.
+    pub index: usize,
+    /// Its `messageId`, or one made of the body.
+    pub id: String,
+    /// Its event's name or else its type, for lists.
+    pub label: String,
+    /// Whom it is about, and when it happened; `None`: it does nothing.
+    pub subject: Option<(CustomerId, IdKind, Timestamp)>,
+    /// An `identify` with a `userId` makes its subject known, even if it carries nothing else.
+    pub identifies: bool,
+    /// Another id of the subject.
+    pub link: Option<IdLink>,
+    pub consents: Vec<ConsentRecord>,
+    /// By tag id; null unsets.
+    pub tags: Vec<(String, Value)>,
+    pub event: Option<Event>,
+    /// Why the call, or a part of it, is dropped.
+    pub error: Option<FieldError>,
+    /// What the playbook declares and does not open to this sender, who is not told.
+    pub closed: Option<FieldError>,
+}
+
+/// Another id of a call's subject.
+pub enum IdLink {
+    /// The browser or device in which the subject signed in.
+    Anonymous(CustomerId),
+    /// An id that the subject had before.
+    Previous(CustomerId),
+}
+
+/// Translates the calls of one body.
+pub struct Translator {
+    playbook: Arc<Playbook>,
+    events: Spellings,
+    tags: Spellings,
+    sender: Sender,
+    shared: SharedFields,
+    now: Timestamp,
+}
+
+impl Translator {
+    pub fn new(playbook: Arc<Playbook>, sender: Sender, shared: SharedFields, now: Timestamp) -> Self {
+        let (events, tags) =
+            (Spellings::of(playbook.events.keys()), Spellings::of(playbook.tag_numbers.keys()));
+        Translator { playbook, events, tags, sender, shared, now }
+    }
+
+    pub fn translate(&self, index: usize, written: &[u8]) -> Call {
+        let id = match self.shared.kind {
+            Some(_) => self.shared.digest.clone(),
+            None => format!("{}-{index}", self.shared.digest),
+        };
+        let mut call = Call { index, id, ..Call::default() };
+        call.error = match strict::check_values(written).and_then(|()| strict::read::<Json>(written)) {
+            Ok(json) if json.is_object() => self.fill(&mut call, &json).err(),
+            Ok(_) => Some(FieldError::new("bad_request", "a call must be an object")),
+            Err(error) => Some(FieldError::new("bad_request", error.detail)),
+        };
+        call
+    }
+
+    /// What was filled in before an error still counts: above all a withdrawal.
+    fn fill(&self, call: &mut Call, json: &Json) -> Result<(), FieldError> {
+        let kind = self.shared.kind.or(json["type"].as_str()).unwrap_or_default().to_ascii_lowercase();
+        let name = text(&json["event"]).filter(|_| kind == "track");
+        call.label = shortened(name.clone().unwrap_or_else(|| kind.clone()));
+        let message_id = text(&json["messageId"]).filter(|id| !id.is_empty());
+        let is_too_long = message_id.as_ref().is_some_and(|id| id.len() > ID_BYTES_MAX);
+        if let Some(id) = message_id.filter(|_| !is_too_long) {
+            call.id = id;
+        }
+        let (customer, id_kind) = self.subject(json)?;
+        let at = self.happened_at(json);
+        call.subject = Some((customer, id_kind, at));
+        call.consents = self.consents(json, at, name.as_deref());
+        if is_too_long {
+            return Err(FieldError::new("id_too_long", "messageId is longer than 256 bytes"));
+        }
+        let mut traits = self.tags.pick(self.context(json, "traits"), "");
+        match (&*kind, name) {
+            ("track", Some(name)) => self.add_event(call, &name, json),
+            ("track", None) => {
+                return Err(FieldError::new("bad_event", "event is missing: the name of what happened"));
+            }
+            ("page" | "screen", _) => self.add_event(call, &kind, json),
+            ("identify", _) => {
+                traits.extend(self.tags.pick(&json["traits"], ""));
+                let browser = id(&json["anonymousId"]).ok().filter(|id| self.may_be_anonymous(id));
+                call.identifies = id_kind == IdKind::Known;
+                call.link = browser.filter(|_| call.identifies).map(IdLink::Anonymous);
+            }
+            ("group", _) => {
+                traits.extend(self.tags.pick(&json["traits"], "group_"));
+                let group = self.tags.find("group_id").filter(|_| id(&json["groupId"]).is_ok());
+                traits.extend(group.map(|tag| (Name::clone(tag), &json["groupId"])));
+            }
+            ("alias", _) => call.link = Some(self.previous_id(json, id_kind)?),
+            _ => {
+                let detail =
+                    format!("type {kind:?} is none of identify, track, page, screen, group and alias");
+                return Err(FieldError::new("bad_request", shortened(detail)));
+            }
+        }
+        self.add_tags(call, traits);
+        Ok(())
+    }
+
+    fn is_page(&self) -> bool {
+        matches!(self.sender, Sender::Page(_))
+    }
+
+    /// A field of the call's context, else of the batch's.
+    fn context<'a>(&'a self, json: &'a Json, field: &str) -> &'a Json {
+        json["context"].get(field).unwrap_or(&self.shared.context[field])
+    }
+
+    /// The user, else the browser or device.
+    fn subject(&self, json: &Json) -> Result<(CustomerId, IdKind), FieldError> {
+        let user = match id(&json["userId"]) {
+            Ok(user) => user,
+            Err(of_user) => {
+                let browser = id(&json["anonymousId"]);
+                let browser =
+                    browser.map_err(|error| if json["userId"].is_null() { error } else { of_user })?;
+                return match self.may_be_anonymous(&browser) {
+                    true => Ok((browser, IdKind::Anonymous)),
+                    false => Err(proof_needed()),
+                };
+            }
+        };
+        let Sender::Page(secret) = &self.sender else { return Ok((user, IdKind::Known)) };
+        let proof = secret.as_ref().zip(self.context(json, "userHash").as_str());
+        match proof.is_some_and(|(secret, proof)| secret.has_signed(user.as_str(), proof)) {
+            true => Ok((user, IdKind::Known)),
+            false => Err(proof_needed()),
+        }
+    }
+
+    /// A page must not take the phone number or e-mail address of somebody who is no customer yet.
+    fn may_be_anonymous(&self, id: &CustomerId) -> bool {
+        !self.is_page() || self.playbook.spelling(id.as_str()).is_none()
+    }
+
+    /// From a page, `alias` is no more than a sign-in.
+    fn previous_id(&self, json: &Json, subject: IdKind) -> Result<IdLink, FieldError> {
+        match id(&json["previousId"]) {
+            Ok(_) if subject == IdKind::Anonymous => {
+                Err(FieldError::new("bad_alias", "alias needs a userId"))
+            }
+            Ok(previous) if !self.is_page() => Ok(IdLink::Previous(previous)),
+            Ok(previous) if self.may_be_anonymous(&previous) => Ok(IdLink::Anonymous(previous)),
+            Ok(_) => Err(proof_needed()),
+            Err(error) if error.code == "placeholder_id" => Err(error),
+            Err(_) => Err(FieldError::new("bad_alias", "previousId is missing, or no id of a customer")),
+        }
+    }
+
+    /// A clock that is wrong is wrong by as much as when the call was sent.
+    fn happened_at(&self, json: &Json) -> Timestamp {
+        let written = time(&json["timestamp"]).or_else(|| time(&json["originalTimestamp"]));
+        match (written, time(&json["sentAt"]).or_else(|| time(&self.shared.sent_at))) {
+            (Some(written), Some(sent)) if written <= sent => self.now.plus_ms(-sent.since_ms(written)),
+            (Some(written), _) => written.min(self.now),
+            (None, _) => self.now,
+        }
+    }
+
+    /// A page grants nothing. Other grants are undated, and so undo no withdrawal, unless the call reports a changed choice.
+    fn consents(&self, json: &Json, at: Timestamp, event: Option<&str>) -> Vec<ConsentRecord> {
+        let is_dated = json.get("timestamp").or(json.get("originalTimestamp")).and_then(time).is_some();
+        let is_choice = is_dated && event.is_some_and(|name| key(name) == CONSENT_UPDATED);
+        let granted_at = if is_choice { at } else { ConsentRecord::undated() };
+        let withdrawn_at = if plausible_time("timestamp", at, self.now).is_ok() { at } else { self.now };
+        let words = &self.playbook.vocabulary;
+        let mut records = consent::records(self.context(json, "consent"), words, withdrawn_at, granted_at);
+        records.retain(|record| !self.is_page() || record.state != ConsentState::Granted);
+        records
+    }
+
+    /// Adds the event if the playbook has one of this name. Its data are the declared fields, in any spelling.
+    fn add_event(&self, call: &mut Call, name: &str, json: &Json) {
+        let declared = self.events.find(name).and_then(|kind| self.playbook.events.get_key_value(kind));
+        let Some((kind, declared)) = declared else { return };
+        if self.is_page() && !self.playbook.web.events.contains(kind) {
+            call.closed = Some(not_open("event", kind));
+            return;
+        }
+        let mut fields = Spellings::of(declared.data.keys()).pick(&json["properties"], "");
+        for field in ["name", "category"].into_iter().filter(|field| !json[field].is_null()) {
+            fields.entry(field.into()).or_insert(&json[field]);
+        }
+        let data = declared
+            .data
+            .iter()
+            .filter_map(|(name, field)| Some((&**name, typed(fields.get(name)?, field.kind))));
+        call.event = Some(Event {
+            id: call.id.as_str().into(),
+            source: SEGMENT_SOURCE.into(),
+            kind: (**kind).into(),
+            at: call.subject.as_ref().map(|(.., at)| *at),
+            data: nested(data.collect()),
+        });
+    }
+
+    fn add_tags(&self, call: &mut Call, traits: BTreeMap<Name, &Json>) {
+        for (tag, value) in traits {
+            if self.is_page() && !self.playbook.web.tags.contains(&tag) {
+                call.closed.get_or_insert_with(|| not_open("tag", &tag));
+            } else {
+                call.tags.push((tag.to_string(), tag_value(value, &tag, &self.playbook)));
+            }
+        }
+    }
+}
+
+/// Fields as the data of an event, where a declared `cart.total` lies within `cart`.
+fn nested(fields: Vec<(&str, Value)>) -> Value {
+    let (mut own, mut inner) = (Vec::new(), BTreeMap::<&str, Vec<_>>::new());
+    for (name, value) in fields {
+        match name.split_once('.') {
+            Some((outer, rest)) => inner.entry(outer).or_default().push((rest, value)),
+            None => own.push((name, value)),
+        }
+    }
+    Value::Map(
+        own.into_iter().chain(inner.into_iter().map(|(name, fields)| (name, nested(fields)))).collect(),
+    )
+}
+
+/// An id from a text or a whole number. Ids with damaged characters are refused: those of two people could be alike.
+fn id(json: &Json) -> Result<CustomerId, FieldError> {
+    let whole = json.as_f64().filter(|_| json.is_f64()).map(actors::playbook::dictionary::whole);
+    let text = whole.map_or_else(|| text(json), |whole| whole.map(|whole| whole.to_string()));
+    match text
+        .filter(|text| !text.contains(char::REPLACEMENT_CHARACTER))
+        .and_then(|text| CustomerId::new(&text))
+    {
+        Some(id) if id.is_placeholder() => {
+            let detail = format!("{:?} is a placeholder, not an id; send the real id", id.as_str());
+            Err(FieldError::new("placeholder_id", detail))
+        }
+        Some(id) => Ok(id),
+        None => {
+            let detail = "userId or anonymousId is needed: 1 to 128 bytes without control characters";
+            Err(FieldError::new("bad_customer_id", detail))
+        }
+    }
+}
+
+/// Why a page may not act for a customer.
+pub fn proof_needed() -> FieldError {
+    let detail = "a web token acts for a known customer only by userId with context.userHash: the hexadecimal HMAC-SHA256 of the \
+                  userId under the site's secret";
+    FieldError::new("proof_needed", detail)
+}
+
+fn not_open(what: &str, name: &str) -> FieldError {
+    FieldError::new(
+        "not_open_to_web",
+        format!("{what} {name} is not listed under web.{what}s in the playbook"),
+    )
+}
