@@ -69,6 +69,27 @@ fn learned(client: &Client, outcomes: u64) -> Json {
 }
 
 #[test]
+fn the_backtest_of_an_unchanged_playbook_changes_nothing_though_the_node_has_learned() {
+    let home = home_of(PLAYBOOK);
+    let node = home.start();
+    let mut crowd = Crowd { client: node.client(), count: 0 };
+    crowd.come(160);
+    learned(node.client(), 160);
+    crowd.come(64);
+    let dir = home.path().join("alike");
+    let changed = || {
+        let backtest = ["backtest", dir.to_str().expect("a path"), "--json", "--server", node.server()];
+        let report = rapport(&backtest).done().json()["report"].clone();
+        assert_eq!(report["decisions"], 224, "{report:#}");
+        report["changed"].as_u64()
+    };
+    assert_eq!(changed(), Some(0));
+    let edited = PLAYBOOK.replacen("id: roaming,", "id: roaming, lever: 300,", 1);
+    std::fs::write(dir.join("playbook.yaml"), edited).expect("written");
+    assert!(changed() > Some(0));
+}
+
+#[test]
 fn a_node_learns_who_likes_what_and_the_next_one_goes_on() {
     let home = home_of(PLAYBOOK);
     let node = home.start();

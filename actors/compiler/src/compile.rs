@@ -288,8 +288,14 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
     let quiet_hours = times::quiet_hours(source, &mut look_up);
     let holdouts = policy::holdouts(source, &mut look_up);
     let results = outcomes::results(source, &events, &mut look_up);
-    let experiments =
-        experiments::experiments(source, &scoping, &tenant.zone, &results.contact_costs, &mut look_up);
+    let experiments = experiments::experiments(
+        source,
+        &scoping,
+        &tenant.zone,
+        &results.contact_costs,
+        &texts,
+        &mut look_up,
+    );
     let explore = policy::explore(source, &mut look_up);
     let family_max = family_max(source, &mut look_up);
     let approvals = approvals(source, &mut look_up);

@@ -301,6 +301,12 @@ sections! {
         budget: Option<Located<f64>>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         stop: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        measure: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        margin: Option<Located<f64>>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        guardrails: Vec<Text>,
     }
     /// One of `segments`
     Segment { id: Text, matches: Text, }
@@ -308,12 +314,16 @@ sections! {
     Outcome {
         id: Text, on: Text, when: Option<Text>, amount: Option<Text>, within: Option<Text>, better: Option<Text>,
         score: Option<Text>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        worth: Option<Text>,
     }
     /// One of an experiment's `arms`
     ExperimentArm { id: Text, share: Located<f64>, explore: Option<Located<f64>>, list: Vec<Text>,
         /// As `provider` of a channel.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         levers: Vec<ArmLever>,
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        content: BTreeMap<String, Located<Value>>,
     }
     /// One of an arm's `levers`
     ArmLever { lever: Located<f64>, group: Option<Text>, family: Option<Text>, offer: Option<Text>, }

@@ -38,6 +38,7 @@ pub mod entry;
 mod life;
 pub(crate) mod evidence;
 pub(crate) mod facts;
+mod assignment;
 pub mod results;
 mod fact_marks;
 mod trace;
@@ -271,6 +272,7 @@ impl Customer {
     /// Follows one command. [`Command::Erase`] is not for the customer: there is nobody left to answer ([`entry`]).
     #[must_use]
     pub fn apply(&mut self, command: &Command, turn: Turn<'_>) -> Outcome {
+        let swept_on = *self.swept_on;
         match command {
             // An event refreshes what it reads, and leaves alone what it does not. A model may read anything.
             Command::Events(_) if turn.active.playbook.models.is_empty() => {
@@ -293,6 +295,11 @@ impl Customer {
         }
         outcome.facts.extend(outcome.plans.iter().map(facts::of_plan));
         outcome.facts.extend(outcome.orders.iter().map(facts::of_order));
+        // Not in every turn: most events need not decode the results.
+        if outcome.changed && (swept_on != *self.swept_on || matches!(command, Command::PatchTags(_))) {
+            let counts = self.assign_to_programme(turn);
+            outcome.facts.extend(facts::of_assignment(counts, turn.now));
+        }
         self.mark_facts(turn, &mut outcome);
         self.record_trial(turn, &outcome);
         self.trace_messages(command, turn, &mut outcome);

@@ -20,6 +20,8 @@ pub mod protection;
 pub mod clearance;
 pub mod holds;
 pub mod blocklists;
+pub mod holdout;
+pub(crate) mod reference;
 mod off_limits;
 pub(crate) mod told;
 pub mod segment;

@@ -41,12 +41,6 @@ pub fn held_out<'a>(holdouts: &'a [Holdout], customer: &str) -> Option<&'a Holdo
     holdouts.iter().find(|holdout| holdout.matches.is_none() && is_in(holdout, customer))
 }
 
-/// The control groups for some offers that the customer is in.
-#[must_use]
-pub fn held_out_of<'a>(holdouts: &'a [Holdout], customer: &str) -> Vec<&'a Holdout> {
-    holdouts.iter().filter(|holdout| holdout.matches.is_some() && is_in(holdout, customer)).collect()
-}
-
 /// Whether the customer was dealt to a control group.
 #[must_use]
 #[inline]
@@ -281,6 +275,7 @@ mod tests {
                 explore: None,
                 list: vec![],
                 levers: vec![],
+                content: std::collections::BTreeMap::new(),
             }
         };
         let arms = shares.iter().enumerate().map(arm).collect();

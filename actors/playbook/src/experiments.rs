@@ -3,8 +3,10 @@
 use crate::arms::BUCKETS;
 use crate::base::timestamp::Timestamp;
 use crate::base::value::Name;
+use crate::contents::Contents;
 use crate::offer::OfferScope;
 use crate::rules::Rule;
+use std::collections::BTreeMap;
 
 /// A control group.
 #[derive(Debug)]
@@ -17,6 +19,8 @@ pub struct Holdout {
     pub salt: Name,
     /// The offers it is held out of, by what they are; `None`: of everything but service.
     pub matches: Option<Rule>,
+    /// The use case that it is held out of: `matches` names its offers, and this covers its journeys.
+    pub use_case: Option<Name>,
 }
 
 /// A comparison of ways to decide, by customers dealt into arms.
@@ -46,6 +50,33 @@ pub struct Experiment {
     pub kpi: Option<Name>,
     /// When it stops by itself.
     pub stop: StopRule,
+    /// Which figure of the KPI decides it.
+    pub measure: Measure,
+    /// The smallest difference that matters, relative to the first arm. Without one, equal arms never end it.
+    pub margin: Option<f64>,
+    /// Outcomes that must not get worse.
+    pub guardrails: Vec<Name>,
+}
+
+/// Which figure of a KPI is compared.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Measure {
+    /// The share of customers with at least one.
+    #[default]
+    Rate,
+    /// The amount per customer.
+    Amount,
+}
+
+impl Measure {
+    /// The word used in playbooks and answers.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            Measure::Rate => "rate",
+            Measure::Amount => "amount",
+        }
+    }
 }
 
 /// When an experiment stops by itself, by what decides it.
@@ -54,13 +85,21 @@ pub enum StopRule {
     /// Only when somebody stops it, or at its end.
     #[default]
     Never,
-    /// When an arm does worse than the first one.
+    /// When an arm does worse than the first one, in the KPI or in a guardrail.
     Harmful,
-    /// Then, and as soon as all differences are clear, or too small to matter.
+    /// Then, and as soon as all differences are clear, or within the margin.
     Decided,
 }
 
 impl Experiment {
+    /// Whether its arms differ in texts alone. Then only customers who are presented one of those texts count.
+    #[must_use]
+    pub fn is_content_test(&self) -> bool {
+        let ranks_as_usual =
+            |arm: &ExperimentArm| arm.explore.is_none() && arm.list.is_empty() && arm.levers.is_empty();
+        self.arms.iter().any(|arm| !arm.content.is_empty()) && self.arms.iter().all(ranks_as_usual)
+    }
+
     /// The share of those who take part that is dealt to an arm.
     #[must_use]
     #[inline]
@@ -96,6 +135,8 @@ pub struct ExperimentArm {
     pub list: Vec<Name>,
     /// Added to the levers of some offers here, in percent.
     pub levers: Vec<ArmLever>,
+    /// Replaces the content of some offers, by offer.
+    pub content: BTreeMap<Name, Contents>,
 }
 
 /// A lever that an arm adds to some offers.

@@ -6,8 +6,18 @@ use super::Destination;
 use crate::base::value::Name;
 
 /// The kinds of facts that a feed may choose: the words of `engine::customer::fact::FactKind`, which stands above this folder.
-pub const FACT_KINDS: [&str; 9] =
-    ["decision", "contact", "response", "consent", "journey", "override", "plan", "order", "outcome"];
+pub const FACT_KINDS: [&str; 10] = [
+    "decision",
+    "contact",
+    "response",
+    "consent",
+    "journey",
+    "override",
+    "plan",
+    "order",
+    "outcome",
+    "assignment",
+];
 
 /// One receiver of facts. It gets them in their order, each at least once.
 #[derive(Clone, Debug, PartialEq, Eq)]

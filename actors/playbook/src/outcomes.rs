@@ -40,9 +40,11 @@ pub struct CountedEvent {
     pub on: Name,
     /// Only while this holds.
     pub when: Option<Rule>,
-    /// What it is worth.
+    /// Its size, in any unit.
     pub amount: Option<Formula>,
-    /// So long after a decision it counts for what was decided.
+    /// What it gains or loses, in the tenant's currency.
+    pub worth: Option<Formula>,
+    /// The length of the outcome window, which starts at a customer's exposure.
     pub within_ms: i64,
     /// Whether more or fewer of them are better.
     pub wanted: Wanted,
@@ -83,6 +85,12 @@ impl ResultRules {
     #[must_use]
     pub fn within_ms_min(&self) -> i64 {
         self.outcomes.iter().map(|outcome| outcome.within_ms).min().unwrap_or(WITHIN_MS)
+    }
+
+    /// How long after an exposure costs count, and responses in an experiment: as long as any outcome, and at least 30 days.
+    #[must_use]
+    pub fn response_window_ms(&self) -> i64 {
+        self.outcomes.iter().map(|outcome| outcome.within_ms).fold(WITHIN_MS, i64::max)
     }
 }
 

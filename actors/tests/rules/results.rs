@@ -155,11 +155,9 @@ fn who_is_held_out_counts_for_what_it_would_have_got() {
         let chances: Vec<f64> =
             told(&facts).iter().flat_map(|fact| &fact.counts).filter_map(|count| count.chance).collect();
         if counts[0] == "offer data-xl universal customers+" {
-            assert!(counts.contains(&"experiment universal universal customers+".to_owned()), "{counts:?}");
             held += 1;
         } else {
-            let expected = ["offer data-xl", "experiment universal"];
-            assert_eq!(counts, expected.map(|what| format!("{what} optimised customers+")));
+            assert_eq!(counts, ["offer data-xl optimised customers+"]);
             shown += 1;
         }
         assert!(chances.iter().all(|chance| (chance - 0.5).abs() < 1e-9), "{chances:?}");
@@ -176,7 +174,7 @@ fn what_a_run_of_a_campaign_led_to_is_credited_to_the_run() {
     let question = DecisionRequest { request_id: Some("campaign:spring:2:ann".into()), ..question };
     let asked = ann.apply(&Command::Decide(Box::new(question)));
     let of = |id: &str, what: &str| format!("{id} optimised {what}");
-    assert_eq!(counts(&asked.facts), ["offer data-xl", "campaign spring"].map(|id| of(id, "customers+")));
+    assert_eq!(counts(&asked.facts), ["campaign spring", "offer data-xl"].map(|id| of(id, "customers+")));
     let contact = asked.contacts[0].id.clone();
     let yes = Response::to_contact(&contact, ResponseKind::Accepted, ann.now);
     let accepted = counts(&ann.apply(&Command::Respond(yes)).facts);

@@ -1,6 +1,6 @@
 //! What is computed from the fact log: reports, experiments and backtests ([`results`]), and the models that decisions use ([`learner`]).
 
-mod results;
+pub mod results;
 pub mod learner;
 mod http;
 mod metrics;

@@ -8,10 +8,12 @@ pub mod counts;
 pub mod rows;
 pub mod counter;
 pub mod report;
+pub mod summary;
+pub mod query;
 pub mod kpis;
 pub mod drift;
 pub mod watch;
-pub mod backtest_run;
+pub(crate) mod backtest_run;
 
 #[cfg(test)]
 mod tests;

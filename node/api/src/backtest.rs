@@ -73,7 +73,7 @@ pub struct BacktestReport {
     pub decisions: u64,
     /// Those of them that could not be read, or are not kept any more.
     pub unreadable: u64,
-    /// Those with another top recommendation.
+    /// Those whose top recommendation differs from that of the active playbook, under the same model.
     pub changed: u64,
     /// How often each offer led, the largest change first.
     pub offers: Vec<OfferShift>,
@@ -81,8 +81,10 @@ pub struct BacktestReport {
     pub moves: Vec<OfferMove>,
     /// The share of decisions whose top recommendation would be accepted; null: the log can't say.
     pub acceptance: Option<PolicyAnswer>,
-    /// What that is worth for each decision, in the KPI that was active; null: the log can't say.
+    /// What that is worth for each decision, in `kpi`; null: the log can't say, or the active playbook has another KPI.
     pub value: Option<PolicyAnswer>,
+    /// The KPI of the playbook that is tried.
+    pub kpi: Option<Name>,
 }
 
 /// How often an offer led.
@@ -90,7 +92,7 @@ pub struct BacktestReport {
 pub struct OfferShift {
     /// The offer; null: nothing was offered.
     pub offer: Option<Name>,
-    /// As it was decided.
+    /// Under the active playbook.
     pub before: u64,
     /// Under the playbook.
     pub after: u64,
@@ -99,7 +101,7 @@ pub struct OfferShift {
 /// An offer that led instead of another.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OfferMove {
-    /// As it was decided; null: nothing was offered.
+    /// Under the active playbook; null: nothing was offered.
     pub before: Option<Name>,
     /// Under the playbook; null: nothing would be.
     pub after: Option<Name>,
@@ -122,7 +124,7 @@ pub struct PolicyAnswer {
     pub dr: EstimateAnswer,
     /// By what was expected alone: it flatters the policy.
     pub dm: EstimateAnswer,
-    /// How much more than as it was decided, doubly robust.
+    /// How much more than under the active playbook, doubly robust.
     pub gain: EstimateAnswer,
     /// So many decisions of its own would tell as much.
     pub effective_sample_size: f64,

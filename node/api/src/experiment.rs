@@ -179,6 +179,7 @@ mod tests {
             explore: None,
             list: vec![],
             levers: vec![],
+            content: std::collections::BTreeMap::new(),
         };
         Experiment {
             id: "x".into(),

@@ -30,7 +30,7 @@ pub struct FactsQuery {
     #[schemars(range(min = 1, max = 10000))]
     #[serde(default, deserialize_with = "strict::whole_in_query")]
     pub limit: Option<i64>,
-    /// Only these kinds, separated by commas: `decision`, `contact`, `response`, `consent`, `journey`, `override`, `plan`, `order`, `outcome`.
+    /// Only these kinds, separated by commas: `decision`, `contact`, `response`, `consent`, `journey`, `override`, `plan`, `order`, `outcome`, `assignment`.
     pub types: Option<String>,
     /// `true`: the answer goes on with what happens next, until the caller hangs up.
     pub follow: Option<bool>,

@@ -6,6 +6,7 @@ use crate::time::Time;
 use crate::words::Word;
 use actors::Name;
 use actors::base::day::Day;
+use actors::statistics::shares::Share;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -14,8 +15,8 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ResultsQuery {
-    /// The first day, such as `2026-01-31`, of the tenant's calendar: customers count on the day of their first decision. From the
-    /// beginning when left out.
+    /// The first day, such as `2026-01-31`, of the tenant's calendar: customers count on the day of their exposure. From the
+    /// beginning when left out. For a universal holdout: the calendar month, quarter or year that contains `from` and `to`.
     pub from: Option<String>,
     /// The last day. Until today when left out.
     pub to: Option<String>,
@@ -23,6 +24,8 @@ pub struct ResultsQuery {
     pub against: Option<String>,
     /// Only customers whose first decision was for this channel.
     pub channel: Option<String>,
+    /// `true`: only customers counted under the earlier exposure rule. `false`: only those counted under today's.
+    pub legacy: Option<bool>,
 }
 
 /// What a use case, an offer, a campaign, a journey or an experiment brought.
@@ -44,24 +47,41 @@ pub struct ResultsAnswer {
     /// What decides an experiment.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub decided_by: Option<Name>,
+    /// Which figure of that decides: `rate` or `amount`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub measure: Option<String>,
+    /// The smallest relative difference that matters to an experiment.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub margin: Option<f64>,
+    /// The outcomes that must not get worse in an experiment.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub guardrails: Vec<Name>,
     /// When an experiment ends.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<Time>,
     /// The KPI that `value` is in.
     pub kpi: Option<Name>,
+    /// The unit of costs and net values.
+    pub currency: Option<Name>,
+    /// Whether it includes customers counted under the earlier exposure rule, whose comparisons may be biased.
+    #[serde(default)]
+    pub legacy: bool,
     /// The group that the others are compared with; null: there is none.
     pub against: Option<String>,
     /// The groups.
     pub groups: Vec<GroupAnswer>,
+    /// The same comparison within each segment that customers were in at their exposure. Segments may overlap.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub segments: BTreeMap<String, Vec<GroupAnswer>>,
     /// What may be said of them, in sentences.
     pub told: Vec<String>,
 }
 
-/// Customers of one group. Each counts once, in the group and on the day of the first decision.
+/// Customers of one group. Each counts once, on the day of its exposure; in a recurring run once per round.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct GroupAnswer {
     /// The arm, the control group, or `optimised` (the offer led because it was best), `test` (it led by chance), `listed` (another
-    /// led, and it was accepted all the same).
+    /// led, and it was accepted all the same), `follow_up` (it led only because of earlier marketing).
     pub id: String,
     /// Customers who came to a decision, shown something or not.
     pub customers: u64,
@@ -73,15 +93,49 @@ pub struct GroupAnswer {
     pub clicked: u64,
     /// Of the customers, those who accepted one.
     pub accepted: u64,
-    /// What was accepted is worth in the active KPI.
+    /// What was accepted while the active KPI was active is worth in that KPI.
     pub value: f64,
-    /// `accepted` and `clicked` in detail. Compared between arms, not with a control group: it is shown nothing.
+    /// The same for each KPI that was ever active. They have different units, and are never added.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub values: BTreeMap<String, f64>,
+    /// What messages and accepted offers cost, in `currency`.
+    #[serde(default)]
+    pub cost: f64,
+    /// The same per customer who accepted; null: nobody did.
+    pub cost_per_acquired_customer: Option<f64>,
+    /// Messages delivered per message sent; null: none was sent.
+    pub delivery_rate: Option<ShareAnswer>,
+    /// Messages opened per message delivered; null: none was delivered.
+    pub open_rate: Option<ShareAnswer>,
+    /// Gains minus losses minus costs, beyond those of the group compared with. Only where an outcome has a `worth`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub net_value: Option<NetValueAnswer>,
+    /// `accepted`, `clicked`, and the stages of messages in detail. Compared between arms, not with a control group: it is shown nothing.
     pub responses: BTreeMap<String, OutcomeAnswer>,
     /// What the playbook's `outcomes` count.
     pub outcomes: BTreeMap<String, OutcomeAnswer>,
     /// Goals of a journey.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub goals: BTreeMap<String, OutcomeAnswer>,
+}
+
+/// The net incremental value of a whole group, in the report's `currency`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct NetValueAnswer {
+    /// `gains` minus `losses` minus `costs`.
+    pub total: f64,
+    /// Its 95 % confidence interval.
+    pub low: f64,
+    /// The upper end.
+    pub high: f64,
+    /// The incremental worth of outcomes of which more is better.
+    pub gains: f64,
+    /// The incremental loss by outcomes of which less is better, such as churn. Negative: there was less of it.
+    pub losses: f64,
+    /// The incremental cost of messages and accepted offers.
+    pub costs: f64,
+    /// The net value per customer, and the verdict.
+    pub per_customer: MoneyAnswer,
 }
 
 /// What came of a group's customers, and whether that is more than in the group compared with.
@@ -111,6 +165,12 @@ pub struct OutcomeAnswer {
     pub visible: Option<f64>,
     /// What may be said however often one looks; `same`: a difference that matters would have been seen.
     pub verdict: Option<ResultWord>,
+    /// While it is too early: the days until a verdict is likely, if customers keep coming and the difference stays.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub days_needed: Option<u32>,
+    /// The incremental cost per incremental customer with this outcome, in `currency`. Only where the verdict is `better`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cost_per_incremental_customer: Option<f64>,
     /// The same for amounts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub money: Option<MoneyAnswer>,
@@ -130,9 +190,11 @@ pub enum ResultWord {
     TooEarly,
 }
 
-/// Amounts for each customer of a group, those without one included.
+/// Amounts for each customer of a group, those without one included. The score of a survey is the mean over its respondents.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct MoneyAnswer {
+    /// The currency, the KPI, `nps`, `csat`, or the formula of the outcome's `amount`; null: the playbook no longer says.
+    pub unit: Option<String>,
     /// For each customer.
     #[serde(deserialize_with = "lenient::number")]
     pub mean: f64,
@@ -149,6 +211,9 @@ pub struct MoneyAnswer {
     pub visible: Option<f64>,
     /// What may be said however often one looks.
     pub verdict: Option<ResultWord>,
+    /// While it is too early: the days until a verdict is likely, if customers keep coming and the difference stays.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub days_needed: Option<u32>,
 }
 
 /// Which days, and what to tell apart.
@@ -176,12 +241,31 @@ pub struct KpisAnswer {
     pub counted_until: Option<Time>,
     /// All days together.
     pub total: KpiAnswer,
-    /// Each day, offer, channel, segment or arm of which there is something.
+    /// Each day, offer, channel, segment or arm of which there is something. Except for segments they add up to `total`: what has no
+    /// offer, channel or arm is in the row `none`.
     pub items: Vec<KpiAnswer>,
+    /// The unit of costs.
+    pub currency: Option<Name>,
+    /// What agents did with recommendations, by offer.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub feedback: BTreeMap<String, FeedbackAnswer>,
     /// How many decisions each reason kept offers away from, on all days.
     pub withheld: BTreeMap<String, u64>,
     /// Rates of offers, channels, segments and arms that left what they were: in the week up to the last day, against the four weeks before.
     pub drifts: Vec<DriftAnswer>,
+}
+
+/// What agents did with the recommendations of one offer.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct FeedbackAnswer {
+    /// An agent accepted it, or presented it at the desk and recorded the customer's answer.
+    pub followed: u64,
+    /// An agent rejected or ignored it.
+    pub dismissed: u64,
+    /// The share of both that was followed.
+    pub follow_rate: ShareAnswer,
+    /// The dismissed ones by reason. `none`: no reason was given; `other`: it was free text.
+    pub reasons: BTreeMap<String, u64>,
 }
 
 /// A rate that left what it was.
@@ -208,8 +292,18 @@ pub struct KpiAnswer {
     pub decisions: u64,
     /// Of those, with an offer. The first of a list counts.
     pub offered: u64,
-    /// Messages sent.
+    /// Messages sent. Any later receipt or answer proves that.
     pub sent: u64,
+    /// Messages delivered.
+    #[serde(default)]
+    pub delivered: u64,
+    /// Messages opened: seen, clicked or answered.
+    #[serde(default)]
+    pub opened: u64,
+    /// Delivered per message sent; null: none was sent.
+    pub delivery_rate: Option<ShareAnswer>,
+    /// Opened per message delivered; null: none was delivered.
+    pub open_rate: Option<ShareAnswer>,
     /// Offers followed.
     pub clicked: u64,
     /// Offers accepted.
@@ -224,7 +318,7 @@ pub struct KpiAnswer {
     pub cost: Option<f64>,
     /// The same for each acceptance.
     pub cost_per_acceptance: Option<f64>,
-    /// What the playbook's `outcomes` count. Empty for offers and channels: reports link outcomes to them.
+    /// What the playbook's `outcomes` count. By offer and channel they are all in the row `none`: reports link outcomes to those.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub outcomes: BTreeMap<String, KpiOutcomeAnswer>,
 }
@@ -254,6 +348,8 @@ pub struct LeadLedgerAnswer {
     pub leads: u64,
     /// What is owed for them, in the tenant's currency.
     pub amount: f64,
+    /// That currency.
+    pub currency: Option<Name>,
     /// By day, partner and offer.
     pub items: Vec<LeadsAnswer>,
 }
@@ -284,8 +380,23 @@ pub struct ShareAnswer {
     pub high: f64,
 }
 
+impl From<Share> for ShareAnswer {
+    fn from(share: Share) -> Self {
+        let interval = share.interval();
+        ShareAnswer { rate: share.rate(), low: interval.low, high: interval.high }
+    }
+}
+
+impl ShareAnswer {
+    /// So many of all; `None` when there are none. A count beyond `all` is capped: what began on one day may end on the next.
+    #[must_use]
+    pub fn of(count: u64, all: u64) -> Option<Self> {
+        (all > 0).then(|| Share { count: count.min(all), all }.into())
+    }
+}
+
 /// Events that count.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct KpiOutcomeAnswer {
     /// How many.
     pub events: u64,
@@ -295,6 +406,9 @@ pub struct KpiOutcomeAnswer {
     /// For each event; the score of a survey.
     #[serde(deserialize_with = "lenient::number")]
     pub mean: f64,
+    /// The unit of `amount` and `mean`: `nps`, `csat`, or the formula of the outcome's `amount`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unit: Option<String>,
 }
 
 /// A day of the calendar: `2026-01-31`, or the date of a time.

@@ -250,7 +250,7 @@ pub struct ClearanceAnswer {
 pub struct ObjectionAnswer {
     /// expired, not_reserved, offer_gone, journey_gone, not_rolled_out, not_yet_valid, no_longer_valid, channel,
     /// not_eligible, not_applicable, consent, no_address, blocklisted, blocklist_stale,
-    /// blocklist_unavailable, calendar, off_limits, paused, refused, suppressed, blocked, cap or
+    /// blocklist_unavailable, calendar, off_limits, paused, refused, suppressed, blocked, holdout, cap or
     /// quiet_hours.
     pub code: &'static str,
     /// For people.

@@ -2,6 +2,7 @@
 //!
 //! Tables for people, and the same numbers as JSON or CSV. Leaves out how sure a number is: the node says that.
 
+mod feedback;
 mod kpis;
 mod leads;
 mod teams;
@@ -10,6 +11,7 @@ use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, Show, Table, format_count, print, print_json};
 use clap::{Args, Subcommand};
+use feedback::FeedbackArgs;
 use kpis::KpisArgs;
 use leads::LeadsArgs;
 use node_api::report::{GroupAnswer, MoneyAnswer, OutcomeAnswer, ResultWord, ResultsAnswer, ResultsQuery};
@@ -31,10 +33,12 @@ pub enum ReportCommand {
     Campaign(ReportArgs),
     /// What a journey brought, and how many reached its goals
     Journey(ReportArgs),
-    /// What the arms of an experiment brought, or what a control group is missing
+    /// What the arms of an experiment brought; for a universal holdout, what the whole programme brought
     Experiment(ReportArgs),
     /// Figures over time: decisions, clicks, acceptances, outcomes, and what kept offers away
     Kpis(KpisArgs),
+    /// Which recommendations agents followed, and why they dismissed the others
+    Feedback(FeedbackArgs),
     /// What partners owe for accepted offers
     Leads(LeadsArgs),
     /// How much each team works with it: questions asked, offers answered, decisions by hand
@@ -47,10 +51,10 @@ pub struct ReportArgs {
     /// Its id
     #[arg(value_name = "ID")]
     id: String,
-    /// Only customers whose first decision was on this day or later
+    /// Only customers exposed on this day or later
     #[arg(long, value_name = "DAY")]
     from: Option<String>,
-    /// Only customers whose first decision was on this day or earlier
+    /// Only customers exposed on this day or earlier
     #[arg(long, value_name = "DAY")]
     to: Option<String>,
     /// The group that the others are compared with
@@ -59,6 +63,9 @@ pub struct ReportArgs {
     /// Only customers whose first decision was for this channel
     #[arg(long, value_name = "CHANNEL")]
     channel: Option<String>,
+    /// Only customers counted under the earlier exposure rule (true), or under today's (false)
+    #[arg(long, value_name = "BOOL")]
+    legacy: Option<bool>,
     #[command(flatten)]
     print: PrintArgs,
 }
@@ -81,15 +88,17 @@ pub fn run(command: &ReportCommand) -> Result<(), Failure> {
         ReportCommand::Journey(args) => ("journey", args),
         ReportCommand::Experiment(args) => ("experiment", args),
         ReportCommand::Kpis(args) => return args.run(),
+        ReportCommand::Feedback(args) => return args.run(),
         ReportCommand::Leads(args) => return args.run(),
         ReportCommand::Teams(args) => return args.run(),
     };
-    let ReportArgs { id, from, to, against, channel, print } = args;
+    let ReportArgs { id, from, to, against, channel, legacy, print } = args;
     let query = ResultsQuery {
         from: from.clone(),
         to: to.clone(),
         against: against.clone(),
         channel: channel.clone(),
+        legacy: *legacy,
     };
     let report =
         print.call.open().0.query::<ResultsAnswer>(&format!("/v1/reports/{kind}/{}", encode(id)), &query)?;
@@ -113,7 +122,7 @@ fn counted(group: &GroupAnswer) -> impl Iterator<Item = (&String, &OutcomeAnswer
     group.responses.iter().chain(&group.outcomes).chain(&group.goals)
 }
 
-fn report_table(report: &ResultsAnswer) -> String {
+fn groups_table(groups: &[GroupAnswer]) -> Table {
     let mut table = Table::new(&[
         "group",
         "customers>",
@@ -126,7 +135,7 @@ fn report_table(report: &ResultsAnswer) -> String {
         "lift>",
         "verdict",
     ]);
-    for group in &report.groups {
+    for group in groups {
         let (mut name, mut customers) = (group.id.show(), format_count(group.customers));
         for (what, outcome) in counted(group) {
             let money = outcome.money.as_ref();
@@ -144,12 +153,35 @@ fn report_table(report: &ResultsAnswer) -> String {
                 &percent(outcome.rate),
                 &points(outcome.lift),
                 &outcome.low.map(|_| format!("{} to {}", points(outcome.low), points(outcome.high))),
-                &money.map(|money| amount(money.mean)),
+                &money.map(|money| in_unit(money.mean, money.unit.as_deref())),
                 &money.and_then(|money| money.lift).map(amount),
                 &verdict,
             ]);
         }
     }
+    table
+}
+
+/// Costs and message rates of the groups that have any.
+fn costs_table(report: &ResultsAnswer) -> Table {
+    let mut table = Table::new(&["group", "cost>", "per acquired customer>", "delivered>", "opened>"]);
+    let money = |cost: f64| in_unit(cost, report.currency.as_deref());
+    for group in report.groups.iter().filter(|group| group.cost > 0.0 || group.delivery_rate.is_some()) {
+        let [delivered, opened] =
+            [group.delivery_rate, group.open_rate].map(|share| share.map(|it| percent(it.rate)));
+        table.push(&[
+            &group.id,
+            &money(group.cost),
+            &group.cost_per_acquired_customer.map(money),
+            &delivered,
+            &opened,
+        ]);
+    }
+    table
+}
+
+fn report_table(report: &ResultsAnswer) -> String {
+    let table = groups_table(&report.groups);
     let span = match (report.from.as_deref(), report.to.as_deref()) {
         (None, None) => String::new(),
         (from, to) => format!(", {} to {}", from.unwrap_or("the beginning"), to.unwrap_or("today")),
@@ -162,7 +194,17 @@ fn report_table(report: &ResultsAnswer) -> String {
     if table.is_empty() {
         return format!("{head}\n\nNobody has come to a decision yet.\n{}", told.join("\n"));
     }
-    format!("{head}\n\n{table}\n\n{}", told.join("\n"))
+    let costs =
+        Some(costs_table(report)).filter(|costs| !costs.is_empty()).map(|costs| format!("\n\n{costs}"));
+    let segments = report
+        .segments
+        .iter()
+        .map(|(id, groups)| format!("\n\nsegment {}\n{}", id.show(), groups_table(groups)));
+    format!(
+        "{head}\n\n{table}{}\n\n{}",
+        String::from_iter(costs.into_iter().chain(segments)),
+        told.join("\n")
+    )
 }
 
 /// The verdict for people.
@@ -224,6 +266,10 @@ fn percent(part: f64) -> String {
 /// A difference of two rates, in percentage points.
 fn points(part: Option<f64>) -> String {
     part.map(|part| format!("{:+.2}", part * 100.0)).show()
+}
+
+fn in_unit(number: f64, unit: Option<&str>) -> String {
+    unit.map_or_else(|| amount(number), |unit| format!("{} {}", amount(number), unit.show()))
 }
 
 fn amount(amount: f64) -> String {

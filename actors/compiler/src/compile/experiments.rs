@@ -1,14 +1,21 @@
 //! The experiment section: arms whose shares make a whole, and offers that exist.
 
 use super::look_up::LookUp;
+use super::offers::{contents, names_of, templates};
 use super::policy::Scoping;
+use super::shared_texts::SharedTexts;
 use super::times::{Edge, moment};
-use crate::source::{ArmLever as WrittenLever, Experiment as Written, ExperimentArm as WrittenArm, Source};
+use crate::source::{
+    ArmLever as WrittenLever, Experiment as Written, ExperimentArm as WrittenArm, Located, Source,
+};
 use crate::text::nearest;
 use jiff::tz::TimeZone;
+use playbook::Contents;
 use playbook::arms::BUCKETS;
-use playbook::base::value::Name;
-use playbook::experiments::{ArmLever, BUDGET_PARTS, ContactBudget, Experiment, ExperimentArm, StopRule};
+use playbook::base::value::{Name, Value};
+use playbook::experiments::{
+    ArmLever, BUDGET_PARTS, ContactBudget, Experiment, ExperimentArm, Measure, StopRule,
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Offers in a marketer's own list at most: each is taken through all stages until one may be shown.
@@ -21,13 +28,14 @@ pub fn experiments(
     scoping: &Scoping<'_>,
     zone: &TimeZone,
     costs: &BTreeMap<Name, f64>,
+    texts: &SharedTexts<'_>,
     look_up: &mut LookUp<'_>,
 ) -> Vec<Experiment> {
     look_up.unique(source.experiments.iter().map(|experiment| &experiment.id), "experiment");
     let offers: BTreeSet<&str> = source.offers.iter().map(|offer| offer.id.value.as_str()).collect();
     let mut decides: BTreeSet<&str> = DECIDES.into();
     decides.extend(source.outcomes.iter().map(|outcome| outcome.id.value.as_str()));
-    let around = ArmScope { offers: &offers, scoping, decides: &decides, zone, costs };
+    let around = ArmScope { offers: &offers, scoping, decides: &decides, zone, costs, source, texts };
     let read = |written| experiment(written, &around, look_up);
     let experiments: Vec<Experiment> = source.experiments.iter().filter_map(read).collect();
     advise_starved(source, &experiments, look_up);
@@ -60,6 +68,8 @@ struct ArmScope<'a> {
     zone: &'a TimeZone,
     /// What a contact costs, by channel.
     costs: &'a BTreeMap<Name, f64>,
+    source: &'a Source,
+    texts: &'a SharedTexts<'a>,
 }
 
 fn experiment(written: &Written, around: &ArmScope<'_>, look_up: &mut LookUp<'_>) -> Option<Experiment> {
@@ -83,7 +93,8 @@ fn experiment(written: &Written, around: &ArmScope<'_>, look_up: &mut LookUp<'_>
         Some(text) => Some(look_up.rule_for_all_purposes(text, &about)?),
         None => None,
     };
-    if let Some(kpi) = written.kpi.as_ref().filter(|kpi| !around.decides.contains(kpi.value.as_str())) {
+    let named = written.kpi.iter().chain(&written.guardrails);
+    for kpi in named.filter(|kpi| !around.decides.contains(kpi.value.as_str())) {
         let fix = match nearest(&kpi.value, around.decides.iter().copied()) {
             Some(near) => format!("did you mean {near}?"),
             None => format!("name one of {}", Vec::from_iter(around.decides.iter().copied()).join(", ")),
@@ -115,7 +126,30 @@ fn experiment(written: &Written, around: &ArmScope<'_>, look_up: &mut LookUp<'_>
         hypothesis: written.hypothesis.as_ref().map(|text| text.value.as_str().into()),
         kpi: written.kpi.as_ref().map(|text| text.value.as_str().into()),
         stop: stop_rule(written, &about, look_up)?,
+        measure: measure(written, around.source, &about, look_up)?,
+        margin: match &written.margin {
+            Some(margin) => Some(look_up.within(margin, 0.0001, 1.0, format_args!("{about}: margin"))?),
+            None => None,
+        },
+        guardrails: written.guardrails.iter().map(|text| text.value.as_str().into()).collect(),
     })
+}
+
+/// `None`: the word is unknown.
+fn measure(written: &Written, source: &Source, about: &str, look_up: &mut LookUp<'_>) -> Option<Measure> {
+    let Some(text) = &written.measure else { return Some(Measure::Rate) };
+    let words = [Measure::Rate, Measure::Amount].map(|measure| (measure.word(), measure));
+    let measure = look_up.word(text, about, &words)?;
+    // The amount of `accepted` is the value of the accepted offers.
+    let has_amount = written.kpi.as_ref().is_some_and(|kpi| {
+        let mut outcomes = source.outcomes.iter();
+        kpi.value == "accepted" || outcomes.any(|one| one.id.value == kpi.value && one.amount.is_some())
+    });
+    if measure == Measure::Amount && !has_amount {
+        let what = format!("{about} measures an amount, and its kpi has none");
+        look_up.error(text.at, what, "name an outcome with an amount in kpi, or measure the rate");
+    }
+    Some(measure)
 }
 
 /// `None`: the word is unknown, or nothing decides the experiment.
@@ -123,7 +157,8 @@ fn stop_rule(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option
     let Some(text) = &written.stop else { return Some(StopRule::Never) };
     let words = [("never", StopRule::Never), ("harmful", StopRule::Harmful), ("decided", StopRule::Decided)];
     let stop = look_up.word(text, about, &words)?;
-    if stop != StopRule::Never && written.kpi.is_none() {
+    let has_guardrails = stop == StopRule::Harmful && !written.guardrails.is_empty();
+    if stop != StopRule::Never && written.kpi.is_none() && !has_guardrails {
         let what = format!("{about} is to stop when it is {}, and nothing decides it", text.value);
         look_up.error(text.at, what, "name in kpi what decides it");
     }
@@ -174,12 +209,14 @@ fn arm(
 ) -> ExperimentArm {
     let offers = around.offers;
     let about = format!("{about}, arm {}", written.id.value);
-    for offer in written.list.iter().filter(|offer| !offers.contains(offer.value.as_str())) {
-        let fix = match nearest(&offer.value, offers.iter().copied()) {
+    let listed = written.list.iter().map(|offer| (offer.value.as_str(), offer.at));
+    let named = listed.chain(written.content.iter().map(|(offer, content)| (offer.as_str(), content.at)));
+    for (offer, at) in named.filter(|(offer, _)| !offers.contains(offer)) {
+        let fix = match nearest(offer, offers.iter().copied()) {
             Some(near) => format!("did you mean {near}?"),
             None => "name an offer of this playbook".into(),
         };
-        look_up.error(offer.at, format!("{about}: unknown offer {}", offer.value), fix);
+        look_up.error(at, format!("{about}: unknown offer {offer}"), fix);
     }
     if let Some(beyond) = written.list.get(LIST_MAX) {
         let what = format!("{about}: the list has {} offers", written.list.len());
@@ -202,5 +239,36 @@ fn arm(
         explore: explore.and_then(|share| look_up.within(share, 0.0, 1.0, format_args!("{about}: explore"))),
         list: written.list.iter().map(|offer| Name::from(offer.value.as_str())).collect(),
         levers,
+        content: arm_content(written, &about, around, look_up),
     }
+}
+
+/// The contents of an arm by offer, checked like the offer's own.
+fn arm_content(
+    written: &WrittenArm,
+    about: &str,
+    around: &ArmScope<'_>,
+    look_up: &mut LookUp<'_>,
+) -> BTreeMap<Name, Contents> {
+    let mut by_offer = BTreeMap::new();
+    for (id, Located { value, at }) in &written.content {
+        let Some(offer) = around.source.offers.iter().find(|offer| offer.id.value == *id) else { continue };
+        let about = format!("{about}, offer {id}");
+        let Value::Map(channels) = value else {
+            let what = format!("{about}: the content is {}", value.kind());
+            look_up.error(*at, what, "write a map by channel, such as {sms: {text: ...}}");
+            continue;
+        };
+        let located =
+            channels.iter().map(|(key, value)| (key.to_string(), Located { value: value.clone(), at: *at }));
+        let by_channel = around.texts.put_into_contents(&located.collect(), &about, look_up);
+        for key in by_channel.keys() {
+            if super::texts::content_key(key, look_up).is_none() {
+                look_up.channel(key, *at, &about);
+            }
+        }
+        templates(&by_channel, names_of(offer), &about, look_up);
+        by_offer.insert(look_up.name(id), contents(&by_channel, look_up));
+    }
+    by_offer
 }

@@ -121,7 +121,7 @@ fn offer(
         let what = format!("{about}: no calendar entry is named {}", campaign.value);
         look_up.warning(campaign.at, what, "add it to the calendar, or correct the name");
     }
-    templates(written, &about, look_up);
+    templates(&written.content, names_of(written), &about, look_up);
     written.title.iter().for_each(|title| check_title(title, &about, look_up));
     let named = |text: &Option<Text>, default: &str, look_up: &mut LookUp<'_>| -> Name {
         look_up.name(text.as_ref().map_or(default, |text| text.value.as_str()))
@@ -367,8 +367,14 @@ pub fn contents(written: &BTreeMap<String, Located<Value>>, look_up: &mut LookUp
     Contents::of(keys.iter().zip(written.values()).map(|(key, value)| (&**key, &value.value)))
 }
 
-fn templates(written: &WrittenOffer, about: &str, look_up: &mut LookUp<'_>) {
-    for (key, content) in &written.content {
+/// Checks the channels and the placeholders of contents.
+pub fn templates(
+    written: &BTreeMap<String, Located<Value>>,
+    names: Names<'_>,
+    about: &str,
+    look_up: &mut LookUp<'_>,
+) {
+    for (key, content) in written {
         if content_key(key, look_up).is_none() {
             look_up.warning(
                 content.at,
@@ -377,7 +383,7 @@ fn templates(written: &WrittenOffer, about: &str, look_up: &mut LookUp<'_>) {
             );
         }
         let about = format_args!("{about}, content of {key}");
-        check_texts(&content.value, content.at, about, names_of(written), look_up);
+        check_texts(&content.value, content.at, about, names, look_up);
     }
 }
 

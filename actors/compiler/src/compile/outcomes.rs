@@ -86,13 +86,12 @@ fn outcome(
         Some(text) => Some(look_up.rule_with_data(text, &kind.data, &about)?),
         None => None,
     };
-    let amount = match &written.amount {
-        Some(text) => {
-            let compiled = Formula::number(&text.value, &look_up.scope().with_data(&kind.data));
-            Some(look_up.sound(compiled, text.at, &about)?)
-        }
-        None => None,
+    let mut formula = |text: &Option<Text>| {
+        let Some(text) = text else { return Some(None) };
+        let compiled = Formula::number(&text.value, &look_up.scope().with_data(&kind.data));
+        look_up.sound(compiled, text.at, &about).map(Some)
     };
+    let (amount, worth) = (formula(&written.amount)?, formula(&written.worth)?);
     let within_ms = match &written.within {
         Some(text) => look_up.duration(text, &about)?,
         None => WITHIN_MS,
@@ -118,5 +117,5 @@ fn outcome(
         );
     }
     let (id, on) = (look_up.name(&written.id.value), Name::clone(on));
-    Some(CountedEvent { id, on, when, amount, within_ms, wanted, score })
+    Some(CountedEvent { id, on, when, amount, worth, within_ms, wanted, score })
 }

@@ -333,7 +333,8 @@ pub fn holdouts(source: &Source, look_up: &mut LookUp<'_>) -> Vec<Holdout> {
             let named = written.use_case.as_ref().and_then(|text| offers_of(text, written, source, look_up));
             let matches = named.as_ref().or(written.matches.as_ref());
             let matches = matches.and_then(|text| of_the_offer(text, written, look_up));
-            holdouts.push(Holdout { id, buckets, salt, matches });
+            let use_case = written.use_case.as_ref().map(|text| text.value.as_str().into());
+            holdouts.push(Holdout { id, buckets, salt, matches, use_case });
         }
     }
     holdouts
@@ -359,10 +360,14 @@ fn offers_of(
     let quoted = |offer: &Offer| format!("'{}'", offer.id.value.replace('\\', "\\\\").replace('\'', "\\'"));
     let offers: Vec<String> = source.offers.iter().filter(belongs).map(quoted).collect();
     if offers.is_empty() {
+        let mut of_journeys = source.journeys.iter().filter_map(|journey| journey.use_case.as_ref());
+        if of_journeys.any(|named| named.value == use_case.value) {
+            return Some(Text { value: "false".into(), at: use_case.at });
+        }
         let known = source.use_cases.iter().map(|one| one.id.value.as_str());
         let fix = match nearest(&use_case.value, known) {
             Some(near) if near != use_case.value => format!("did you mean {near}?"),
-            _ => "name the use case of some offer".into(),
+            _ => "name the use case of some offer or journey".into(),
         };
         look_up.error(use_case.at, format!("{about}: no offer is of use case {}", use_case.value), fix);
         return None;

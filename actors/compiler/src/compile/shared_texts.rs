@@ -58,7 +58,7 @@ impl<'a> SharedTexts<'a> {
     }
 
     /// A text named under `default` speaks in every channel that it has words for, and the offer has not.
-    fn put_into_contents(
+    pub fn put_into_contents(
         &self,
         written: &BTreeMap<String, Located<Value>>,
         about: &str,

@@ -741,9 +741,9 @@ keys! {
         "share": Number, required;
         /// Draws the group. A new salt draws a new one.
         "salt": Expression, required, title("text");
-        /// The offers that the group does not get. May read only what `c` says of the offer. Left out: everything but `service` and `regulatory`.
+        /// The offers, journey messages and journey orders that the group does not get. May read only what `c` says of the offer. Left out: everything but `service` and `regulatory`.
         "match": Expression, title("rule");
-        /// Instead of `match`: the group does not get the offers of this use case.
+        /// Instead of `match`: the group does not get the offers of this use case, nor the marketing of its journeys.
         "use_case": Text;
     }
 
@@ -771,7 +771,13 @@ keys! {
         "hypothesis": Text;
         /// What decides it: an entry of `outcomes`, `accepted` or `clicked`.
         "kpi": Text;
-        /// When it stops by itself, by `kpi`: when an arm does worse than the first one (`harmful`), or also as soon as the comparison is decided.
+        /// Which figure of `kpi` decides: the share of customers with at least one (`rate`), or the `amount` per customer.
+        "measure": OneOf(&["rate", "amount"]) => "rate";
+        /// The smallest difference that matters, relative to the first arm: `0.05` is 5 %. Left out: "the same" is no reason to stop.
+        "margin": Number;
+        /// Outcomes that must not get worse, in rate or in amount.
+        "guardrails": List(&Expression), title("list of outcomes");
+        /// When it stops by itself: when an arm is worse than the first one in `kpi` or a guardrail (`harmful`), or also when every arm is better or within `margin` (`decided`).
         "stop": OneOf(&["never", "harmful", "decided"]) => "never";
         /// The ways that are compared. Their shares add up to 1.
         "arms": List(&Object(&ARM));
@@ -789,6 +795,8 @@ keys! {
         "list": List(&Expression), title("list of offers");
         /// Added to the levers of some offers, 32 at most.
         "levers": List(&Object(&ARM_LEVER));
+        /// Replaces the `content` of some offers, for an A/B test of texts: `{OFFER: {CHANNEL: {text: ...}}}`.
+        "content": Map(&Map(&Any)), title("map by offer and channel");
     }
 
     /// A lever for some offers.
@@ -811,9 +819,11 @@ keys! {
         "on": Text, required, title("event type");
         /// Only while this holds. May read `data`.
         "when": Expression, title("rule");
-        /// What it is worth. May read `data`.
+        /// Its size, in any unit. May read `data`.
         "amount": Expression, title("formula");
-        /// So long after a decision it counts for what was decided, a year at most.
+        /// What it gains, or loses if negative, in the tenant's currency. Reports add it to the net incremental value. May read `data`.
+        "worth": Expression, title("formula");
+        /// The length of the outcome window, which starts at a customer's exposure. A year at most.
         "within": Text, title("duration") => "30d";
         /// Whether more or fewer of them are better.
         "better": OneOf(&["more", "less"]) => "more";

@@ -136,12 +136,14 @@ pub(super) fn experiment(fields: &mut Fields<'_>) -> Option<Experiment> {
             let (group, family, offer) = (lever.text("group"), lever.text("family"), lever.text("offer"));
             Some(ArmLever { lever: percent?, group, family, offer })
         });
-        Some(ExperimentArm { id: id?, share: share?, explore, list, levers })
+        let content = arm.values("content");
+        Some(ExperimentArm { id: id?, share: share?, explore, list, levers, content })
     });
     let (share, hypothesis, kpi) = (fields.number("share"), fields.text("hypothesis"), fields.text("kpi"));
     let (until, segment) = (fields.text("until"), fields.expression("segment"));
     let (contacts_max, budget) = (fields.int("contacts_max"), fields.number("budget"));
-    let stop = fields.text("stop");
+    let (stop, measure) = (fields.text("stop"), fields.text("measure"));
+    let (margin, guardrails) = (fields.number("margin"), fields.texts("guardrails"));
     Some(Experiment {
         id: id?,
         salt: salt?,
@@ -156,6 +158,9 @@ pub(super) fn experiment(fields: &mut Fields<'_>) -> Option<Experiment> {
         contacts_max,
         budget,
         stop,
+        measure,
+        margin,
+        guardrails,
     })
 }
 
@@ -163,7 +168,8 @@ pub(super) fn outcome(fields: &mut Fields<'_>) -> Option<Outcome> {
     let id = fields.id("id", "outcome");
     let (on, when, amount) = (fields.text("on"), fields.expression("when"), fields.expression("amount"));
     let (within, better, score) = (fields.text("within"), fields.text("better"), fields.text("score"));
-    Some(Outcome { id: id?, on: on?, when, amount, within, better, score })
+    let worth = fields.expression("worth");
+    Some(Outcome { id: id?, on: on?, when, amount, within, better, score, worth })
 }
 
 pub(super) fn segment(fields: &mut Fields<'_>) -> Option<Segment> {

@@ -98,6 +98,8 @@ impl Customer {
         turn: Turn<'_>,
     ) -> Outcome {
         let playbook = &turn.active.playbook;
+        // Before the decision changes the customer.
+        let counts = self.count_decision(&decided.decision, asked, &moment, turn);
         *self.decision_count += 1;
         for contact in &decided.contacts {
             self.contacts.add(contact.clone());
@@ -116,7 +118,6 @@ impl Customer {
         let evidence = if shows { self.exposed(&decision, playbook) } else { None };
         let reserved =
             decided.contacts.iter().map(|contact| facts::of_contact(contact, "reserved", turn.now));
-        let counts = self.count_decision(&decision, &request, turn);
         let told = facts::of_decision(&decision, &request).counting(counts);
         let told = std::iter::once(told).chain(reserved).collect();
         let logged = LoggedDecision {

@@ -3,6 +3,7 @@
 //! Written into the fact, so that counts stay what they were when a price or a rule changes.
 
 use crate::command::outcome::{Outcome, Turn};
+use crate::command::results::REACHED;
 use crate::customer::Customer;
 use crate::customer::fact::{Fact, FactFields, FactKind};
 use crate::decision::context::CaseFacts;
@@ -37,7 +38,7 @@ impl Customer {
     }
 
     /// The segments of the playbook that the customer is in.
-    fn segments(&self, turn: Turn<'_>) -> Vec<Name> {
+    pub(super) fn segments(&self, turn: Turn<'_>) -> Vec<Name> {
         let rules = &turn.active.playbook.results.segments;
         if rules.is_empty() {
             return Vec::new();
@@ -57,18 +58,19 @@ fn is_counted(fact: &Fact) -> bool {
 
 /// A message costs when it is sent, an offer when it is accepted; that is also when a partner owes for it.
 fn with_money(body: FactFields, playbook: &Playbook) -> FactFields {
-    if body.text("state").is_some_and(|state| **state == *"sent") {
-        let cost =
-            body.text("channel").and_then(|channel| playbook.results.contact_costs.get(channel)).copied();
-        return body.with_some("cost", cost);
-    }
+    let is_sent = match body.names(REACHED) {
+        Some(stages) => stages.iter().any(|stage| **stage == *"sent"),
+        None => body.text("state").is_some_and(|state| **state == *"sent"),
+    };
+    let channel = body.text("channel").filter(|_| is_sent);
+    let of_message = channel.and_then(|channel| playbook.results.contact_costs.get(channel)).copied();
     let is_yes = body.text("response").is_some_and(|said| **said == *"accepted") && body.flag("applied");
     let offer = body.text("offer").filter(|_| is_yes).and_then(|id| playbook.offer(id));
     let Some((offer, extras)) = offer.and_then(|offer| Some((offer, offer.extras.as_deref()?))) else {
-        return body;
+        return body.with_some("cost", of_message);
     };
     let partner = offer.partner().filter(|_| extras.partner_pays.is_some());
-    body.with_some("cost", extras.cost)
+    body.with_some("cost", of_message.into_iter().chain(extras.cost).reduce(|one, other| one + other))
         .with_some("partner", partner)
         .with_some("partner_pays", extras.partner_pays)
 }

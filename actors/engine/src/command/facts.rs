@@ -98,7 +98,11 @@ pub(crate) fn of_response(
         .with_some("channel", contact.map(|contact| &contact.channel))
         .with("by", by)
         .with("applied", code.is_none())
-        .with_some("code", code);
+        .with_some("code", code)
+        .with_some(
+            "reason_code",
+            response.reason.as_deref().filter(|_| response.by == ResponseBy::Agent).map(reason_code),
+        );
     let decision_id = contact.map(|contact| &contact.decision_id).or(response.decision_id.as_ref());
     let personal = FactFields::new()
         .with_some("decision_id", decision_id)
@@ -106,6 +110,13 @@ pub(crate) fn of_response(
         .with_some("response_id", response.response_id.as_ref())
         .with_some("reason", response.reason.as_ref());
     Fact { kind: FactKind::Response, at, body, personal }
+}
+
+/// An agent's reason as reports may keep it after an erasure: a short code. Free text may name people, and becomes `other`.
+fn reason_code(reason: &str) -> &str {
+    const BYTES_MAX: usize = 32;
+    let is_code = reason.bytes().all(|byte| byte.is_ascii_lowercase() || b"_- ".contains(&byte));
+    if is_code && reason.len() <= BYTES_MAX { reason } else { "other" }
 }
 
 pub(crate) fn of_consent(record: &ConsentRecord) -> Fact {
@@ -183,10 +194,24 @@ pub(crate) fn of_plan(entry: &LedgerEntry) -> Fact {
     Fact { kind: FactKind::Plan, at: entry.at(), body, personal }
 }
 
-/// An event that counts, and for how much.
-pub(crate) fn of_outcome(rule: &CountedEvent, amount: Option<f64>, event: &Event, at: Timestamp) -> Fact {
-    let body =
-        FactFields::new().with("outcome", &rule.id).with("event", &*event.kind).with_some("amount", amount);
+/// A change of the counts of reports that no other fact carries; `None`: there is none.
+pub(crate) fn of_assignment(counts: Vec<FactFields>, at: Timestamp) -> Option<Fact> {
+    let fact = Fact { kind: FactKind::Assignment, at, body: FactFields::new(), personal: FactFields::new() };
+    (!counts.is_empty()).then(|| fact.counting(counts))
+}
+
+/// An event that counts, with its amount and its worth.
+pub(crate) fn of_outcome(
+    rule: &CountedEvent,
+    [amount, worth]: [Option<f64>; 2],
+    event: &Event,
+    at: Timestamp,
+) -> Fact {
+    let body = FactFields::new()
+        .with("outcome", &rule.id)
+        .with("event", &*event.kind)
+        .with_some("amount", amount)
+        .with_some("worth", worth);
     let personal = FactFields::new().with("event_id", &*event.id).with("event_source", &*event.source);
     Fact { kind: FactKind::Outcome, at, body, personal }
 }

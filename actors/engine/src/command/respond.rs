@@ -7,10 +7,12 @@ use crate::command::facts;
 use crate::command::orders::OrderReceipt;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::repeats;
+use crate::command::results::REACHED;
 use crate::command::tags::plausible_time;
 use crate::customer::Customer;
 use crate::customer::contact_history::{Contact, ReceiptEffect, Unit};
 use crate::customer::dedupe::{IdHash, UsedFor};
+use crate::customer::fact::Fact;
 use crate::customer::feedback::AgentFeedback;
 use crate::customer::outbox::Outbox;
 use crate::customer::plans::{Acceptance, LedgerEntry};
@@ -69,6 +71,8 @@ impl Customer {
         if let Some(hash) = by_content {
             self.recent.record_response(hash, turn.now);
         }
+        // An answer ends the standing offer that knows the channel.
+        let shown_in = self.presentation(response).map(|shown| shown.channel).unwrap_or_default();
         let contact = target.contact.as_ref().and_then(|id| self.contacts.get_mut(id));
         let before = contact.as_ref().map(|contact| contact.outcomes());
         let mut units = UnitMoves::default();
@@ -147,14 +151,9 @@ impl Customer {
         self.instruct_billing(turn, &mut outcome);
         if hearing == ReceiptEffect::First {
             let offer = &target.subject.offer;
-            let told = facts::of_response(response, offer, outcome.contacts.first(), at, code);
-            let channel = self.channel_of(response, &outcome);
-            let told = if outcome.contacts.is_empty() { told.in_channel(&channel) } else { told };
-            let counts = match code {
-                None => self.count_response(offer, response.kind, (&channel, at), turn),
-                Some(_) => Vec::new(),
-            };
-            outcome.tell(told.counting(counts));
+            let told =
+                self.count_response(response, (offer, &shown_in), outcome.contacts.first(), code, turn);
+            outcome.tell(told);
             self.advance_journeys_on_response(&target.subject.offer, response.kind, turn, &mut outcome);
         }
         outcome
@@ -177,13 +176,18 @@ impl Customer {
             }
             None => Outcome::unchanged(Reply::Woken { next_at: None }),
         };
-        // That it was seen is no news beside the yes.
-        outcome.facts.clear();
+        // That it was seen is no news beside the yes, unless nothing has shown it so far.
+        let is_news = |fact: &Fact| fact.body.names(REACHED).is_some_and(|stages| !stages.is_empty());
+        outcome.facts.retain(is_news);
         let late = contact.filter(|_| flaw == EXPIRED).and_then(|id| self.contacts.get_mut(id));
         if let Some(late) = late
             && late.record_late_acceptance()
         {
-            outcome.tell(facts::of_response(response, &target.subject.offer, Some(late), at, Some(flaw)));
+            let mut told = facts::of_response(response, &target.subject.offer, Some(late), at, Some(flaw));
+            if let Some(seen) = outcome.facts.pop() {
+                told.body = told.body.with_those_of(seen.body, &[REACHED, "counts"]);
+            }
+            outcome.tell(told);
             outcome.contacts = vec![late.clone()];
         }
         let plan = self.accepted_before(response, target);
@@ -341,12 +345,6 @@ impl Customer {
         // What the playbook has no longer can be answered all the same: the offer may come back, a refusal stays.
         let subject = playbook.offer(offer).map_or_else(|| Subject::gone(offer), Subject::from);
         Ok(ResponseTarget { contact: None, subject })
-    }
-
-    /// Where the offer was told or shown; empty: nobody knows.
-    fn channel_of(&self, response: &Response, outcome: &Outcome) -> Name {
-        let of_contact = outcome.contacts.first().map(|contact| Name::clone(&contact.channel));
-        of_contact.or_else(|| Some(self.presentation(response)?.channel)).unwrap_or_default()
     }
 
     fn state_of(&self, target: &ResponseTarget, turn: Turn<'_>) -> Option<&'static str> {

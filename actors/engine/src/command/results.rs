@@ -1,145 +1,154 @@
-//! What a turn adds to the counts of reports.
+//! What responses, goals and outcomes add to the counts of reports.
 //!
-//! A decision lets the customer come to what it was decided for: shown it, or held out of it. Answers, goals and events that count
-//! are credited to what the customer came to. All of it stands in the turn's own facts, so the sums are exact whoever makes them.
-//!
-//! Groups are those of the decision: an offer that led because it was best (`optimised`), by chance (`test`), or further down the list
-//! and accepted all the same (`listed`); and the control group that it was held back for. Leaves out the sums.
+//! They are credited to the places in which the customer counts, in the turn's own facts, so the sums are exact whoever makes them.
+//! Leaves out when a customer starts to count (`command::assignment`), and the sums.
 
+use crate::command::assignment::reports_of;
 use crate::command::event::{AppliedEvent, Event};
 use crate::command::facts;
 use crate::command::outcome::{Outcome, Turn};
+use crate::command::respond::Response;
 use crate::customer::Customer;
-use crate::customer::fact::FactFields;
-use crate::customer::journey::JourneyInstance;
-use crate::customer::results::{AssignedGroup, Coming, Happening, ReportKind};
+use crate::customer::contact_history::{Contact, MESSAGE};
+use crate::customer::fact::{Fact, FactFields};
+use crate::customer::results::{CountedPlace, Happening, LISTED, ReportKind};
 use crate::decision::context::CaseFacts;
-use crate::decision::protection::is_service;
-use crate::decision::{Arm, Basis, Decision, arbitration};
-use playbook::Playbook;
-use playbook::arms::{explore_share, is_in};
+use crate::decision::holdout::Marketing;
+use crate::decision::{Basis, arbitration};
+use playbook::Formula;
+use playbook::base::day::Day;
 use playbook::base::question::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
-use playbook::experiments::Holdout;
+use playbook::base::word::Word;
 use playbook::offer::Offer;
-use playbook::outcomes::WITHIN_MS;
 
-/// The group of an offer that led because it was the best.
-pub const OPTIMISED: &str = "optimised";
-/// The group of an offer that led by chance.
-pub const TEST: &str = "test";
-/// The group of an offer that was accepted or followed though another led.
-pub const LISTED: &str = "listed";
-
-/// Told once of a customer who was offered something in an experiment.
+/// Counted once for a customer who was offered something in an experiment.
 pub const OFFERED: &str = "offered";
+/// The field of a fact that lists the stages of a message (`sent`, `delivered`, `opened`) that this fact is the first to prove.
+pub const REACHED: &str = "reached";
 
 /// Amounts beyond this are slips; their squares would drown all others.
 const AMOUNT_MAX: f64 = 1e9;
 
-impl Customer {
-    /// The customer comes to what was decided.
-    pub(super) fn count_decision(
-        &mut self,
-        decision: &Decision,
-        request: &DecisionRequest,
-        turn: Turn<'_>,
-    ) -> Vec<FactFields> {
-        let playbook = &turn.active.playbook;
-        let mut dealt: Vec<AssignedGroup> = Vec::new();
-        if let Some(treatment) = &decision.experiment {
-            let experiment = playbook.experiments.iter().find(|one| one.id == treatment.experiment);
-            dealt.push(AssignedGroup {
-                kind: ReportKind::Experiment,
-                id: Name::clone(&treatment.experiment),
-                group: Name::clone(&treatment.arm),
-                chance: experiment.and_then(|one| one.share_of(&treatment.arm)).unwrap_or(0.0),
-                offer: None,
-            });
-        }
-        if !playbook.results.outcomes.is_empty() {
-            if let Some(offer) = decision.ghost.as_ref().and_then(|id| playbook.offer(id)) {
-                dealt.extend(self.groups_of(offer, None, turn));
-            }
-            let first = decision.items.first().and_then(|item| playbook.offer(&item.offer));
-            if let Some(offer) = first {
-                let is_drawn = decision.arm == Arm::Test || decision.ghost.is_some();
-                let shown = if is_drawn { (TEST, 0.0) } else { (OPTIMISED, 1.0 - explored(decision, turn)) };
-                dealt.extend(self.groups_of(offer, Some(shown), turn));
-            }
-        }
-        // What a run of a campaign brought is told by the offers that its question led to.
-        if let Some(run) = run_of(request, self.id.as_str()) {
-            let offers = dealt.iter().filter(|one| one.kind == ReportKind::Offer);
-            let of_run = |one: &AssignedGroup| AssignedGroup {
-                kind: ReportKind::Campaign,
-                id: Name::clone(&run),
-                offer: Some(Name::clone(&one.id)),
-                ..one.clone()
-            };
-            let of_run: Vec<AssignedGroup> = offers.map(of_run).collect();
-            dealt.extend(of_run);
-        }
-        let mut told = self.come_to(&dealt, &decision.channel, decision.at, turn);
-        if let Some(treatment) = decision.experiment.as_ref().filter(|_| !decision.items.is_empty()) {
-            let results = &mut self.trials.results;
-            if results.count(ReportKind::Experiment, &treatment.experiment, OFFERED) == 0 {
-                let happening = Happening { what: &OFFERED.into(), amount: None };
-                told.extend(results.credit(ReportKind::Experiment, &treatment.experiment, happening));
-            }
-        }
-        told
-    }
+/// What a response is about.
+#[derive(Clone, Copy)]
+struct Responded<'a> {
+    /// The offer, or the journey of a message.
+    id: &'a Name,
+    offer: Option<&'a Offer>,
+    contact: Option<&'a Contact>,
+    at: Timestamp,
+}
 
-    /// An answer that counts, or a click.
+impl Customer {
+    /// The fact of a response that is received for the first time, with what it adds to the counts. `code` says why it had no effect.
     pub(super) fn count_response(
         &mut self,
-        offer: &Name,
-        kind: ResponseKind,
-        (channel, at): (&Name, Timestamp),
+        response: &Response,
+        (id, shown_in): (&Name, &Name),
+        contact: Option<&Contact>,
+        code: Option<Word>,
         turn: Turn<'_>,
-    ) -> Vec<FactFields> {
-        let what: Name = match kind {
-            ResponseKind::Accepted | ResponseKind::Clicked => kind.word().into(),
-            _ => return Vec::new(),
-        };
-        let playbook = &turn.active.playbook;
-        let is_asked = !playbook.results.outcomes.is_empty();
-        if !is_asked && self.trials.results.is_empty() {
-            return Vec::new();
+    ) -> Fact {
+        let (playbook, at) = (&*turn.active.playbook, response.at.unwrap_or(turn.now));
+        let mut fact = facts::of_response(response, id, contact, at, code);
+        let message = contact.filter(|contact| contact.direction == Direction::Outbound);
+        let stages = message.map_or_else(Vec::new, |message| stages_reached(message, response.kind));
+        match contact {
+            None => fact = fact.in_channel(shown_in),
+            Some(_) if message.is_some() => fact.body = fact.body.with(REACHED, stages.clone()),
+            Some(_) => {}
         }
-        let known = playbook.offer(offer);
-        let dealt = known.filter(|_| is_asked);
-        let mut dealt = dealt.map_or_else(Vec::new, |known| self.groups_of(known, Some((LISTED, 0.0)), turn));
-        let mut told = self.come_to(&dealt, channel, at, turn);
-        // Whatever arm a customer is in, all that it accepts there is the arm's; a control group is about some offers alone.
-        let is_holdout = |id: &Name| playbook.holdouts.iter().any(|holdout| holdout.id == *id);
-        let experiments = self.trials.results.experiments_at(at, WITHIN_MS);
-        let group = |kind, id| AssignedGroup { kind, id, group: what.clone(), chance: 0.0, offer: None };
-        let runs = self.trials.results.runs_of(offer);
-        dealt.extend(runs.into_iter().map(|run| group(ReportKind::Campaign, run)));
-        dealt.extend(
-            experiments.into_iter().filter(|id| !is_holdout(id)).map(|id| group(ReportKind::Experiment, id)),
-        );
-        dealt.extend(
-            self.journeys.offering(offer).map(|way| group(ReportKind::Journey, Name::clone(&way.journey))),
-        );
-        let kpi: Name = format!("kpi:{}", playbook.kpi).into();
-        let value = known.filter(|_| kind == ResponseKind::Accepted);
-        let value = value.and_then(|known| self.value_of(known, channel, turn)).filter(is_plausible);
-        for one in &dealt {
-            let results = &mut self.trials.results;
-            told.extend(results.credit(one.kind, &one.id, Happening { what: &what, amount: None }));
-            if value.is_some() {
-                told.extend(results.credit(one.kind, &one.id, Happening { what: &kpi, amount: value }));
+        let is_counted =
+            code.is_none() && matches!(response.kind, ResponseKind::Accepted | ResponseKind::Clicked);
+        let has_outcomes = !playbook.results.outcomes.is_empty();
+        if !is_counted && stages.is_empty() || !has_outcomes && self.trials.results.is_empty() {
+            return fact;
+        }
+        let channel = contact.map_or(shown_in, |contact| &contact.channel);
+        let offer = playbook.offer(id).filter(|_| contact.is_none_or(|contact| *contact.kind != *MESSAGE));
+        let about = Responded { id, offer, contact, at };
+        let mut counts = Vec::new();
+        if let Some(offer) = offer.filter(|_| is_counted && has_outcomes) {
+            let dealt = self.groups_of(offer, Some(LISTED), turn);
+            counts = self.come_to(&dealt, channel, at, turn);
+        }
+        for stage in &stages {
+            let cost = playbook.results.contact_costs.get(channel).filter(|_| **stage == *"sent");
+            let happening = Happening { worth: cost.map_or(0.0, |cost| -cost), ..Happening::of(stage) };
+            counts.extend(self.credit_response(about, happening, turn));
+        }
+        if is_counted {
+            let accepted = offer.filter(|_| response.kind == ResponseKind::Accepted);
+            let worth = accepted.and_then(|offer| offer.extras.as_ref()?.cost).map_or(0.0, |cost| -cost);
+            let what = response.kind.word().into();
+            counts.extend(self.credit_response(about, Happening { worth, ..Happening::of(&what) }, turn));
+            let amount = accepted.and_then(|offer| self.value_of(offer, channel, turn)).filter(is_plausible);
+            if amount.is_some() {
+                let what = format!("kpi:{}", playbook.kpi).into();
+                counts.extend(self.credit_response(
+                    about,
+                    Happening { amount, ..Happening::of(&what) },
+                    turn,
+                ));
             }
         }
-        told
+        fact.counting(counts)
     }
 
-    /// Events that count are told, whoever they are credited to.
+    fn credit_response(
+        &mut self,
+        about: Responded<'_>,
+        happening: Happening<'_>,
+        turn: Turn<'_>,
+    ) -> Vec<FactFields> {
+        let playbook = &*turn.active.playbook;
+        let marketing = match about.contact {
+            Some(contact) => Marketing::of_contact(contact, playbook, turn.now),
+            None => about.offer.map(|offer| Marketing::offer(offer, playbook, turn.now)),
+        };
+        let holdouts: Vec<&Name> =
+            marketing.into_iter().flat_map(Marketing::holdouts).map(|one| &one.id).collect();
+        let journey = match about.offer {
+            Some(_) => self.journeys.offering(about.id).map(|way| Name::clone(&way.journey)),
+            None => marketing.map(|_| Name::clone(about.id)),
+        };
+        let use_case = journey.as_ref().and_then(|id| playbook.results.use_case_of_journey.get(id));
+        let mut reports: Vec<_> =
+            about.offer.into_iter().flat_map(|offer| reports_of(offer, playbook)).collect();
+        reports.extend(journey.as_ref().map(|id| (ReportKind::Journey, id)));
+        reports.extend(use_case.map(|id| (ReportKind::UseCase, id)));
+        let window_ms = playbook.results.response_window_ms();
+        let presented_at = about.contact.map_or(about.at, |contact| contact.reserved_at);
+        let is_meant = |place: &&mut CountedPlace| match place.kind {
+            // All that a customer does is its arm's. A holdout and a test of texts are about some offers alone.
+            ReportKind::Experiment if playbook.holdouts.iter().any(|one| one.id == place.id) => {
+                holdouts.contains(&&place.id)
+            }
+            ReportKind::Experiment => {
+                let tested =
+                    playbook.experiments.iter().find(|one| one.id == place.id && one.is_content_test());
+                place.observes(about.at, window_ms)
+                    && tested.is_none_or(|one| one.arms.iter().any(|arm| arm.content.contains_key(about.id)))
+            }
+            ReportKind::Campaign if place.offer.is_some() => {
+                place.offer.as_ref() == Some(about.id) && place.observes(presented_at, i64::MAX)
+            }
+            kind => reports.contains(&(kind, &place.id)),
+        };
+        let credit = |place: &mut CountedPlace| {
+            // Costs are set against the gains of the same window.
+            let is_late = about.at.since_ms(place.since) > window_ms;
+            place.credit(if is_late { Happening { worth: 0.0, ..happening } } else { happening })
+        };
+        let mut counts: Vec<_> = self.trials.results.places_mut().filter(is_meant).map(credit).collect();
+        counts.extend(self.trials.results.credit_programme(&holdouts, days(about.at, turn), happening));
+        counts
+    }
+
+    /// Events that count are facts, whoever they are credited to.
     pub(super) fn count_event(
         &mut self,
         event: &Event,
@@ -147,50 +156,33 @@ impl Customer {
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) {
-        let meant = turn.active.playbook.results.outcomes.iter().filter(|rule| *rule.on == *event.kind);
-        for rule in meant {
+        let playbook = &*turn.active.playbook;
+        for rule in playbook.results.outcomes.iter().filter(|rule| *rule.on == *event.kind) {
             let facts = heard.facts(self);
             if rule.when.as_ref().is_some_and(|when| when.holds(&facts) != Some(true)) {
                 continue;
             }
-            let amount = rule.amount.as_ref().and_then(|amount| amount.value(&facts)).filter(is_plausible);
-            let amount = match rule.score {
-                Some(score) => amount.map(|answer| score.of(answer)),
-                None => amount,
-            };
+            let value = |formula: &Option<Formula>| formula.as_ref()?.value(&facts).filter(is_plausible);
+            let amount =
+                value(&rule.amount).map(|amount| rule.score.map_or(amount, |score| score.of(amount)));
+            let worth = value(&rule.worth);
             let named = format!("{}\n{}\n{}", rule.id, event.source, event.id);
             if !self.trials.results.hear(xxhash_rust::xxh3::xxh3_64(named.as_bytes())) {
                 continue;
             }
-            let what = format!("outcome:{}", rule.id).into();
-            let happening = Happening { what: &what, amount };
-            let counts = self.trials.results.credit_all(heard.at, rule.within_ms, happening);
-            outcome.tell(facts::of_outcome(rule, amount, event, heard.at).counting(counts));
+            let (what, is_score) = (format!("outcome:{}", rule.id).into(), rule.score.is_some());
+            let happening = Happening { what: &what, amount, is_score, worth: worth.unwrap_or(0.0) };
+            let mut counts = self.assign_to_programme(turn);
+            // A survey without an answer has no respondent.
+            if !is_score || amount.is_some() {
+                let results = &mut self.trials.results;
+                let observing = results.places_mut().filter(|place| place.observes(heard.at, rule.within_ms));
+                counts.extend(observing.map(|place| place.credit(happening)));
+                let holdouts: Vec<&Name> = playbook.holdouts.iter().map(|holdout| &holdout.id).collect();
+                counts.extend(results.credit_programme(&holdouts, days(heard.at, turn), happening));
+            }
+            outcome.tell(facts::of_outcome(rule, [amount, worth], event, heard.at).counting(counts));
         }
-    }
-
-    /// The customer enters a journey.
-    pub(super) fn count_entry(&mut self, way: &JourneyInstance, turn: Turn<'_>) -> Vec<FactFields> {
-        let playbook = &turn.active.playbook;
-        if playbook.results.outcomes.is_empty() {
-            return Vec::new();
-        }
-        let groups = playbook.holdouts.iter().filter(|holdout| holdout.matches.is_none());
-        let (group, chance) = self.deal(&groups.collect::<Vec<_>>());
-        let group: Name = group.map_or_else(|| OPTIMISED.into(), |holdout| Name::clone(&holdout.id));
-        let use_case = playbook.results.use_case_of_journey.get(&way.journey);
-        let named = [(ReportKind::Journey, Some(&way.journey)), (ReportKind::UseCase, use_case)];
-        let dealt = named.into_iter().filter_map(|(kind, id)| {
-            Some(AssignedGroup {
-                kind,
-                id: Name::clone(id?),
-                group: Name::clone(&group),
-                chance,
-                offer: None,
-            })
-        });
-        let dealt: Vec<AssignedGroup> = dealt.collect();
-        self.come_to(&dealt, &Name::default(), turn.now, turn)
     }
 
     /// The customer reaches a goal of a journey.
@@ -199,87 +191,9 @@ impl Customer {
             return Vec::new();
         }
         let what = format!("goal:{goal}").into();
-        let happening = Happening { what: &what, amount: None };
-        self.trials.results.credit(ReportKind::Journey, journey, happening).into_iter().collect()
-    }
-
-    fn come_to(
-        &mut self,
-        dealt: &[AssignedGroup],
-        channel: &Name,
-        at: Timestamp,
-        turn: Turn<'_>,
-    ) -> Vec<FactFields> {
-        let playbook = &turn.active.playbook;
-        let gap_ms = playbook.results.within_ms_min();
-        let coming = Coming { at, channel, zone: &playbook.tenant.zone, gap_ms };
-        dealt.iter().filter_map(|one| self.trials.results.come(one, coming)).collect()
-    }
-
-    /// Everything that an offer belongs to, with the customer's group there. `shown`: the group of those who are shown it, and the chance
-    /// to be in it for who is in no control group; `None`: it was held back for one.
-    fn groups_of(&self, offer: &Offer, shown: Option<(&str, f64)>, turn: Turn<'_>) -> Vec<AssignedGroup> {
-        let playbook = &turn.active.playbook;
-        let holdouts = self.holdouts_of(offer, turn);
-        let (held_by, chance) = self.deal(&holdouts);
-        let (group, chance): (Name, f64) = match (shown, held_by) {
-            (Some((group, share)), _) => (group.into(), self.probability_of_none(&holdouts) * share),
-            (None, Some(holdout)) => (Name::clone(&holdout.id), chance),
-            // Held back for a group that the playbook has no longer.
-            (None, None) => return Vec::new(),
-        };
-        let use_case = playbook.results.use_case_of.get(&offer.id);
-        let named = [
-            (ReportKind::Offer, Some(&offer.id)),
-            (ReportKind::Campaign, offer.campaign()),
-            (ReportKind::UseCase, use_case),
-        ];
-        let named = named.into_iter().filter_map(|(kind, id)| Some((kind, id?)));
-        let own = |holdout: &&&Holdout| shown.is_some() || held_by.is_some_and(|by| by.id == holdout.id);
-        let of_holdouts = holdouts.iter().filter(own).map(|holdout| (ReportKind::Experiment, &holdout.id));
-        let dealt = named.chain(of_holdouts);
-        dealt
-            .map(|(kind, id)| AssignedGroup {
-                kind,
-                id: Name::clone(id),
-                group: group.clone(),
-                chance,
-                offer: None,
-            })
-            .collect()
-    }
-
-    /// The control groups that are held out of an offer, those for everything first.
-    fn holdouts_of<'a>(&self, offer: &Offer, turn: Turn<'a>) -> Vec<&'a Holdout> {
-        let playbook: &'a Playbook = &turn.active.playbook;
-        if playbook.holdouts.is_empty() || is_service(&offer.purpose) {
-            return Vec::new();
-        }
-        let request = DecisionRequest::plain("", Direction::Inbound);
-        let facts = self.facts_at(&request, turn);
-        let facts = facts.with(offer);
-        let is_meant = |holdout: &&Holdout| {
-            holdout.matches.as_ref().is_some_and(|rule| rule.holds(&facts) == Some(true))
-        };
-        let for_all = playbook.holdouts.iter().filter(|holdout| holdout.matches.is_none());
-        for_all.chain(playbook.holdouts.iter().filter(is_meant)).collect()
-    }
-
-    /// The first of these control groups that the customer is in, and the chance of that; `None`: the chance to be in none.
-    fn deal<'a>(&self, holdouts: &[&'a Holdout]) -> (Option<&'a Holdout>, f64) {
-        let mut chance = 1.0;
-        for holdout in holdouts {
-            let share = share_of(holdout);
-            if is_in(holdout, self.id.as_str()) {
-                return (Some(*holdout), chance * share);
-            }
-            chance *= 1.0 - share;
-        }
-        (None, chance)
-    }
-
-    fn probability_of_none(&self, holdouts: &[&Holdout]) -> f64 {
-        holdouts.iter().map(|holdout| 1.0 - share_of(holdout)).product()
+        let places = self.trials.results.places_mut();
+        let of_journey = places.filter(|place| place.kind == ReportKind::Journey && place.id == *journey);
+        of_journey.map(|place| place.credit(Happening::of(&what))).collect()
     }
 
     /// What an offer is worth in the active KPI.
@@ -294,29 +208,22 @@ impl Customer {
     }
 }
 
-/// The run of a campaign that asks: its questions are named `campaign:RUN:CUSTOMER`, or `campaign:RUN:ROUND:CUSTOMER`.
-fn run_of(request: &DecisionRequest, customer: &str) -> Option<Name> {
-    let asked = request.request_id.as_deref()?.strip_prefix("campaign:")?;
-    let named = asked.strip_suffix(customer)?.strip_suffix(':')?;
-    Some(named.split(':').next()?.into()).filter(|run: &Name| !run.is_empty())
+/// The stages that `kind`, just received, is the first to prove. Receipts may be missing, and come in any order.
+fn stages_reached(message: &Contact, kind: ResponseKind) -> Vec<Name> {
+    use ResponseKind::{Accepted, Clicked, Delivered, Ignored, Rejected, Seen, Sent};
+    /// Each stage is proved by itself and by all that follows it here.
+    const PROOFS: [ResponseKind; 7] = [Sent, Ignored, Delivered, Seen, Clicked, Accepted, Rejected];
+    let is_first_proof = |(_, least): &(&str, ResponseKind)| {
+        let proofs = PROOFS.into_iter().skip_while(|proof| proof != least);
+        proofs.filter(|proof| message.has_heard(*proof)).eq([kind])
+    };
+    let stages = [("sent", Sent), ("delivered", Delivered), ("opened", Seen)];
+    stages.into_iter().filter(is_first_proof).map(|(stage, _)| stage.into()).collect()
 }
 
-fn share_of(holdout: &Holdout) -> f64 {
-    f64::from(holdout.buckets) / playbook::arms::BUCKETS as f64
-}
-
-/// The share of such decisions that explore.
-fn explored(decision: &Decision, turn: Turn<'_>) -> f64 {
-    let playbook = &turn.active.playbook;
-    let arm = decision.experiment.as_ref().and_then(|treatment| {
-        let experiment = playbook.experiments.iter().find(|one| one.id == treatment.experiment)?;
-        experiment.arms.iter().find(|arm| arm.id == treatment.arm)
-    });
-    match arm {
-        Some(arm) if !arm.list.is_empty() => 0.0,
-        Some(arm) if arm.explore.is_some() => arm.explore.unwrap_or(0.0),
-        _ => explore_share(playbook.explore, turn.active.learning_since, decision.at),
-    }
+/// The tenant's date of a moment, and today's.
+fn days(at: Timestamp, turn: Turn<'_>) -> [Day; 2] {
+    [at, turn.now].map(|at| Day::of(at, &turn.active.playbook.tenant.zone))
 }
 
 fn is_plausible(amount: &f64) -> bool {

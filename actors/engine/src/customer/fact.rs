@@ -32,11 +32,13 @@ pub enum FactKind {
     Order,
     /// An event that counts as a result.
     Outcome,
+    /// The customer was assigned to a side of a universal holdout, or a merge corrected its counts.
+    Assignment,
 }
 
 impl FactKind {
     /// All of them.
-    pub const ALL: [FactKind; 9] = [
+    pub const ALL: [FactKind; 10] = [
         FactKind::Decision,
         FactKind::Contact,
         FactKind::Response,
@@ -46,6 +48,7 @@ impl FactKind {
         FactKind::Plan,
         FactKind::Order,
         FactKind::Outcome,
+        FactKind::Assignment,
     ];
 
     /// The word of the API, which is stored as well.
@@ -61,6 +64,7 @@ impl FactKind {
             FactKind::Plan => "plan",
             FactKind::Order => "order",
             FactKind::Outcome => "outcome",
+            FactKind::Assignment => "assignment",
         }
     }
 }
@@ -139,6 +143,22 @@ impl FactFields {
             FactValue::Text(text) if *known == name => Some(text),
             _ => None,
         })
+    }
+
+    /// A list of names by its name.
+    #[must_use]
+    pub fn names(&self, name: &str) -> Option<&[Name]> {
+        self.0.iter().find_map(|(known, value)| match value {
+            FactValue::Names(names) if *known == name => Some(&names[..]),
+            _ => None,
+        })
+    }
+
+    /// Adds these values of another fact, as far as it has them.
+    #[must_use]
+    pub fn with_those_of(mut self, other: FactFields, names: &[&str]) -> Self {
+        self.0.extend(other.0.into_iter().filter(|(name, _)| names.contains(name)));
+        self
     }
 
     /// Whether this is there and true.

@@ -1,26 +1,44 @@
-//! For what this customer counts in reports: each offer, campaign, use case, journey and experiment that it came to, the group in which
-//! it did, and what has come of it since.
+//! The reports in which this customer counts: each offer, campaign, use case, journey and experiment that it was exposed to, its group
+//! there, and what has happened since.
 //!
-//! A customer counts once, in the group and on the day of the first decision, whatever comes later. It remembers that itself, so that
-//! a report is a sum of what turns told, and nobody has to be looked up. Stands behind what nodes of earlier releases read of trials.
-//! Leaves out what counts ([`crate::command::results`]) and the sums.
+//! A customer counts once, from its exposure on. It remembers that itself, so that a report is a sum over facts and nobody has to be
+//! looked up. Leaves out what is an exposure (`command::assignment`), what is credited ([`crate::command::results`]) and the sums.
+
+mod place;
+mod programme;
+
+pub(crate) use place::CountedPlace;
+pub use programme::period_id;
 
 use crate::customer::fact::FactFields;
 use crate::customer::section::{SectionBytes, SectionFormat, read_with_addition};
 use crate::customer::trials::Trials;
-use playbook::base::day::{Day, TimeZone};
+use playbook::base::day::TimeZone;
 use playbook::base::msgpack;
-use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 use std::ops::{Deref, DerefMut};
 
-/// Places remembered for one customer, some 60 bytes each. Beyond them the one goes that was decided for longest ago.
+/// Places remembered for one customer, some 70 bytes each. Beyond them the one goes that was decided for longest ago, those that are
+/// never compared first.
 pub const PLACES_MAX: usize = 64;
+/// Rounds of one run that are remembered, for late events.
+const ROUNDS_MAX: usize = 3;
 /// Events that counted, remembered so that none counts twice, however late it is sent again: eight bytes each.
 const EVENTS_MAX: usize = 64;
+
+/// The group that is compared with a control group.
+pub const OPTIMISED: &str = "optimised";
+/// The group of an offer that led by chance.
+pub const TEST: &str = "test";
+/// The group of an offer that was accepted or followed though another led.
+pub const LISTED: &str = "listed";
+/// The group of an offer that led only because of earlier marketing, which a control group never gets.
+pub const FOLLOW_UP: &str = "follow_up";
+/// The groups that have no counterpart in a control group.
+pub const UNCOMPARED: [&str; 3] = [TEST, LISTED, FOLLOW_UP];
 
 /// What a report is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -78,6 +96,16 @@ pub struct AssignedGroup {
     pub chance: f64,
     /// The offer that a run of a campaign led to: what comes of that alone is the run's.
     pub offer: Option<Name>,
+    /// The round of a recurring run; 0 for the first one, and for everything else.
+    pub round: u32,
+}
+
+impl AssignedGroup {
+    /// A group of something that is no run.
+    #[must_use]
+    pub fn new(kind: ReportKind, id: &Name, group: Name, chance: f64) -> Self {
+        AssignedGroup { kind, id: Name::clone(id), group, chance, offer: None, round: 0 }
+    }
 }
 
 /// Everything for which a customer counts.
@@ -88,56 +116,18 @@ pub struct Results {
     /// Hashes of events that counted, oldest first.
     #[serde(rename = "e", default, skip_serializing_if = "Vec::is_empty")]
     events: Vec<u64>,
+    /// For each universal holdout the whole time since the assignment, and the open calendar periods.
+    #[serde(rename = "w", default, skip_serializing_if = "Vec::is_empty")]
+    programme: Vec<CountedPlace>,
+    /// Holdouts under which the customer has been treated or held out. Until then both of their groups have the same history.
+    #[serde(rename = "h", default, skip_serializing_if = "Vec::is_empty")]
+    diverged: Vec<Name>,
+    /// What the customer owned before that.
+    #[serde(rename = "b", default, skip_serializing_if = "Vec::is_empty")]
+    baseline_products: Vec<Name>,
 }
 
-/// One thing for which a customer counts.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-struct CountedPlace {
-    #[serde(rename = "k")]
-    kind: ReportKind,
-    #[serde(rename = "i")]
-    id: Name,
-    #[serde(rename = "g")]
-    group: Name,
-    #[serde(rename = "c")]
-    channel: Name,
-    #[serde(rename = "o", default, skip_serializing_if = "Option::is_none")]
-    offer: Option<Name>,
-    /// The tenant's date of the first decision: 20260131.
-    #[serde(rename = "d")]
-    day: i32,
-    /// The first decision.
-    #[serde(rename = "s")]
-    since: Timestamp,
-    /// Where the last stretch of decisions began, and its last one: milliseconds after the first.
-    #[serde(rename = "f", default, skip_serializing_if = "is_zero")]
-    stretch_ms: i64,
-    #[serde(rename = "l", default, skip_serializing_if = "is_zero")]
-    last_ms: i64,
-    #[serde(rename = "t", default, skip_serializing_if = "Vec::is_empty")]
-    tallies: Vec<ResultTally>,
-}
-
-/// What has come of it, of one kind.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-struct ResultTally {
-    #[serde(rename = "k")]
-    what: Name,
-    #[serde(rename = "n")]
-    count: u32,
-    #[serde(rename = "a", default, skip_serializing_if = "is_nothing")]
-    sum: f64,
-}
-
-fn is_zero(ms: &i64) -> bool {
-    *ms == 0
-}
-
-fn is_nothing(sum: &f64) -> bool {
-    *sum == 0.0
-}
-
-/// When and where a customer came to something.
+/// When and where a customer is exposed.
 #[derive(Clone, Copy, Debug)]
 pub struct Coming<'a> {
     /// When.
@@ -148,68 +138,95 @@ pub struct Coming<'a> {
     pub zone: &'a TimeZone,
     /// Decisions no farther apart are one stretch.
     pub gap_ms: i64,
+    /// The segments that the customer is in.
+    pub segments: &'a [Name],
 }
 
-/// Something that came of a decision.
+/// Something that happened after an exposure.
 #[derive(Clone, Copy, Debug)]
 pub struct Happening<'a> {
     /// `accepted`, `clicked`, or the kind and name of something else: `outcome:purchase`.
     pub what: &'a Name,
-    /// What it is worth.
+    /// Its size, in any unit.
     pub amount: Option<f64>,
+    /// Whether the amount is an answer to a survey: a customer's answers are averaged, not added.
+    pub is_score: bool,
+    /// What it gains in the tenant's currency; a cost is negative.
+    pub worth: f64,
+}
+
+impl<'a> Happening<'a> {
+    /// Something that is only counted.
+    #[must_use]
+    pub fn of(what: &'a Name) -> Self {
+        Happening { what, amount: None, is_score: false, worth: 0.0 }
+    }
 }
 
 impl Results {
-    /// The customer comes to something. What that adds to the counts; nothing, unless it is the first time.
-    pub fn come(&mut self, dealt: &AssignedGroup, coming: Coming<'_>) -> Option<FactFields> {
-        if let Some(known) = self.place_mut(dealt.kind, &dealt.id) {
-            known.come_again(coming);
-            return None;
-        }
-        if self.places.len() >= PLACES_MAX {
-            let last = |place: &CountedPlace| place.since.plus_ms(place.last_ms);
-            let oldest = (0..self.places.len()).min_by_key(|ix| last(&self.places[*ix]));
-            oldest.map(|ix| self.places.remove(ix));
-        }
-        let place = CountedPlace {
-            kind: dealt.kind,
-            id: Name::clone(&dealt.id),
-            group: Name::clone(&dealt.group),
-            channel: Name::clone(coming.channel),
-            offer: dealt.offer.clone(),
-            day: Day::of(coming.at, coming.zone).number(),
-            since: coming.at,
-            stretch_ms: 0,
-            last_ms: 0,
-            tallies: Vec::new(),
-        };
-        let chance = Some(dealt.chance).filter(|chance| *chance > 0.0);
-        let told = place.told("customers").with("first", true).with_some("chance", chance);
-        self.places.push(place);
-        Some(told)
-    }
-
-    /// Something came of it. What that adds to the counts; nothing for somebody who never came there.
-    pub fn credit(&mut self, kind: ReportKind, id: &str, happening: Happening<'_>) -> Option<FactFields> {
-        self.place_mut(kind, id).map(|place| place.credit(happening))
-    }
-
-    /// Something came of everything that was decided within so long a time before.
-    pub fn credit_all(&mut self, at: Timestamp, within_ms: i64, happening: Happening<'_>) -> Vec<FactFields> {
-        let meant = self.places.iter_mut().filter(|place| place.is_followed_by(at, within_ms));
-        meant.map(|place| place.credit(happening)).collect()
-    }
-
-    /// The experiments that still counted at this moment.
+    /// Whether [`Results::come`] would count the customer.
     #[must_use]
-    pub fn experiments_at(&self, at: Timestamp, within_ms: i64) -> Vec<Name> {
-        let of_experiment = |place: &&CountedPlace| {
-            place.kind == ReportKind::Experiment && place.is_followed_by(at, within_ms)
-        };
-        self.places.iter().filter(of_experiment).map(|place| Name::clone(&place.id)).collect()
+    pub fn is_new(&self, dealt: &AssignedGroup) -> bool {
+        let known = self.places.iter().find(|place| place.is(dealt.kind, &dealt.id, dealt.round));
+        known.is_none_or(|known| known.gives_way_to(dealt))
     }
 
-    /// The experiment that still counted at this moment, and the customer's arm; of several the one that was decided in last.
+    /// Whether the customer counts in a group that is compared.
+    #[must_use]
+    pub fn is_compared(&self, kind: ReportKind, id: &str) -> bool {
+        self.places.iter().any(|place| place.is(kind, id, 0) && place.is_compared())
+    }
+
+    /// Exposes the customer, and returns what that changes in the counts. Only the first time counts, unless the customer moves from a
+    /// group that is never compared to one that is.
+    pub fn come(&mut self, dealt: &AssignedGroup, coming: Coming<'_>) -> Vec<FactFields> {
+        let known = self.places.iter().position(|place| place.is(dealt.kind, &dealt.id, dealt.round));
+        if let Some(known) = known.filter(|ix| !self.places[*ix].gives_way_to(dealt)) {
+            self.places[known].come_again(coming);
+            return Vec::new();
+        }
+        let mut place = CountedPlace::new(dealt, coming);
+        let mut counts = Vec::new();
+        if let Some(former) = known.map(|ix| self.places.remove(ix)) {
+            counts = former.retraction();
+            place.take_tallies(&former, &|what| !is_outcome(what));
+        }
+        if dealt.round > 0 {
+            self.end_rounds_before(&mut place);
+        }
+        counts.extend(place.entries());
+        self.forget_beyond(PLACES_MAX - 1);
+        self.places.push(place);
+        counts
+    }
+
+    /// A new round ends the outcome window of the one before, so that no outcome counts twice.
+    fn end_rounds_before(&mut self, next: &mut CountedPlace) {
+        let (kind, id) = (next.kind, Name::clone(&next.id));
+        let is_of_run = |place: &CountedPlace| place.kind == kind && place.id == id;
+        if let Some(last) =
+            self.places.iter_mut().filter(|place| is_of_run(place)).max_by_key(|place| place.since)
+        {
+            next.follow(last);
+        }
+        let repeats = next.repeats as usize;
+        self.places.retain(|place| !is_of_run(place) || place.repeats as usize + ROUNDS_MAX > repeats);
+    }
+
+    fn forget_beyond(&mut self, places_max: usize) {
+        while self.places.len() > places_max {
+            let rank = |place: &CountedPlace| (place.is_compared(), place.last_decided_at());
+            let first = (0..self.places.len()).min_by_key(|ix| rank(&self.places[*ix]));
+            first.map(|ix| self.places.remove(ix));
+        }
+    }
+
+    /// The places outside the programme.
+    pub(crate) fn places_mut(&mut self) -> impl Iterator<Item = &mut CountedPlace> {
+        self.places.iter_mut()
+    }
+
+    /// The experiment that was decided in within so long a time before, and the customer's arm; of several the one decided in last.
     #[must_use]
     pub fn experiment_at(
         &self,
@@ -220,17 +237,8 @@ impl Results {
         let meant = self.places.iter().filter(|place| {
             place.kind == ReportKind::Experiment && place.is_followed_by(at, within_ms) && is_meant(&place.id)
         });
-        let last = meant.max_by_key(|place| place.since.plus_ms(place.last_ms))?;
+        let last = meant.max_by_key(|place| place.last_decided_at())?;
         Some((&last.id, &last.group))
-    }
-
-    /// Runs of campaigns that led to this offer.
-    #[must_use]
-    pub fn runs_of(&self, offer: &str) -> Vec<Name> {
-        let of_run = |place: &&CountedPlace| {
-            place.kind == ReportKind::Campaign && place.offer.as_deref() == Some(offer)
-        };
-        self.places.iter().filter(of_run).map(|place| Name::clone(&place.id)).collect()
     }
 
     /// Notes an event; whether it is the first time.
@@ -245,90 +253,92 @@ impl Results {
         true
     }
 
-    /// The group in which the customer counts, and how often something came of it.
+    /// The group in which the customer counts.
     #[must_use]
     pub fn group(&self, kind: ReportKind, id: &str) -> Option<&Name> {
-        self.places.iter().find(|place| place.kind == kind && *place.id == *id).map(|place| &place.group)
+        self.places.iter().find(|place| place.is(kind, id, 0)).map(|place| &place.group)
     }
 
-    /// How often this came of it.
+    /// How often this has happened there.
     #[must_use]
     pub fn count(&self, kind: ReportKind, id: &str, what: &str) -> u32 {
-        let place = self.places.iter().find(|place| place.kind == kind && *place.id == *id);
-        let tally = place.and_then(|place| place.tallies.iter().find(|tally| *tally.what == *what));
-        tally.map_or(0, |tally| tally.count)
+        self.places.iter().find(|place| place.is(kind, id, 0)).map_or(0, |place| place.count(what))
     }
 
-    /// Takes in what another counted for, who is the same customer. Both stay counted; what comes goes to the earlier one.
-    pub fn absorb(&mut self, other: &Results) {
-        for place in &other.places {
-            match self.place_mut(place.kind, &place.id) {
-                Some(known) if known.since <= place.since => {}
-                Some(known) => *known = place.clone(),
-                None => self.places.push(place.clone()),
-            }
+    /// Whether the customer has been treated or held out under this holdout.
+    #[must_use]
+    pub fn has_diverged(&self, holdout: &str) -> bool {
+        self.diverged.iter().any(|id| **id == *holdout)
+    }
+
+    /// Notes that the customer is treated or held out under this holdout from now on.
+    pub fn diverge<'a>(&mut self, holdout: &Name, products: impl Iterator<Item = &'a Name>) {
+        if self.diverged.is_empty() {
+            self.baseline_products = products.cloned().collect();
         }
-        self.places.shared_sort_by_key(|place| place.since.plus_ms(place.last_ms));
-        let surplus = self.places.len().saturating_sub(PLACES_MAX);
-        self.places.drain(..surplus);
+        if !self.has_diverged(holdout) {
+            self.diverged.push(Name::clone(holdout));
+        }
+    }
+
+    /// What the customer owned before the first treatment.
+    #[must_use]
+    pub fn baseline_products(&self) -> &[Name] {
+        &self.baseline_products
+    }
+
+    /// Takes in the places of another id of the same customer, and returns the corrections that make the two count once. Of two places
+    /// the earlier exposure stays. It takes over the other's outcomes if its window for them, `within_ms`, is still open.
+    pub fn absorb(
+        &mut self,
+        other: &Results,
+        now: Timestamp,
+        within_ms: &dyn Fn(&str) -> i64,
+    ) -> Vec<FactFields> {
+        let mut counts = self.absorb_programme(other);
+        for place in &other.places {
+            let Some(kept) = self.places.iter_mut().find(|own| own.is(place.kind, &place.id, place.round))
+            else {
+                self.places.push(place.clone());
+                continue;
+            };
+            let rank = |place: &CountedPlace| (!place.is_compared(), place.since);
+            let dropped = if rank(kept) <= rank(place) {
+                place.clone()
+            } else {
+                std::mem::replace(kept, place.clone())
+            };
+            let age_ms = now.since_ms(kept.since);
+            counts.extend(kept.replace(&dropped, &|what| !is_outcome(what) || age_ms <= within_ms(what)));
+        }
+        self.forget_beyond(PLACES_MAX);
         for event in &other.events {
             self.hear(*event);
         }
+        for holdout in &other.diverged {
+            self.diverge(holdout, other.baseline_products.iter());
+        }
+        counts
+    }
+
+    /// After a merge is undone: the places stay with the survivor, and this customer counts anew.
+    pub fn leave_places(&mut self) {
+        self.places.clear();
+        self.programme.clear();
     }
 
     /// Whether the customer counts for nothing.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.places.is_empty() && self.events.is_empty()
-    }
-
-    fn place_mut(&mut self, kind: ReportKind, id: &str) -> Option<&mut CountedPlace> {
-        self.places.iter_mut().find(|place| place.kind == kind && *place.id == *id)
+        self.places.is_empty()
+            && self.events.is_empty()
+            && self.programme.is_empty()
+            && self.diverged.is_empty()
     }
 }
 
-impl CountedPlace {
-    fn come_again(&mut self, coming: Coming<'_>) {
-        let ms = coming.at.since_ms(self.since);
-        if ms - self.last_ms > coming.gap_ms {
-            self.stretch_ms = ms;
-        }
-        self.last_ms = self.last_ms.max(ms);
-    }
-
-    /// Whether a decision was taken within so long a time before. Exact but for an event that comes later than a whole pause.
-    fn is_followed_by(&self, at: Timestamp, within_ms: i64) -> bool {
-        let ms = at.since_ms(self.since);
-        let of_last = self.stretch_ms <= ms && ms <= self.last_ms.saturating_add(within_ms);
-        ms >= 0 && (of_last || ms <= within_ms)
-    }
-
-    fn credit(&mut self, happening: Happening<'_>) -> FactFields {
-        let place = self.tallies.iter().position(|tally| tally.what == *happening.what);
-        let place = place.unwrap_or_else(|| {
-            self.tallies.push(ResultTally { what: Name::clone(happening.what), count: 0, sum: 0.0 });
-            self.tallies.len() - 1
-        });
-        let tally = &mut self.tallies[place];
-        let is_first = tally.count == 0;
-        tally.count = tally.count.saturating_add(1);
-        tally.sum += happening.amount.unwrap_or(0.0);
-        let total = happening.amount.map(|_| tally.sum);
-        let told = self.told(happening.what).with("first", is_first);
-        told.with_some("amount", happening.amount).with_some("total", total)
-    }
-
-    /// The count that something adds to.
-    fn told(&self, what: &str) -> FactFields {
-        let day = format!("{:04}-{:02}-{:02}", self.day / 10_000, self.day / 100 % 100, self.day % 100);
-        FactFields::new()
-            .with("kind", self.kind.word())
-            .with("id", &self.id)
-            .with("group", &self.group)
-            .with_some("channel", Some(&self.channel))
-            .with("day", &day)
-            .with("what", what)
-    }
+fn is_outcome(what: &str) -> bool {
+    what.starts_with("outcome:")
 }
 
 /// What came of experiments, and for what the customer counts.
@@ -379,47 +389,23 @@ mod tests {
     }
 
     fn come(results: &mut Results, id: &str, at: Timestamp) -> bool {
-        let dealt = AssignedGroup {
-            kind: ReportKind::Offer,
-            id: id.into(),
-            group: "optimised".into(),
-            chance: 0.9,
-            offer: None,
-        };
+        let dealt = AssignedGroup::new(ReportKind::Offer, &id.into(), OPTIMISED.into(), 0.9);
         let (channel, zone) = ("app".into(), TimeZone::UTC);
-        results.come(&dealt, Coming { at, channel: &channel, zone: &zone, gap_ms: 30 * DAY_MS }).is_some()
-    }
-
-    fn follows(results: &mut Results, at: Timestamp) -> bool {
-        let what = "outcome:purchase".into();
-        let happening = Happening { what: &what, amount: Some(5.0) };
-        !results.credit_all(at, 30 * DAY_MS, happening).is_empty()
+        let coming = Coming { at, channel: &channel, zone: &zone, gap_ms: 30 * DAY_MS, segments: &[] };
+        !results.come(&dealt, coming).is_empty()
     }
 
     #[test]
-    fn a_customer_counts_once_and_outcomes_in_their_time() {
+    fn later_decisions_do_not_extend_the_outcome_window() {
         let mut results = Results::default();
         assert!(come(&mut results, "xl", day(0)));
-        assert!(!come(&mut results, "xl", day(50)));
-        let mut check = |at: i64, expected: bool| {
-            assert_eq!(follows(&mut results, day(at)), expected, "day {at}");
-        };
-        check(-1, false);
-        check(30, true);
-        check(40, false);
-        check(50, true);
-        check(80, true);
-        check(81, false);
-        assert_eq!(results.count(ReportKind::Offer, "xl", "outcome:purchase"), 3);
-    }
-
-    #[test]
-    fn a_stretch_of_decisions_has_no_holes() {
-        let mut results = Results::default();
-        for at in 0..60 {
-            come(&mut results, "xl", day(at));
-        }
-        assert!(follows(&mut results, day(45)), "an event that came late");
+        assert!((1..60).all(|at| !come(&mut results, "xl", day(at))));
+        let is_observed = |at| results.places[0].observes(day(at), 30 * DAY_MS);
+        assert_eq!([-1, 0, 30, 31, 59].map(is_observed), [false, true, true, false, false]);
+        assert!(
+            results.places[0].is_followed_by(day(80), 30 * DAY_MS),
+            "figures over time go by the last one"
+        );
     }
 
     #[test]
@@ -446,7 +432,8 @@ mod tests {
         both.write_form(&mut written);
         assert_eq!(written, earlier, "a customer without results has the bytes that it had");
         come(&mut both.results, "xl", day(0));
-        follows(&mut both.results, day(1));
+        let what = "outcome:purchase".into();
+        both.results.places[0].credit(Happening { amount: Some(5.0), ..Happening::of(&what) });
         written.clear();
         both.write_form(&mut written);
         assert_eq!(read(&written), Ok(both));

@@ -31,9 +31,6 @@ impl Customer {
         if !other.trials.is_empty() {
             self.trials.absorb(&other.trials);
         }
-        if !other.trials.results.is_empty() {
-            self.trials.results.absorb(&other.trials.results);
-        }
         if !other.billing.is_empty() {
             self.billing.absorb(&other.billing);
         }

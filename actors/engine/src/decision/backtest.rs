@@ -1,26 +1,30 @@
 //! What another playbook would have decided, and what that would have brought: from decisions as they are logged.
 //!
-//! Each decision is taken again as its customer was then. What was offered by chance tells what other choices bring
+//! Each decision is taken again twice, under the baseline and under the candidate, as its customer was then and with the same model, so
+//! that only the edit makes a difference. What was offered by chance tells what other choices bring
 //! ([`playbook::statistics::off_policy`]). What stood already, was put first by hand or belongs to a control group was no choice, and is
-//! compared but not judged. A pure function of logged decisions; leaves out where they come from.
+//! compared but not judged. A pure function of logged decisions; leaves out where they and the model come from.
 
 use crate::decision::log::LoggedDecision;
 use crate::decision::{Arm, Decision, Item};
 use learning::active::Active;
+use learning::{EvidenceTable, InteractionTable};
 use playbook::arms::{explore_share, shown_probability};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::question::Delivery;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
-use playbook::statistics::off_policy::{PolicyValue, WeighedRow, judge};
+use playbook::statistics::off_policy::{PolicyValue, WeighedRow, judge_against};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Takes logged decisions again under a playbook that is not in force.
 pub struct Backtest {
-    active: Active,
+    /// The baseline and the candidate.
+    playbooks: [Active; 2],
     outcome: BacktestResult,
-    acceptances: Vec<WeighedRow>,
-    values: Vec<WeighedRow>,
+    acceptances: Vec<[WeighedRow; 2]>,
+    values: Vec<[WeighedRow; 2]>,
 }
 
 /// What was found.
@@ -30,22 +34,39 @@ pub struct BacktestResult {
     pub decisions: u64,
     /// Of those, with another top recommendation.
     pub changed: u64,
-    /// How often each offer led: as logged, and under the playbook. The name is empty where nothing was offered.
+    /// How often each offer led: under the baseline, and under the candidate. The name is empty where nothing was offered.
     pub offers: BTreeMap<Name, [u64; 2]>,
     /// How often one offer led instead of another.
     pub moves: BTreeMap<(Name, Name), u64>,
     /// How many would be accepted; `None`: no decision could be judged.
     pub acceptance: Option<PolicyValue>,
-    /// What that is worth in the active KPI of the logged decisions.
+    /// What that is worth in the candidate's KPI; `None` also when the baseline has another KPI.
     pub value: Option<PolicyValue>,
 }
 
 impl Backtest {
-    /// Nothing taken yet.
+    /// Nothing taken yet, and nothing learned.
     #[must_use]
-    pub fn new(active: Active) -> Self {
+    pub fn new(baseline: Active, candidate: Active) -> Self {
         let (acceptances, values) = (Vec::new(), Vec::new());
-        Backtest { active, outcome: BacktestResult::default(), acceptances, values }
+        let playbooks = [baseline, candidate];
+        let mut backtest = Backtest { playbooks, outcome: BacktestResult::default(), acceptances, values };
+        backtest.use_model(None, None);
+        backtest
+    }
+
+    /// Has both playbooks decide with this model from now on. It must be older than the decisions that follow.
+    pub fn use_model(
+        &mut self,
+        evidence: Option<&Arc<EvidenceTable>>,
+        table: Option<&Arc<InteractionTable>>,
+    ) {
+        for active in &mut self.playbooks {
+            let learns = active.playbook.learning.strength().is_some();
+            let written = Active::new(Arc::clone(&active.playbook), active.learning_since);
+            let learned = evidence.filter(|_| learns).cloned().into_iter().fold(written, Active::learned);
+            *active = table.filter(|_| learns).cloned().into_iter().fold(learned, Active::taught);
+        }
     }
 
     /// Takes a decision again. `accepted`: whether the customer accepted its top recommendation.
@@ -58,11 +79,12 @@ impl Backtest {
         logged: &LoggedDecision,
         accepted: bool,
     ) -> Result<(), Unreadable> {
-        let taken = logged.retake(customer, &self.active)?;
+        let [baseline, candidate] = &self.playbooks;
+        let taken = [logged.retake(customer, baseline)?, logged.retake(customer, candidate)?];
         let first = |decision: &Decision| {
             decision.items.first().map_or_else(Name::default, |item| Name::clone(&item.offer))
         };
-        let (before, after) = (first(&logged.decision), first(&taken));
+        let (before, after) = (first(&taken[0]), first(&taken[1]));
         self.outcome.decisions += 1;
         self.outcome.offers.entry(Name::clone(&before)).or_default()[0] += 1;
         self.outcome.offers.entry(Name::clone(&after)).or_default()[1] += 1;
@@ -71,63 +93,64 @@ impl Backtest {
             *self.outcome.moves.entry((before, after)).or_default() += 1;
         }
         if let Some(shown) = logged.decision.items.first().filter(|_| was_choice(logged)) {
-            self.weigh(shown, &taken, accepted);
+            let [before, after] =
+                [0, 1].map(|side| weigh(&self.playbooks[side], shown, &taken[side], accepted));
+            self.acceptances.push([before.0, after.0]);
+            self.values.push([before.1, after.1]);
         }
         Ok(())
-    }
-
-    fn weigh(&mut self, shown: &Item, taken: &Decision, accepted: bool) {
-        let chances = self.chances(taken);
-        let likely = |item: &Item| item.propensity;
-        let worth = |item: &Item| item.propensity * item.value;
-        let again = taken.items.iter().position(|item| item.offer == shown.offer);
-        let weight =
-            again.map_or(0.0, |place| chances[place]) / shown.shown_probability.max(f64::MIN_POSITIVE);
-        let same = again.map_or(shown, |place| &taken.items[place]);
-        let expected = |value: &dyn Fn(&Item) -> f64| {
-            chances.iter().zip(&taken.items).map(|(chance, item)| chance * value(item)).sum()
-        };
-        let reward = f64::from(u8::from(accepted));
-        let (guess, policy_guess) = (likely(same), expected(&likely));
-        self.acceptances.push(WeighedRow { weight, reward, guess, policy_guess });
-        let (guess, policy_guess) = (worth(same), expected(&worth));
-        self.values.push(WeighedRow { weight, reward: reward * shown.value, guess, policy_guess });
-    }
-
-    /// With which probability each item would have led, over all draws.
-    fn chances(&self, taken: &Decision) -> Vec<f64> {
-        let pool = taken.items.len();
-        let best = (0..pool).max_by(|a, b| {
-            let priority = |place: usize| taken.items[place].priority;
-            priority(*a).total_cmp(&priority(*b)).then(b.cmp(a))
-        });
-        let leads_always = taken.lineage.is_some()
-            || taken.pinned.is_some()
-            || taken.arm == Arm::Control
-            || (taken.arm == Arm::Optimised && best != Some(0));
-        if leads_always {
-            return (0..pool).map(|place| f64::from(u8::from(place == 0))).collect();
-        }
-        let playbook = &self.active.playbook;
-        let of_arm = taken.experiment.as_ref().and_then(|treatment| {
-            let experiment = playbook.experiments.iter().find(|one| one.id == treatment.experiment)?;
-            experiment.arms.iter().find(|arm| arm.id == treatment.arm)?.explore
-        });
-        let share =
-            of_arm.unwrap_or_else(|| explore_share(playbook.explore, self.active.learning_since, taken.at));
-        let chance = |place: usize| match Some(place) == best {
-            true => shown_probability(0, 0, share, pool),
-            false => share / pool as f64,
-        };
-        (0..pool).map(chance).collect()
     }
 
     /// What was found.
     #[must_use]
     pub fn result(self) -> BacktestResult {
-        let (acceptance, value) = (judge(&self.acceptances), judge(&self.values));
-        BacktestResult { acceptance, value, ..self.outcome }
+        let [baseline, candidate] = &self.playbooks;
+        let value = judge_against(&self.values).filter(|_| baseline.playbook.kpi == candidate.playbook.kpi);
+        BacktestResult { acceptance: judge_against(&self.acceptances), value, ..self.outcome }
     }
+}
+
+/// A logged choice under one playbook: as an acceptance, and as a value in that playbook's KPI.
+fn weigh(active: &Active, shown: &Item, taken: &Decision, accepted: bool) -> (WeighedRow, WeighedRow) {
+    let chances = chances(active, taken);
+    let again = taken.items.iter().position(|item| item.offer == shown.offer);
+    let weight = again.map_or(0.0, |place| chances[place]) / shown.shown_probability.max(f64::MIN_POSITIVE);
+    let same = again.map_or(shown, |place| &taken.items[place]);
+    let row = |value: fn(&Item) -> f64| {
+        let expected = |item: &Item| item.propensity * value(item);
+        let policy_guess =
+            chances.iter().zip(&taken.items).map(|(chance, item)| chance * expected(item)).sum();
+        let reward = if accepted { value(same) } else { 0.0 };
+        WeighedRow { weight, reward, guess: expected(same), policy_guess }
+    };
+    (row(|_| 1.0), row(|item| item.value))
+}
+
+/// With which probability each item would have led, over all draws.
+fn chances(active: &Active, taken: &Decision) -> Vec<f64> {
+    let pool = taken.items.len();
+    let best = (0..pool).max_by(|a, b| {
+        let priority = |place: usize| taken.items[place].priority;
+        priority(*a).total_cmp(&priority(*b)).then(b.cmp(a))
+    });
+    let leads_always = taken.lineage.is_some()
+        || taken.pinned.is_some()
+        || taken.arm == Arm::Control
+        || (taken.arm == Arm::Optimised && best != Some(0));
+    if leads_always {
+        return (0..pool).map(|place| f64::from(u8::from(place == 0))).collect();
+    }
+    let playbook = &active.playbook;
+    let of_arm = taken.experiment.as_ref().and_then(|treatment| {
+        let experiment = playbook.experiments.iter().find(|one| one.id == treatment.experiment)?;
+        experiment.arms.iter().find(|arm| arm.id == treatment.arm)?.explore
+    });
+    let share = of_arm.unwrap_or_else(|| explore_share(playbook.explore, active.learning_since, taken.at));
+    let chance = |place: usize| match Some(place) == best {
+        true => shown_probability(0, 0, share, pool),
+        false => share / pool as f64,
+    };
+    (0..pool).map(chance).collect()
 }
 
 /// Whether the top recommendation was chosen in this decision, and shown.

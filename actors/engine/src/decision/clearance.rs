@@ -11,6 +11,7 @@ use crate::decision::contact_policy::{
     RequestedSlot, SendingSpan, find_cap_filled_by_others, is_capped, is_evaluated_on_reservation,
 };
 use crate::decision::context::ContactFacts;
+use crate::decision::holdout;
 use crate::decision::off_limits::off_limits_until;
 use crate::decision::protection::{exclusive_campaigns, is_service, kept_away_by, pauses_on};
 use crate::decision::totals::{TakenUnit, is_total, units_of};
@@ -27,7 +28,7 @@ use playbook::{Facts, Playbook, Rule, Scalar, TagNumber, TagValue};
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Objection {
     /// expired, not_reserved, offer_gone, journey_gone, not_rolled_out, not_yet_valid, no_longer_valid, channel, not_eligible,
-    /// not_applicable, consent, a code of [`super::blocklists`], calendar, paused, refused, suppressed, blocked, cap or quiet_hours.
+    /// not_applicable, consent, a code of [`super::blocklists`], calendar, paused, refused, suppressed, blocked, holdout, cap or quiet_hours.
     #[serde(deserialize_with = "playbook::base::word::known")]
     pub code: Word,
     /// For people.
@@ -82,6 +83,7 @@ pub fn may_send(
         paused(&facts),
         refusal(&facts),
         block(&facts),
+        holdout::objection(contact, customer.id(), playbook, now),
     ];
     first.into_iter().flatten().chain(caps).chain(quiet).collect()
 }

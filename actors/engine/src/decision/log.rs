@@ -133,11 +133,13 @@ impl LoggedDecision {
     }
 
     /// Takes the decision under another playbook, with everything else as it was then. Tells all items, however few were asked for.
+    /// A standing top recommendation is kept only by the playbook that chose it, so it is dropped here for every playbook alike.
     ///
     /// # Errors
     /// [`Unreadable`] when the remembered customer can't be read.
     pub fn retake(&self, customer: &CustomerId, active: &Active) -> Result<Decision, Unreadable> {
-        let (customer, moment) = self.before(customer, &active.playbook, &active.priors)?;
+        let (mut customer, moment) = self.before(customer, &active.playbook, &active.priors)?;
+        customer.changed_for_decisions();
         let request = DecisionRequest { limit: ITEMS_MAX, ..self.request.clone() };
         Ok(decide(&customer, &active.playbook, &request, &moment).decision)
     }

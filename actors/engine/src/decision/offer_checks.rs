@@ -10,6 +10,7 @@ use crate::decision::arbitration::includes;
 use crate::decision::blocklists::{AddressCheck, AddressObstacle};
 use crate::decision::contact_policy::{RequestedSlot, SendingSpan, binds, cap_use, is_capped};
 use crate::decision::context::CaseFacts;
+use crate::decision::holdout::Marketing;
 use crate::decision::holds::marks_of_offer;
 use crate::decision::off_limits::off_limits_until;
 use crate::decision::propensity::{AffinityModel, LearnedModel, OfferAtMoment, TopTier};
@@ -23,7 +24,7 @@ use crate::decision::{Basis, CapUse, Moment, QuietHold, extras, open_experiment,
 use jiff::tz::TimeZone;
 use learning::PriorTable;
 use learning::offer_model::HeldAnswers;
-use playbook::arms::{AssignedArm, held_out, held_out_of, takes_part};
+use playbook::arms::{AssignedArm, held_out, is_in, takes_part};
 use playbook::base::hold::{Hold, HoldMarks, HoldScope, Holds};
 use playbook::base::limits::CONTACT_LIVES_MS;
 use playbook::base::question::{DecisionRequest, Direction};
@@ -46,8 +47,8 @@ pub struct Case<'a> {
     pub sending: SendingSpan,
     /// The customer's control group for everything but service.
     pub holdout: Option<&'a Holdout>,
-    /// The customer's control groups for some offers; none for one who is in that for everything.
-    held_out_of: Vec<&'a Holdout>,
+    /// Whether the customer is in any control group.
+    is_in_control: bool,
     /// The experiment the customer takes part in; nobody in a control group does.
     pub dealt: Option<AssignedArm<'a>>,
     /// Offers put first by hand, the newest word first.
@@ -124,10 +125,6 @@ impl<'a> Case<'a> {
             .collect();
         let known = CaseFacts { basis: Basis::Full, ..facts };
         let holdout = held_out(&playbook.holdouts, customer.id());
-        let held_out_of = match holdout {
-            Some(_) => Vec::new(),
-            None => held_out_of(&playbook.holdouts, customer.id()),
-        };
         let by_hand = |action| customer.overrides.in_force(now).filter(move |one| one.action == action);
         let mut pins: Vec<&Override> = by_hand(OverrideAction::Pin).collect();
         pins.shared_sort_by_key(|pin| std::cmp::Reverse(pin.at));
@@ -154,7 +151,7 @@ impl<'a> Case<'a> {
             dealt: takes_part(&playbook.holdouts, &playbook.experiments, customer.id(), |experiment| {
                 open_experiment::is_open(experiment, &facts, &moment.left)
             }),
-            held_out_of,
+            is_in_control: playbook.holdouts.iter().any(|one| is_in(one, customer.id())),
             pins,
             blocks,
             holds,
@@ -182,6 +179,19 @@ impl<'a> Case<'a> {
     #[must_use]
     pub fn rolled_out(self) -> Self {
         Case { lets_all_in: true, ..self }
+    }
+
+    /// The same case, if the customer were in no control group and no arm.
+    #[must_use]
+    pub(crate) fn unassigned(self) -> Self {
+        Case { holdout: None, is_in_control: false, dealt: None, ..self }
+    }
+
+    /// The same case, if these purposes were consented to.
+    #[must_use]
+    pub(crate) fn consenting_to(self, purposes: impl Iterator<Item = &'a str>) -> Self {
+        self.consents.borrow_mut().extend(purposes.map(|purpose| (purpose, true)));
+        self
     }
 
     /// The basis that is not in force of a tag that a rule reads.
@@ -456,7 +466,7 @@ impl<'a> Case<'a> {
     /// Whether the customer is in some control group.
     #[must_use]
     pub fn is_in_control(&self) -> bool {
-        self.holdout.is_some() || !self.held_out_of.is_empty()
+        self.is_in_control
     }
 
     /// Whether a control group of the customer's holds the offer back.
@@ -469,14 +479,10 @@ impl<'a> Case<'a> {
     /// of it.
     #[must_use]
     pub fn holdout_of(&self, offer: &Offer) -> Option<&'a Holdout> {
-        if !self.is_in_control() || is_service(&offer.purpose) {
-            return None;
-        }
-        let facts = self.facts.with(offer);
-        let meant = |holdout: &&Holdout| {
-            holdout.matches.as_ref().is_some_and(|matches| matches.holds(&facts) == Some(true))
-        };
-        self.holdout.or_else(|| self.held_out_of.iter().copied().find(meant))
+        let CaseFacts { customer, playbook, now, .. } = self.facts;
+        let marketing = self.is_in_control.then(|| Marketing::offer(offer, playbook, now))?;
+        let id = &marketing.holdout_of(customer.id())?.id;
+        playbook.holdouts.iter().find(|holdout| holdout.id == *id)
     }
 
     /// Whether what a control group would have got is worth logging: always in one for everything, else where the group

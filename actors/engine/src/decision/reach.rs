@@ -7,6 +7,7 @@
 use crate::customer::Customer;
 use crate::decision::arbitration::value;
 use crate::decision::context::CaseFacts;
+use crate::decision::holdout::Marketing;
 use crate::decision::obstacle::main_reason;
 use crate::decision::offer_checks::Case;
 use crate::decision::preflight::rules_let_through;
@@ -16,7 +17,6 @@ use crate::decision::withheld::Withholding;
 use crate::decision::{Basis, Moment, decide, told};
 use learning::active::Active;
 use playbook::Playbook;
-use playbook::base::customer_id::CustomerId;
 use playbook::base::question::{DecisionRequest, Delivery, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -202,10 +202,6 @@ pub(crate) fn sending_channels(playbook: &Playbook) -> impl Iterator<Item = &Nam
 /// Whether some customers are held out of what the question is about, so that its effect can be measured. Service needs no such group.
 #[must_use]
 pub fn has_control_group(question: &DecisionRequest, playbook: &Playbook, now: Timestamp) -> bool {
-    let Some(nobody) = CustomerId::new("nobody") else { return true };
-    let customer = Customer::new(&nobody);
-    let facts =
-        CaseFacts { customer: &customer, playbook, request: question, basis: Basis::Full, now, offer: None };
     let is_asked_for = |offer: &&Offer| {
         let chosen = question
             .about
@@ -215,11 +211,8 @@ pub fn has_control_group(question: &DecisionRequest, playbook: &Playbook, now: T
     };
     let mut sold =
         playbook.offers.iter().filter(is_asked_for).filter(|offer| !is_service(&offer.purpose)).peekable();
-    let is_held_out = |offer: &Offer| {
-        playbook.holdouts.iter().filter(|holdout| holdout.buckets > 0).any(|holdout| {
-            holdout.matches.as_ref().is_none_or(|matches| matches.holds(&facts.with(offer)) == Some(true))
-        })
-    };
+    let is_held_out =
+        |offer: &Offer| Marketing::offer(offer, playbook, now).holdouts().any(|holdout| holdout.buckets > 0);
     sold.peek().is_none() || sold.any(is_held_out)
 }
 

@@ -54,9 +54,11 @@ pub fn content(case: &Case<'_>, offer: &Offer, plan: Option<&PlanTerms>, voice: 
     let voice = &voice.about(offer);
     let known = TemplateWords { facts: &case.facts, plan };
     let request = case.facts.request;
-    let told = voice
-        .content(offer, &request.channel)
-        .and_then(|content| fill_content(content, request, &|name| known.of(name, voice)).ok());
+    let filled = |content| fill_content(content, request, &|name| known.of(name, voice)).ok();
+    // An arm's text that can't be filled gives way to the offer's own, so that all arms present the offer to the same customers.
+    let of_arm = case.dealt.and_then(|dealt| voice.arm_content(dealt.arm, offer, &request.channel));
+    let of_arm = of_arm.and_then(filled).filter(|told| !told.is_blank());
+    let told = of_arm.or_else(|| voice.content(offer, &request.channel).and_then(filled));
     told.unwrap_or_else(|| {
         let title = Value::Text(title(offer, &known, voice).unwrap_or_else(|_| offer.id.to_string()));
         Value::Map([("title".to_owned(), title)].into())
@@ -108,7 +110,8 @@ pub fn script(
     voice: &Voice<'_>,
 ) -> String {
     let voice = &voice.about(offer);
-    let template = voice.content(offer, "desk").and_then(|content| content.text_at("script"));
+    let of_arm = case.dealt.and_then(|dealt| voice.arm_content(dealt.arm, offer, "desk"));
+    let template = of_arm.into_iter().chain(voice.content(offer, "desk")).find_map(|it| it.text_at("script"));
     let known = TemplateWords { facts: &case.facts, plan };
     let filled =
         template.and_then(|text| fill(text, GapPolicy::LeaveSentenceOut, &|name| known.of(name, voice)).ok());

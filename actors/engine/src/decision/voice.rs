@@ -7,6 +7,7 @@
 use crate::decision::context::CaseFacts;
 use playbook::base::value::Name;
 use playbook::contents::{ANY_CHANNEL, Content};
+use playbook::experiments::ExperimentArm;
 use playbook::extras::{FixedWords, Variant};
 use playbook::offer::Offer;
 use playbook::price_plans::currency_decimals;
@@ -70,9 +71,24 @@ impl<'a> Voice<'a> {
     /// The offer's content for the placement that was asked for, else for the channel, else for all that have none of their own.
     #[must_use]
     pub fn content<'b>(&self, offer: &'b Offer, channel: &str) -> Option<Content<'b>> {
-        let written = |key: &str| {
+        self.pick(channel, &|key| {
             self.variant(offer, |variant| variant.content.get(key)).or_else(|| offer.content.get(key))
-        };
+        })
+    }
+
+    /// The same of an experiment's arm. Its texts are in the playbook's own language, so a translation of the offer goes first.
+    #[must_use]
+    pub fn arm_content<'b>(
+        &self,
+        arm: &'b ExperimentArm,
+        offer: &Offer,
+        channel: &str,
+    ) -> Option<Content<'b>> {
+        let contents = arm.content.get(&offer.id).filter(|_| !self.about(offer).needs_translation())?;
+        self.pick(channel, &|key| contents.get(key))
+    }
+
+    fn pick<'b>(&self, channel: &str, written: &dyn Fn(&str) -> Option<Content<'b>>) -> Option<Content<'b>> {
         let place = self.place.filter(|place| place.split(':').next() == Some(channel));
         place.and_then(written).or_else(|| written(channel)).or_else(|| written(ANY_CHANNEL))
     }

@@ -53,9 +53,60 @@ impl fmt::Display for Day {
     }
 }
 
+/// A calendar month, quarter or year.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Period {
+    first: Date,
+    months: i8,
+}
+
+impl Period {
+    /// The month, the quarter and the year that contain a day.
+    #[must_use]
+    pub fn around(day: Day) -> [Period; 3] {
+        [1, 3, 12].map(|months| {
+            let month = (day.0.month() - 1) / months * months + 1;
+            Period { first: jiff::civil::date(day.0.year(), month, 1), months }
+        })
+    }
+
+    /// Its first day.
+    #[must_use]
+    pub fn first(self) -> Day {
+        Day(self.first)
+    }
+
+    /// Its last day.
+    #[must_use]
+    pub fn last(self) -> Day {
+        Day(self.first.saturating_add((self.months - 1).months()).last_of_month())
+    }
+}
+
+/// `2026-03`, `2026-Q1` or `2026`.
+impl fmt::Display for Period {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (year, month) = (self.first.year(), self.first.month());
+        match self.months {
+            1 => write!(f, "{year:04}-{month:02}"),
+            3 => write!(f, "{year:04}-Q{}", month / 3 + 1),
+            _ => write!(f, "{year:04}"),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_day_lies_in_a_month_a_quarter_and_a_year() {
+        let periods = Period::around(Day::parse("2024-11-30").expect("a day"));
+        assert_eq!(
+            periods.map(|period| format!("{period} {} {}", period.first(), period.last())),
+            ["2024-11 2024-11-01 2024-11-30", "2024-Q4 2024-10-01 2024-12-31", "2024 2024-01-01 2024-12-31"]
+        );
+    }
 
     #[test]
     fn a_day_is_read_strictly_and_counts_by_the_calendar() {

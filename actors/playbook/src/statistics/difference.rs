@@ -9,8 +9,10 @@ use super::{Interval, Z_95};
 pub const ALPHA: f64 = 0.05;
 /// The 80 % quantile of the normal distribution.
 const Z_80: f64 = 0.841_621_233_572_914_3;
-/// Two groups are called the same when a difference of this part of the rate would have been seen.
-const SAME_WITHIN: f64 = 0.2;
+/// Without a margin, two groups are called the same when a relative difference of this size would have been seen.
+pub const SAME_WITHIN: f64 = 0.2;
+/// Fewer customers than this estimate their variance too badly to show equivalence.
+const SAME_CUSTOMERS_MIN: f64 = 30.0;
 
 /// What may be said of a group against another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +50,23 @@ pub enum Wanted {
     Less,
 }
 
+/// How two groups are compared.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Comparison {
+    /// Which way is good.
+    pub wanted: Wanted,
+    /// The smallest relative difference that matters.
+    pub margin: Option<f64>,
+    /// By how much the variance grows because customers count more than once (Kish 1965); 1 when none does.
+    pub design_effect: f64,
+}
+
+impl From<Wanted> for Comparison {
+    fn from(wanted: Wanted) -> Self {
+        Comparison { wanted, margin: None, design_effect: 1.0 }
+    }
+}
+
 /// What a group has more than another.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Difference {
@@ -61,11 +80,13 @@ pub struct Difference {
     pub visible: f64,
     /// What may be said, however often one looks.
     pub verdict: GroupVerdict,
+    /// While it is too early: how many times today's customers give a verdict with 80 % power, if the difference stays as it is.
+    pub growth_needed: Option<f64>,
 }
 
 /// Compares shares; `None`: one of the groups is empty.
 #[must_use]
-pub fn of_shares(group: Share, other: Share, wanted: Wanted) -> Option<Difference> {
+pub fn of_shares(group: Share, other: Share, how: Comparison) -> Option<Difference> {
     if group.all == 0 || other.all == 0 {
         return None;
     }
@@ -80,12 +101,12 @@ pub fn of_shares(group: Share, other: Share, wanted: Wanted) -> Option<Differenc
         error: (variance(group) + variance(other)).max(together * (1.0 - together) / customers).sqrt(),
         customers,
     };
-    Some(seen.told(wanted))
+    Some(seen.compare(how))
 }
 
 /// Compares amounts for each customer; `None`: one of the groups is empty.
 #[must_use]
-pub fn of_means(group: Amounts, other: Amounts, wanted: Wanted) -> Option<Difference> {
+pub fn of_means(group: Amounts, other: Amounts, how: Comparison) -> Option<Difference> {
     if group.customers == 0 || other.customers == 0 {
         return None;
     }
@@ -103,7 +124,7 @@ pub fn of_means(group: Amounts, other: Amounts, wanted: Wanted) -> Option<Differ
         error: own.max((together.variance() / customers).sqrt()),
         customers,
     };
-    Some(seen.told(wanted))
+    Some(seen.compare(how))
 }
 
 /// What was seen of two groups.
@@ -115,21 +136,43 @@ struct Seen {
 }
 
 impl Seen {
-    fn told(&self, wanted: Wanted) -> Difference {
+    fn compare(&self, how: Comparison) -> Difference {
         let [mean, other] = self.means;
         let lift = mean - other;
-        let reach = reach(self.customers, ALPHA);
-        let visible = (reach + Z_80) * self.error;
-        let is_within = -visible <= self.interval.low && self.interval.high <= visible;
-        let verdict = if lift.abs() > reach * self.error {
-            if (lift > 0.0) == (wanted == Wanted::More) { GroupVerdict::Better } else { GroupVerdict::Worse }
-        } else if is_within && visible > 0.0 && visible <= SAME_WITHIN * other.abs() {
+        let widening = how.design_effect.sqrt();
+        let (error, customers) = (self.error * widening, self.customers / how.design_effect);
+        let widened = |end: f64| end + (end - lift) * (widening - 1.0);
+        let interval = Interval { low: widened(self.interval.low), high: widened(self.interval.high) };
+        let visible_with = |growth: f64| (reach(customers * growth, ALPHA) + Z_80) * error / growth.sqrt();
+        let (bound, visible) = (reach(customers, ALPHA) * error, visible_with(1.0));
+        let tolerated = how.margin.unwrap_or(SAME_WITHIN) * other.abs();
+        let is_same = match how.margin {
+            // The whole confidence sequence lies within the margin.
+            Some(_) => lift.abs() + bound < tolerated && customers >= SAME_CUSTOMERS_MIN,
+            None => {
+                -visible <= interval.low && interval.high <= visible && 0.0 < visible && visible <= tolerated
+            }
+        };
+        let verdict = if lift.abs() > bound {
+            if (lift > 0.0) == (how.wanted == Wanted::More) {
+                GroupVerdict::Better
+            } else {
+                GroupVerdict::Worse
+            }
+        } else if is_same {
             GroupVerdict::Same
         } else {
             GroupVerdict::TooEarly
         };
+        // The nearer of the two verdicts: a difference from zero, or a distance from the margin.
+        let can_be_same = how.margin.is_some() || lift == 0.0;
+        let to_show = if can_be_same { lift.abs().max(tolerated - lift.abs()) } else { lift.abs() };
+        // The bound widens so slowly that a few rounds reach the fixed point.
+        let grown = |growth: f64, _| (growth * (visible_with(growth) / to_show).powi(2)).max(1.0);
+        let growth_needed =
+            (verdict == GroupVerdict::TooEarly && to_show > 0.0).then(|| (0..8).fold(1.0, grown));
         let relative = (other != 0.0).then(|| lift / other);
-        Difference { lift, relative, interval: self.interval, visible, verdict }
+        Difference { lift, relative, interval, visible, verdict, growth_needed }
     }
 }
 
@@ -139,7 +182,7 @@ mod tests {
 
     fn verdict(group: (u64, u64), other: (u64, u64), wanted: Wanted) -> GroupVerdict {
         let share = |(count, all)| Share { count, all };
-        of_shares(share(group), share(other), wanted).expect("two groups").verdict
+        of_shares(share(group), share(other), wanted.into()).expect("two groups").verdict
     }
 
     #[test]
@@ -156,7 +199,7 @@ mod tests {
         check((500, 5_000), (500, 5_000), TooEarly);
         check((0, 10), (0, 10), TooEarly);
         assert_eq!(verdict((1_000, 10_000), (1_300, 10_000), Wanted::Less), Better, "fewer complaints");
-        assert_eq!(of_shares(Share::default(), Share { count: 1, all: 2 }, Wanted::More), None);
+        assert_eq!(of_shares(Share::default(), Share { count: 1, all: 2 }, Wanted::More.into()), None);
     }
 
     #[test]
@@ -167,11 +210,12 @@ mod tests {
             sum: buyers as f64 * 100.0,
             squares: buyers as f64 * 10_000.0,
         };
-        let more = of_means(group(2_000, 10_000), group(1_000, 10_000), Wanted::More).expect("two groups");
+        let more =
+            of_means(group(2_000, 10_000), group(1_000, 10_000), Wanted::More.into()).expect("two groups");
         assert!((more.lift - 10.0).abs() < 1e-9 && more.relative == Some(1.0));
         assert_eq!(more.verdict, GroupVerdict::Better);
         assert!(more.interval.low > 9.0 && more.interval.high < 11.0, "{more:?}");
-        let few = of_means(group(2, 10), group(1, 10), Wanted::More).expect("two groups");
+        let few = of_means(group(2, 10), group(1, 10), Wanted::More.into()).expect("two groups");
         assert_eq!(few.verdict, GroupVerdict::TooEarly);
     }
 }

@@ -24,6 +24,12 @@ pub struct WeighedRow {
     pub policy_guess: f64,
 }
 
+impl WeighedRow {
+    fn doubly_robust(&self) -> f64 {
+        self.policy_guess + self.weight * (self.reward - self.guess)
+    }
+}
+
 /// A reward for each decision, and how sure it is.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Estimate {
@@ -60,7 +66,7 @@ pub struct PolicyValue {
     pub doubly_robust: Estimate,
     /// By guesses alone.
     pub direct: Estimate,
-    /// How much more than the policy of the log, doubly robust.
+    /// How much more than the policy of the log, or than the baseline, doubly robust.
     pub gain: Estimate,
     /// Rows of the log.
     pub rows: usize,
@@ -99,15 +105,23 @@ pub fn judge(rows: &[WeighedRow]) -> Option<PolicyValue> {
         logged: each(&|row| row.reward),
         ips: each(&|row| row.weight * row.reward),
         snips,
-        doubly_robust: each(&|row| row.policy_guess + row.weight * (row.reward - row.guess)),
+        doubly_robust: each(&WeighedRow::doubly_robust),
         direct: each(&|row| row.policy_guess),
-        gain: each(&|row| row.policy_guess + row.weight * (row.reward - row.guess) - row.reward),
+        gain: each(&|row| row.doubly_robust() - row.reward),
         rows: rows.len(),
         effective_rows,
         weight_max: rows.iter().map(|row| row.weight).fold(0.0, f64::max),
         weight_mean: mean,
         is_enough: effective_rows >= ROWS_MIN && rewarded >= REWARDED_MIN,
     })
+}
+
+/// Judges a policy against a baseline policy. Each pair is one row of the log, under the baseline and under the policy.
+#[must_use]
+pub fn judge_against(pairs: &[[WeighedRow; 2]]) -> Option<PolicyValue> {
+    let value = judge(&Vec::from_iter(pairs.iter().map(|[_, row]| *row)))?;
+    let gains = pairs.iter().map(|[baseline, row]| row.doubly_robust() - baseline.doubly_robust());
+    Some(PolicyValue { gain: Estimate::of(&Vec::from_iter(gains)), ..value })
 }
 
 /// The sample's standard deviation; of fewer than two values it is 0.

@@ -51,7 +51,7 @@ fn compare(lift: f64, customers: u64, seed: u64) -> Tally {
             control.all += customers;
             group.count += draws.successes(customers, RATE + lift);
             control.count += draws.successes(customers, RATE);
-            let found = of_shares(group, control, Wanted::More).expect("two groups");
+            let found = of_shares(group, control, Wanted::More.into()).expect("two groups");
             if matches!(found.verdict, GroupVerdict::Better | GroupVerdict::Worse) {
                 said.get_or_insert(found.verdict);
             }
@@ -70,7 +70,7 @@ fn compare(lift: f64, customers: u64, seed: u64) -> Tally {
 fn visible(customers: u64) -> f64 {
     let all = customers * LOOKS;
     let share = Share { count: (all as f64 * RATE) as u64, all };
-    of_shares(share, share, Wanted::More).expect("two groups").visible
+    of_shares(share, share, Wanted::More.into()).expect("two groups").visible
 }
 
 #[test]
@@ -122,7 +122,7 @@ fn money_without_a_difference_is_rarely_told_apart() {
                     group.squares += spent * spent;
                 }
             }
-            let found = of_means(groups[0], groups[1], Wanted::More).expect("two groups");
+            let found = of_means(groups[0], groups[1], Wanted::More.into()).expect("two groups");
             said |= matches!(found.verdict, GroupVerdict::Better | GroupVerdict::Worse);
         }
         wrong += u32::from(said);

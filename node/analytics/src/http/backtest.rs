@@ -47,16 +47,12 @@ pub async fn begin(
     let span = DecisionSpan { from, to, decisions_max: usize::try_from(decisions_max).unwrap_or(usize::MAX) };
     let files = question.files.into_iter().map(|file| (file.name, file.text)).collect();
     let accepted = core.state::<Playbooks>().try_out(files).await?;
-    let learning = core.node.learning();
-    let since = learning.as_ref().map_or(now, |(active, _)| active.learning_since);
-    let active = Active::new(accepted.playbook, since);
-    // As it would decide were it activated now: with what was learned so far.
-    let (evidence, interactions) =
-        learning.map_or((None, None), |(active, _)| (active.evidence, active.interactions));
-    let learns = active.playbook.learning.strength().is_some();
-    let active = evidence.filter(|_| learns).into_iter().fold(active, Active::learned);
-    let active = interactions.filter(|_| learns).into_iter().fold(active, Active::taught);
-    let Some(run) = core.state::<Backtests>().begin(active, span, Arc::clone(&core.store), now) else {
+    let active = core.node.playbook();
+    let since = active.as_ref().map_or(now, |active| active.learning_since);
+    let candidate = Active::new(accepted.playbook, since);
+    // Without an active playbook nothing was decided.
+    let playbooks = [active.unwrap_or_else(|| candidate.clone()), candidate];
+    let Some(run) = core.state::<Backtests>().begin(playbooks, span, Arc::clone(&core.store), now) else {
         let detail = "a backtest is running on this node; wait for its end";
         return Err(Problem::new(StatusCode::CONFLICT, "backtest_running", detail));
     };
@@ -112,6 +108,7 @@ fn report(findings: &BacktestFindings) -> BacktestReport {
         changed: result.changed,
         offers,
         moves,
+        kpi: Some(Name::clone(&findings.kpi)),
         acceptance: result.acceptance.as_ref().map(PolicyAnswer::from),
         value: result.value.as_ref().map(PolicyAnswer::from),
     }

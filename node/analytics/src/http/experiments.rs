@@ -82,7 +82,7 @@ fn count(
     progress.walked += 1;
     let experiment = &playbook.experiments[place];
     for (arm, counts) in experiment.arms.iter().zip(&mut progress.arms) {
-        if let Some(reached) = reached(&customer, &experiment.id, &arm.id) {
+        if let Some(reached) = reached(&customer, experiment, &arm.id) {
             counts.count(reached);
             return;
         }
@@ -91,11 +91,12 @@ fn count(
 
 /// How far an arm reached a customer; `None`: it never came to a decision there. Customers from before results were counted have a trial
 /// alone, and without learning there is none.
-fn reached(customer: &Customer, experiment: &str, arm: &str) -> Option<TrialReach> {
+fn reached(customer: &Customer, of: &Experiment, arm: &str) -> Option<TrialReach> {
+    let experiment = &*of.id;
     let trial = customer.trials.of(experiment, arm).map(Trial::reached);
     let results = &customer.trials.results;
     if results.group(ReportKind::Experiment, experiment).is_none_or(|group| **group != *arm) {
-        return trial;
+        return trial.filter(|_| !of.is_content_test());
     }
     let has = |what: &str| results.count(ReportKind::Experiment, experiment, what) > 0;
     let known = trial.unwrap_or_default();

@@ -1,15 +1,20 @@
 //! Runs backtests: reads which decisions were taken and what was accepted, draws some evenly, and has another playbook take them again.
 //!
 //! One at a time, since it takes a share of the machine. The log of facts tells which decisions there are, their own rows what the customer
-//! was then. Leaves out what is counted ([`actors::decision::backtest`]).
+//! was then. Both playbooks decide with a model that a logged decision names, and never with one that is newer than the decision.
+//! Leaves out what is counted ([`actors::decision::backtest`]).
 
 use actors::base::customer_id::CustomerId;
 use actors::customer::fact::decode;
 use actors::decision::backtest::{Backtest, BacktestResult};
 use actors::decision::log::LoggedDecision;
 use actors::learning::active::Active;
+use actors::learning::rungs::Scorer;
+use actors::learning::{EvidenceTable, InteractionTable};
+use actors::serving::evidence::evidence_table;
 use actors::{Name, Timestamp};
 use node_runtime::consumer::{Checkpoint, Consumer};
+use node_runtime::store::model_tables::read_table;
 use serde::Deserialize;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,6 +26,9 @@ use tracing::{info, warn};
 const TURNS_AT_ONCE: usize = 1_000;
 /// Decisions read and taken again at once: some milliseconds of one processor.
 const DECISIONS_AT_ONCE: usize = 32;
+
+/// How often a backtest moves on to a newer model at most: each is read from the store and laid out for both playbooks.
+const MODELS_MAX: usize = 100;
 
 /// Which decisions to take again.
 #[derive(Clone, Copy, Debug)]
@@ -54,16 +62,18 @@ pub struct BacktestFindings {
     pub logged: u64,
     /// Those that were drawn and could not be read.
     pub unreadable: u64,
+    /// The KPI of the playbook that is tried.
+    pub kpi: Name,
     /// What was found.
     pub result: BacktestResult,
 }
 
 impl Backtests {
-    /// Begins one; `None`: another is at work. Must be called within an actix system.
+    /// Begins one, of a baseline and a candidate; `None`: another is at work. Must be called within an actix system.
     #[must_use]
     pub fn begin(
         &self,
-        active: Active,
+        playbooks: [Active; 2],
         span: DecisionSpan,
         store: Arc<dyn Store>,
         now: Timestamp,
@@ -74,7 +84,7 @@ impl Backtests {
         }
         let run = Arc::new(BacktestRun {
             id: format!("bt-{:x}", now.ms()),
-            playbook: Name::clone(&active.playbook.id),
+            playbook: Name::clone(&playbooks[1].playbook.id),
             decisions: AtomicU64::new(0),
             ended: Mutex::default(),
         });
@@ -82,7 +92,7 @@ impl Backtests {
         let work = Arc::clone(&run);
         // It ends by itself; whoever asks finds it under `get`.
         std::mem::drop(actix_web::rt::spawn(async move {
-            let ended = work.take_again(active, span, &*store).await;
+            let ended = work.take_again(playbooks, span, &*store).await;
             info!(backtest = work.id, decisions = work.decisions(), "backtest ended");
             let ended = ended.map(Arc::new).map_err(|error| {
                 warn!(%error, "a backtest could not read the store");
@@ -100,8 +110,8 @@ impl Backtests {
     }
 }
 
-/// A decision, and whose.
-type Taken = (Arc<str>, String);
+/// When a decision was taken, for whom, and its id.
+type Taken = (Timestamp, Arc<str>, String);
 
 /// What the log of facts says of decisions.
 #[derive(Default)]
@@ -138,27 +148,38 @@ impl BacktestRun {
 
     async fn take_again(
         &self,
-        active: Active,
+        [baseline, candidate]: [Active; 2],
         span: DecisionSpan,
         store: &dyn Store,
     ) -> Result<BacktestFindings, StoreError> {
         let LoggedSpan { count, drawn, accepted } = read_facts(store, span).await?;
         let accepted = Arc::new(accepted);
-        let mut findings = BacktestFindings { logged: count, ..BacktestFindings::default() };
-        let mut backtest = Backtest::new(active);
-        let drawn: Vec<Taken> = drawn.into_values().collect();
-        for some in drawn.chunks(DECISIONS_AT_ONCE) {
+        let kpi = Name::clone(&candidate.playbook.kpi);
+        let mut findings = BacktestFindings { logged: count, kpi, ..BacktestFindings::default() };
+        let mut backtest = Backtest::new(baseline, candidate);
+        let mut drawn: Vec<Taken> = drawn.into_values().collect();
+        drawn.sort_unstable();
+        let batches_per_model = drawn.len().div_ceil(DECISIONS_AT_ONCE * MODELS_MAX);
+        for (batch, some) in drawn.chunks(DECISIONS_AT_ONCE).enumerate() {
             let mut rows = Vec::with_capacity(some.len());
-            for (customer, decision_id) in some {
+            for (_, customer, decision_id) in some {
                 let key = CustomerKey { hash: CustomerId::hash_of(customer), id: Arc::clone(customer) };
                 match store.decision(&key, decision_id).await? {
                     Some(row) => rows.push((Arc::clone(customer), row)),
                     None => findings.unreadable += 1,
                 }
             }
+            let oldest = rows.first().filter(|_| batch % batches_per_model == 0);
+            let model = match oldest.and_then(|(_, row)| LoggedDecision::decode(&row.body).ok()) {
+                Some(logged) => Some(model_of(store, &logged).await?),
+                None => None,
+            };
             let accepted = Arc::clone(&accepted);
             // Not on a thread that serves customers: decisions over a large catalogue take milliseconds each.
             let taken = tokio::task::spawn_blocking(move || {
+                if let Some((evidence, interactions)) = &model {
+                    backtest.use_model(evidence.as_ref(), interactions.as_ref());
+                }
                 let mut unreadable = 0;
                 for (customer, row) in rows {
                     let taken = take(&mut backtest, &customer, &row.body, &accepted);
@@ -174,6 +195,28 @@ impl BacktestRun {
         }
         Ok(BacktestFindings { result: backtest.result(), ..findings })
     }
+}
+
+/// What had been learned when a decision was taken, as far as it is still stored.
+async fn model_of(
+    store: &dyn Store,
+    logged: &LoggedDecision,
+) -> Result<(Option<Arc<EvidenceTable>>, Option<Arc<InteractionTable>>), StoreError> {
+    fn if_stored<T>(read: Result<T, StoreError>) -> Result<Option<Arc<T>>, StoreError> {
+        match read {
+            Err(StoreError::Corrupt(_)) => Ok(None),
+            read => read.map(|table| Some(Arc::new(table))),
+        }
+    }
+    let evidence = match logged.evidence.as_deref() {
+        Some(id) => if_stored(evidence_table(store, id).await)?,
+        None => None,
+    };
+    let interactions = match logged.interactions.as_deref() {
+        Some(name) => if_stored(read_table(store, Scorer::read(name).0).await)?,
+        None => None,
+    };
+    Ok((evidence, interactions))
 }
 
 fn take(
@@ -203,7 +246,7 @@ async fn read_facts(store: &dyn Store, span: DecisionSpan) -> Result<LoggedSpan,
                 match (fact.kind.as_str(), &turn.customer) {
                     ("decision", Some(customer)) if span.from <= fact.at && fact.at < span.to => {
                         found.count += 1;
-                        found.drawn.insert(CustomerId::hash_of(&id), (Arc::clone(customer), id));
+                        found.drawn.insert(CustomerId::hash_of(&id), (fact.at, Arc::clone(customer), id));
                         if found.drawn.len() > span.decisions_max {
                             found.drawn.pop_last();
                         }

@@ -6,8 +6,10 @@ use actors::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Offers, channels, segments and arms told apart on one day at most; what comes beyond them is counted for all together alone.
+/// Offers, channels, segments and arms told apart on one day at most; offers beyond them are reported in the row `none`.
 const PARTS_PER_DAY_MAX: usize = 5_000;
+/// Agents' reasons told apart for one offer on one day; further ones count as `other`.
+const REASONS_MAX: usize = 32;
 
 /// What a fact says that reports are made of.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -30,6 +32,10 @@ pub struct CountedBody {
     cost: Option<f64>,
     partner: Option<Name>,
     partner_pays: Option<f64>,
+    /// The stages of a message that the fact is the first to prove; `None`: its state alone says how far it came.
+    reached: Option<Vec<Name>>,
+    by: Option<Name>,
+    reason_code: Option<Name>,
 }
 
 impl CountedBody {
@@ -75,6 +81,20 @@ pub struct CountEntry {
     pub total: Option<f64>,
     /// The chance to be dealt to this group.
     pub chance: Option<f64>,
+    /// For how many events it stands; one when left out.
+    pub events: Option<f64>,
+    /// What it gains, in the tenant's currency.
+    pub worth: f64,
+    /// The customer's gains less losses and costs by now.
+    pub net: f64,
+    /// In how many earlier rounds of the run the customer counted.
+    pub repeats: f64,
+    /// The version of the exposure rule; `None`: the earlier one.
+    pub rule: Option<f64>,
+    /// The customer's segments at its exposure.
+    pub segments: Vec<String>,
+    /// Whether it is taken out of the counts instead.
+    pub retracted: bool,
 }
 
 /// Customers who came to something on one day, by group and by the channel of their first decision.
@@ -92,6 +112,18 @@ pub struct GroupCounts {
     /// What came of them, by its name.
     #[serde(rename = "t", default, skip_serializing_if = "BTreeMap::is_empty")]
     pub tallies: BTreeMap<String, ResultCount>,
+    /// Of the customers, those counted under today's exposure rule.
+    #[serde(rename = "v", default)]
+    pub current: u64,
+    /// For each of them the earlier rounds in which it counted, added up.
+    #[serde(rename = "r", default, skip_serializing_if = "is_nothing")]
+    pub repeats: f64,
+    /// The squares of each customer's gains less losses and costs, added up.
+    #[serde(rename = "q", default, skip_serializing_if = "is_nothing")]
+    pub net_squares: f64,
+    /// The same counts for each segment.
+    #[serde(rename = "s", default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub segments: BTreeMap<String, GroupCounts>,
 }
 
 /// What came of customers, of one kind.
@@ -109,6 +141,9 @@ pub struct ResultCount {
     /// The squares of what each customer's are worth, added up.
     #[serde(rename = "q", default, skip_serializing_if = "is_nothing")]
     pub squares: f64,
+    /// What all gain in the tenant's currency; costs are negative.
+    #[serde(rename = "w", default, skip_serializing_if = "is_nothing")]
+    pub worth: f64,
 }
 
 fn is_nothing(sum: &f64) -> bool {
@@ -116,32 +151,75 @@ fn is_nothing(sum: &f64) -> bool {
 }
 
 impl GroupCounts {
-    /// Adds what a fact says.
+    /// Adds what a fact says, or takes it out.
     pub fn add(&mut self, entry: &CountEntry) {
+        let mut one = GroupCounts::default();
+        // By how much the square of a customer's total grows.
+        let growth = |total: f64, added: f64| total * total - (total - added) * (total - added);
         if entry.what == "customers" {
-            self.customers += 1;
-            self.inverse_chances += entry.chance.filter(|chance| *chance > 0.0).map_or(0.0, f64::recip);
-            return;
+            one.customers = 1;
+            one.current = u64::from(entry.rule.is_some());
+            one.repeats = entry.repeats;
+            // A customer of the earlier rule does not remember its chance.
+            let mean =
+                (entry.retracted && self.customers > 0).then(|| self.inverse_chances / self.customers as f64);
+            one.inverse_chances =
+                entry.chance.filter(|chance| *chance > 0.0).map(f64::recip).or(mean).unwrap_or(0.0);
+        } else {
+            let (sum, total) = entry.amount.zip(entry.total).unwrap_or_default();
+            let (customers, events) =
+                (u64::from(entry.first), entry.events.map_or(1, |events| events as u64));
+            let count =
+                ResultCount { customers, events, sum, squares: growth(total, sum), worth: entry.worth };
+            one.tallies.insert(entry.what.clone(), count);
+            one.net_squares = growth(entry.net, entry.worth);
         }
-        let tally = self.tallies.entry(entry.what.clone()).or_default();
-        tally.events += 1;
-        tally.customers += u64::from(entry.first);
-        if let (Some(amount), Some(total)) = (entry.amount, entry.total) {
-            tally.sum += amount;
-            tally.squares += total * total - (total - amount) * (total - amount);
+        let sign = if entry.retracted { -1 } else { 1 };
+        self.add_signed(&one, sign);
+        for segment in &entry.segments {
+            self.segments.entry(segment.clone()).or_default().add_signed(&one, sign);
         }
     }
 
     /// Adds other customers.
     pub fn absorb(&mut self, other: &GroupCounts) {
-        self.customers += other.customers;
-        self.inverse_chances += other.inverse_chances;
+        self.add_signed(other, 1);
+        for (segment, counts) in &other.segments {
+            self.segments.entry(segment.clone()).or_default().add_signed(counts, 1);
+        }
+    }
+
+    /// Whether it has customers of the earlier exposure rule.
+    #[must_use]
+    pub fn is_legacy(&self) -> bool {
+        self.current < self.customers
+    }
+
+    /// What has happened of one kind.
+    #[must_use]
+    pub fn tally(&self, what: &str) -> ResultCount {
+        self.tallies.get(what).copied().unwrap_or_default()
+    }
+
+    fn add_signed(&mut self, other: &GroupCounts, sign: i8) {
+        let plus =
+            |count: u64, other: u64| if sign < 0 { count.saturating_sub(other) } else { count + other };
+        let sign = f64::from(sign);
+        self.customers = plus(self.customers, other.customers);
+        self.current = plus(self.current, other.current);
+        self.inverse_chances += sign * other.inverse_chances;
+        self.repeats += sign * other.repeats;
+        self.net_squares += sign * other.net_squares;
         for (what, count) in &other.tallies {
             let tally = self.tallies.entry(what.clone()).or_default();
-            tally.customers += count.customers;
-            tally.events += count.events;
-            tally.sum += count.sum;
-            tally.squares += count.squares;
+            tally.customers = plus(tally.customers, count.customers);
+            tally.events = plus(tally.events, count.events);
+            tally.sum += sign * count.sum;
+            tally.squares += sign * count.squares;
+            tally.worth += sign * count.worth;
+            if tally.events == 0 {
+                self.tallies.remove(what);
+            }
         }
     }
 }
@@ -167,6 +245,20 @@ pub struct Activity {
     /// What partners owe for their offers, by partner and offer.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub leads: BTreeMap<String, BTreeMap<String, LeadCount>>,
+    /// What agents did with recommendations, by offer.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub feedback: BTreeMap<String, FeedbackCount>,
+}
+
+/// What agents did with the recommendations of one offer.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct FeedbackCount {
+    /// How many they followed.
+    #[serde(rename = "f")]
+    pub followed: u64,
+    /// How many they dismissed, by reason.
+    #[serde(rename = "d")]
+    pub dismissed: BTreeMap<String, u64>,
 }
 
 /// Events that count, by what they count as.
@@ -195,6 +287,12 @@ pub struct ActivityCounts {
     /// Messages sent.
     #[serde(rename = "m", default)]
     pub sent: u64,
+    /// Messages delivered.
+    #[serde(rename = "v", default)]
+    pub delivered: u64,
+    /// Messages opened.
+    #[serde(rename = "s", default)]
+    pub opened: u64,
     /// Offers followed.
     #[serde(rename = "f", default)]
     pub clicked: u64,
@@ -215,10 +313,29 @@ impl ActivityCounts {
         self.decisions += other.decisions;
         self.offered += other.offered;
         self.sent += other.sent;
+        self.delivered += other.delivered;
+        self.opened += other.opened;
         self.clicked += other.clicked;
         self.accepted += other.accepted;
         self.rejected += other.rejected;
         self.cost += other.cost;
+    }
+
+    /// What is left without a part of it.
+    #[must_use]
+    pub fn without(&self, part: &ActivityCounts) -> ActivityCounts {
+        ActivityCounts {
+            decisions: self.decisions.saturating_sub(part.decisions),
+            offered: self.offered.saturating_sub(part.offered),
+            sent: self.sent.saturating_sub(part.sent),
+            delivered: self.delivered.saturating_sub(part.delivered),
+            opened: self.opened.saturating_sub(part.opened),
+            clicked: self.clicked.saturating_sub(part.clicked),
+            accepted: self.accepted.saturating_sub(part.accepted),
+            rejected: self.rejected.saturating_sub(part.rejected),
+            // What rounding leaves is no cost.
+            cost: Some(self.cost - part.cost).filter(|left| *left > self.cost * 1e-9).unwrap_or(0.0),
+        }
     }
 }
 
@@ -239,7 +356,10 @@ impl Activity {
             "decision" => {
                 one.decisions = 1;
                 one.offered = u64::from(!body.offers.is_empty());
-                for reason in &body.withheld {
+                // Silence outranks the lesser offers of most lists; it keeps a decision away only when it outranks all.
+                for reason in
+                    body.withheld.iter().filter(|reason| one.offered == 0 || ***reason != *"silence")
+                {
                     *self.withheld.entry(reason.to_string()).or_default() += 1;
                 }
                 body.offers.first().map(|first| &first.offer)
@@ -247,7 +367,8 @@ impl Activity {
             "outcome" => {
                 let Some(id) = &body.outcome else { return false };
                 let amount = body.amount.unwrap_or(0.0);
-                let count = ResultCount { customers: 0, events: 1, sum: amount, squares: amount.powi(2) };
+                let count =
+                    ResultCount { customers: 0, events: 1, sum: amount, squares: amount.powi(2), worth: 0.0 };
                 let one = Outcomes::from([(id.to_string(), count)]);
                 absorb_outcomes(&mut self.outcomes, &one);
                 for part in body.parts(None).into_iter().filter(|part| !part.starts_with("channel:")) {
@@ -255,14 +376,21 @@ impl Activity {
                 }
                 return true;
             }
-            "response" if body.applied == Some(false) => return false,
             "response" | "contact" => {
-                match body.response.as_deref().or(body.state.as_deref()) {
-                    Some("sent") => one.sent = 1,
-                    Some("clicked") => one.clicked = 1,
-                    Some("accepted") => one.accepted = 1,
-                    Some("rejected") => one.rejected = 1,
-                    _ => return false,
+                let is_applied = body.applied != Some(false);
+                let said = body.response.as_deref().or(body.state.as_deref()).filter(|_| is_applied);
+                let is = |word: &str| u64::from(said == Some(word));
+                let reached =
+                    |stage: &str| Some(u64::from(body.reached.as_ref()?.iter().any(|one| **one == *stage)));
+                one.sent = reached("sent").unwrap_or_else(|| is("sent"));
+                (one.delivered, one.opened) =
+                    (reached("delivered").unwrap_or(0), reached("opened").unwrap_or(0));
+                (one.clicked, one.accepted, one.rejected) = (is("clicked"), is("accepted"), is("rejected"));
+                if is_applied {
+                    self.add_feedback(body);
+                }
+                if one == ActivityCounts::default() {
+                    return is_applied && body.by.as_deref() == Some("agent");
                 }
                 body.offer.as_ref()
             }
@@ -275,11 +403,36 @@ impl Activity {
         }
         self.all.absorb(&one);
         for part in body.parts(offer) {
-            if self.parts.len() < PARTS_PER_DAY_MAX || self.parts.contains_key(&part) {
+            if self.parts.len() < PARTS_PER_DAY_MAX
+                || !part.starts_with("offer:")
+                || self.parts.contains_key(&part)
+            {
                 self.parts.entry(part).or_default().absorb(&one);
             }
         }
         true
+    }
+
+    fn add_feedback(&mut self, body: &CountedBody) {
+        let (is_agent, is_at_desk) =
+            (body.by.as_deref() == Some("agent"), body.channel.as_deref() == Some("desk"));
+        let is_followed = match body.response.as_deref() {
+            Some("rejected" | "ignored") if is_agent => false,
+            Some("accepted" | "rejected") if is_agent || is_at_desk => true,
+            _ => return,
+        };
+        let Some(offer) = body.offer.as_deref() else { return };
+        if self.feedback.len() >= PARTS_PER_DAY_MAX && !self.feedback.contains_key(offer) {
+            return;
+        }
+        let count = self.feedback.entry(offer.to_owned()).or_default();
+        if is_followed {
+            count.followed += 1;
+            return;
+        }
+        let reason = body.reason_code.as_deref().unwrap_or("none");
+        let has_room = count.dismissed.len() < REASONS_MAX || count.dismissed.contains_key(reason);
+        *count.dismissed.entry(if has_room { reason } else { "other" }.to_owned()).or_default() += 1;
     }
 
     /// Adds what happened on another day.
@@ -290,6 +443,13 @@ impl Activity {
         }
         for (reason, count) in &other.withheld {
             *self.withheld.entry(reason.clone()).or_default() += count;
+        }
+        for (offer, count) in &other.feedback {
+            let known = self.feedback.entry(offer.clone()).or_default();
+            known.followed += count.followed;
+            for (reason, count) in &count.dismissed {
+                *known.dismissed.entry(reason.clone()).or_default() += count;
+            }
         }
         absorb_outcomes(&mut self.outcomes, &other.outcomes);
         for (part, outcomes) in &other.outcomes_of {

@@ -7,7 +7,7 @@ use crate::results::counts::{Activity, ActivityCounts};
 use actors::base::day::Day;
 use actors::statistics::sequence::{in_balance, reach};
 use actors::statistics::shares::Share;
-use node_api::report::{DriftAnswer, ShareAnswer};
+use node_api::report::DriftAnswer;
 
 /// Days that are new, and days before them that they are held against.
 pub const NEW_DAYS: usize = 7;
@@ -35,17 +35,13 @@ pub fn find_drifts(days: &[(String, Activity)], since: Day) -> Vec<DriftAnswer> 
             };
             let (before, now) = (share(before), share(*now));
             if has_moved(before, now) {
-                let told = |share: Share| {
-                    let interval = share.interval();
-                    ShareAnswer { rate: share.rate(), low: interval.low, high: interval.high }
-                };
                 let (by, id) = (by.to_owned(), id.to_owned());
                 found.push(DriftAnswer {
                     by,
                     id,
                     rate: rate.to_owned(),
-                    before: told(before),
-                    now: told(now),
+                    before: before.into(),
+                    now: now.into(),
                 });
             }
         }

@@ -1,8 +1,14 @@
 //! Figures over time, put together from what happened on each day.
 
-use crate::results::counts::{Activity, ActivityCounts, Outcomes, ResultCount};
+use crate::results::counts::{Activity, ActivityCounts, FeedbackCount, Outcomes, ResultCount};
+use crate::results::report::unit_of;
+use actors::playbook::Playbook;
 use actors::statistics::shares::Share;
-use node_api::report::{KpiAnswer, KpiOutcomeAnswer, LeadsAnswer, ShareAnswer};
+use node_api::report::{FeedbackAnswer, KpiAnswer, KpiOutcomeAnswer, LeadsAnswer, ShareAnswer};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The row of what has no offer, channel or arm.
+const NONE: &str = "none";
 
 /// What is told apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,22 +42,58 @@ impl KpisBy {
     }
 }
 
-/// All days together, and each day, offer, channel, segment or arm.
+/// All days together.
 #[must_use]
-pub fn figures(days: &[(String, Activity)], by: KpisBy) -> (KpiAnswer, Vec<KpiAnswer>) {
+pub fn total_of(days: &[(String, Activity)]) -> Activity {
     let mut total = Activity::default();
     days.iter().for_each(|(_, activity)| total.absorb(activity));
-    let whole = |id: &str, activity: &Activity| figure(id, &activity.all, &activity.outcomes);
-    let none = Outcomes::new();
-    let part = |(name, counts): (&String, &ActivityCounts)| {
-        let id = name.strip_prefix(by.word())?.strip_prefix(':')?;
-        Some(figure(id, counts, total.outcomes_of.get(name).unwrap_or(&none)))
-    };
-    let items = match by {
-        KpisBy::Day => days.iter().map(|(day, activity)| whole(day, activity)).collect(),
-        _ => total.parts.iter().filter_map(part).collect(),
-    };
+    total
+}
+
+/// All days together, and each day, offer, channel, segment or arm. The playbook knows the units.
+#[must_use]
+pub fn figures(
+    days: &[(String, Activity)],
+    by: KpisBy,
+    playbook: Option<&Playbook>,
+) -> (KpiAnswer, Vec<KpiAnswer>) {
+    let total = total_of(days);
+    let whole = |id: &str, activity: &Activity| figure(id, &activity.all, &activity.outcomes, playbook);
+    if by == KpisBy::Day {
+        return (whole("total", &total), days.iter().map(|(day, activity)| whole(day, activity)).collect());
+    }
+    let (mut items, mut rest_outcomes) = (Vec::new(), total.outcomes.clone());
+    let mut parts = ActivityCounts::default();
+    for name in BTreeSet::from_iter(total.parts.keys().chain(total.outcomes_of.keys())) {
+        let Some(id) = name.strip_prefix(by.word()).and_then(|name| name.strip_prefix(':')) else { continue };
+        let counts = total.parts.get(name).copied().unwrap_or_default();
+        let outcomes = total.outcomes_of.get(name).cloned().unwrap_or_default();
+        items.push(figure(id, &counts, &outcomes, playbook));
+        parts.absorb(&counts);
+        for (id, count) in &outcomes {
+            let left = rest_outcomes.entry(id.clone()).or_default();
+            (left.events, left.sum) = (left.events.saturating_sub(count.events), left.sum - count.sum);
+        }
+    }
+    let rest = total.all.without(&parts);
+    rest_outcomes.retain(|_, left| left.events > 0);
+    // Segments overlap, so they have no remainder.
+    if by != KpisBy::Segment && (rest != ActivityCounts::default() || !rest_outcomes.is_empty()) {
+        let id = if items.iter().any(|item| item.id == NONE) { "(none)" } else { NONE };
+        items.push(figure(id, &rest, &rest_outcomes, playbook));
+    }
     (whole("total", &total), items)
+}
+
+/// What agents did with recommendations, by offer.
+#[must_use]
+pub fn feedback(total: &Activity) -> BTreeMap<String, FeedbackAnswer> {
+    let answer = |count: &FeedbackCount| {
+        let (followed, dismissed) = (count.followed, count.dismissed.values().sum::<u64>());
+        let follow_rate = Share { count: followed, all: followed + dismissed }.into();
+        FeedbackAnswer { followed, dismissed, follow_rate, reasons: count.dismissed.clone() }
+    };
+    total.feedback.iter().map(|(offer, count)| (offer.clone(), answer(count))).collect()
 }
 
 /// What partners owe, by day, partner and offer.
@@ -74,16 +116,14 @@ pub fn leads(days: &[(String, Activity)], partner: Option<&str>) -> Vec<LeadsAns
     told
 }
 
-fn figure(id: &str, counts: &ActivityCounts, outcomes: &Outcomes) -> KpiAnswer {
-    let ActivityCounts { decisions, offered, sent, clicked, accepted, rejected, cost } = *counts;
+fn figure(id: &str, counts: &ActivityCounts, outcomes: &Outcomes, playbook: Option<&Playbook>) -> KpiAnswer {
+    let ActivityCounts { decisions, offered, sent, delivered, opened, clicked, accepted, rejected, cost } =
+        *counts;
     let cost = Some(cost).filter(|cost| *cost > 0.0);
     // What was shown on the day before can be answered today.
-    let rate = |count: u64| {
-        let share = Share { count, all: offered.max(count) };
-        let interval = share.interval();
-        ShareAnswer { rate: share.rate(), low: interval.low, high: interval.high }
-    };
-    let outcome = |count: &ResultCount| KpiOutcomeAnswer {
+    let rate = |count: u64| Share { count, all: offered.max(count) }.into();
+    let outcome = |id: &str, count: &ResultCount| KpiOutcomeAnswer {
+        unit: playbook.and_then(|playbook| unit_of(playbook.results.outcome(id)?)),
         events: count.events,
         amount: count.sum,
         mean: if count.events == 0 { 0.0 } else { count.sum / count.events as f64 },
@@ -93,12 +133,16 @@ fn figure(id: &str, counts: &ActivityCounts, outcomes: &Outcomes) -> KpiAnswer {
         decisions,
         offered,
         sent,
+        delivered,
+        opened,
+        delivery_rate: ShareAnswer::of(delivered, sent),
+        open_rate: ShareAnswer::of(opened, delivered),
         clicked,
         accepted,
         rejected,
         click_rate: rate(clicked),
         acceptance_rate: rate(accepted),
-        outcomes: outcomes.iter().map(|(id, count)| (id.clone(), outcome(count))).collect(),
+        outcomes: outcomes.iter().map(|(id, count)| (id.clone(), outcome(id, count))).collect(),
         cost,
         cost_per_acceptance: cost.filter(|_| accepted > 0).map(|cost| cost / accepted as f64),
     }
@@ -125,12 +169,13 @@ mod tests {
         let leads = [("beans".to_owned(), [("coffee".to_owned(), lead)].into())].into();
         let day = Activity { all: counts(10, 8, 2, 4.0), parts, leads, ..Activity::default() };
         let days = [("2026-01-01".to_owned(), day.clone()), ("2026-01-02".to_owned(), day)];
-        let (total, items) = figures(&days, KpisBy::Day);
+        let (total, items) = figures(&days, KpisBy::Day, None);
         assert_eq!((total.offered, total.accepted, items.len()), (20, 4, 2));
         assert_eq!((total.cost, total.cost_per_acceptance, items[0].cost), (Some(8.0), Some(2.0), Some(4.0)));
         assert!((total.acceptance_rate.rate - 0.2).abs() < 1e-12);
-        let (_, offers) = figures(&days, KpisBy::Offer);
+        let (_, offers) = figures(&days, KpisBy::Offer, None);
         assert_eq!((offers[0].id.as_str(), offers[0].offered, offers[0].cost), ("xl", 12, None));
+        assert_eq!((offers[1].id.as_str(), offers[1].offered, offers[1].cost), ("none", 8, Some(8.0)));
         let owed = super::leads(&days, Some("beans"));
         assert_eq!((owed.len(), owed[1].day.as_str(), owed[1].leads), (2, "2026-01-02", 2));
         assert!(super::leads(&days, Some("others")).is_empty());

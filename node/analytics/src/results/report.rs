@@ -1,20 +1,25 @@
-//! A report: the counts of a span of days put together, and what may be said of them.
+//! A report: the counts of a span of days put together, and the groups compared.
 //!
 //! Arms of an experiment are compared by everything. Against a control group only what can happen without us is compared: it is shown
-//! nothing, so it accepts nothing. Only those for whom the offer led because it was best are comparable with it; who saw it by chance, or
-//! further down, is another kind of customer.
+//! nothing, so it accepts nothing. Only `optimised` has a counterpart in a control group. Leaves out the sentences ([`super::summary`]).
 
 use crate::results::counts::{GroupCounts, ResultCount};
 use crate::results::rows::MonthOfGroups;
-use actors::command::results::{LISTED, OFFERED, OPTIMISED, TEST};
-use actors::customer::results::ReportKind;
+use actors::command::results::OFFERED;
+use actors::customer::results::{OPTIMISED, ReportKind, UNCOMPARED};
 use actors::playbook::Playbook;
-use actors::statistics::difference::{Difference, GroupVerdict, Wanted, of_means, of_shares};
+use actors::playbook::experiments::Experiment;
+use actors::playbook::journeys::Action;
+use actors::playbook::outcomes::{CountedEvent, SurveyScore};
+use actors::statistics::difference::{Comparison, Difference, GroupVerdict, Wanted, of_means, of_shares};
 use actors::statistics::group_sizes::{self, GroupSize};
 use actors::statistics::means::Amounts;
 use actors::statistics::shares::Share;
-use node_api::report::{GroupAnswer, MoneyAnswer, OutcomeAnswer, ResultWord};
+use node_api::report::{GroupAnswer, MoneyAnswer, NetValueAnswer, OutcomeAnswer, ResultWord, ShareAnswer};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The largest estimate of the days still needed: ten years.
+pub const DAYS_NEEDED_MAX: u32 = 3_650;
 
 /// Days, the first and the last included.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -56,36 +61,86 @@ pub struct Reported<'a> {
     pub id: &'a str,
     /// Says which groups there are, and which way is good.
     pub playbook: Option<&'a Playbook>,
+    /// For how many days customers have been coming; `None`: no more will come.
+    pub days: Option<f64>,
 }
 
 /// Groups by their id.
 pub type Groups = BTreeMap<String, GroupCounts>;
 
+/// Which customers of a report.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Filter<'a> {
+    /// Only those exposed in this channel.
+    pub channel: Option<&'a str>,
+    /// Only those of the earlier exposure rule, or only those of today's.
+    pub legacy: Option<bool>,
+}
+
 /// Puts the counts of a span together.
 #[must_use]
-pub fn add_up(months: &[MonthOfGroups], span: &Span, channel: Option<&str>) -> Groups {
+pub fn add_up(months: &[MonthOfGroups], span: &Span, filter: Filter<'_>) -> Groups {
     let mut all = Groups::new();
     let days = months.iter().flatten().filter(|(day, _)| span.includes(day));
-    for (group, channels) in days.flat_map(|(_, groups)| groups) {
-        let meant = channels.iter().filter(|(name, _)| channel.is_none_or(|channel| channel == *name));
-        for (_, counts) in meant {
+    for (group, channels) in days.clone().flat_map(|(_, groups)| groups) {
+        let is_meant = |(channel, counts): &(&String, &GroupCounts)| {
+            filter.channel.is_none_or(|meant| meant == *channel)
+                && filter.legacy.is_none_or(|legacy| legacy == counts.is_legacy())
+                && (counts.customers > 0 || !counts.tallies.is_empty())
+        };
+        for (_, counts) in channels.iter().filter(is_meant) {
             all.entry(group.clone()).or_default().absorb(counts);
         }
+    }
+    if span.from.is_some() {
+        // Rounds before the span are no repeats within it.
+        let other_days = days.count().saturating_sub(1) as f64;
+        all.values_mut()
+            .for_each(|one| one.repeats = one.repeats.min(one.customers as f64 * other_days / 2.0));
     }
     all
 }
 
+/// The unit of an outcome's amount.
+#[must_use]
+pub fn unit_of(rule: &CountedEvent) -> Option<String> {
+    match rule.score {
+        Some(SurveyScore::Nps) => Some("nps".to_owned()),
+        Some(SurveyScore::Csat) => Some("csat".to_owned()),
+        None => rule.amount.as_ref().map(|amount| amount.text().to_owned()),
+    }
+}
+
+/// A group, and the one that it is compared with.
+#[derive(Clone, Copy)]
+struct Pair<'a> {
+    own: &'a GroupCounts,
+    other: Option<&'a GroupCounts>,
+}
+
+impl Pair<'_> {
+    fn comparison(self, wanted: Wanted, margin: Option<f64>) -> Comparison {
+        // Taken as if a customer did the same in every round, which can only widen the interval.
+        let effect = |counts: &GroupCounts| 1.0 + 2.0 * counts.repeats / counts.customers.max(1) as f64;
+        Comparison { wanted, margin, design_effect: effect(self.own).max(self.other.map_or(1.0, effect)) }
+    }
+
+    /// How much more the whole group has of something than as many customers of the other.
+    fn incremental(self, total: &dyn Fn(&GroupCounts) -> f64) -> Option<f64> {
+        let other = self.other.filter(|other| other.customers > 0)?;
+        Some(total(self.own) - total(other) * self.own.customers as f64 / other.customers as f64)
+    }
+}
+
 impl Reported<'_> {
-    /// The groups in the order in which they are told; those of an experiment that nobody came to are there as well.
+    /// The groups in the order in which they are listed; those of an experiment that nobody came to are there as well.
     #[must_use]
     pub fn order(&self, groups: &Groups) -> Vec<String> {
+        let shown = [OPTIMISED].into_iter().chain(UNCOMPARED).filter(|id| groups.contains_key(*id));
         let mut order: Vec<String> = match self.experiment() {
             Some(experiment) => experiment.arms.iter().map(|arm| arm.id.to_string()).collect(),
-            None => [OPTIMISED, TEST, LISTED].map(str::to_owned).into(),
+            None => shown.map(str::to_owned).collect(),
         };
-        if self.experiment().is_none() {
-            order.retain(|id| groups.contains_key(id));
-        }
         let others: Vec<String> = groups.keys().filter(|id| !order.contains(id)).cloned().collect();
         order.extend(others);
         order
@@ -107,25 +162,44 @@ impl Reported<'_> {
         controls.max_by_key(|(id, counts)| (is_own(id), counts.customers)).map(|(id, _)| id.clone())
     }
 
-    fn experiment(&self) -> Option<&actors::playbook::experiments::Experiment> {
-        if self.kind != ReportKind::Experiment {
-            return None;
-        }
-        self.playbook?.experiments.iter().find(|one| *one.id == *self.id)
+    /// The experiment, if the report is about one that the playbook has.
+    #[must_use]
+    pub fn experiment(&self) -> Option<&Experiment> {
+        let playbook = self.playbook.filter(|_| self.kind == ReportKind::Experiment)?;
+        playbook.experiments.iter().find(|one| *one.id == *self.id)
     }
 
     /// Each group, compared with one of them.
     #[must_use]
     pub fn compare(&self, groups: &Groups, against: Option<&str>) -> Vec<GroupAnswer> {
         let nobody = GroupCounts::default();
-        let control = against.map(|id| (id, groups.get(id).unwrap_or(&nobody)));
         let names = self.names(groups);
         let answer = |id: &String| {
-            let own = groups.get(id).unwrap_or(&nobody);
-            let control = control.filter(|(other, _)| other != id);
-            self.group(id, own, control, &names)
+            let is_comparable = |other: &&str| {
+                let pair = [id.as_str(), *other];
+                let is_with_control = pair.contains(&OPTIMISED) && !pair.into_iter().all(is_shown);
+                other != id && (self.experiment().is_some() || is_with_control)
+            };
+            let other = against.filter(is_comparable).map(|other| groups.get(other).unwrap_or(&nobody));
+            self.group(id, Pair { own: groups.get(id).unwrap_or(&nobody), other }, &names)
         };
         self.order(groups).iter().map(answer).collect()
+    }
+
+    /// The same comparison within each segment.
+    #[must_use]
+    pub fn compare_segments(
+        &self,
+        groups: &Groups,
+        against: Option<&str>,
+    ) -> BTreeMap<String, Vec<GroupAnswer>> {
+        let mut by_segment: BTreeMap<&String, Groups> = BTreeMap::new();
+        for (group, counts) in groups {
+            for (segment, counts) in counts.segments.iter().filter(|(_, counts)| counts.customers > 0) {
+                by_segment.entry(segment).or_default().insert(group.clone(), counts.clone());
+            }
+        }
+        by_segment.into_iter().map(|(id, groups)| (id.clone(), self.compare(&groups, against))).collect()
     }
 
     /// Everything that came of some group, and what the playbook counts.
@@ -136,94 +210,92 @@ impl Reported<'_> {
         declared.chain(seen).chain(["accepted", "clicked"].map(str::to_owned)).collect()
     }
 
-    fn group(
-        &self,
-        id: &str,
-        own: &GroupCounts,
-        control: Option<(&str, &GroupCounts)>,
-        names: &BTreeSet<String>,
-    ) -> GroupAnswer {
-        let size = |counts: &GroupCounts| GroupSize {
-            customers: counts.customers,
-            inverse_chances: counts.inverse_chances,
+    fn group(&self, id: &str, pair: Pair<'_>, names: &BTreeSet<String>) -> GroupAnswer {
+        let own = pair.own;
+        let size = |counts: &GroupCounts| {
+            // The same customers in further rounds are no further evidence of a wrong size.
+            let effect = pair.comparison(Wanted::More, None).design_effect;
+            let customers = (counts.customers as f64 / effect).round() as u64;
+            let share = customers as f64 / counts.customers.max(1) as f64;
+            (GroupSize { customers, inverse_chances: counts.inverse_chances * share }, effect)
         };
-        // An arm has everything in common with another; a control group only what can happen without us.
-        let is_held_out = |id: &str| self.experiment().is_none() && !is_shown(id);
-        let is_alike = |other: &str| !is_held_out(other) && !is_held_out(id) && self.experiment().is_some();
-        let is_comparable = |other: &str| {
-            let pair = [id, other];
-            is_alike(other) || pair.contains(&OPTIMISED) && pair.iter().any(|one| is_held_out(one))
-        };
-        let control = control.filter(|(other, _)| is_comparable(other));
-        let sizes = control.and_then(|(_, other)| group_sizes::check(size(own), size(other)));
-        let count = |what: &str| own.tallies.get(what).copied().unwrap_or_default();
+        let sizes = pair.other.and_then(|other| group_sizes::check(size(own).0, size(other).0));
+        let [sent, delivered, opened] = ["sent", "delivered", "opened"].map(|stage| own.tally(stage).events);
+        let (accepted, cost) = (own.tally("accepted").customers, cost_of(own));
         let mut answer = GroupAnswer {
             id: id.to_owned(),
             customers: own.customers,
-            expected_customers: sizes.map(|check| check.expected),
+            expected_customers: sizes.map(|check| check.expected * size(own).1),
             fair: sizes.map(|check| check.is_fair),
-            clicked: count("clicked").customers,
-            accepted: count("accepted").customers,
+            clicked: own.tally("clicked").customers,
+            accepted,
+            cost,
+            cost_per_acquired_customer: (accepted > 0).then(|| cost / accepted as f64),
+            delivery_rate: ShareAnswer::of(delivered, sent),
+            open_rate: ShareAnswer::of(opened, delivered),
+            net_value: self.net_value(pair),
             ..GroupAnswer::default()
         };
+        let alone = Pair { other: None, ..pair };
+        let between_arms = if self.experiment().is_some() { pair } else { alone };
         for name in names {
             let (kind, what) = name.split_once(':').unwrap_or(("response", name));
-            let with = match kind {
-                // Whoever is shown nothing can be compared by what happens without us alone.
-                "response" if what == OFFERED => None,
-                "response" | "kpi" => control.filter(|(other, _)| is_alike(other)),
-                _ => control,
+            let (part, pair) = match kind {
+                "kpi" => {
+                    answer.values.insert(what.to_owned(), own.tally(name).sum);
+                    continue;
+                }
+                "outcome" => (&mut answer.outcomes, pair),
+                "goal" => (&mut answer.goals, if self.can_control_reach_goals() { pair } else { alone }),
+                // How many messages an arm sends is its treatment, not a result.
+                _ if [OFFERED, "sent", "delivered"].contains(&what) => (&mut answer.responses, alone),
+                _ => (&mut answer.responses, between_arms),
             };
-            let compared =
-                self.outcome(what, (count(name), own.customers), with.map(|(_, other)| other), name);
-            match kind {
-                "kpi" => answer.value += count(name).sum,
-                "outcome" => drop(answer.outcomes.insert(what.to_owned(), compared)),
-                "goal" => drop(answer.goals.insert(what.to_owned(), compared)),
-                _ => drop(answer.responses.insert(what.to_owned(), compared)),
-            }
+            part.insert(what.to_owned(), self.outcome(name, pair));
         }
-        // The worth of what was accepted stands beside how many accepted.
-        if let Some(kpi) = names.iter().find(|name| name.starts_with("kpi:")) {
-            let with = control.filter(|(other, _)| is_alike(other)).map(|(_, other)| other);
-            let money = self.outcome(kpi, (count(kpi), own.customers), with, kpi).money;
+        // The value of what was accepted stands beside how many accepted.
+        if let Some(kpi) = self.playbook.map(|playbook| &playbook.kpi) {
+            let name = format!("kpi:{kpi}");
+            answer.value = own.tally(&name).sum;
+            let money = self.amounts(&name, between_arms, self.margin_of("accepted"));
             if let Some(accepted) = answer.responses.get_mut("accepted") {
-                accepted.money = money;
+                accepted.money = money.map(|money| MoneyAnswer { unit: Some(kpi.to_string()), ..money });
             }
         }
         answer
     }
 
-    fn outcome(
-        &self,
-        id: &str,
-        (own, customers): (ResultCount, u64),
-        control: Option<&GroupCounts>,
-        name: &str,
-    ) -> OutcomeAnswer {
-        let rule = self.playbook.and_then(|playbook| playbook.results.outcome(id));
-        let wanted = rule.map_or(Wanted::More, |rule| rule.wanted);
-        let share = |count: ResultCount, all| Share { count: count.customers.min(all), all };
-        let amounts =
-            |count: ResultCount, customers| Amounts { customers, sum: count.sum, squares: count.squares };
-        let other =
-            control.map(|other| (other.tallies.get(name).copied().unwrap_or_default(), other.customers));
-        let seen = share(own, customers);
-        let lift = other.and_then(|(count, all)| of_shares(seen, share(count, all), wanted));
-        let has_amount = own.squares > 0.0 || other.is_some_and(|(count, _)| count.squares > 0.0);
-        let money = has_amount.then(|| {
-            let spent = amounts(own, customers);
-            let more = other.and_then(|(count, all)| of_means(spent, amounts(count, all), wanted));
-            MoneyAnswer {
-                mean: spent.mean(),
-                error: spent.error(),
-                lift: more.map(|more| more.lift),
-                low: more.map(|more| more.interval.low),
-                high: more.map(|more| more.interval.high),
-                visible: more.map(|more| more.visible),
-                verdict: verdict_of(more),
-            }
-        });
+    /// Whether the journey's path is the same whatever reaches the customer. Otherwise its goals favour the treated group by design.
+    fn can_control_reach_goals(&self) -> bool {
+        let is_indifferent = |action: &Action| match action {
+            Action::Message(step) => step.then == step.otherwise,
+            Action::Order(step) => step.otherwise == Some(step.then),
+            Action::Offer(step) => step.accept == step.reject && step.accept == step.ignore.then,
+            _ => true,
+        };
+        let journey = self.playbook.and_then(|playbook| playbook.journeys.get(self.id));
+        journey.is_some_and(|journey| journey.steps.iter().all(|step| is_indifferent(&step.action)))
+    }
+
+    fn rule_of(&self, name: &str) -> Option<&CountedEvent> {
+        self.playbook?.results.outcome(name.strip_prefix("outcome:")?)
+    }
+
+    /// An experiment's margin is about its KPI alone.
+    fn margin_of(&self, name: &str) -> Option<f64> {
+        let what = name.strip_prefix("outcome:").unwrap_or(name);
+        self.experiment().filter(|one| one.kpi.as_deref() == Some(what))?.margin
+    }
+
+    fn outcome(&self, name: &str, pair: Pair<'_>) -> OutcomeAnswer {
+        let (rule, own, margin) = (self.rule_of(name), pair.own.tally(name), self.margin_of(name));
+        let how = pair.comparison(rule.map_or(Wanted::More, |rule| rule.wanted), margin);
+        let share =
+            |of: &GroupCounts| Share { count: of.tally(name).customers.min(of.customers), all: of.customers };
+        let seen = share(pair.own);
+        let lift = pair.other.and_then(|other| of_shares(seen, share(other), how));
+        let won = lift.filter(|lift| lift.verdict == GroupVerdict::Better).map(|lift| lift.lift.abs());
+        let cost = pair.incremental(&cost_of).filter(|cost| *cost > 0.0);
         OutcomeAnswer {
             count: own.customers,
             events: own.events,
@@ -236,84 +308,124 @@ impl Reported<'_> {
             high: lift.map(|lift| lift.interval.high),
             relative: lift.and_then(|lift| lift.relative),
             visible: lift.map(|lift| lift.visible),
-            verdict: verdict_of(lift),
-            money,
+            verdict: lift.map(verdict_of),
+            days_needed: self.days_needed(lift),
+            cost_per_incremental_customer: cost.zip(won).map(|(cost, won)| cost / (won * seen.all as f64)),
+            money: self.amounts(name, pair, margin),
         }
+    }
+
+    /// The amount per customer, or a survey's score per respondent; `None`: there is none.
+    fn amounts(&self, name: &str, pair: Pair<'_>, margin: Option<f64>) -> Option<MoneyAnswer> {
+        let rule = self.rule_of(name);
+        let is_score = rule.is_some_and(|rule| rule.score.is_some());
+        let amounts = |of: &GroupCounts| {
+            let ResultCount { customers: respondents, events, sum, squares, .. } = of.tally(name);
+            // Under the earlier rule a respondent's answers were added up.
+            let answers = if of.is_legacy() { events } else { respondents };
+            Amounts { customers: if is_score { answers } else { of.customers }, sum, squares }
+        };
+        let (own, other) = (amounts(pair.own), pair.other.map(amounts));
+        let has_amount = match is_score {
+            true => own.customers > 0,
+            false => own.squares > 0.0 || other.is_some_and(|other| other.squares > 0.0),
+        };
+        let how = pair.comparison(rule.map_or(Wanted::More, |rule| rule.wanted), margin);
+        has_amount
+            .then(|| MoneyAnswer { unit: rule.and_then(unit_of), ..self.compare_amounts(own, other, how) })
+    }
+
+    fn compare_amounts(&self, own: Amounts, other: Option<Amounts>, how: Comparison) -> MoneyAnswer {
+        let more = other.and_then(|other| of_means(own, other, how));
+        MoneyAnswer {
+            unit: None,
+            mean: own.mean(),
+            error: own.error() * how.design_effect.sqrt(),
+            lift: more.map(|more| more.lift),
+            low: more.map(|more| more.interval.low),
+            high: more.map(|more| more.interval.high),
+            visible: more.map(|more| more.visible),
+            verdict: more.map(verdict_of),
+            days_needed: self.days_needed(more),
+        }
+    }
+
+    /// The interval comes from each customer's own net value, so it allows for gains and losses that hang together.
+    fn net_value(&self, pair: Pair<'_>) -> Option<NetValueAnswer> {
+        let has_worth =
+            |playbook: &&Playbook| playbook.results.outcomes.iter().any(|rule| rule.worth.is_some());
+        let currency = self.playbook.filter(has_worth)?.tenant.currency.to_string();
+        let net = |of: &GroupCounts| Amounts {
+            customers: of.customers,
+            sum: worth_of(of, &|_| true),
+            squares: of.net_squares,
+        };
+        let compared =
+            self.compare_amounts(net(pair.own), pair.other.map(net), pair.comparison(Wanted::More, None));
+        let is_loss = |name: &str| self.rule_of(name).is_some_and(|rule| rule.wanted == Wanted::Less);
+        let customers = pair.own.customers as f64;
+        Some(NetValueAnswer {
+            total: compared.lift? * customers,
+            low: compared.low? * customers,
+            high: compared.high? * customers,
+            gains: pair.incremental(&|of| worth_of(of, &|name| is_outcome(name) && !is_loss(name)))?,
+            losses: pair.incremental(&|of| 0.0 - worth_of(of, &is_loss))?,
+            costs: pair.incremental(&cost_of)?,
+            per_customer: MoneyAnswer { unit: Some(currency), ..compared },
+        })
+    }
+
+    fn days_needed(&self, difference: Option<Difference>) -> Option<u32> {
+        let days = (difference?.growth_needed? - 1.0) * self.days?;
+        Some((days.ceil() as u32).clamp(1, DAYS_NEEDED_MAX))
     }
 }
 
-fn is_shown(group: &str) -> bool {
-    [OPTIMISED, TEST, LISTED].contains(&group)
+fn is_outcome(name: &str) -> bool {
+    name.starts_with("outcome:")
 }
 
-fn verdict_of(difference: Option<Difference>) -> Option<ResultWord> {
-    difference.map(|difference| match difference.verdict {
+fn worth_of(counts: &GroupCounts, is_meant: &dyn Fn(&str) -> bool) -> f64 {
+    counts.tallies.iter().filter(|(name, _)| is_meant(name)).fold(0.0, |sum, (_, count)| sum + count.worth)
+}
+
+fn cost_of(counts: &GroupCounts) -> f64 {
+    0.0 - worth_of(counts, &|name| !is_outcome(name))
+}
+
+fn is_shown(group: &str) -> bool {
+    group == OPTIMISED || UNCOMPARED.contains(&group)
+}
+
+fn verdict_of(difference: Difference) -> ResultWord {
+    match difference.verdict {
         GroupVerdict::Better => ResultWord::Better,
         GroupVerdict::Worse => ResultWord::Worse,
         GroupVerdict::Same => ResultWord::Same,
         GroupVerdict::TooEarly => ResultWord::TooEarly,
-    })
-}
-
-/// What may be said of the groups, in sentences.
-#[must_use]
-pub fn sentences(groups: &[GroupAnswer], against: Option<&str>) -> Vec<String> {
-    let Some(against) = against else {
-        let what = "There is no control group here, so nobody can tell what would have happened without: declare one under holdouts.";
-        return vec![what.to_owned()];
-    };
-    let mut told = Vec::new();
-    for group in groups.iter().filter(|group| group.fair == Some(false)) {
-        told.push(format!(
-            "{} has {} customers beside {against} and should have about {:.0}: find out why before you believe any difference.",
-            group.id,
-            group.customers,
-            group.expected_customers.unwrap_or_default()
-        ));
     }
-    for group in groups {
-        let all = group.responses.iter().chain(&group.outcomes).chain(&group.goals);
-        for (what, outcome) in all {
-            let (Some(lift), Some(verdict)) = (outcome.lift, outcome.verdict) else { continue };
-            let points = |part: f64| format!("{:+.2}", part * 100.0);
-            let [low, high] = [outcome.low, outcome.high].map(|end| points(end.unwrap_or_default()));
-            let said = match verdict {
-                ResultWord::Better => "better".to_owned(),
-                ResultWord::Worse => "worse".to_owned(),
-                ResultWord::Same => "the same, as far as it matters".to_owned(),
-                ResultWord::TooEarly if outcome.count == 0 && lift == 0.0 => {
-                    "nothing has happened yet".to_owned()
-                }
-                ResultWord::TooEarly => {
-                    let visible = outcome.visible.unwrap_or_default() * 100.0;
-                    format!("too early to say; by now {visible:.2} points would have been seen")
-                }
-            };
-            told.push(format!(
-                "{}, {what}: {:.2} % of {} customers, {} points against {against} ({low} to {high}): {said}.",
-                group.id,
-                outcome.rate * 100.0,
-                group.customers,
-                points(lift),
-            ));
-        }
-    }
-    told
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::results::summary::sentences;
 
     fn counts(customers: u64, chance: f64, bought: u64, spent: f64) -> GroupCounts {
         let sum = bought as f64 * spent;
-        let purchase = ResultCount { customers: bought, events: bought, sum, squares: sum * spent };
-        let accepted = ResultCount { customers: bought, events: bought, sum: 0.0, squares: 0.0 };
+        let purchase =
+            ResultCount { customers: bought, events: bought, sum, squares: sum * spent, worth: 0.0 };
+        let accepted = ResultCount { customers: bought, events: bought, ..ResultCount::default() };
         let tallies = [("outcome:purchase".to_owned(), purchase), ("accepted".to_owned(), accepted)];
-        GroupCounts { customers, inverse_chances: customers as f64 / chance, tallies: tallies.into() }
+        GroupCounts {
+            customers,
+            inverse_chances: customers as f64 / chance,
+            tallies: tallies.into(),
+            ..GroupCounts::default()
+        }
     }
 
-    const OFFER: Reported<'_> = Reported { kind: ReportKind::Offer, id: "xl", playbook: None };
+    const OFFER: Reported<'_> = Reported { kind: ReportKind::Offer, id: "xl", playbook: None, days: None };
 
     #[test]
     fn months_are_those_of_the_span_that_are_counted() {
@@ -346,7 +458,7 @@ mod tests {
         assert_eq!((shown.fair, listed.outcomes["purchase"].lift), (Some(true), None));
         assert_eq!((control.customers, control.outcomes["purchase"].lift), (1_000, None));
         let told = sentences(&answer, Some("universal"));
-        assert_eq!(told.len(), 1, "{told:?}");
+        assert_eq!(told.len(), 2, "the rate and the amount: {told:?}");
         assert!(
             told[0].starts_with(
                 "optimised, purchase: 15.00 % of 9000 customers, +10.00 points against universal"

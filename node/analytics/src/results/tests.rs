@@ -1,7 +1,7 @@
 //! Every fact counts once, whoever counts and whatever fails between two rows.
 
 use crate::results::counter::Counting;
-use crate::results::report::{Groups, Span, add_up};
+use crate::results::report::{Filter, Groups, Span, add_up};
 use crate::results::rows::{activity_of, counter_state, months_of};
 use actors::Timestamp;
 use actors::base::day::{Day, TimeZone};
@@ -56,7 +56,7 @@ async fn counted(store: &dyn Store) -> (Vec<Groups>, u64) {
     let mut all = Vec::new();
     for offer in 0..4 {
         let rows = months_of(store, "offer", &format!("offer-{offer}"), &months).await.expect("rows");
-        all.push(add_up(&rows, &span, None));
+        all.push(add_up(&rows, &span, Filter::default()));
     }
     let mut decisions = 0;
     for day in 0..60 {

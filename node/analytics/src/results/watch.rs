@@ -5,14 +5,16 @@
 use crate::metrics;
 use crate::results::counts::Activity;
 use crate::results::drift::{NEW_DAYS, OLD_DAYS, find_drifts};
-use crate::results::report::{Reported, Span, add_up};
-use crate::results::rows::{activity_of, counter_state, months_of};
+use crate::results::query::counted_months;
+use crate::results::report::{Filter, Reported, Span, add_up};
+use crate::results::rows::{activity_of, counter_state};
+use crate::results::summary::worse_figure;
 use actors::Timestamp;
 use actors::base::day::Day;
 use actors::base::hold::{Hold, HoldScope};
 use actors::customer::results::ReportKind;
 use actors::playbook::Playbook;
-use actors::playbook::experiments::{Experiment, StopRule};
+use actors::playbook::experiments::{Experiment, Measure, StopRule};
 use node_api::report::{DriftAnswer, GroupAnswer, ResultWord};
 use node_delivery::gateway::holds::{HoldError, HoldRegistry};
 use node_runtime::jobs::Job;
@@ -141,46 +143,61 @@ pub async fn stop_decided(
 }
 
 /// Why an experiment is to stop by now; `None`: it is not.
-async fn reason_to_stop(
+///
+/// # Errors
+/// Those of the store.
+pub async fn reason_to_stop(
     store: &dyn Store,
     experiment: &Experiment,
     playbook: &Playbook,
 ) -> Result<Option<String>, StoreError> {
-    let (Some(kpi), Some(control)) = (&experiment.kpi, experiment.arms.first()) else { return Ok(None) };
-    let state = counter_state(store).await?;
-    let Some((first, last)) = state.first_day.as_deref().zip(state.last_day.as_deref()) else {
-        return Ok(None);
-    };
-    let span = Span::default();
-    let months =
-        months_of(store, ReportKind::Experiment.word(), &experiment.id, &span.months(first, last)).await?;
-    let reported = Reported { kind: ReportKind::Experiment, id: &experiment.id, playbook: Some(playbook) };
-    let groups = reported.compare(&add_up(&months, &span, None), Some(&control.id));
-    Ok(why_stop(experiment.stop, kpi, &control.id, &groups))
+    let (kind, id) = (ReportKind::Experiment, &*experiment.id);
+    let months = counted_months(store, &counter_state(store).await?, (kind, id), &Span::default()).await?;
+    // Counts of the earlier exposure rule may be biased, and stop nothing.
+    let groups = add_up(&months, &Span::default(), Filter { legacy: Some(false), ..Filter::default() });
+    let reported = Reported { kind, id, playbook: Some(playbook), days: None };
+    Ok(why_stop(experiment, &reported.compare(&groups, reported.control(&groups).as_deref())))
 }
 
-fn why_stop(rule: StopRule, kpi: &str, control: &str, groups: &[GroupAnswer]) -> Option<String> {
-    let verdict = |group: &GroupAnswer| {
-        let decided_by = group.outcomes.get(kpi).or_else(|| group.responses.get(kpi));
-        decided_by.and_then(|outcome| outcome.verdict)
+/// Applies an experiment's stop rule to its compared arms, of which the first is the control.
+#[must_use]
+pub fn why_stop(experiment: &Experiment, arms: &[GroupAnswer]) -> Option<String> {
+    let (control, arms) = arms.split_first().filter(|_| experiment.stop != StopRule::Never)?;
+    let control = &control.id;
+    let figures = |arm: &GroupAnswer, what: &str| arm.outcomes.get(what).or(arm.responses.get(what)).cloned();
+    for (arm, guardrail) in
+        arms.iter().flat_map(|arm| experiment.guardrails.iter().map(move |one| (arm, one)))
+    {
+        if let Some(worse) = figures(arm, guardrail).and_then(|outcome| worse_figure(guardrail, &outcome)) {
+            return Some(format!("the guardrail {worse} is worse in {} than in {control}", arm.id));
+        }
+    }
+    let kpi = experiment.kpi.as_deref()?;
+    let verdict = |arm: &GroupAnswer| match experiment.measure {
+        Measure::Rate => figures(arm, kpi)?.verdict,
+        Measure::Amount => figures(arm, kpi)?.money?.verdict,
     };
-    let others: Vec<(&str, Option<ResultWord>)> = groups
-        .iter()
-        .filter(|group| *group.id != *control)
-        .map(|group| (&*group.id, verdict(group)))
-        .collect();
-    let arm_that_is = |word: ResultWord| others.iter().find(|(_, verdict)| *verdict == Some(word));
-    if let Some((arm, _)) = arm_that_is(ResultWord::Worse) {
+    let kpi = match experiment.measure {
+        Measure::Rate => kpi.to_owned(),
+        Measure::Amount => format!("the amount of {kpi}"),
+    };
+    let arm_that_is = |word| arms.iter().find(|arm| verdict(arm) == Some(word)).map(|arm| &arm.id);
+    if let Some(arm) = arm_that_is(ResultWord::Worse) {
         return Some(format!("{kpi} is worse in {arm} than in {control}"));
     }
-    let is_open =
-        others.is_empty() || others.iter().any(|(_, one)| matches!(one, None | Some(ResultWord::TooEarly)));
-    if rule != StopRule::Decided || is_open {
+    let is_decided = |arm: &GroupAnswer| match verdict(arm) {
+        Some(ResultWord::Better) => true,
+        Some(ResultWord::Same) => experiment.margin.is_some(),
+        _ => false,
+    };
+    if experiment.stop != StopRule::Decided || arms.is_empty() || !arms.iter().all(is_decided) {
         return None;
     }
     Some(match arm_that_is(ResultWord::Better) {
-        Some((arm, _)) => format!("{kpi} is better in {arm} than in {control}"),
-        None => format!("{kpi} is the same in all arms, as far as it matters"),
+        Some(arm) => format!("{kpi} is better in {arm} than in {control}"),
+        None => {
+            format!("{kpi} is the same in all arms, within the margin of {:.1} %", experiment.margin? * 100.0)
+        }
     })
 }
 
@@ -191,7 +208,7 @@ mod tests {
 
     #[test]
     fn a_rule_stops_what_is_harmful_and_what_is_decided() {
-        let check = |verdicts: &[ResultWord], harmful: Option<&str>, decided: Option<&str>| {
+        let check = |verdicts: &[ResultWord], margin, harmful: Option<&str>, decided: Option<&str>| {
             let group = |(number, verdict): (usize, Option<ResultWord>)| {
                 let outcome = OutcomeAnswer { verdict, ..OutcomeAnswer::default() };
                 let outcomes = [("purchase".to_owned(), outcome)].into();
@@ -199,21 +216,21 @@ mod tests {
             };
             let all = std::iter::once(None).chain(verdicts.iter().copied().map(Some));
             let groups: Vec<GroupAnswer> = all.enumerate().map(group).collect();
-            let why = |rule| why_stop(rule, "purchase", "arm-0", &groups);
+            let experiment =
+                |stop| Experiment { stop, margin, kpi: Some("purchase".into()), ..Experiment::default() };
+            let why = |stop| why_stop(&experiment(stop), &groups);
             assert_eq!(why(StopRule::Harmful).as_deref(), harmful, "{verdicts:?}");
             assert_eq!(why(StopRule::Decided).as_deref(), decided, "{verdicts:?}");
         };
         let (better, worse) =
             ("purchase is better in arm-1 than in arm-0", "purchase is worse in arm-2 than in arm-0");
-        check(&[], None, None);
-        check(&[ResultWord::TooEarly], None, None);
-        check(&[ResultWord::Better], None, Some(better));
-        check(&[ResultWord::Better, ResultWord::TooEarly], None, None);
-        check(&[ResultWord::TooEarly, ResultWord::Worse], Some(worse), Some(worse));
-        check(
-            &[ResultWord::Same, ResultWord::Same],
-            None,
-            Some("purchase is the same in all arms, as far as it matters"),
-        );
+        let same = "purchase is the same in all arms, within the margin of 5.0 %";
+        check(&[], None, None, None);
+        check(&[ResultWord::TooEarly], None, None, None);
+        check(&[ResultWord::Better], None, None, Some(better));
+        check(&[ResultWord::Better, ResultWord::TooEarly], None, None, None);
+        check(&[ResultWord::TooEarly, ResultWord::Worse], None, Some(worse), Some(worse));
+        check(&[ResultWord::Same, ResultWord::Same], None, None, None);
+        check(&[ResultWord::Same, ResultWord::Same], Some(0.05), None, Some(same));
     }
 }

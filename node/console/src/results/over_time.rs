@@ -101,7 +101,9 @@ fn named(visit: &Visit, by: &str, id: &str) -> String {
 
 /// The offers that were made most.
 pub(super) fn offers(visit: &Visit, kpis: &KpisAnswer) -> Markup {
-    let mut offers: Vec<&KpiAnswer> = kpis.items.iter().collect();
+    // The row of decisions without an offer has no page.
+    let is_offer = |one: &&KpiAnswer| one.id != "none" || one.offered + one.accepted + one.rejected > 0;
+    let mut offers: Vec<&KpiAnswer> = kpis.items.iter().filter(is_offer).collect();
     offers.sort_by_key(|one| std::cmp::Reverse(one.offered));
     html! {
         section.card {

@@ -44,7 +44,7 @@ pub(super) async fn show(
             @if groups.is_empty() { p.quiet { "Nobody has come to a decision about it in these days." } }
             @if !groups.is_empty() {
                 (picture(groups))
-                (table(&visit, groups))
+                (table(&report))
             }
         }
         (outcomes(&report, |group| &group.goals))
@@ -59,6 +59,7 @@ fn group(id: &str) -> String {
         "optimised" => "Offered as the best".to_owned(),
         "test" => "Offered by chance".to_owned(),
         "listed" => "Lower in the list".to_owned(),
+        "follow_up" => "Offered after earlier marketing".to_owned(),
         "universal" | "control" => "Control group".to_owned(),
         other => sentence(&plain(other)),
     }
@@ -102,11 +103,12 @@ fn picture(groups: &[GroupAnswer]) -> Markup {
     html! { h3 { "Customers who said yes" } (chart::intervals(&all, "Customers who said yes, by group; the table says the same")) }
 }
 
-fn table(visit: &Visit, groups: &[GroupAnswer]) -> Markup {
+fn table(report: &ResultsAnswer) -> Markup {
+    let groups = &report.groups;
     html! {
         div.scroll tabindex="0" role="region" aria-label="Groups" {
             table {
-                thead { tr { th { "Group" } th.number { "Customers" } th.number { "Followed" } th.number { "Said yes" } th.number { "Worth" } } }
+                thead { tr { th { "Group" } th.number { "Customers" } th.number { "Followed" } th.number { "Said yes" } th.number { "Worth" @if let Some(kpi) = &report.kpi { " (" (plain(kpi)) ")" } } } }
                 tbody {
                     @for one in groups {
                         tr {
@@ -114,7 +116,7 @@ fn table(visit: &Visit, groups: &[GroupAnswer]) -> Markup {
                             td.number { (grouped(one.customers)) }
                             td.number { (grouped(one.clicked)) }
                             td.number { (grouped(one.accepted)) }
-                            td.number { (visit.teller.money(one.value)) }
+                            td.number { (written(one.value)) }
                         }
                     }
                 }
@@ -143,6 +145,7 @@ fn outcome(label: &str, all: &[(&GroupAnswer, &OutcomeAnswer)], report: &Results
                     li {
                         strong { (group(&one.id)) } ": " (percent(outcome.rate)) " of the customers"
                         @if let Some(lift) = outcome.lift.filter(|_| report.against.as_ref() != Some(&one.id)) { ", " (verdict(outcome, lift)) }
+                        @if let Some((money, unit)) = outcome.money.as_ref().and_then(|money| Some((money, money.unit.as_ref()?))) { "; mean " (written(money.mean)) " (" (unit) ")" }
                     }
                 }
             }

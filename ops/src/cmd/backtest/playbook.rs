@@ -51,7 +51,7 @@ pub fn run(dir: &Path, args: &BacktestArgs) -> Result<(), Failure> {
 }
 
 fn render(report: &BacktestReport) -> String {
-    let mut offers = Table::new(&["leads", "as decided>", "under this playbook>"]);
+    let mut offers = Table::new(&["leads", "under the active playbook>", "under this playbook>"]);
     for offer in report.offers.iter().take(OFFERS_MAX) {
         offers.row([
             show_or(&offer.offer, "(nothing)"),
@@ -63,8 +63,11 @@ fn render(report: &BacktestReport) -> String {
     let head = format!(
         "{decisions} of {logged} decisions taken again, {changed} of them with another top recommendation"
     );
-    let (acceptance, value) =
-        (judged("acceptance", report.acceptance.as_ref()), judged("value", report.value.as_ref()));
+    let acceptance = judged("acceptance", report.acceptance.as_ref());
+    let value = match (&report.acceptance, &report.value) {
+        (Some(_), None) => "value: not compared, because the two playbooks have different KPIs".to_owned(),
+        (_, value) => judged(&format!("value ({})", report.kpi.show()), value.as_ref()),
+    };
     format!("{head}\n\n{offers}\n\n{acceptance}\n{value}")
 }
 
@@ -77,7 +80,7 @@ fn judged(what: &str, policy: Option<&PolicyAnswer>) -> String {
     let number =
         |one: EstimateAnswer| format!("{} ({} to {})", short(one.value), short(one.low), short(one.high));
     format!(
-        "{what} a decision: {} as decided, {} under this playbook, a gain of {}; worth {} decisions of its own, largest weight {}",
+        "{what} a decision: {} as decided, {} under this playbook, a gain of {} over the active one; worth {} decisions of its own, largest weight {}",
         number(policy.logged),
         number(policy.dr),
         number(policy.gain),

@@ -51,6 +51,8 @@ fn kpis_table(kpis: &KpisAnswer) -> String {
         "decisions>",
         "offered>",
         "sent>",
+        "delivered>",
+        "opened>",
         "clicked>",
         "accepted>",
         "rejected>",
@@ -69,7 +71,16 @@ fn kpis_table(kpis: &KpisAnswer) -> String {
             };
             format!("{} {}{mean}", format_count(outcome.events), id.show())
         });
-        let counts = [item.decisions, item.offered, item.sent, item.clicked, item.accepted, item.rejected];
+        let counts = [
+            item.decisions,
+            item.offered,
+            item.sent,
+            item.delivered,
+            item.opened,
+            item.clicked,
+            item.accepted,
+            item.rejected,
+        ];
         let ShareAnswer { rate, low, high } = item.acceptance_rate;
         // Of nobody there is no share.
         let share = match item.offered {
@@ -89,7 +100,8 @@ fn kpis_table(kpis: &KpisAnswer) -> String {
         false => format!("\n\nDecisions in which offers were kept away by: {}", withheld.join(", ")),
     };
     let drifts: Vec<String> = kpis.drifts.iter().map(drift).collect();
-    format!("{} to {}\n\n{table}{why}{}", kpis.from, kpis.to, drifts.concat())
+    let currency = kpis.currency.as_ref().map_or_else(String::new, |it| format!("; costs in {}", it.show()));
+    format!("{} to {}{currency}\n\n{table}{why}{}", kpis.from, kpis.to, drifts.concat())
 }
 
 /// A rate that left what it was, in a sentence.

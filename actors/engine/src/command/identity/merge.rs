@@ -100,6 +100,7 @@ impl Customer {
                 format!("together the two would have more than {LINKS_MAX} ids, or merges {DEPTH_MAX} deep");
             return Outcome::refused("too_many_aliases", detail);
         }
+        let counts = self.count_merge(&other, turn);
         let over = self.unite(&other, &turn.active.playbook, turn.now);
         let came = other.identity.links(&from).map(|link| ListedAlias::new(&link, Some(proof)));
         let came: Vec<ListedAlias> = came.collect();
@@ -107,7 +108,7 @@ impl Customer {
         if let Some(merge) = self.identity.merge_mut(proof) {
             (merge.stage, merge.over, merge.depth) = (MergeStage::Absorbed, over, depth);
         }
-        Outcome { changed: true, ..said(IdentityReply::Done) }
+        Outcome { changed: true, facts: Vec::from_iter(counts), ..said(IdentityReply::Done) }
     }
 
     pub(super) fn seal_merge(&mut self, proof: u64) -> Outcome {
@@ -220,6 +221,9 @@ impl Customer {
             let since: Vec<ConsentRecord> =
                 grants.iter().filter(|grant| self.consents.is_news(grant)).cloned().collect();
             self.consents.give_back(&since);
+        }
+        if !self.trials.results.is_empty() {
+            self.trials.results.leave_places();
         }
         self.identity.aliases.retain(|listed| released.links.contains(&listed.proof));
         Ok(())

@@ -7,6 +7,10 @@ use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::customer::journey::JourneyInstance;
 use crate::customer::orders::{JourneyWay, Order, OrderState};
+use crate::decision::holdout::Marketing;
+use crate::decision::protection::is_service;
+use playbook::Journey;
+use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::MINUTE_MS;
 use playbook::base::value::{Name, Value};
 use playbook::journeys::{Action, ORDER_CODE, OrderStep};
@@ -16,6 +20,7 @@ impl Customer {
     pub(super) fn arrive_at_order(
         &mut self,
         instance: &mut JourneyInstance,
+        journey: &Journey,
         step: &OrderStep,
         turn: Turn<'_>,
         outcome: &mut Outcome,
@@ -28,6 +33,10 @@ impl Customer {
         };
         let mut alike = self.orders().all().iter().filter(|order| order.order == step.order);
         let known = alike.find(is_taken_up).map(|order| Name::clone(&order.key));
+        let order = Marketing::step(&journey.id, &journey.purpose, &turn.active.playbook, turn.now);
+        if known.is_none() && order.holdout_of(self.id()).is_some() && !self.was_promised(instance, journey) {
+            return step.otherwise.map_or_else(|| NextStep::End("holdout".into()), NextStep::To);
+        }
         match known.and_then(|key| self.billing.orders.get_mut(&key)) {
             Some(order) => order.journey = Some(way),
             None => {
@@ -45,6 +54,21 @@ impl Customer {
             }
         }
         self.evaluate_order(instance, step, turn)
+    }
+
+    /// Whether the customer accepted an offer of this journey, or was sent its marketing, before a holdout came between.
+    fn was_promised(&self, instance: &JourneyInstance, journey: &Journey) -> bool {
+        let mut taken = instance.trail.iter().rev().zip((1..=instance.step_count).rev());
+        taken.any(|((step, at), count)| match journey.step(step).map(|step| &step.action) {
+            Some(Action::Offer(step)) => [ResponseBy::Customer, ResponseBy::Agent].into_iter().any(|by| {
+                self.refusals.received_after(at.plus_ms(-1), (ResponseKind::Accepted, by), &step.offer)
+            }),
+            Some(Action::Message(step)) if !is_service(&step.purpose) => {
+                let contact = self.contacts.get(&self.message_id(&message_key(instance, count)));
+                contact.is_some_and(|contact| contact.holds_slot())
+            }
+            _ => false,
+        })
     }
 
     /// Orders have come further: journeys that wait for their results go on.

@@ -13,6 +13,7 @@ use crate::customer::journey::JourneyInstance;
 use crate::customer::outbox::AwaitedAnswer;
 use crate::customer::tags::TagWrite;
 use crate::decision::Moment;
+use crate::decision::holdout::Marketing;
 use crate::decision::offer_checks::Case;
 use crate::decision::protection::is_service;
 use crate::decision::reason::ExclusionReason;
@@ -288,8 +289,7 @@ impl Customer {
                 return self.end_journey(instance, "end".into(), turn, outcome);
             };
             instance.come_to(&step.id, turn.now);
-            let is_entry = instance.step_count <= 1;
-            let counts = if is_entry { self.count_entry(&instance, turn) } else { Vec::new() };
+            let counts = self.count_step(&instance, journey, &step.action, turn);
             outcome.tell(facts::of_journey(&instance, JourneyEvent::Step, turn.now).counting(counts));
             next = self.arrive(&mut instance, journey, &step.action, turn, outcome);
         }
@@ -324,7 +324,7 @@ impl Customer {
                 }
                 MessageOutcome::Capped | MessageOutcome::No => NextStep::To(step.otherwise),
             },
-            Action::Order(step) => self.arrive_at_order(instance, step, turn, outcome),
+            Action::Order(step) => self.arrive_at_order(instance, journey, step, turn, outcome),
             Action::SetTag { tags, then } => {
                 for (number, value) in tags {
                     self.set_by_journey(*number, value.as_ref(), turn);
@@ -374,8 +374,14 @@ impl Customer {
                 None => return after_silence(instance, step),
             }
         }
-        instance.offer = Some(Name::clone(&step.offer));
         instance.due_at = Some(silent_at);
+        // A control group of the journey's use case is held out of its offers, whatever use case those have.
+        let alone = Marketing::offer(offer, playbook, turn.now);
+        let is_held_out = |marketing: Marketing<'_>| marketing.holdout_of(self.id()).is_some();
+        if is_held_out(alone.in_journey(&instance.journey)) && !is_held_out(alone) {
+            return NextStep::Stay;
+        }
+        instance.offer = Some(Name::clone(&step.offer));
         instance.asks_at = step.send.is_some().then_some(turn.now);
         if let Some(later) = step.capped.filter(|_| self.is_capped(offer, turn)) {
             instance.is_capped = true;

@@ -1,0 +1,249 @@
+//! One report in which a customer counts, and the entries by which facts add it to the counts or take it out again.
+
+use super::{AssignedGroup, Coming, Happening, ReportKind, UNCOMPARED};
+use crate::customer::fact::FactFields;
+use playbook::base::day::Day;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use serde::{Deserialize, Serialize};
+
+/// The version of the exposure rule. Places without one were made when every decision extended the outcome window.
+const RULE: u8 = 2;
+
+/// One thing for which a customer counts.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct CountedPlace {
+    #[serde(rename = "k")]
+    pub kind: ReportKind,
+    #[serde(rename = "i")]
+    pub id: Name,
+    #[serde(rename = "g")]
+    pub group: Name,
+    #[serde(rename = "c")]
+    channel: Name,
+    /// The offer that a run presented.
+    #[serde(rename = "o", default, skip_serializing_if = "Option::is_none")]
+    pub offer: Option<Name>,
+    /// The tenant's date of the exposure: 20260131.
+    #[serde(rename = "d")]
+    pub(super) day: i32,
+    /// The exposure.
+    #[serde(rename = "s")]
+    pub since: Timestamp,
+    /// Where the last stretch of decisions began, and its last one: milliseconds after the exposure.
+    #[serde(rename = "f", default, skip_serializing_if = "is_default")]
+    stretch_ms: i64,
+    #[serde(rename = "l", default, skip_serializing_if = "is_default")]
+    last_ms: i64,
+    #[serde(rename = "t", default, skip_serializing_if = "Vec::is_empty")]
+    tallies: Vec<ResultTally>,
+    #[serde(rename = "v", default, skip_serializing_if = "is_default")]
+    rule: u8,
+    #[serde(rename = "p", default, skip_serializing_if = "is_default")]
+    chance: f64,
+    /// The segments at the exposure: the treatment may change later ones.
+    #[serde(rename = "m", default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) segments: Vec<Name>,
+    #[serde(rename = "r", default, skip_serializing_if = "is_default")]
+    pub(super) round: u32,
+    /// In how many earlier rounds of the run the customer counted.
+    #[serde(rename = "x", default, skip_serializing_if = "is_default")]
+    pub(super) repeats: u32,
+    /// When the next round began.
+    #[serde(rename = "u", default, skip_serializing_if = "Option::is_none")]
+    until: Option<Timestamp>,
+    /// For a calendar period of the programme: its last day.
+    #[serde(rename = "z", default, skip_serializing_if = "Option::is_none")]
+    pub(super) last_day: Option<i32>,
+}
+
+/// What has happened, of one kind.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+struct ResultTally {
+    #[serde(rename = "k")]
+    what: Name,
+    #[serde(rename = "n")]
+    count: u32,
+    /// The sum of the amounts; for a survey the mean of the answers.
+    #[serde(rename = "a", default, skip_serializing_if = "is_default")]
+    sum: f64,
+    #[serde(rename = "w", default, skip_serializing_if = "is_default")]
+    worth: f64,
+    #[serde(rename = "s", default, skip_serializing_if = "is_default")]
+    is_score: bool,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+impl CountedPlace {
+    pub(super) fn new(dealt: &AssignedGroup, coming: Coming<'_>) -> Self {
+        CountedPlace {
+            kind: dealt.kind,
+            id: Name::clone(&dealt.id),
+            group: Name::clone(&dealt.group),
+            channel: Name::clone(coming.channel),
+            offer: dealt.offer.clone(),
+            day: Day::of(coming.at, coming.zone).number(),
+            since: coming.at,
+            stretch_ms: 0,
+            last_ms: 0,
+            tallies: Vec::new(),
+            rule: RULE,
+            chance: dealt.chance,
+            segments: coming.segments.to_vec(),
+            round: dealt.round,
+            repeats: 0,
+            until: None,
+            last_day: None,
+        }
+    }
+
+    /// An empty place in the same group and segments, for a calendar period.
+    pub(super) fn for_period(&self, id: Name, [day, last_day]: [i32; 2]) -> Self {
+        CountedPlace { id, day, last_day: Some(last_day), tallies: Vec::new(), ..self.clone() }
+    }
+
+    pub(super) fn is(&self, kind: ReportKind, id: &str, round: u32) -> bool {
+        self.kind == kind && *self.id == *id && self.round == round
+    }
+
+    pub(super) fn is_compared(&self) -> bool {
+        self.kind == ReportKind::Experiment || !UNCOMPARED.contains(&&*self.group)
+    }
+
+    /// Whether the customer moves to a group that is compared with a control group. If it stayed, exploration would take customers
+    /// out of one side of the comparison alone.
+    pub(super) fn gives_way_to(&self, dealt: &AssignedGroup) -> bool {
+        self.rule == RULE && !self.is_compared() && 0.0 < dealt.chance && dealt.chance < 1.0
+    }
+
+    /// Becomes the round after `last`.
+    pub(super) fn follow(&mut self, last: &mut CountedPlace) {
+        last.until = Some(self.since);
+        self.repeats = last.repeats + 1;
+    }
+
+    /// Whether a moment lies in the outcome window. Later decisions don't extend it: the treatment changes how many there are.
+    pub fn observes(&self, at: Timestamp, within_ms: i64) -> bool {
+        (0..=within_ms).contains(&at.since_ms(self.since)) && self.until.is_none_or(|until| at < until)
+    }
+
+    pub(super) fn come_again(&mut self, coming: Coming<'_>) {
+        let ms = coming.at.since_ms(self.since);
+        if ms - self.last_ms > coming.gap_ms {
+            self.stretch_ms = ms;
+        }
+        self.last_ms = self.last_ms.max(ms);
+    }
+
+    pub(super) fn last_decided_at(&self) -> Timestamp {
+        self.since.plus_ms(self.last_ms)
+    }
+
+    /// Whether a decision was taken within so long a time before. Exact but for an event that comes later than a whole pause.
+    pub(super) fn is_followed_by(&self, at: Timestamp, within_ms: i64) -> bool {
+        let ms = at.since_ms(self.since);
+        let of_last = self.stretch_ms <= ms && ms <= self.last_ms.saturating_add(within_ms);
+        ms >= 0 && (of_last || ms <= within_ms)
+    }
+
+    pub fn count(&self, what: &str) -> u32 {
+        self.tallies.iter().find(|tally| *tally.what == *what).map_or(0, |tally| tally.count)
+    }
+
+    /// Adds something that happened, and returns what that adds to the counts.
+    pub fn credit(&mut self, happening: Happening<'_>) -> FactFields {
+        let Happening { what, amount, worth, .. } = happening;
+        // Under the earlier rule answers were added up.
+        let is_score = happening.is_score && self.rule == RULE;
+        let added =
+            ResultTally { what: Name::clone(what), count: 1, sum: amount.unwrap_or(0.0), worth, is_score };
+        let (before, after) = self.add(&added);
+        let change = if is_score { after.sum - before.sum } else { added.sum };
+        let entry = self.entry(what).with("first", before.count == 0);
+        let entry =
+            entry.with_some("amount", amount.map(|_| change)).with_some("total", amount.map(|_| after.sum));
+        with_worth(entry, worth, self.tallies.iter().map(|tally| tally.worth).sum())
+    }
+
+    /// Returns the tally before and after.
+    fn add(&mut self, added: &ResultTally) -> (ResultTally, ResultTally) {
+        let ix = self.tallies.iter().position(|tally| tally.what == added.what).unwrap_or_else(|| {
+            self.tallies.push(ResultTally { what: Name::clone(&added.what), ..ResultTally::default() });
+            self.tallies.len() - 1
+        });
+        let tally = &mut self.tallies[ix];
+        let before = tally.clone();
+        tally.count = tally.count.saturating_add(added.count);
+        tally.sum += match added.is_score {
+            true => (added.sum - tally.sum) * f64::from(added.count) / f64::from(tally.count),
+            false => added.sum,
+        };
+        tally.worth += added.worth;
+        tally.is_score = added.is_score;
+        (before, tally.clone())
+    }
+
+    pub(super) fn take_tallies(&mut self, other: &CountedPlace, is_taken: &dyn Fn(&str) -> bool) {
+        for tally in other.tallies.iter().filter(|tally| is_taken(&tally.what)) {
+            self.add(tally);
+        }
+    }
+
+    /// Counts instead of another place of the same customer, with some of its tallies. Returns the corrections.
+    pub(super) fn replace(
+        &mut self,
+        other: &CountedPlace,
+        is_taken: &dyn Fn(&str) -> bool,
+    ) -> Vec<FactFields> {
+        let mut counts = other.retraction();
+        if other.tallies.iter().any(|tally| is_taken(&tally.what)) {
+            counts.extend(self.retraction());
+            self.take_tallies(other, is_taken);
+            counts.extend(self.entries());
+        }
+        counts
+    }
+
+    /// Everything that the place adds to the counts. A period counts no customers: those of the whole programme are its customers.
+    pub(super) fn entries(&self) -> Vec<FactFields> {
+        let customer = self.last_day.is_none().then(|| {
+            let entry = self.entry("customers").with("first", true);
+            let entry = entry.with_some("chance", Some(self.chance).filter(|chance| *chance > 0.0));
+            entry.with_some("repeats", (self.repeats > 0).then(|| f64::from(self.repeats)))
+        });
+        let mut net = 0.0;
+        let tallies = self.tallies.iter().map(|tally| {
+            net += tally.worth;
+            let sum = Some(tally.sum).filter(|sum| *sum != 0.0);
+            let entry = self.entry(&tally.what).with("first", true).with("events", f64::from(tally.count));
+            with_worth(entry.with_some("amount", sum).with_some("total", sum), tally.worth, net)
+        });
+        customer.into_iter().chain(tallies).collect()
+    }
+
+    /// The entries that take the place out of the counts.
+    pub(super) fn retraction(&self) -> Vec<FactFields> {
+        self.entries().into_iter().map(|entry| entry.with("retracted", true)).collect()
+    }
+
+    /// Names the count that something adds to.
+    fn entry(&self, what: &str) -> FactFields {
+        let day = format!("{:04}-{:02}-{:02}", self.day / 10_000, self.day / 100 % 100, self.day % 100);
+        FactFields::new()
+            .with("kind", self.kind.word())
+            .with("id", &self.id)
+            .with("group", &self.group)
+            .with_some("channel", Some(&self.channel))
+            .with("day", &day)
+            .with("what", what)
+            .with_some("rule", (self.rule > 0).then(|| f64::from(self.rule)))
+            .with_some("segments", (!self.segments.is_empty()).then(|| self.segments.clone()))
+    }
+}
+
+fn with_worth(entry: FactFields, worth: f64, net: f64) -> FactFields {
+    if worth == 0.0 { entry } else { entry.with("worth", worth).with("net", net) }
+}

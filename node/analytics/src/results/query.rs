@@ -1,0 +1,180 @@
+//! Answers a request for a report: reads its rows, compares its groups, and adds what the reader must know.
+
+use crate::results::counts::GroupCounts;
+use crate::results::report::{Filter, Groups, Reported, Span, add_up};
+use crate::results::rows::{CounterState, MonthOfGroups, counter_state, months_of};
+use crate::results::summary::sentences;
+use actors::base::day::{Day, Period};
+use actors::customer::results::{FOLLOW_UP, ReportKind, period_id};
+use actors::playbook::Playbook;
+use node_api::fact::FactPosition;
+use node_api::report::{ResultsAnswer, ResultsQuery, read_day};
+use node_api::time::Time;
+use node_web::error::Problem;
+use storage::{Store, StoreError};
+
+/// The report of something, by its kind and id.
+///
+/// # Errors
+/// 404 `unknown_report` for what there is not and never was, 400 `bad_date`, `unknown_group`, those of the store.
+pub async fn report_of(
+    store: &dyn Store,
+    (kind, id): (ReportKind, &str),
+    query: &ResultsQuery,
+    playbook: Option<&Playbook>,
+    today: Day,
+) -> Result<ResultsAnswer, Problem> {
+    let (from, to) = (read_day("from", query.from.as_deref())?, read_day("to", query.to.as_deref())?);
+    let mut holdouts = playbook.iter().flat_map(|playbook| &playbook.holdouts);
+    let is_programme = kind == ReportKind::Experiment
+        && query.legacy != Some(true)
+        && holdouts.any(|holdout| *holdout.id == *id && holdout.matches.is_none());
+    let state = counter_state(store).await?;
+    let mut span = Span { from: from.map(|day| day.to_string()), to: to.map(|day| day.to_string()) };
+    let months = counted_months(store, &state, (kind, id), &span).await?;
+    if months.is_empty() && !playbook.is_some_and(|playbook| has(playbook, kind, id)) {
+        let detail = format!(
+            "the playbook in force has no {} {id}, and nothing was counted for one in these days",
+            kind.word()
+        );
+        return Err(Problem::missing("unknown_report", detail));
+    }
+    let mut groups =
+        add_up(&months, &span, Filter { channel: query.channel.as_deref(), legacy: query.legacy });
+    let first_day =
+        months.iter().flatten().find(|(day, _)| span.includes(day)).and_then(|(day, _)| Day::parse(day));
+    let is_open = !is_programme && to.is_none_or(|to| to >= today);
+    let days = first_day.filter(|_| is_open).map(|first| f64::from(today.since(first).max(0) + 1));
+    let mut notes = Vec::new();
+    if is_programme {
+        let (period, assigned) =
+            programme(store, &state, id, from.or(to).map(|from| [from, to.unwrap_or(today)])).await?;
+        // A store of an earlier release shows its counts until customers are assigned.
+        if !assigned.is_empty() {
+            if groups.values().any(GroupCounts::is_legacy) {
+                notes.push(
+                    "Counts of the earlier exposure rule are left out; legacy=true shows them.".to_owned(),
+                );
+            }
+            groups = assigned;
+            let day = |day: fn(Period) -> Day| period.map(|period| day(period).to_string());
+            span = Span { from: day(Period::first), to: day(Period::last) };
+            let time =
+                period.map_or_else(|| "since their assignment".to_owned(), |period| format!("in {period}"));
+            notes.push(format!(
+                "This is the whole programme: all assigned customers, in every channel, {time}."
+            ));
+        }
+    }
+    let reported = Reported { kind, id, playbook, days };
+    let order = reported.order(&groups);
+    if let Some(unknown) = query.against.as_ref().filter(|against| !order.contains(against)) {
+        let detail = format!("there is no group {unknown} here; there are {}", order.join(", "));
+        return Err(Problem::bad("unknown_group", detail));
+    }
+    let against = query.against.clone().or_else(|| reported.control(&groups));
+    let answers = reported.compare(&groups, against.as_deref());
+    let legacy = groups.values().any(GroupCounts::is_legacy);
+    let mut told = Vec::from_iter(legacy.then(|| LEGACY.to_owned()));
+    told.extend(sentences(&answers, against.as_deref()));
+    told.extend(notes);
+    if groups.contains_key(FOLLOW_UP) && against.is_none() {
+        told.push(NEEDS_OWN_HOLDOUT.to_owned());
+    }
+    if playbook.is_some_and(|playbook| playbook.results.outcomes.is_empty()) {
+        told.push(
+            "The playbook declares no outcomes, so nothing but answers to experiments is counted.".to_owned(),
+        );
+    }
+    if state.has_gap {
+        told.push("Some facts were removed before they were counted.".to_owned());
+    }
+    let experiment = reported.experiment();
+    Ok(ResultsAnswer {
+        kind: kind.word().into(),
+        id: id.to_owned(),
+        from: span.from,
+        to: span.to,
+        counted_until: counted_until(&state),
+        hypothesis: experiment.and_then(|one| one.hypothesis.clone()),
+        decided_by: experiment.and_then(|one| one.kpi.clone()),
+        measure: experiment.map(|one| one.measure.word().to_owned()),
+        margin: experiment.and_then(|one| one.margin),
+        guardrails: experiment.map_or_else(Vec::new, |one| one.guardrails.clone()),
+        until: experiment.and_then(|one| one.until).map(Time),
+        kpi: playbook.map(|playbook| playbook.kpi.clone()),
+        currency: playbook.map(|playbook| playbook.tenant.currency.clone()),
+        legacy,
+        segments: reported.compare_segments(&groups, against.as_deref()),
+        against,
+        groups: answers,
+        told,
+    })
+}
+
+const LEGACY: &str = "Some customers were counted under the earlier exposure rule, which observed control groups for longer: \
+                      the verdicts may be wrong. legacy=false leaves them out.";
+const NEEDS_OWN_HOLDOUT: &str =
+    "It leads after earlier marketing, which the universal holdout never gets: give it a holdout of its own.";
+
+/// The time up to which facts are counted.
+#[must_use]
+pub fn counted_until(state: &CounterState) -> Option<Time> {
+    Some(Time(FactPosition::behind(state.until.as_ref()?.place()?).at()))
+}
+
+/// The rows of something that a span touches.
+pub(crate) async fn counted_months(
+    store: &dyn Store,
+    state: &CounterState,
+    (kind, id): (ReportKind, &str),
+    span: &Span,
+) -> Result<Vec<MonthOfGroups>, StoreError> {
+    let counted = state.first_day.as_deref().zip(state.last_day.as_deref());
+    let months = counted.map_or_else(Vec::new, |(first, last)| span.months(first, last));
+    months_of(store, kind.word(), id, &months).await
+}
+
+/// Both sides of a universal holdout in the shortest calendar period that contains the two `days`, or else since the assignment.
+async fn programme(
+    store: &dyn Store,
+    state: &CounterState,
+    holdout: &str,
+    days: Option<[Day; 2]>,
+) -> Result<(Option<Period>, Groups), StoreError> {
+    let period =
+        days.and_then(|[from, to]| Period::around(from).into_iter().find(|period| to <= period.last()));
+    let until_its_end = Span { from: None, to: period.map(|period| period.last().to_string()) };
+    let read = async |id: &str| {
+        let months = counted_months(store, state, (ReportKind::Experiment, id), &until_its_end).await?;
+        Ok::<_, StoreError>(add_up(&months, &until_its_end, Filter { legacy: Some(false), channel: None }))
+    };
+    let mut groups = read(holdout).await?;
+    if let Some(period) = period {
+        let results = read(&period_id(holdout, period)).await?;
+        for (id, counts) in &mut groups {
+            keep_customers_only(counts);
+            results.get(id).into_iter().for_each(|results| counts.absorb(results));
+        }
+    }
+    Ok((period, groups))
+}
+
+fn keep_customers_only(counts: &mut GroupCounts) {
+    counts.tallies.clear();
+    counts.net_squares = 0.0;
+    counts.segments.values_mut().for_each(keep_customers_only);
+}
+
+fn has(playbook: &Playbook, kind: ReportKind, id: &str) -> bool {
+    match kind {
+        ReportKind::UseCase => playbook.use_cases.iter().any(|one| *one.id == *id),
+        ReportKind::Offer => playbook.offer(id).is_some(),
+        ReportKind::Campaign => playbook.calendar.iter().any(|one| *one.id == *id),
+        ReportKind::Journey => playbook.journeys.get(id).is_some(),
+        ReportKind::Experiment => {
+            playbook.experiments.iter().any(|one| *one.id == *id)
+                || playbook.holdouts.iter().any(|one| *one.id == *id)
+        }
+    }
+}

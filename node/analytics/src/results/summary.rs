@@ -1,0 +1,105 @@
+//! What may be said of compared groups, in sentences. Harm comes before all good news.
+
+use crate::results::report::DAYS_NEEDED_MAX;
+use node_api::report::{GroupAnswer, MoneyAnswer, OutcomeAnswer, ResultWord};
+
+/// The summary of a report.
+#[must_use]
+pub fn sentences(groups: &[GroupAnswer], against: Option<&str>) -> Vec<String> {
+    let Some(against) = against else {
+        let what = "There is no control group here, so nobody can tell what would have happened without: declare one under holdouts.";
+        return vec![what.to_owned()];
+    };
+    let mut told = Vec::new();
+    for group in groups.iter().filter(|group| group.fair == Some(false)) {
+        told.push(format!(
+            "{} has {} customers beside {against} and should have about {:.0}: find out why before you believe any difference.",
+            group.id,
+            group.customers,
+            group.expected_customers.unwrap_or_default()
+        ));
+    }
+    for group in groups {
+        let worse = Vec::from_iter(figures(group).filter_map(|(what, outcome)| worse_figure(what, outcome)));
+        if !worse.is_empty() {
+            told.push(format!("Worse in {} than in {against}: {}.", group.id, worse.join(", ")));
+        }
+    }
+    for group in groups {
+        if let Some(net) = &group.net_value {
+            told.push(format!(
+                "The net incremental value of {} against {against} is {:+.2} {} ({:+.2} to {:+.2}; gains {:.2}, losses {:.2}, costs {:.2}): {}.",
+                group.id,
+                net.total,
+                net.per_customer.unit.as_deref().unwrap_or_default(),
+                net.low,
+                net.high,
+                net.gains,
+                net.losses,
+                net.costs,
+                verdict_words(net.per_customer.verdict, net.per_customer.days_needed),
+            ));
+        }
+        for (what, outcome) in figures(group) {
+            let rate = rate_words(group, outcome, against);
+            let amount = outcome.money.as_ref().and_then(|money| amount_words(money, against));
+            told.extend(
+                rate.into_iter().chain(amount).map(|words| format!("{}, {what}: {words}.", group.id)),
+            );
+        }
+    }
+    told
+}
+
+/// Names the figure of an outcome that got worse, if one did.
+#[must_use]
+pub fn worse_figure(what: &str, outcome: &OutcomeAnswer) -> Option<String> {
+    let is_worse = |verdict| verdict == Some(ResultWord::Worse);
+    match (is_worse(outcome.verdict), outcome.money.as_ref().is_some_and(|money| is_worse(money.verdict))) {
+        (true, _) => Some(what.to_owned()),
+        (false, true) => Some(format!("{what} (amount)")),
+        (false, false) => None,
+    }
+}
+
+fn figures(group: &GroupAnswer) -> impl Iterator<Item = (&String, &OutcomeAnswer)> {
+    group.responses.iter().chain(&group.outcomes).chain(&group.goals)
+}
+
+fn rate_words(group: &GroupAnswer, outcome: &OutcomeAnswer, against: &str) -> Option<String> {
+    let [lift, low, high, visible] =
+        [outcome.lift?, outcome.low?, outcome.high?, outcome.visible?].map(|it| it * 100.0);
+    let verdict = verdict_words(outcome.verdict, outcome.days_needed);
+    let verdict = match outcome.verdict? {
+        ResultWord::TooEarly if outcome.count == 0 && lift == 0.0 => "nothing has happened yet".to_owned(),
+        ResultWord::TooEarly => format!("{verdict}; by now {visible:.2} points would have been seen"),
+        _ => verdict,
+    };
+    let (rate, customers) = (outcome.rate * 100.0, group.customers);
+    Some(format!(
+        "{rate:.2} % of {customers} customers, {lift:+.2} points against {against} ({low:+.2} to {high:+.2}): {verdict}"
+    ))
+}
+
+fn amount_words(money: &MoneyAnswer, against: &str) -> Option<String> {
+    let (mean, lift, low, high) = (money.mean, money.lift?, money.low?, money.high?);
+    let unit = money.unit.as_deref().unwrap_or("amount");
+    let verdict = verdict_words(money.verdict, money.days_needed);
+    Some(format!(
+        "a mean of {mean:.2} ({unit}), {lift:+.2} against {against} ({low:+.2} to {high:+.2}): {verdict}"
+    ))
+}
+
+fn verdict_words(verdict: Option<ResultWord>, days_needed: Option<u32>) -> String {
+    match (verdict, days_needed) {
+        (Some(ResultWord::Better), _) => "better".to_owned(),
+        (Some(ResultWord::Worse), _) => "worse".to_owned(),
+        (Some(ResultWord::Same), _) => "the same, as far as it matters".to_owned(),
+        (_, Some(DAYS_NEEDED_MAX..)) => {
+            format!("too early to say, more than {DAYS_NEEDED_MAX} days are still needed")
+        }
+        (_, Some(1)) => "too early to say, about 1 day is still needed".to_owned(),
+        (_, Some(days)) => format!("too early to say, about {days} days are still needed"),
+        (_, None) => "too early to say".to_owned(),
+    }
+}

@@ -1,0 +1,372 @@
+//! Small cases whose figures can be worked out by hand.
+
+use crate::tenant::{Person, Tenant, active, day, group};
+use actors::Value;
+use actors::base::response::ResponseKind::{Accepted, Delivered, Rejected, Sent};
+use actors::command::Command;
+use actors::customer::fact::{Fact, FactFields, FactKind, encode};
+use actors::customer::results::ReportKind::{Campaign, Experiment, Journey, Offer};
+use actors::decision::backtest::Backtest;
+use actors::playbook::arms::is_in;
+use node_analytics::results::kpis::{KpisBy, feedback, total_of};
+use node_api::report::{ResultsAnswer, ResultsQuery};
+use storage::{FactPlace, StoredFacts};
+
+pub const PLAYBOOK: &str = r#"
+tenant: {zone: UTC, currency: EUR}
+kpi: {active: clv}
+tags: [{id: age, type: int}]
+events:
+  - {type: purchase, data: {x: number}}
+  - {type: leaving, data: {x: number}}
+  - {type: nps, data: {x: number}}
+  - {type: recharge, data: {x: number}}
+outcomes:
+  - {id: purchase, on: purchase, amount: data.x, worth: data.x / 2.0}
+  - {id: leaving, on: leaving, better: less, worth: "-100"}
+  - {id: nps, on: nps, amount: data.x, score: nps}
+segments: [{id: young, match: t.age < 30}]
+channels: {app: {kind: inbound}, desk: {kind: inbound}, sms: {kind: file, path: sms, cost: 0.5}, crm: {kind: file, path: crm}}
+offers:
+  - {id: alpha, cost: 2, value: {clv: "100", contracts: "1"}, rules: {eligible: t.age >= 18}, content: {default: {text: Plain}}}
+  - {id: beta, channels: [app], value: {clv: "50", contracts: "0.5"}}
+  - {id: quiet, kind: nothing, value: {clv: "1", contracts: "0.01"}}
+suppress: [{on: rejected, count: 1, scope: offer, then: forever}]
+explore: {start: 0, steady: 0, ramp: 1d}
+learning: {enabled: false}
+"#;
+const UNIVERSAL: &str = "holdouts: [{id: control, share: 0.5, salt: u}]\n";
+
+fn tenant(more: &str) -> Tenant {
+    Tenant::new(&format!("{PLAYBOOK}{more}"))
+}
+
+/// So many customers outside the first holdout, and as many in it. Every second one is young.
+fn sides(tenant: &mut Tenant, each: usize) -> [Vec<Person>; 2] {
+    let playbook = tenant.active.playbook.clone();
+    [false, true].map(|is_held_out| {
+        let ids =
+            (0..1_000).map(|n| format!("c{n}")).filter(|id| is_in(&playbook.holdouts[0], id) == is_held_out);
+        ids.take(each).enumerate().map(|(n, id)| tenant.person(&id, [20, 50][n % 2])).collect()
+    })
+}
+
+fn customers(report: &ResultsAnswer) -> Vec<(&str, u64)> {
+    report.groups.iter().map(|group| (&*group.id, group.customers)).collect()
+}
+
+#[track_caller]
+fn assert_near(found: impl Into<Option<f64>>, expected: f64) {
+    let found = found.into();
+    assert!(found.is_some_and(|found| (found - expected).abs() < 1e-9), "{found:?} for {expected}");
+}
+
+#[tokio::test]
+async fn a_control_group_that_keeps_coming_is_observed_no_longer() {
+    let mut tenant = tenant(UNIVERSAL);
+    for mut person in sides(&mut tenant, 4).into_iter().flatten() {
+        for at in [1.0, 20.0, 40.0] {
+            tenant.now = day(at);
+            let logged = tenant.visit(&mut person, "app");
+            if at == 1.0 && !logged.decision.items.is_empty() {
+                tenant.answer(&mut person, &logged, Rejected, None);
+            }
+        }
+        tenant.event(&mut person, "leaving", 0.0);
+        tenant.event_at(&mut person, "purchase", Value::Number(8.0), day(30.0));
+    }
+    let report = tenant.report(Offer, "alpha").await;
+    assert_eq!(customers(&report), [("optimised", 4), ("control", 4)]);
+    for group in &report.groups {
+        assert_eq!(
+            (group.outcomes["leaving"].count, group.outcomes["purchase"].count),
+            (0, 4),
+            "{}",
+            group.id
+        );
+    }
+    assert_near(group(&report, "optimised").net_value.as_ref().map(|net| net.total), 0.0);
+    assert_eq!(tenant.kpis(KpisBy::Day).await.0.outcomes["leaving"].events, 8);
+    let after_rejection = tenant.report(Offer, "beta").await;
+    assert_eq!((customers(&after_rejection), &after_rejection.against), (vec![("follow_up", 4)], &None));
+}
+
+#[tokio::test]
+async fn net_value_is_gains_minus_churn_minus_costs() {
+    let mut tenant = tenant(UNIVERSAL);
+    tenant.has_receipts = false;
+    let [treated, control] = sides(&mut tenant, 40);
+    for (n, mut person) in treated.into_iter().enumerate() {
+        let contact = tenant.run(&mut person, 1).expect("a message");
+        // The young accept, with no receipt before. Half of the others get the message.
+        let receipts: &[_] = [&[Accepted, Sent][..], &[Sent], &[Accepted], &[Delivered, Sent]][n % 4];
+        receipts.iter().for_each(|kind| tenant.receipt(&mut person, &contact, *kind));
+        if n % 2 == 0 {
+            tenant.event(&mut person, "purchase", 60.0);
+        } else if n < 4 {
+            tenant.event(&mut person, "leaving", 0.0);
+        }
+    }
+    for (n, mut person) in control.into_iter().enumerate() {
+        assert_eq!(tenant.run(&mut person, 1), None);
+        if n == 1 {
+            tenant.event(&mut person, "leaving", 0.0);
+        }
+    }
+    for (kind, id) in [(Offer, "alpha"), (Campaign, "weekly"), (Experiment, "control")] {
+        let report = tenant.report(kind, id).await;
+        let treated = group(&report, "optimised");
+        let net = treated.net_value.as_ref().expect("a net value");
+        assert_eq!([net.gains, net.losses, net.costs], [600.0, 100.0, 60.0], "{id}");
+        assert_near(net.total, 440.0);
+        // Each customer's own net value: 20 of 27.5, 2 of -100.5 and 18 of -0.5, against one of -100.
+        let variance = |sum: f64, squares: f64| (squares - sum * sum / 40.0) / 39.0;
+        let error = ((variance(340.0, 35_330.0) + variance(-100.0, 10_000.0)) / 40.0).sqrt();
+        assert_near(net.high - net.total, 40.0 * actors::statistics::Z_95 * error);
+        assert_eq!(
+            (report.currency.as_deref(), net.per_customer.unit.as_deref()),
+            (Some("EUR"), Some("EUR"))
+        );
+        assert_near(treated.cost_per_acquired_customer, 3.0);
+        assert_near(treated.outcomes["purchase"].cost_per_incremental_customer, 3.0);
+        assert_near(treated.delivery_rate.map(|it| it.rate), 0.75);
+        assert_near(treated.open_rate.map(|it| it.rate), 20.0 / 30.0);
+        let young = &report.segments["young"][0];
+        assert_eq!((young.customers, young.outcomes["purchase"].lift), (20, Some(1.0)));
+        assert_eq!(young.outcomes["leaving"].lift, Some(0.0));
+    }
+    let (total, _) = tenant.kpis(KpisBy::Channel).await;
+    assert_eq!((total.sent, total.delivered, total.opened, total.cost), (40, 30, 20, Some(60.0)));
+    assert!(!total_of(&tenant.days().await).withheld.contains_key("silence"), "they were sent");
+}
+
+#[tokio::test]
+async fn scores_are_of_respondents_and_kpis_are_never_added() {
+    let mut tenant = tenant("");
+    for (n, answers) in [&[10.0][..], &[], &[]].into_iter().enumerate() {
+        let mut person = tenant.person(&format!("c{n}"), 30);
+        let logged = tenant.visit(&mut person, "app");
+        assert!(tenant.answer(&mut person, &logged, Accepted, None));
+        answers.iter().for_each(|answer| drop(tenant.event(&mut person, "nps", *answer)));
+    }
+    let nps = |report: &ResultsAnswer| report.groups[0].outcomes["nps"].money.clone().expect("a score");
+    let score = nps(&tenant.report(Offer, "alpha").await);
+    assert_eq!((score.mean, score.unit.as_deref()), (100.0, Some("nps")));
+    tenant.active = active(&PLAYBOOK.replace("active: clv", "active: contracts"));
+    let mut person = tenant.person("twice", 30);
+    let logged = tenant.visit(&mut person, "app");
+    tenant.answer(&mut person, &logged, Accepted, None);
+    tenant.event(&mut person, "nps", 0.0);
+    tenant.event(&mut person, "nps", 8.0);
+    let report = tenant.report(Offer, "alpha").await;
+    assert_near(nps(&report).mean, (100.0 - 50.0) / 2.0);
+    let shown = &report.groups[0];
+    assert_eq!((shown.value, shown.values["clv"], shown.values["contracts"]), (1.0, 300.0, 1.0));
+    let (_, channels) = tenant.kpis(KpisBy::Channel).await;
+    assert_eq!((&*channels[0].id, channels[0].accepted), ("app", 4));
+}
+
+#[tokio::test]
+async fn each_round_is_an_exposure_and_an_outcome_counts_in_one() {
+    let mut tenant = tenant(UNIVERSAL);
+    let mut child = tenant.person("child", 10);
+    tenant.run(&mut child, 1);
+    for mut person in sides(&mut tenant, 2).into_iter().flatten() {
+        tenant.now = day(1.0);
+        tenant.run(&mut person, 1).iter().for_each(|contact| tenant.receipt(&mut person, contact, Rejected));
+        tenant.now = day(8.0);
+        assert_eq!(tenant.run(&mut person, 2), None);
+        tenant.event(&mut person, "purchase", 1.0);
+        tenant.event_at(&mut person, "purchase", Value::Number(10.0), day(7.0));
+    }
+    let report = tenant.report(Campaign, "weekly").await;
+    assert_eq!(customers(&report), [("optimised", 4), ("control", 4)]);
+    assert!(report.groups.iter().all(|group| group.outcomes["purchase"].amount == Some(22.0)), "{report:#?}");
+    let second = ResultsQuery { from: Some("2026-01-09".into()), ..ResultsQuery::default() };
+    assert_eq!(
+        tenant.report_for(Campaign, "weekly", &second).await.groups[0].outcomes["purchase"].amount,
+        Some(2.0)
+    );
+}
+
+#[tokio::test]
+async fn the_programme_counts_all_assigned_customers_by_calendar_period() {
+    let mut tenant = tenant(UNIVERSAL);
+    let [mut treated, _] = sides(&mut tenant, 4);
+    for (at, amount) in [(5.0, 1.0), (40.0, 10.0), (41.0, 100.0)] {
+        tenant.now = day(at);
+        tenant.event(&mut treated[0], "purchase", amount);
+    }
+    for (from, to, period, events, amount) in [
+        ("2026-01-03", "2026-01-04", "2026-01-01 2026-01-31", 1, 1.0),
+        ("2026-02-01", "2026-02-28", "2026-02-01 2026-02-28", 2, 110.0),
+        ("2026-01-01", "2026-02-28", "2026-01-01 2026-03-31", 3, 111.0),
+    ] {
+        let query = ResultsQuery { from: Some(from.into()), to: Some(to.into()), ..ResultsQuery::default() };
+        let report = tenant.report_for(Experiment, "control", &query).await;
+        assert_eq!(customers(&report), [("optimised", 4), ("control", 4)]);
+        assert_eq!([report.from.clone(), report.to.clone()].map(Option::unwrap_or_default).join(" "), period);
+        let purchase = &report.groups[0].outcomes["purchase"];
+        assert_eq!(
+            (purchase.count, purchase.events, purchase.amount, purchase.lift),
+            (1, events, Some(amount), Some(0.25))
+        );
+    }
+}
+
+const BONUS: &str = "orders: [{id: bonus, to: crm, done_when: taken}]
+use_cases: [{id: loyalty, stage: scale}]
+journeys:
+  - id: thanks
+    use_case: loyalty
+    entry: {on: recharge}
+    steps:
+      - {id: confirm, message: {channel: sms, purpose: service, content: {text: Recharged}}, then: tell}
+      - {id: tell, message: {channel: sms, purpose: marketing, content: {text: A bonus}}, then: pause, else: pause}
+      - {id: pause, wait: {for: 1d}, then: give}
+      - {id: give, order: bonus, then: end, else: none}
+      - {id: none, exit: no-bonus}
+";
+
+#[tokio::test]
+async fn a_control_group_gets_no_marketing_of_a_journey_but_what_was_promised() {
+    // The purposes of its messages, and how many orders there are.
+    let walk = |tenant: &mut Tenant, person: &mut Person, then: &str| {
+        tenant.now = day(1.0);
+        let reserved = tenant.event(person, "recharge", 0.0).contacts;
+        (tenant.now, tenant.active) = (day(3.0), active(&format!("{PLAYBOOK}{BONUS}{then}")));
+        let orders = tenant.apply(person, &Command::Wake(tenant.now)).orders.len().min(1);
+        (Vec::from_iter(reserved.iter().map(|contact| contact.purpose.to_string())).join(" "), orders)
+    };
+    for scope in ["", ", match: \"c.purpose == 'marketing'\"", ", use_case: loyalty"] {
+        let holdout = format!("holdouts: [{{id: control, share: 0.5, salt: u{scope}}}]");
+        let mut tenant = tenant(&format!("{BONUS}{holdout}"));
+        let [mut treated, mut control] = sides(&mut tenant, 2);
+        assert_eq!(walk(&mut tenant, &mut treated[0], &holdout), ("service marketing".into(), 1), "{scope}");
+        assert_eq!(walk(&mut tenant, &mut control[0], &holdout), ("service".into(), 0), "{scope}");
+        assert_eq!(customers(&tenant.report(Journey, "thanks").await), [("optimised", 1), ("control", 1)]);
+        tenant.active = active(&format!("{PLAYBOOK}{BONUS}"));
+        assert_eq!(walk(&mut tenant, &mut control[1], &holdout), ("service marketing".into(), 1), "{scope}");
+    }
+}
+
+const WORDING: &str = "experiments: [{id: e, salt: e, arms: [{id: a, share: 0.5}, {id: b, share: 0.5, content: {alpha: {app: {text: 'At {{ t.age }}'}}}}]}]";
+
+#[tokio::test]
+async fn a_test_of_texts_counts_who_reaches_the_offer_and_a_merged_customer_once() {
+    let mut tenant = tenant(WORDING);
+    for n in 0..10 {
+        let [mut child, mut visitor, mut adult] = [("child", 10), ("visitor", 30), ("adult", 30)]
+            .map(|(id, age)| tenant.person(&format!("{id}{n}"), age));
+        tenant.visit(&mut child, "app");
+        for person in [&mut visitor, &mut adult] {
+            let decision = tenant.visit(person, "app").decision;
+            let expected =
+                if &*decision.experiment.as_ref().expect("an arm").arm == "b" { "At 30" } else { "Plain" };
+            assert_eq!(decision.items[0].content.at("text").and_then(Value::as_text), Some(expected));
+            tenant.event(person, "purchase", 5.0);
+        }
+        tenant.merge(&mut adult, &visitor);
+    }
+    let report = tenant.report(Experiment, "e").await;
+    assert_eq!(report.groups.iter().map(|group| group.customers).sum::<u64>(), 10);
+    for purchase in report.groups.iter().map(|group| &group.outcomes["purchase"]) {
+        let money = purchase.money.as_ref().expect("an amount");
+        assert_eq!((purchase.rate, money.mean, money.error), (1.0, 10.0, 0.0));
+    }
+}
+
+#[test]
+fn faulty_keys_of_an_experiment_are_refused_with_their_fix() {
+    for (from, to, expected) in [
+        ("salt: e", "salt: e, guardrails: [leavin]", "did you mean leaving?"),
+        ("salt: e", "salt: e, margin: 5", "margin"),
+        ("salt: e", "salt: e, kpi: leaving, measure: amount", "its kpi has none"),
+        ("{alpha:", "{alpa:", "did you mean alpha?"),
+        ("{app:", "{ap:", "did you mean app?"),
+        ("t.age", "t.aeg", "aeg"),
+        ("{app: {text: 'At {{ t.age }}'}}", "Hello", "a map by channel"),
+    ] {
+        let files = [("p.yaml".to_owned(), format!("{PLAYBOOK}{}", WORDING.replace(from, to)))];
+        let errors =
+            actors::playbook::compile::compile(&files, &actors::playbook::Dictionary::default()).err();
+        let errors = String::from_iter(errors.iter().flatten().map(ToString::to_string));
+        assert!(errors.contains(expected), "{to}: {errors}");
+    }
+}
+
+#[tokio::test]
+async fn agents_feedback_is_reported_by_offer_and_reason() {
+    let mut tenant = tenant("");
+    let said = [
+        (Accepted, None),
+        (Rejected, None),
+        (Rejected, Some("not_relevant")),
+        (Rejected, Some("not_relevant")),
+        (Rejected, Some("Call 555 0100")),
+    ];
+    for (n, (kind, reason)) in said.into_iter().enumerate() {
+        let mut person = tenant.person(&format!("c{n}"), 30);
+        let logged = tenant.visit(&mut person, "desk");
+        tenant.answer(&mut person, &logged, kind, reason);
+    }
+    let alpha = &feedback(&total_of(&tenant.days().await))["alpha"];
+    assert_eq!((alpha.followed, alpha.dismissed, alpha.follow_rate.rate), (2, 3, 0.4));
+    assert_eq!(alpha.reasons, [("not_relevant".to_owned(), 2), ("other".to_owned(), 1)].into());
+}
+
+#[tokio::test]
+async fn counts_of_the_earlier_rule_stay_readable_and_are_marked() {
+    let mut tenant = tenant("");
+    let fields = [
+        ("kind", "offer"),
+        ("id", "alpha"),
+        ("group", "optimised"),
+        ("channel", "app"),
+        ("day", "2025-12-01"),
+        ("what", "customers"),
+    ];
+    let count = fields.into_iter().fold(FactFields::new(), |count, (name, text)| count.with(name, text));
+    let fact = Fact {
+        kind: FactKind::Decision,
+        at: day(-31.0),
+        body: FactFields::new(),
+        personal: FactFields::new(),
+    };
+    let (body, personal) = encode(&[fact.counting(vec![count])]);
+    let place = FactPlace { at_us: day(-31.0).ms() * 1_000, log: 0 };
+    let earlier = StoredFacts { place, customer: None, personal: personal.into(), body: body.into() };
+    tenant.store.restore_facts(vec![earlier]).await.expect("a store");
+    let mut person = tenant.person("new", 30);
+    tenant.visit(&mut person, "app");
+    for (legacy, expected) in [(None, (2, true)), (Some(true), (1, true)), (Some(false), (1, false))] {
+        let report =
+            tenant.report_for(Offer, "alpha", &ResultsQuery { legacy, ..ResultsQuery::default() }).await;
+        assert_eq!((report.groups[0].customers, report.legacy), expected);
+        assert_eq!(report.told[0].contains("earlier exposure rule"), report.legacy);
+    }
+}
+
+#[test]
+fn a_backtest_shows_the_edit_alone() {
+    let playbook = PLAYBOOK.replace("start: 0, steady: 0", "start: 0.5, steady: 0.5");
+    let mut tenant = Tenant::new(&playbook);
+    let mut log = Vec::new();
+    for n in 0..40 {
+        let mut person = tenant.person(&format!("c{n}"), 30);
+        log.extend([(); 2].map(|()| (person.id.clone(), tenant.visit(&mut person, "app"))));
+    }
+    let backtest = |candidate: &str| {
+        let mut backtest = Backtest::new(active(&playbook), active(candidate));
+        for (n, (id, logged)) in log.iter().enumerate() {
+            backtest.add(id, logged, n % 3 == 0).expect("readable");
+        }
+        backtest.result()
+    };
+    // Another id, and the same rules.
+    let unchanged = backtest(&playbook.replace("t.age < 30", "t.age < 31"));
+    assert_eq!((unchanged.decisions, unchanged.changed), (80, 0));
+    assert_eq!([unchanged.acceptance, unchanged.value].map(|it| it.map(|it| it.gain.value)), [Some(0.0); 2]);
+    assert!(backtest(&playbook.replace("id: beta,", "id: beta, lever: 300,")).changed > 0);
+    assert_eq!(backtest(&playbook.replace("active: clv", "active: contracts")).value, None, "another unit");
+}

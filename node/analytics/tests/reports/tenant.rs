@@ -1,0 +1,271 @@
+//! A tenant without a node: customers, a clock, and a store with their facts.
+
+use actors::base::consent::{ConsentRecord, ConsentState};
+use actors::base::customer_id::CustomerId;
+use actors::base::day::{Day, TimeZone};
+use actors::base::identity::{IdentityReply, IdentityStep};
+use actors::base::question::{DecisionRequest, Delivery, Direction};
+use actors::base::response::{ResponseBy, ResponseKind};
+use actors::base::timestamp::DAY_MS;
+use actors::command::answer_time::Presentation;
+use actors::command::dispatch_report::{DispatchReport, DispatchResult};
+use actors::command::event::Event;
+use actors::command::outcome::{Outcome, Turn};
+use actors::command::respond::Response;
+use actors::command::tags::TagPatch;
+use actors::command::{Command, Reply};
+use actors::customer::Customer;
+use actors::customer::fact::encode;
+use actors::customer::results::ReportKind;
+use actors::decision::log::LoggedDecision;
+use actors::learning::active::Active;
+use actors::playbook::Dictionary;
+use actors::playbook::compile::compile;
+use actors::{Timestamp, Value};
+use node_analytics::results::counter::Counting;
+use node_analytics::results::kpis::{KpisBy, figures};
+use node_analytics::results::query::report_of;
+use node_analytics::results::{counts::Activity, watch};
+use node_api::report::{GroupAnswer, KpiAnswer, ResultsAnswer, ResultsQuery};
+use std::sync::Arc;
+use storage::memory::Memory;
+use storage::{FactPlace, Store, StoredFacts};
+
+/// 2026-01-01T00:00:00Z.
+const BEGIN_MS: i64 = 1_767_225_600_000;
+
+pub fn day(day: f64) -> Timestamp {
+    Timestamp::from_ms(BEGIN_MS + (day * DAY_MS as f64) as i64)
+}
+
+pub fn active(playbook: &str) -> Active {
+    let compiled = compile(&[("playbook.yaml".to_owned(), playbook.to_owned())], &Dictionary::default());
+    let compiled = compiled
+        .unwrap_or_else(|errors| panic!("{}", String::from_iter(errors.iter().map(|it| format!("{it}\n")))));
+    Active::new(Arc::new(compiled.playbook), day(0.0))
+}
+
+pub fn group<'a>(report: &'a ResultsAnswer, id: &str) -> &'a GroupAnswer {
+    report.groups.iter().find(|group| group.id == id).unwrap_or_else(|| panic!("no {id} in {report:#?}"))
+}
+
+/// The runs of a long test: 200, or `RAPPORT_TEST_RUNS`.
+pub fn long_runs() -> u32 {
+    std::env::var("RAPPORT_TEST_RUNS").map_or(200, |runs| runs.parse().expect("a whole number"))
+}
+
+/// SplitMix64.
+pub struct Random(pub u64);
+
+impl Random {
+    /// In [0, 1).
+    pub fn unit(&mut self) -> f64 {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        ((mixed ^ (mixed >> 31)) >> 11) as f64 / (1u64 << 53) as f64
+    }
+
+    pub fn chance(&mut self, probability: f64) -> bool {
+        self.unit() < probability
+    }
+}
+
+pub struct Person {
+    pub id: CustomerId,
+    pub snapshot: Vec<u8>,
+}
+
+pub struct Tenant {
+    pub active: Active,
+    pub now: Timestamp,
+    pub store: Arc<dyn Store>,
+    /// Whether the gateway reports that it has sent a message.
+    pub has_receipts: bool,
+    uncounted: Vec<StoredFacts>,
+    serial: i64,
+}
+
+impl Tenant {
+    pub fn new(playbook: &str) -> Self {
+        let store = Arc::new(Memory::default());
+        Tenant {
+            active: active(playbook),
+            now: day(0.5),
+            store,
+            has_receipts: true,
+            uncounted: Vec::new(),
+            serial: 0,
+        }
+    }
+
+    /// A new customer who consents to everything.
+    pub fn person(&mut self, id: &str, age: i64) -> Person {
+        let mut person = Person { id: CustomerId::new(id).expect("an id"), snapshot: Vec::new() };
+        self.consent(&mut person, &["marketing", "profiling"], ConsentState::Granted);
+        let set = vec![("age".into(), Value::Int(age))];
+        self.apply(
+            &mut person,
+            &Command::PatchTags(TagPatch { source: "crm".into(), as_of: None, set, unset: vec![] }),
+        );
+        person
+    }
+
+    pub fn consent(&mut self, person: &mut Person, purposes: &[&str], state: ConsentState) {
+        let record = |purpose: &&str| ConsentRecord {
+            purpose: (*purpose).into(),
+            channel: "any".into(),
+            state,
+            basis: None,
+            source: None,
+            text_version: None,
+            at: self.now,
+            expires_at: None,
+            zone_shift_ms: 0,
+        };
+        let records = purposes.iter().map(record).collect();
+        self.apply(person, &Command::PutConsents(records));
+    }
+
+    /// One turn, from snapshot to snapshot as in a shard, and the gateway's receipts.
+    pub fn apply(&mut self, person: &mut Person, command: &Command) -> Outcome {
+        let mut customer = match person.snapshot.is_empty() {
+            true => Customer::new(&person.id),
+            false => Customer::decode(&person.id, &person.snapshot).expect("a snapshot"),
+        };
+        let outcome = customer.apply(
+            command,
+            Turn {
+                active: &self.active,
+                now: self.now,
+                before: &person.snapshot,
+                left: &[],
+                addresses: None,
+            },
+        );
+        assert!(!matches!(outcome.reply, Reply::Refused(_)), "{command:?}: {:?}", outcome.reply);
+        if outcome.changed {
+            person.snapshot = customer.encode();
+        }
+        self.serial += 1;
+        if !outcome.facts.is_empty() {
+            let (body, personal) = encode(&outcome.facts);
+            let place = FactPlace { at_us: BEGIN_MS * 1_000 + self.serial, log: 0 };
+            self.uncounted.push(StoredFacts {
+                place,
+                customer: None,
+                personal: personal.into(),
+                body: body.into(),
+            });
+        }
+        let has_receipts = self.has_receipts;
+        for message in outcome.dispatches.iter().filter(|_| has_receipts) {
+            let (contact_id, attempt) = (message.contact_id.clone(), message.attempt);
+            let report = DispatchReport { contact_id, attempt, result: DispatchResult::Sent, at: self.now };
+            self.apply(person, &Command::Dispatched(report));
+        }
+        outcome
+    }
+
+    pub fn event(&mut self, person: &mut Person, kind: &str, number: f64) -> Outcome {
+        self.event_at(person, kind, Value::Number(number), self.now)
+    }
+
+    pub fn event_at(&mut self, person: &mut Person, kind: &str, x: Value, at: Timestamp) -> Outcome {
+        let (id, data) = (self.serial.to_string().into(), Value::Map([("x".to_owned(), x)].into()));
+        let event = Event { id, source: "/test".into(), kind: kind.into(), at: Some(at), data };
+        self.apply(person, &Command::Events(vec![event]))
+    }
+
+    pub fn visit(&mut self, person: &mut Person, channel: &str) -> LoggedDecision {
+        let request = DecisionRequest { limit: 2, ..DecisionRequest::plain(channel, Direction::Inbound) };
+        self.apply(person, &Command::Decide(Box::new(request))).decisions.remove(0)
+    }
+
+    /// A round of the run `weekly` evaluates the customer. Returns the contact that it sends.
+    pub fn run(&mut self, person: &mut Person, round: u32) -> Option<String> {
+        let round = if round == 1 { String::new() } else { format!("{round}:") };
+        let request = DecisionRequest {
+            request_id: Some(format!("campaign:weekly:{round}{}", person.id.as_str())),
+            delivery: Delivery::OutboxNow,
+            limit: 1,
+            ..DecisionRequest::plain("sms", Direction::Outbound)
+        };
+        let outcome = self.apply(person, &Command::Decide(Box::new(request)));
+        outcome.dispatches.first().map(|message| message.contact_id.clone())
+    }
+
+    pub fn receipt(&mut self, person: &mut Person, contact_id: &str, kind: ResponseKind) {
+        self.apply(person, &Command::Respond(Response::to_contact(contact_id, kind, self.now)));
+    }
+
+    /// Answers the top recommendation. As in a node, the log is read only if the customer does not remember the decision.
+    pub fn answer(
+        &mut self,
+        person: &mut Person,
+        logged: &LoggedDecision,
+        kind: ResponseKind,
+        agents_reason: Option<&str>,
+    ) -> bool {
+        let offers = Vec::from_iter(logged.decision.items.iter().map(|item| item.offer.clone()));
+        let response = Response {
+            contact_id: None,
+            decision_id: Some(logged.decision.decision_id.clone()),
+            offer: Some(offers[0].to_string()),
+            reason: agents_reason.map(str::to_owned),
+            by: agents_reason.map_or(ResponseBy::Customer, |_| ResponseBy::Agent),
+            ..Response::to_contact("", kind, self.now)
+        };
+        let mut reply = self.apply(person, &Command::Respond(response.clone())).reply;
+        if matches!(reply, Reply::DecisionNotRemembered { .. }) {
+            let response =
+                Response { shown: Some(offers), presentation: Some(Presentation::from(logged)), ..response };
+            reply = self.apply(person, &Command::Respond(response)).reply;
+        }
+        matches!(reply, Reply::Response(outcome) if outcome.applied)
+    }
+
+    pub fn merge(&mut self, survivor: &mut Person, other: &Person) {
+        let mut step = |step| self.apply(survivor, &Command::Identity(Box::new(step))).reply;
+        let opened = step(IdentityStep::OpenMerge { merge_id: "m".into(), from: other.id.clone() });
+        let Reply::Identity(IdentityReply::Merge(merge, _)) = opened else { panic!("{opened:?}") };
+        step(IdentityStep::Absorb { proof: merge.proof, kept: other.snapshot.clone().into() });
+        step(IdentityStep::SealMerge { proof: merge.proof });
+    }
+
+    pub async fn count(&mut self) {
+        if self.uncounted.is_empty() {
+            return;
+        }
+        self.store.restore_facts(std::mem::take(&mut self.uncounted)).await.expect("a store");
+        let mut counting = Counting::begin(Arc::clone(&self.store), TimeZone::UTC).await.expect("a counter");
+        while counting.read_on().await.expect("facts") {}
+        assert!(counting.write().await.expect("a store"));
+    }
+
+    pub async fn report(&mut self, kind: ReportKind, id: &str) -> ResultsAnswer {
+        self.report_for(kind, id, &ResultsQuery::default()).await
+    }
+
+    pub async fn report_for(&mut self, kind: ReportKind, id: &str, query: &ResultsQuery) -> ResultsAnswer {
+        self.count().await;
+        let today = Day::of(self.now, &TimeZone::UTC);
+        let report = report_of(&*self.store, (kind, id), query, Some(&self.active.playbook), today).await;
+        report.unwrap_or_else(|problem| panic!("{problem}"))
+    }
+
+    pub async fn days(&mut self) -> Vec<(String, Activity)> {
+        self.count().await;
+        watch::days_of(&*self.store, Day::of(day(0.0), &TimeZone::UTC), 100).await.expect("a store")
+    }
+
+    pub async fn kpis(&mut self, by: KpisBy) -> (KpiAnswer, Vec<KpiAnswer>) {
+        figures(&self.days().await, by, Some(&self.active.playbook))
+    }
+
+    pub async fn reason_to_stop(&mut self) -> Option<String> {
+        self.count().await;
+        let playbook = &self.active.playbook;
+        watch::reason_to_stop(&*self.store, &playbook.experiments[0], playbook).await.expect("a store")
+    }
+}

@@ -1,0 +1,49 @@
+//! `rapport report feedback`: what agents did with recommendations.
+
+use super::{PrintArgs, percent};
+use crate::error::Failure;
+use crate::output::{Show, Table, format_count};
+use clap::Args;
+use node_api::report::{KpisAnswer, KpisQuery};
+use serde_json::json;
+
+/// Which days, and how they are printed.
+#[derive(Debug, Args)]
+pub struct FeedbackArgs {
+    /// The first day; 29 days before the last when left out
+    #[arg(long, value_name = "DAY")]
+    from: Option<String>,
+    /// The last day; today when left out
+    #[arg(long, value_name = "DAY")]
+    to: Option<String>,
+    #[command(flatten)]
+    print: PrintArgs,
+}
+
+impl FeedbackArgs {
+    /// Shows the feedback by offer and reason.
+    pub fn run(&self) -> Result<(), Failure> {
+        let query = KpisQuery { from: self.from.clone(), to: self.to.clone(), by: None };
+        let kpis = self.print.call.open().0.query::<KpisAnswer>("/v1/kpis", &query)?;
+        let mut table = Table::new(&["offer", "followed>", "dismissed>", "share followed>", "reasons"]);
+        let mut csv = vec![json!(["offer", "action", "reason", "count"])];
+        for (offer, it) in &kpis.feedback {
+            let reasons =
+                it.reasons.iter().map(|(reason, count)| format!("{reason} {}", format_count(*count)));
+            let (followed, dismissed) = (format_count(it.followed), format_count(it.dismissed));
+            table.row([
+                offer.show(),
+                followed,
+                dismissed,
+                percent(it.follow_rate.rate),
+                Vec::from_iter(reasons).join(", "),
+            ]);
+            csv.push(json!([offer, "followed", null, it.followed]));
+            csv.extend(it.reasons.iter().map(|(reason, count)| json!([offer, "dismissed", reason, count])));
+        }
+        let body = if table.is_empty() { "No agent gave feedback.".to_owned() } else { table.to_string() };
+        let json = json!({"from": kpis.from, "to": kpis.to, "feedback": kpis.feedback});
+        self.print.print(&json, &format!("{} to {}\n\n{body}", kpis.from, kpis.to), &csv);
+        Ok(())
+    }
+}
