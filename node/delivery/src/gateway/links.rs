@@ -11,15 +11,13 @@ use actors::Value;
 use actors::command::send_and_retry::OutboundMessage;
 use actors::learning::active::Active;
 use authored::AuthoredUrls;
-use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use bytes::Buf;
-use node_runtime::random::random;
+use node_runtime::store::secret_key::SecretKey;
 use ring::digest::{SHA256, digest};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use storage::{Store, StoreError};
 use token::{LinkPurpose, SignedLink};
-use tokio::sync::OnceCell;
 use tracing::warn;
 
 /// Where links lead, behind the base address.
@@ -40,7 +38,7 @@ pub struct MessageLinks {
     store: Arc<dyn Store>,
     /// By which address customers reach the nodes; `None`: links stay as they are.
     base: Option<String>,
-    key: OnceCell<Vec<u8>>,
+    key: SecretKey,
     targets: Mutex<HashMap<u32, Arc<str>>>,
 }
 
@@ -58,7 +56,7 @@ impl MessageLinks {
     #[must_use]
     pub fn new(store: Arc<dyn Store>, base: Option<String>) -> Self {
         let base = base.map(|base| base.trim_end_matches('/').to_owned());
-        MessageLinks { store, base, key: OnceCell::new(), targets: Mutex::default() }
+        MessageLinks { store, base, key: SecretKey::new(KEY_NOTE), targets: Mutex::default() }
     }
 
     /// What a message to a customer leaves with. When the store does not answer it leaves as it is: late is worse than uncounted.
@@ -87,8 +85,8 @@ impl MessageLinks {
     ) -> Result<WrittenLinks, StoreError> {
         let link = |purpose| SignedLink::to(message, purpose);
         let Some(stop) = link(LinkPurpose::Preferences) else { return Ok(WrittenLinks::default()) };
-        let key = self.key().await?;
-        let address = |link: &SignedLink| format!("{base}{PATH}{}", link.sign(&key));
+        let key = self.key.get(&*self.store).await?;
+        let address = |link: &SignedLink| format!("{base}{PATH}{}", link.sign(key));
         let mut written = HashMap::new();
         for url in urls {
             if let Some(link) = self.number_of(&url).await?.and_then(|to| link(LinkPurpose::Click { to })) {
@@ -111,7 +109,7 @@ impl MessageLinks {
     /// # Errors
     /// Those of the store.
     pub async fn read(&self, text: &str) -> Result<Option<SignedLink>, StoreError> {
-        Ok(SignedLink::read(text, &self.key().await?))
+        Ok(SignedLink::read(text, self.key.get(&*self.store).await?))
     }
 
     /// Where links with this number lead.
@@ -147,24 +145,6 @@ impl MessageLinks {
             }
         }
         Ok(None)
-    }
-
-    /// The key of all nodes.
-    async fn key(&self) -> Result<Vec<u8>, StoreError> {
-        let read = || async {
-            if let Some(known) = self.store.value(KEY_NOTE).await? {
-                return Ok(known.into_bytes());
-            }
-            let made = random::<32>().map_err(StoreError::Unavailable)?;
-            let made = BASE64_URL_SAFE_NO_PAD.encode(made);
-            self.store.compare_and_set(KEY_NOTE, None, &made).await?;
-            // Of two nodes that made one, the first has written it.
-            let known = self.store.value(KEY_NOTE).await?;
-            known
-                .map(String::into_bytes)
-                .ok_or_else(|| StoreError::Unavailable("the key of links".to_owned()))
-        };
-        self.key.get_or_try_init(read).await.cloned()
     }
 
     fn known(&self, number: u32) -> Option<Arc<str>> {

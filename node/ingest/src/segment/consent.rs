@@ -43,6 +43,7 @@ pub fn records(
             text_version: None,
             at,
             expires_at: None,
+            zone_shift_ms: 0,
         })
     };
     choices.iter().filter_map(record).collect()

@@ -71,6 +71,10 @@ const OPT_OUTS: &[(&str, Step)] = &[
             form.as_bytes(),
         ));
     }),
+    ("segment", |site, who| {
+        let context = json!({"consent": {"categoryPreferences": {site.purpose: false}}});
+        site.call("POST", "/segment/v1/identify", &json!({"userId": who.id, "context": context}));
+    }),
     ("blocklist", |site, who| drop(site.call("POST", "/v1/blocklists/dnd", &json!({"add": [who.number]})))),
     ("complaint", |site, who| {
         drop(site.call("POST", "/v1/responses", &json!({"address": who.number, "response": "complained"})));

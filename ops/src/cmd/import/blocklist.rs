@@ -89,10 +89,10 @@ pub fn run(args: &BlocklistArgs) -> Result<(), Failure> {
     };
     match shape {
         Shape::Json => {
-            print_json(&json!({"rows": applied + rejected, "applied": applied, "rejected": rejected}))
+            print_json(&json!({"rows": applied + rejected, "applied": applied, "rejected": rejected}));
         }
         Shape::Text => {
-            print(&format!("{applied} addresses {done} blocklist {}; {rejected} rows rejected", args.id))
+            print(&format!("{applied} addresses {done} blocklist {}; {rejected} rows rejected", args.id));
         }
     }
     if rejected == 0 { Ok(()) } else { Err(Failure::AlreadyPrinted) }
