@@ -29,6 +29,16 @@
 # For whom the provider's tokens have to be (`aud`). Default rapport.
 #oidc_audience: rapport
 
+# The console's client id at the provider. Tokens that were issued for it are accepted too. Default none: `oidc_audience`.
+#oidc_client_id: null
+
+# The secret of that client; better given as RAPPORT_OIDC_CLIENT_SECRET than in a file. Default none: a public client.
+#oidc_client_secret: null
+
+# The scopes that the console requests, separated by spaces. Default none: `openid profile email`, and `offline_access` where the
+# provider needs it to issue refresh tokens.
+#oidc_scopes: null
+
 # The claim that says a person's role, or a list of roles; a path such as realm_access.roles leads into a claim. Default role.
 #oidc_role_claim: role
 
@@ -97,6 +107,17 @@
 
 # The key of that certificate, a PEM file. Default none.
 #peer_tls_key: null
+
+# Lets a cluster that asks for tokens use a peer address outside loopback without TLS. Whoever reaches that port needs no token, so
+# set it only for a network that nobody else reaches. Default false.
+#allow_plaintext_peers: false
+
+# The hosts that webhooks, feeds, hubs and import jobs may call, separated by commas: `dwh.example`, `10.0.0.7:8443` or
+# `*.gateways.example`. Default empty: any host.
+#allowed_hosts: ''
+
+# Directories besides the data directory in which a playbook may name files, separated by commas. Default empty.
+#allowed_paths: ''
 
 # A playbook's directory, to begin with: it is put in force where no playbook ever was. Later starts leave what is in
 # force, and log a warning when the directory differs; `rapport playbook apply` changes it. Default none: before the

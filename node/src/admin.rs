@@ -1,5 +1,6 @@
 //! The state of this node for an operator: alive, ready, metrics, its view of the cluster.
 
+use crate::process::plaintext_peers;
 use actix_web::{HttpResponse, web};
 use actors::base::zones::zones_in_use;
 use actors::{Name, Timestamp};
@@ -112,7 +113,11 @@ pub async fn cluster(core: web::Data<Core>) -> HttpResponse {
         token_warnings: core.access.exposure_warnings(),
         time_zones: zones_in_use().to_owned(),
         access: core.access.door().word().into(),
-        access_warning: core.access.warning().map(Into::into),
+        access_warning: core
+            .access
+            .warning()
+            .map(Into::into)
+            .or_else(|| plaintext_peers::warning(&core).map(Into::into)),
         certificate: core.router.peers().and_then(|peers| certificate(peers, clocks.now)),
         agreed: agreed(&core, clocks),
     })

@@ -9,6 +9,7 @@
 
 mod first_playbook;
 mod membership;
+pub(crate) mod plaintext_peers;
 pub mod background;
 
 use crate::{FEATURES, ROUTES};
@@ -119,6 +120,10 @@ impl Node {
         states.get::<Playbooks>().in_force().await.map_err(playbook_error)?;
         let (ClaimedShards { ownership, renewal }, member) = match is_member {
             true => {
+                // A provided network has no ports.
+                if environment.network.is_none() {
+                    plaintext_peers::check_new_cluster(&options, &node_store).await?;
+                }
                 let member = Membership::start(&options, &node_store, &environment, &jobs, &wait).await?;
                 (ClaimedShards { ownership: member.handle().clone(), renewal: None }, Some(member))
             }
@@ -303,6 +308,9 @@ async fn start_authentication(core: &Core) -> Result<(), NodeError> {
     access.begin().await.map_err(access_error)?;
     if let Some(token) = provide_admin_token(access, core.options.admin_token_file.as_deref()).await? {
         show_once(&token);
+    }
+    if let Some(warning) = plaintext_peers::warning(core) {
+        warn!("{warning}");
     }
     match (access.door(), access.warning()) {
         (_, Some(warning)) => warn!("{warning}"),

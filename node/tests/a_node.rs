@@ -33,6 +33,12 @@ mod activations;
 mod access;
 #[path = "a_node/opt_outs.rs"]
 mod opt_outs;
+#[path = "a_node/masking.rs"]
+mod masking;
+#[path = "a_node/destinations.rs"]
+mod destinations;
+#[path = "a_node/sign_on.rs"]
+mod sign_on;
 
 use client::{Client, Reply};
 use node::ROUTES;

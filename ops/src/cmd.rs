@@ -25,6 +25,7 @@ pub mod message;
 mod hold;
 pub mod export;
 pub mod feed;
+mod hub;
 mod job;
 pub mod access;
 pub mod audit;
@@ -107,6 +108,9 @@ pub enum Command {
     /// See how far systems are told what happened, and tell it again
     #[command(subcommand)]
     Feed(feed::FeedCommand),
+    /// List and remove the hubs of the TM Forum APIs
+    #[command(subcommand)]
+    Hub(hub::HubCommand),
     /// Show the background jobs of a node
     #[command(subcommand)]
     Job(job::JobCommand),
@@ -146,6 +150,7 @@ pub fn run(cli: Cli) -> Result<(), Failure> {
         Command::Message(command) => message::run(&command),
         Command::Export(command) => export::run(&command),
         Command::Feed(command) => feed::run(&command),
+        Command::Hub(command) => hub::run(&command),
         Command::Job(command) => job::run(&command),
         Command::Access(command) => access::run(&command),
         Command::Audit(args) => audit::run(&args),

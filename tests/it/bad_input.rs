@@ -7,6 +7,7 @@ mod requests;
 mod lines;
 mod sockets;
 mod bounds;
+mod every_route;
 
 use crate::harness::{Client, Home, Reply, event};
 use lines::{rejected_events, rejected_lines};

@@ -41,7 +41,7 @@ fn billing_is_told_what_was_agreed_and_the_ledger_adds_up() {
     let client = node.client();
     let dir = home.path().join("plans");
     fs::create_dir(&dir).expect("made");
-    let billed = home.path().join("billed.ndjson");
+    let billed = home.path().join("data/billed.ndjson");
     let path = billed.to_str().expect("text");
     fs::write(dir.join("playbook.yaml"), PLAYBOOK.replace("BILLED", path)).expect("written");
     let dir = dir.to_str().expect("text");

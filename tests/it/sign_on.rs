@@ -2,9 +2,13 @@
 
 use crate::console::browser::Browser;
 use crate::harness::node::free_port;
+use crate::harness::wait::Deadline;
 use crate::harness::{Client, Home, Node, Reply, tools, until};
 use serde_json::Value as Json;
+use std::collections::BTreeMap;
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 /// A provider at work. Ends with the test.
 struct Provider {
@@ -128,4 +132,86 @@ fn people_sign_in_to_the_console_at_their_provider() {
     browser.until_says("Your token");
     browser.open("/console/customers/c-1");
     browser.until_says("Your token");
+}
+
+/// A browser without a window: it keeps the cookies of one site.
+#[derive(Default)]
+struct CookieJar(BTreeMap<String, String>);
+
+impl CookieJar {
+    /// Status, `location` and text of the response. With a form it posts.
+    fn open(&mut self, url: &str, form: Option<&str>) -> (u16, String, String) {
+        let config = ureq::Agent::config_builder().http_status_as_error(false).proxy(None).max_redirects(0);
+        let agent = config.timeout_global(Some(Duration::from_secs(60))).build().new_agent();
+        let cookies: Vec<String> = self.0.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        let response = match form {
+            None => agent.get(url).header("cookie", cookies.join("; ")).call(),
+            Some(form) => agent
+                .post(url)
+                .header("cookie", cookies.join("; "))
+                .content_type("application/x-www-form-urlencoded")
+                .send(form),
+        };
+        let mut response = response.unwrap();
+        for cookie in response.headers().get_all("set-cookie") {
+            let (name, value) = cookie.to_str().unwrap().split(';').next().unwrap().split_once('=').unwrap();
+            self.0.insert(name.to_owned(), value.to_owned());
+        }
+        let location =
+            response.headers().get("location").map_or("", |location| location.to_str().unwrap()).to_owned();
+        (response.status().as_u16(), location, response.body_mut().read_to_string().unwrap())
+    }
+}
+
+#[test]
+#[ignore = "needs java, mvn, --long"]
+fn the_steps_for_keycloak_work_with_a_real_one() {
+    let (tests, port) = (Path::new(env!("CARGO_MANIFEST_DIR")), free_port());
+    let mut serve = Command::new(tests.join("keycloak/serve"));
+    let child = serve
+        .arg(tests.join("../target/keycloak"))
+        .arg(port.to_string())
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .spawn()
+        .unwrap();
+    let mut keycloak =
+        Provider { child, client: Client::new(&format!("http://127.0.0.1:{port}/realms/telco")) };
+    let deadline = Deadline::after_s(900);
+    while !keycloak.client.try_get("/.well-known/openid-configuration").is_ok_and(|reply| reply.status == 200)
+    {
+        assert!(keycloak.child.try_wait().unwrap().is_none(), "Keycloak ended by itself");
+        deadline.pause("Keycloak to start");
+    }
+    let home = Home::with(&[
+        ("RAPPORT_ACCESS", "tokens"),
+        ("RAPPORT_OIDC_ISSUER", keycloak.client.server()),
+        ("RAPPORT_OIDC_CLIENT_SECRET", "a-secret-of-the-tests"),
+        ("RAPPORT_OIDC_ROLE_CLAIM", "realm_access.roles"),
+    ]);
+    let node = home.start();
+    let page = |path: &str| format!("{}/console/{path}", node.server());
+    let (mut ours, mut theirs) = (CookieJar::default(), CookieJar::default());
+
+    let (_, to_provider, _) = ours.open(&page("sign-in/provider"), None);
+    let (_, _, login) = theirs.open(&to_provider, None);
+    let action = login.split("action=\"").nth(1).and_then(|rest| rest.split('"').next());
+    let action = action.unwrap_or_else(|| panic!("no form: {login}")).replace("&amp;", "&");
+    let (_, back, _) = theirs.open(&action, Some("username=ann&password=any"));
+    let (status, _, text) = ours.open(&back, None);
+    assert_eq!(status, 303, "{text}");
+    assert_eq!(ask(&node, "/v1/customers/c-1", &ours.0["rapport_session"]).status, 200);
+
+    // The realm accepts each refresh token once.
+    for _ in 0..2 {
+        let before = ours.0["rapport_session"].clone();
+        until("the session to be refreshed", || {
+            assert_eq!(ours.open(&page("customers"), None).0, 200);
+            (ours.0["rapport_session"] != before).then_some(())
+        });
+    }
+    let mut copied = CookieJar(ours.0.clone());
+    let form = format!("form={}", ours.0["rapport_form"]);
+    assert_eq!(ours.open(&page("sign-out"), Some(&form)).0, 303);
+    until("the revoked session to end", || (copied.open(&page("customers"), None).0 == 303).then_some(()));
 }

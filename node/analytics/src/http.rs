@@ -12,6 +12,7 @@ use node_api::learning::{LearningAnswer, LearningQuery};
 use node_api::model::{ImportedModelAnswer, ModelCard, ModelUpload, ModelsAnswer};
 use node_api::report::{KpisAnswer, KpisQuery, LeadLedgerAnswer, LeadsQuery, ResultsAnswer, ResultsQuery};
 use node_api::showing::{ShowingsPage, ShowingsQuery};
+use node_web::limits::Limits;
 use node_web::route;
 use node_web::routes::Route;
 
@@ -80,6 +81,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .gives::<LeadLedgerAnswer>()
         .errors(&[400]),
     route!(Post, "/v1/backtests", "beginBacktest", Draft, backtest::begin)
+        .limits(Limits::PLAYBOOK_FILES)
         .summary("Take logged decisions again under another playbook; answers at once.")
         .takes::<BacktestQuestion>()
         .gives::<BacktestAnswer>()

@@ -330,8 +330,11 @@ pub struct ReachPage {
     pub out: BTreeMap<String, u64>,
     /// Messages to pay for, in parts of text messages, for those who get one now.
     pub parts: u64,
-    /// Some customers of the segment, at most 10.
+    /// Some customers of the segment, at most 10; none if the segment reads a private tag that the caller may not see.
     pub examples: Vec<SegmentExample>,
+    /// True if the counts depend on a private tag that the caller may not see: they are rounded to tens, and small ones are 0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rounded: bool,
     /// Where the next page goes on; null: this was the last.
     pub next_cursor: Option<String>,
 }
@@ -341,7 +344,7 @@ pub struct ReachPage {
 pub struct SegmentExample {
     /// The pseudonym that logs use.
     pub pseudonym: String,
-    /// What the segment's rule reads of the customer, without private tags.
+    /// What the segment's rule reads of the customer, without private tags; `string` tags only for callers who may list customers.
     pub tags: BTreeMap<Name, Json>,
 }
 
@@ -355,6 +358,7 @@ impl ReachPage {
         self.would_get += page.would_get;
         self.gets_now += page.gets_now;
         self.parts += page.parts;
+        self.rounded |= page.rounded;
         for (code, count) in &page.out {
             *self.out.entry(code.clone()).or_default() += count;
         }
@@ -382,6 +386,7 @@ impl ReachPage {
             out,
             parts,
             examples,
+            rounded: false,
             next_cursor,
         }
     }

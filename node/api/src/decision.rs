@@ -246,6 +246,10 @@ pub struct ItemAnswer {
     /// The offer's title; left out when the playbook has no such offer any more.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub title: Option<Name>,
+    /// The factors that depend on a private tag which the caller may not see, and are replaced: `propensity` (without private tags),
+    /// `context_weight` (1) and `value` (0). `priority` is the product of what is shown.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hidden: Vec<Word>,
 }
 
 /// A reason in plain words.
@@ -382,6 +386,7 @@ impl ItemAnswer {
             partner_pays: item.partner_pays,
             plan: item.plan.as_ref().map(PlanAnswer::of),
             title: None,
+            hidden: Vec::new(),
         }
     }
 }

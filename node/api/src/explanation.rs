@@ -111,6 +111,10 @@ pub struct ScoreAnswer {
     pub prior_logit: f64,
     /// Each tag's share of the log-odds; with `prior_logit` they add up to logit P.
     pub contributions: Vec<ContributionAnswer>,
+    /// The factors that depend on a private tag which the caller may not see, and are replaced: `propensity` (without private tags),
+    /// `context_weight` (1) and `value` (0). `priority` is the product of what is shown.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hidden: Vec<Word>,
 }
 
 /// The lawful basis of a tag.
@@ -219,6 +223,7 @@ impl ScoreAnswer {
             priority: score.priority,
             prior_logit: score.prior_logit,
             contributions: score.contributions.iter().map(contribution).collect(),
+            hidden: Vec::new(),
         }
     }
 }

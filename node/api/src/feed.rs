@@ -18,6 +18,9 @@ pub struct FeedAnswer {
     pub id: String,
     /// How facts leave.
     pub kind: FeedKind,
+    /// Where they go: a URL without its credentials and query, a path, or brokers and a topic.
+    #[serde(default)]
+    pub address: String,
     /// Behind the last fact that its receiver has taken; `null`: before the first that is kept.
     pub position: Option<String>,
     /// How long the first fact that it has not taken has waited; 0: it has all.
@@ -42,6 +45,30 @@ pub enum FeedKind {
     File,
     /// A record each.
     Kafka,
+}
+
+/// The hubs of all TM Forum APIs.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct HubsAnswer {
+    /// In the order of their registration.
+    pub hubs: Vec<HubAnswer>,
+}
+
+/// An address that receives notifications of a TM Forum API.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct HubAnswer {
+    /// Its id.
+    pub id: String,
+    /// The API, such as `customerManagement`.
+    pub api: String,
+    /// Where notifications are posted, without credentials and query.
+    pub callback: String,
+    /// The events that it receives.
+    pub event_types: Vec<String>,
+    /// Whether `allowed_hosts` of the answering node allows its host. If not, that node sends it nothing.
+    pub allowed: bool,
+    /// When it was registered; null for a hub of an earlier release.
+    pub since: Option<Time>,
 }
 
 /// Where a feed is to go on.

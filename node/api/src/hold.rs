@@ -26,7 +26,7 @@ pub struct HoldBody {
     /// Why, 1 to 256 bytes.
     #[schemars(length(min = 1, max = 256))]
     pub reason: Name,
-    /// Who says so, at most 256 bytes.
+    /// Who says so, at most 256 bytes. With a token, the token's name is recorded instead.
     #[schemars(length(min = 1, max = 256))]
     pub by: Option<Name>,
 }

@@ -20,6 +20,8 @@ pub const REQUEST: Remedies = &[
         "Send `authorization: Bearer TOKEN`. An admin makes one: `rapport access token create`.",
     ),
     ("forbidden", "Use a token whose role has the right that `detail` names, or that is for this channel."),
+    ("host_not_allowed", "Name another host, or ask an operator to add this one to `allowed_hosts`."),
+    ("unknown_hub", "Name a hub that `rapport hub list` shows."),
     ("rate_limited", "Send fewer calls with this token, or ask an admin for one with a higher rate."),
     ("too_many_refused", "Send the right token. Somebody is trying many wrong ones."),
     ("foreign_origin", "List the web site under `web_origins`, if its pages may call the node."),

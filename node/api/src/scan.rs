@@ -96,6 +96,9 @@ pub struct SegmentPage {
     pub walked: usize,
     /// Of those, customers whose tags the rule may not read: they have not consented to profiling.
     pub not_looked_at: usize,
+    /// True if the counts depend on a private tag that the caller may not see: they are rounded to tens, and small ones are 0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rounded: bool,
     /// Where the next page goes on; null: this was the last.
     pub next_cursor: Option<String>,
 }

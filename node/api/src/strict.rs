@@ -91,7 +91,11 @@ fn has_more_items(text: &[u8], items_max: usize, depth_max: usize) -> bool {
         at += 1;
         match byte {
             b'"' => at = string_end(text, at - 1),
-            b'[' | b'{' => depth += 1,
+            b'[' | b'{' => {
+                // The first item of an inner list follows no comma, and takes memory all the same.
+                count += usize::from((1..depth_max).contains(&depth));
+                depth += 1;
+            }
             b']' | b'}' => depth = depth.saturating_sub(1),
             b',' if depth <= depth_max => count += 1,
             _ => {}

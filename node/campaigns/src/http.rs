@@ -29,6 +29,7 @@ use node_api::value::to_json;
 use node_delivery::gateway::Gateway;
 use node_runtime::jobs;
 use node_web::error::Problem;
+use node_web::masks::TagMask;
 use node_web::scan::{read_segment, scan_page};
 use node_web::{Core, reply, request};
 use std::cell::Cell;
@@ -43,7 +44,7 @@ const EXAMPLES_MAX: usize = 10;
 /// `POST /v1/campaigns`: begins a run, or has one of the same name go on.
 ///
 /// # Errors
-/// Those of the request and the store; 422 `bad_segment`, `unknown_channel`, `unknown_purpose`, `no_adapter`, `unknown_offer`,
+/// Those of the request and the store; 403 `forbidden` for a rule over a private and an identifying tag; 422 `bad_segment`, `unknown_channel`, `unknown_purpose`, `no_adapter`, `unknown_offer`,
 /// `unknown_use_case` for what the playbook in force does not have; 409 `run_taken`, `too_many_runs`.
 pub async fn begin(
     request: HttpRequest,
@@ -55,6 +56,8 @@ pub async fn begin(
     let active = core.node.require_playbook()?;
     let now = (core.clock)();
     let ask = check_ask(body.ask()?, &active)?;
+    let segment = ask.segment.as_deref().map(|text| read_segment(text, &active)).transpose()?;
+    TagMask::of_request(&request, &core).count(&request, segment.as_ref(), None)?;
     let pace = pace(&body, &active.playbook)?;
     let has_control_group = has_control_group(&ask.question, &active.playbook, now);
     let question = RunQuestion {
@@ -154,8 +157,21 @@ pub async fn reach(
     let CampaignAsk { segment, question } = check_ask(ask, &active)?;
     let segment = segment.map(|text| read_segment(&text, &active)).transpose()?;
     let now = (core.clock)();
-    let examples_left = Cell::new(EXAMPLES_MAX);
-    let found = scan_page(&core, page, move |mut customer: Customer| {
+    let (mask, cursor) = (TagMask::of_request(&request, &core), page.after.as_ref().map(WalkPlace::as_str));
+    let of_segment = mask.count(&request, segment.as_ref(), cursor)?;
+    let is_asked_for = |offer: &&Offer| match &question.about {
+        Some(OfferChoice::Offers(ids)) => ids.contains(&offer.id),
+        Some(OfferChoice::UseCase(id)) => offer.use_case().is_some_and(|own| own.id == *id),
+        None => true,
+    };
+    let offers = active.playbook.offers.iter().filter(is_asked_for);
+    let of_offers = match of_segment.is_rounded() {
+        true => of_segment,
+        false => mask.count_offers(&request, segment.as_ref(), offers, cursor),
+    };
+    // A pseudonym, or the number of examples, would undo the rounding.
+    let examples_left = Cell::new(if of_segment.is_rounded() { 0 } else { EXAMPLES_MAX });
+    let found = scan_page(&core, of_offers.page(page), move |mut customer: Customer| {
         customer.refresh(&active.playbook, now);
         let (channel, playbook) = (&question.channel, &active.playbook);
         let belongs = segment.as_ref().is_none_or(|rule| is_in(rule, &customer, playbook, channel, now));
@@ -167,7 +183,7 @@ pub async fn reach(
             reach.count(&customer, &question, &active, now);
             if examples_left.get() > 0 {
                 examples_left.set(examples_left.get() - 1);
-                example = Some(show_example(&customer, segment.as_ref(), playbook, now));
+                example = Some(show_example(&customer, segment.as_ref(), playbook, &mask, now));
             }
         }
         (belongs || is_hidden()).then_some((reach, example))
@@ -177,7 +193,12 @@ pub async fn reach(
     let mut all = Reach::default();
     found.iter().for_each(|(reach, _)| all.add(reach));
     let examples = found.into_iter().filter_map(|(_, example)| example).collect();
-    Ok(reply::json(&ReachPage::of(all, not_looked_at, examples, walked, next_cursor)))
+    all.customers = of_segment.apply(all.customers);
+    let counts = [&mut all.could_get, &mut all.would_get, &mut all.gets_now, &mut all.parts];
+    counts.into_iter().chain(all.out.values_mut()).for_each(|count| *count = of_offers.apply(*count));
+    all.out.retain(|_, count| *count > 0);
+    let page = ReachPage::of(all, not_looked_at, examples, walked, next_cursor);
+    Ok(reply::json(&ReachPage { rounded: of_offers.is_rounded(), ..page }))
 }
 
 /// What the rule reads of a customer of whom nobody is to know who it is.
@@ -185,10 +206,11 @@ fn show_example(
     customer: &Customer,
     segment: Option<&Rule>,
     playbook: &Playbook,
+    mask: &TagMask,
     now: Timestamp,
 ) -> SegmentExample {
     let read = segment.into_iter().flat_map(Rule::reads_tags).filter_map(|number| playbook.tags.get(&number));
-    let told = read.filter(|tag| !tag.private).filter_map(|tag| {
+    let told = read.filter(|tag| mask.shows_in_example(tag)).filter_map(|tag| {
         let value = customer.fresh_tag(tag.number, playbook, now)?;
         Some((tag.id.clone(), to_json(&outside_value(playbook, tag.number, value))))
     });

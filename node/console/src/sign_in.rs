@@ -8,16 +8,15 @@ use actix_web::http::StatusCode;
 use actix_web::http::header::SET_COOKIE;
 use actix_web::{HttpRequest, HttpResponse, web};
 use maud::{Markup, html};
+use node_api::limits::shortened;
 use node_api::url::encode;
-use node_web::access::sign_on::code_flow::{BroughtCode, challenge};
+use node_web::access::sign_on::code_flow::{BroughtCode, Session, TOKEN_BYTES_MAX, describe_error};
 use node_web::access::token::new_secret;
+use node_web::access::token_registry::TokenError;
 use node_web::admission::{identify, refuse_token};
-use node_web::page_session::{PAGES, SESSION, cookie, is_page, set_cookie};
+use node_web::page_session::{self, PAGES, cookie, is_page, set_cookie};
 use node_web::request::percent_decoded;
 use serde::Deserialize;
-
-/// Browsers keep no larger cookie.
-const TOKEN_BYTES_MAX: usize = 3_800;
 
 /// The cookie that tells the browser that went to the provider from others.
 const UNDER_WAY: &str = "rapport_sign_on";
@@ -28,6 +27,7 @@ pub struct BackQuery {
     code: Option<String>,
     state: Option<String>,
     error: Option<String>,
+    error_description: Option<String>,
 }
 
 /// Where to go afterwards.
@@ -59,7 +59,13 @@ pub async fn sign_in(request: HttpRequest, payload: web::Payload) -> Result<Http
             "This token is too long for a browser to keep. Ask an admin for one of the node's own."
         }
         _ => match identify(&visit.core, token).await {
-            Ok(_) => return Ok(signed_in(&visit, token, to)),
+            Ok(_) => {
+                return Ok(signed_in(&visit, Session { token: token.to_owned(), ..Session::default() }, to));
+            }
+            Err(why @ (TokenError::Refused(_) | TokenError::NotNow(_))) => {
+                refuse_token(&why).await;
+                return Ok(failed(&visit, to, why));
+            }
             Err(why) => {
                 refuse_token(&why).await;
                 "Nobody has this token, or it is over. Ask an admin for another one."
@@ -75,9 +81,14 @@ pub async fn sign_in(request: HttpRequest, payload: web::Payload) -> Result<Http
 ///
 /// # Errors
 /// The form is not ours.
-pub async fn sign_out(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+pub async fn sign_out(request: HttpRequest, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+    let visit = Visit::of_anybody(&request)?;
     visit.read_form(payload).await?;
-    Ok(with_session(&visit, "", layout::lead_to(&format!("{PAGES}/sign-in"))))
+    if let Some((sign_on, session)) = visit.core.sign_on.as_ref().zip(page_session::refreshable(&request)) {
+        sign_on.revoke(&session.refresh_token).await;
+    }
+    page_session::replace(&request, Session::default());
+    Ok(layout::lead_to(&format!("{PAGES}/sign-in")))
 }
 
 /// `GET /console/sign-in/provider`: sends the browser to the provider of single sign-on.
@@ -95,23 +106,10 @@ pub async fn depart(
     };
     let secret = || new_secret().map_err(|why| ApiRefusal::ours(&why));
     let (state, proof) = (secret()?, secret()?);
-    let entrance = match sign_on.entrance().await {
-        Ok(entrance) => entrance,
-        Err(why) => return Ok(visit.answer(&form(&visit, to, Some(&not_there(&why))))),
+    let response = match sign_on.sign_in_url(&back_to(&visit), &state, &proof).await {
+        Ok(url) => layout::lead_to(&url),
+        Err(why) => return Ok(failed(&visit, to, TokenError::NotNow(why))),
     };
-    let (back_to, challenge) = (back_to(&visit), challenge(&proof));
-    let asked = [
-        ("response_type", "code"),
-        ("client_id", sign_on.client()),
-        ("redirect_uri", back_to.as_str()),
-        ("scope", "openid profile email"),
-        ("state", state.as_str()),
-        ("code_challenge", challenge.as_str()),
-        ("code_challenge_method", "S256"),
-    ];
-    let asked: Vec<String> = asked.iter().map(|(name, value)| format!("{name}={}", encode(value))).collect();
-    let sign = if entrance.contains('?') { '&' } else { '?' };
-    let response = layout::lead_to(&format!("{entrance}{sign}{}", asked.join("&")));
     Ok(with_cookie(&visit, UNDER_WAY, &format!("{state}.{proof}.{}", encode(to)), response))
 }
 
@@ -125,25 +123,39 @@ pub async fn arrive(request: HttpRequest, query: web::Query<BackQuery>) -> Resul
     let mut parts = under_way.splitn(3, '.');
     let (state, proof) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
     let to = parts.next().and_then(percent_decoded).unwrap_or_default();
-    let BackQuery { code, state: brought, error } = query.into_inner();
-    let why = match (code, &visit.core.sign_on) {
-        (Some(code), Some(sign_on)) if !state.is_empty() && brought.as_deref() == Some(state) => {
-            let brought = BroughtCode { code, proof: proof.to_owned(), back_to: back_to(&visit) };
-            match sign_on.token_for(brought).await {
-                Ok(token) if token.len() < TOKEN_BYTES_MAX => {
-                    return Ok(with_cookie(&visit, UNDER_WAY, "", signed_in(&visit, &token, &to)));
-                }
-                Ok(_) => "its token is too long for a browser to keep; have it tell fewer claims".to_owned(),
-                Err(why) => why,
-            }
+    let BackQuery { code, state: brought, error, error_description } = query.into_inner();
+    let session = match (code, &visit.core.sign_on, error) {
+        (Some(code), Some(sign_on), _) if !state.is_empty() && brought.as_deref() == Some(state) => {
+            sign_on
+                .session_for(&BroughtCode { code, proof: proof.to_owned(), back_to: back_to(&visit) })
+                .await
         }
-        _ => error.unwrap_or_else(|| "the sign-in was begun in another browser, or too long ago".to_owned()),
+        (.., Some(error)) => Err(TokenError::Refused(describe_error(&error, error_description.as_deref()))),
+        _ => Err(TokenError::Refused("it was begun in another browser, or too long ago".to_owned())),
     };
-    Ok(visit.answer(&form(&visit, &to, Some(&not_there(&why)))))
+    Ok(match session {
+        Ok(session) => with_cookie(&visit, UNDER_WAY, "", signed_in(&visit, session, &to)),
+        Err(why) => failed(&visit, &to, why),
+    })
 }
 
-fn not_there(why: &str) -> String {
-    format!("The provider of single sign-on did not let you in: {why}.")
+/// The sign-in page with the reason why single sign-on failed.
+fn failed(visit: &Visit, to: &str, why: TokenError) -> HttpResponse {
+    let (status, text) = match why {
+        TokenError::NotNow(why) => (StatusCode::SERVICE_UNAVAILABLE, outage_text(&why)),
+        TokenError::Refused(why) => (StatusCode::UNAUTHORIZED, format!("Single sign-on failed: {why}.")),
+        TokenError::Unknown | TokenError::Expired(_) => {
+            (StatusCode::UNAUTHORIZED, "Single sign-on failed.".to_owned())
+        }
+    };
+    let mut response = visit.answer(&form(visit, to, Some(&shortened(text))));
+    *response.status_mut() = status;
+    response
+}
+
+/// What a page says while the provider is down.
+pub(crate) fn outage_text(why: &str) -> String {
+    format!("The provider of single sign-on is unavailable: {why}. Try again in a moment.")
 }
 
 /// Where the provider sends browsers, as they know this node.
@@ -152,14 +164,11 @@ fn back_to(visit: &Visit) -> String {
     format!("{scheme}://{}{PAGES}/sign-in/back", visit.request.connection_info().host())
 }
 
-fn signed_in(visit: &Visit, token: &str, to: &str) -> HttpResponse {
+fn signed_in(visit: &Visit, session: Session, to: &str) -> HttpResponse {
     // Never to another site.
     let to = if is_page(to.split('?').next().unwrap_or_default()) { to } else { PAGES };
-    with_session(visit, token, layout::lead_to(to))
-}
-
-fn with_session(visit: &Visit, token: &str, response: HttpResponse) -> HttpResponse {
-    with_cookie(visit, SESSION, token, response)
+    page_session::replace(&visit.request, session);
+    layout::lead_to(to)
 }
 
 fn with_cookie(visit: &Visit, name: &str, value: &str, mut response: HttpResponse) -> HttpResponse {

@@ -4,6 +4,7 @@ use crate::formatting::Formatter;
 use crate::layout;
 use crate::layout::Place;
 use crate::own_api::{ApiRefusal, OwnApi, PageClient};
+use crate::sign_in::outage_text;
 use actix_web::dev::Payload;
 use actix_web::error::InternalError;
 use actix_web::http::StatusCode;
@@ -16,7 +17,7 @@ use node_web::access::rights::Right;
 use node_web::access::token::new_secret;
 use node_web::admission::require;
 use node_web::error::Problem;
-use node_web::page_session::{PAGES, cookie, is_encrypted, set_cookie};
+use node_web::page_session::{PAGES, ProviderOutage, cookie, is_encrypted, set_cookie};
 use node_web::{Core, request};
 use std::future::{Ready, ready};
 use std::rc::Rc;
@@ -28,8 +29,6 @@ const FORM: &str = "rapport_form";
 const FORM_FIELD: &str = "form";
 /// Where a form carries its own id: a second click on it is the same click.
 const ONCE_FIELD: &str = "once";
-/// A form larger than this is none of ours.
-const FORM_BYTES_MAX: usize = 8 << 20;
 
 /// Somebody who reads a page.
 pub struct Visit {
@@ -125,7 +124,8 @@ impl Visit {
     /// # Errors
     /// It comes from elsewhere or can't be read.
     pub async fn read_form(&self, payload: web::Payload) -> Result<Form, ApiRefusal> {
-        let body = request::read_body(&self.request, &self.core, payload, FORM_BYTES_MAX).await?;
+        // The limits of pages are enforced already.
+        let body = request::read_body(&self.request, &self.core, payload, usize::MAX).await?;
         let text = std::str::from_utf8(&body).unwrap_or_default();
         let fields = web::Query::<Vec<(String, String)>>::from_query(text).map(web::Query::into_inner);
         let form = Form { fields: fields.unwrap_or_default() };
@@ -146,6 +146,11 @@ impl FromRequest for Visit {
     fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
         ready(match Visit::of_anybody(request) {
             Ok(visit) if matches!(visit.caller, Caller::Nobody) => {
+                if let Some(ProviderOutage(why)) = request.extensions().get() {
+                    let outage =
+                        Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", outage_text(why));
+                    return ready(Err(ApiRefusal::from(outage).into()));
+                }
                 let to = encode(&request.uri().to_string());
                 let asked = layout::lead_to(&format!("{PAGES}/sign-in?to={to}"));
                 Err(InternalError::from_response("not signed in", asked).into())

@@ -4,6 +4,7 @@ use actix_web::{HttpRequest, HttpResponse, web};
 use actors::base::customer_id::CustomerId;
 use actors::command::tags::{PatchOutcome, TagPatch};
 use actors::command::{Command, Reply};
+use actors::customer::overrides::OVERRIDE_TEXT_BYTES_MAX;
 use bytes::Bytes;
 use node_api::consent::{ConsentAnswer, ConsentBody, ConsentsAnswer, PutConsentsAnswer, StandingNoAnswer};
 use node_api::customer::{CustomerAnswer, TagsAnswer, TagsPatch};
@@ -109,12 +110,17 @@ pub async fn put_consents(
 pub async fn put_override(
     request: HttpRequest,
     core: web::Data<Core>,
+    caller: Caller,
     payload: web::Payload,
 ) -> Result<HttpResponse, Problem> {
     let customer = request::customer_id(&request)?;
     let body: OverrideBody = request::read_object(&request, payload, &core).await?;
-    let wanted = body.into_override((core.clock)());
-    let wanted = wanted?;
+    let mut wanted = body.into_override((core.clock)())?;
+    // A desk's tool has one token for all of its agents, so the name that it sends is kept, behind the token's.
+    if caller.token().is_some() && *wanted.by != *caller.name() {
+        let by = format!("{} for {}", caller.name(), wanted.by);
+        wanted.by = by[..by.floor_char_boundary(OVERRIDE_TEXT_BYTES_MAX)].into();
+    }
     change_override(&core, &customer, Command::PutOverride(wanted)).await
 }
 

@@ -28,6 +28,7 @@ use node_web::admission::require_channel;
 use node_web::customer::load_view;
 use node_web::customer_rows::CustomerRows;
 use node_web::error::Problem;
+use node_web::masks::TagMask;
 use node_web::own_channels::check_report;
 use node_web::reply::Origin;
 use node_web::{Core, reply, request};
@@ -55,12 +56,13 @@ pub async fn decide(
     let (only_looks, may_fall_back) = (question.look == Some(true), question.fallback == Some(true));
     let question = question.into_request()?;
     require_channel(&caller, &question.channel)?;
+    let mask = TagMask::of_request(&request, &core);
     if only_looks {
-        return look(&core, &customer, question).await;
+        return look(&core, &mask, &customer, question).await;
     }
     match may_fall_back {
-        true => decide_or_fall_back(&core, &customer, question).await,
-        false => Ok(take_decision(&core, &customer, question).await?.response(&core)),
+        true => decide_or_fall_back(&core, &mask, &customer, question).await,
+        false => Ok(take_decision(&core, &customer, question).await?.response(&core, &mask)),
     }
 }
 
@@ -78,9 +80,9 @@ pub struct DecisionReply {
 impl DecisionReply {
     /// The answer to the caller.
     #[must_use]
-    pub fn response(&self, core: &Core) -> HttpResponse {
+    pub fn response(&self, core: &Core, mask: &TagMask) -> HttpResponse {
         let understood = self.understood.clone();
-        let answer = with_titles(core, DecisionAnswer::of(&self.customer, &self.decision));
+        let answer = with_titles(core, mask.decision(DecisionAnswer::of(&self.customer, &self.decision)));
         let answer = DecisionAnswer { understood, ..answer };
         let mut response = reply::customer_json(self.origin, &answer);
         if self.is_repeated {

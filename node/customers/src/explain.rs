@@ -23,6 +23,7 @@ use node_web::customer::load_customer;
 use node_web::customer::load_view;
 use node_web::customer_rows::{CustomerRows, first_page};
 use node_web::error::Problem;
+use node_web::masks::TagMask;
 use node_web::{Core, reply, request};
 use storage::Page;
 
@@ -71,7 +72,8 @@ pub async fn explain(
         noted.extend(customer.feedback.trace.of(&logged.decision.decision_id).cloned());
     }
     let offer = query.into_inner().offer;
-    let (decision, unexplained) = explain_choice(&core, decided, found.as_ref(), offer).await?;
+    let mask = TagMask::of_request(&request, &core);
+    let (decision, unexplained) = explain_choice(&core, mask, decided, found.as_ref(), offer).await?;
     let contact = found.as_ref().map(|found| &found.contact);
     let answer = TraceAnswer {
         customer: view.customer.as_str().to_owned(),
@@ -130,6 +132,7 @@ async fn find_contact(
 /// The decision that chose a message, replayed, with the fate of the offer in question; else why there is none.
 async fn explain_choice(
     core: &Core,
+    mask: TagMask,
     decided: Option<(CustomerId, LoggedDecision)>,
     found: Option<&FoundContact>,
     offer: Option<String>,
@@ -145,7 +148,7 @@ async fn explain_choice(
     };
     let first = logged.decision.items.first().map(|item| Name::clone(&item.offer));
     let asked = offer.as_deref().map(Name::from).or(first).or_else(|| logged.decision.ghost.clone());
-    match explain_logged(core, taken_for, logged, offer).await {
+    match explain_logged(core, mask, taken_for, logged, offer).await {
         Ok(mut explained) => {
             explained.candidates.retain(|one| Some(&one.offer) == asked.as_ref());
             Ok((Some(explained), None))

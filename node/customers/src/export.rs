@@ -71,6 +71,7 @@ pub async fn export(
         rows: CustomerRows::of_customer(view),
         customer: view.customer.clone(),
         core,
+        mask,
         next: NextPart::Head(json(&head)?),
     };
     let body = stream::try_unfold(export_stream, ExportStream::next_chunk);
@@ -82,6 +83,7 @@ struct ExportStream {
     rows: CustomerRows,
     customer: CustomerId,
     core: web::Data<Core>,
+    mask: TagMask,
     next: NextPart,
 }
 
@@ -113,7 +115,8 @@ impl ExportStream {
             }
             NextPart::Decisions(page) => {
                 let found = self.rows.decisions(&*self.core.store, &page).await?;
-                let rows = found.rows.iter().map(|row| json(&exported_decision(&self.customer, row)?));
+                let rows =
+                    found.rows.iter().map(|row| json(&exported_decision(&self.customer, &self.mask, row)?));
                 let text = join_rows(&page, &rows.collect::<Result<Vec<_>, Problem>>()?);
                 match next_page(&found, &page) {
                     Some(page) => (text, NextPart::Decisions(page)),
@@ -150,10 +153,14 @@ fn kept_state(state: &KeptState) -> serde_json::Result<serde_json::Value> {
     }
 }
 
-fn exported_decision(customer: &CustomerId, row: &DecisionRow) -> Result<ExportedDecision, Problem> {
+fn exported_decision(
+    customer: &CustomerId,
+    mask: &TagMask,
+    row: &DecisionRow,
+) -> Result<ExportedDecision, Problem> {
     let logged = LoggedDecision::decode(&row.body)?;
     Ok(ExportedDecision {
-        decision: DecisionAnswer::of(customer, &logged.decision),
+        decision: mask.decision(DecisionAnswer::of(customer, &logged.decision)),
         placement: logged.request.placement.clone(),
         context: value::to_json(&logged.request.context),
         request_id: logged.request.request_id.clone(),

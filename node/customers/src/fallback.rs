@@ -18,6 +18,7 @@ use actors::decision::fallback::FALLBACK_ID_PREFIX;
 use node_api::decision::DecisionAnswer;
 use node_runtime::routing::Priority;
 use node_web::error::Problem;
+use node_web::masks::TagMask;
 use node_web::{Core, reply};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -34,6 +35,7 @@ const KEPT_MAX: Duration = Duration::from_millis(250);
 /// Those of a question that no time would help: it is wrong, the customer can't be read, or there is no playbook.
 pub async fn decide_or_fall_back(
     core: &web::Data<Core>,
+    mask: &TagMask,
     customer: &CustomerId,
     question: DecisionRequest,
 ) -> Result<HttpResponse, Problem> {
@@ -42,7 +44,7 @@ pub async fn decide_or_fall_back(
     let (heard, answer) = oneshot::channel();
     rt::spawn(decide_for_whom_waits(core.clone(), customer.clone(), question.clone(), heard));
     let problem = match timeout_at(until - (deadline / KEPT_SHARE).min(KEPT_MAX), answer).await {
-        Ok(Ok(Ok(taken))) => return Ok(taken.response(core)),
+        Ok(Ok(Ok(taken))) => return Ok(taken.response(core, mask)),
         Ok(Ok(Err(problem))) if !problem.passes_by_itself() => return Err(problem),
         Ok(Ok(Err(problem))) => problem,
         Ok(Err(_)) => return Err(Problem::ours("internal", "the decision ended without an answer")),
@@ -54,7 +56,7 @@ pub async fn decide_or_fall_back(
     debug!(code = problem.code(), "answered a question without a turn");
     metrics::count_fallback();
     let understood = understood_words(core, &question);
-    let answer = with_titles(core, DecisionAnswer::without_turn(&customer, &decision));
+    let answer = with_titles(core, mask.decision(DecisionAnswer::without_turn(&customer, &decision)));
     Ok(reply::json(&DecisionAnswer { understood, ..answer }))
 }
 

@@ -21,6 +21,7 @@ use node_runtime::store::model_tables::read_table;
 use node_web::customer::load_view;
 use node_web::customer_rows::CustomerRows;
 use node_web::error::Problem;
+use node_web::masks::TagMask;
 use node_web::{Core, reply, request};
 use std::sync::Arc;
 use storage::{ContactRow, DecisionRow};
@@ -57,7 +58,9 @@ pub async fn decisions(
     let (origin, view) = load_view(&core, &customer).await?;
     let found = CustomerRows::of_customer(&view).decisions(&*core.store, &page).await?;
     let next_cursor = found.next.map(|(at_ms, id)| write_row_cursor(at_ms, &id));
-    let decisions = found.rows.iter().map(|row| Ok(with_titles(&core, decision_answer(&view, row)?)));
+    let mask = TagMask::of_request(&request, &core);
+    let decisions =
+        found.rows.iter().map(|row| Ok(with_titles(&core, mask.decision(decision_answer(&view, row)?))));
     let decisions = decisions.collect::<Result<_, Problem>>()?;
     Ok(reply::customer_json(origin, &DecisionsPage { decisions, next_cursor }))
 }
@@ -76,7 +79,8 @@ pub async fn explain(
     let decision_id = request::path_id(&request, 5, "decision_id")?;
     let (origin, view) = load_view(&core, &customer).await?;
     let (customer, logged) = find_decision(&core, &CustomerRows::of_customer(&view), &decision_id).await?;
-    let answer = explain_logged(&core, customer, logged, query.into_inner().offer).await?;
+    let mask = TagMask::of_request(&request, &core);
+    let answer = explain_logged(&core, mask, customer, logged, query.into_inner().offer).await?;
     Ok(reply::customer_json(origin, &answer))
 }
 
@@ -86,6 +90,7 @@ pub async fn explain(
 /// 404 `unknown_offer`, those of the store, 500 for what can't be read.
 pub(super) async fn explain_logged(
     core: &Core,
+    mask: TagMask,
     customer: CustomerId,
     logged: LoggedDecision,
     offer: Option<String>,
@@ -96,6 +101,7 @@ pub(super) async fn explain_logged(
     let explained = web::block(move || {
         let explanation = logged.explain(&customer, &playbook, &priors)?;
         let answer = ExplanationAnswer::of(&customer, &logged.request, &explanation, offer.as_deref());
+        let answer = answer.map(|answer| mask.explanation(answer, &playbook));
         let answer =
             answer.map(|answer| ExplanationAnswer { time_zones: logged.time_zones.clone(), ..answer });
         answer.ok_or_else(|| Problem::missing("unknown_offer", "the decision's playbook has no such offer"))

@@ -21,9 +21,9 @@ use bytes::Bytes;
 use node_api::decision::DecisionAnswer;
 use node_api::explanation::ExplanationAnswer;
 use node_api::look::LookQuestion;
-use node_api::strict;
 use node_playbooks::PlaybookFiles;
 use node_playbooks::Playbooks;
+use node_playbooks::draft_use;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::Priority;
 use node_web::access::caller::Caller;
@@ -32,6 +32,7 @@ use node_web::admission::require;
 use node_web::customer::load_view;
 use node_web::customer_rows::key;
 use node_web::error::Problem;
+use node_web::masks::TagMask;
 use node_web::reply::Origin;
 use node_web::{Core, reply, request};
 use std::sync::Arc;
@@ -48,12 +49,14 @@ const RETRY_AFTER_MS: u64 = 1_000;
 /// Those of the call, and a refusal of the customer's.
 pub async fn look(
     core: &Core,
+    mask: &TagMask,
     customer: &CustomerId,
     question: DecisionRequest,
 ) -> Result<HttpResponse, Problem> {
     let understood = understood_words(core, &question);
     let (origin, customer, looked) = look_in_turn(core, customer, question).await?;
-    let answer = with_titles(core, DecisionAnswer::of(&customer, &looked.decision).into_look());
+    let answer =
+        with_titles(core, mask.decision(DecisionAnswer::of(&customer, &looked.decision)).into_look());
     let answer = DecisionAnswer { understood, ..answer };
     Ok(reply::customer_json(origin, &answer))
 }
@@ -71,7 +74,6 @@ pub async fn look_and_explain(
 ) -> Result<HttpResponse, Problem> {
     let customer = request::customer_id(&request)?;
     let read = |body: &Bytes| {
-        strict::check_values(body)?;
         let asked: LookQuestion = request::parse_object(body)?;
         let bytes = asked.files.iter().flatten().map(|file| file.text.len()).sum();
         Ok((asked, bytes))
@@ -79,16 +81,16 @@ pub async fn look_and_explain(
     let asked = request::read_playbook(&request, &core, payload, read).await?;
     let question = asked.to_request()?;
     let offer = asked.offer.map(|offer| offer.to_string());
+    let mask = TagMask::of_request(&request, &core);
     let (origin, explained) = match asked.files {
         None => {
             let (origin, customer, looked) = look_in_turn(&core, &customer, question).await?;
-            (origin, explain_logged(&core, customer, looked, offer).await?)
+            (origin, explain_logged(&core, mask, customer, looked, offer).await?)
         }
         Some(files) => {
-            // A draft may say of a private tag that it is none.
             require(&caller, Right::Draft)?;
             let files = files.into_iter().map(|file| (file.name, file.text)).collect();
-            look_by_draft(&core, &customer, question, files, offer).await?
+            look_by_draft(&core, mask, &customer, question, files, offer).await?
         }
     };
     let explained = ExplanationAnswer { decision: explained.decision.into_look(), ..explained };
@@ -121,6 +123,7 @@ fn looked(reply: Reply) -> Result<LoggedDecision, Problem> {
 /// Totals over all customers are counted for the active playbook alone: a draft is looked at as if none had run out.
 async fn look_by_draft(
     core: &Core,
+    mask: TagMask,
     asked: &CustomerId,
     question: DecisionRequest,
     files: PlaybookFiles,
@@ -130,7 +133,8 @@ async fn look_by_draft(
         let overloaded = TurnError::Overloaded { what: "drafts", retry_after_ms: RETRY_AFTER_MS };
         return Err(CallError::from(overloaded).into());
     };
-    let draft = core.state::<Playbooks>().try_out(files).await?.playbook;
+    let accepted = core.state::<Playbooks>().try_out(files).await?;
+    let (used, draft) = (draft_use(core, &mask, &accepted).await?, accepted.playbook);
     let (origin, view) = load_view(core, asked).await?;
     let link = view.links.iter().find(|link| link.alias == *asked);
     let line = question.line.clone().or_else(|| link?.pointer.line.clone());
@@ -148,10 +152,15 @@ async fn look_by_draft(
         let active = as_if_active(draft, in_force, now);
         let turn = Turn { active: &active, now, before: snapshot.bytes(), left: &[], addresses: None };
         let command = Command::Look(Box::new(question));
-        let (outcome, _) = StoredEntry::open(&customer, &snapshot).apply(&customer, &command, None, turn);
+        let mut entry = StoredEntry::open(&customer, &snapshot);
+        if let StoredEntry::Customer(copy) = &mut entry {
+            used.withhold(copy, &active.playbook);
+        }
+        let (outcome, _) = entry.apply(&customer, &command, None, turn);
         let looked = looked(outcome.reply)?;
         let explanation = looked.explain(&customer, &active.playbook, &active.priors)?;
         ExplanationAnswer::of(&customer, &looked.request, &explanation, offer.as_deref())
+            .map(|answer| mask.explanation(answer, &active.playbook))
             .ok_or_else(|| Problem::missing("unknown_offer", "the draft has no such offer"))
     };
     Ok((origin, core.long_work.run(look).await??))

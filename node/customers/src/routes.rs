@@ -23,6 +23,7 @@ use node_api::tag_quality::{RefusedValuesBody, TagQualityPage};
 use node_api::text_reply::{ReplyAnswer, ReplyReport};
 use node_api::trace::TraceAnswer;
 use node_api::waiting::{WaitingPage, WaitingQuery};
+use node_web::limits::Limits;
 use node_web::route;
 use node_web::routes::Route;
 
@@ -33,6 +34,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .gives::<DecisionAnswer>()
         .errors(&[400, 413, 422, 429, 503]),
     route!(Post, "/v1/customers/{id}/looks", "lookAhead", Look, looks::look_and_explain)
+        .limits(Limits::PLAYBOOK_FILES)
         .summary(
             "What would be decided for a customer, by the active playbook or by a draft, and why; takes \
              no decision.",

@@ -5,7 +5,7 @@
 //! show what was saved. The caller asks for the next page when it is ready for it.
 
 use actix_web::http::StatusCode;
-use actix_web::{HttpResponse, web};
+use actix_web::{HttpRequest, HttpResponse, web};
 use actors::Name;
 use actors::base::customer_id::CustomerId;
 use actors::command::waiting::{KeptBack, PendingDispatch, WaitReason};
@@ -37,6 +37,7 @@ use std::sync::Arc;
 /// 422 `bad_segment`, `unknown_channel`, 403 `forbidden` for a rule over private tags, 400 `bad_limit`, `bad_cursor`, those of the
 /// store.
 pub async fn segment(
+    request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<SegmentQuery>,
     caller: Caller,
@@ -48,16 +49,17 @@ pub async fn segment(
         None => None,
     };
     let may_list = caller.may(Right::List);
-    // How many they are tells nobody's tag.
+    let mask = TagMask::of(caller, Some(Arc::clone(&active.playbook)));
+    let rounding = mask.count(&request, rule.as_ref(), query.cursor.as_deref())?;
     if let Some(rule) = rule.as_ref().filter(|_| may_list) {
-        TagMask::of(caller, Some(Arc::clone(&active.playbook))).check_rule(rule)?;
+        mask.check_rule(rule)?;
     }
     let channel = match query.channel.as_deref() {
         Some(channel) => active.playbook.vocabulary.channel(&channel.into())?,
         None => "".into(),
     };
     let (now, playbook) = ((core.clock)(), Arc::clone(&active.playbook));
-    let found = scan_page(&core, query.page()?, move |mut customer: Customer| {
+    let found = scan_page(&core, rounding.page(query.page()?), move |mut customer: Customer| {
         customer.refresh(&playbook, now);
         let belongs = rule.as_ref().is_none_or(|rule| is_in(rule, &customer, &playbook, &channel, now));
         let is_hidden =
@@ -67,11 +69,11 @@ pub async fn segment(
     let (found, walked, next_cursor) = found.await?;
     let not_looked_at = found.iter().filter(|customer| customer.is_none()).count();
     let mut customers: Vec<String> = found.into_iter().flatten().collect();
-    let count = customers.len();
+    let (count, rounded) = (rounding.apply(customers.len() as u64) as usize, rounding.is_rounded());
     if !may_list {
         customers.clear();
     }
-    Ok(reply::json(&SegmentPage { customers, count, walked, not_looked_at, next_cursor }))
+    Ok(reply::json(&SegmentPage { customers, count, walked, not_looked_at, rounded, next_cursor }))
 }
 
 /// `GET /v1/engaged`: until when our own contacts keep customers engaged, for the campaign tool that leaves

@@ -2,9 +2,10 @@
 
 pub mod facts;
 pub(crate) mod feeds;
+pub(crate) mod hubs;
 
 use node_api::fact::{FactAnswer, FactsQuery};
-use node_api::feed::{FeedAnswer, FeedsAnswer, ReplayBody};
+use node_api::feed::{FeedAnswer, FeedsAnswer, HubAnswer, HubsAnswer, ReplayBody};
 use node_web::route;
 use node_web::routes::{LINES, Route};
 
@@ -26,4 +27,12 @@ pub(crate) const ROUTES: &[Route] = &[
         .takes::<ReplayBody>()
         .gives::<FeedAnswer>()
         .errors(&[400, 404, 409, 410, 413, 429, 503]),
+    route!(Get, "/v1/hubs", "listHubs", Operate, hubs::list)
+        .summary("List the hubs of all TM Forum APIs, each with its address.")
+        .gives::<HubsAnswer>()
+        .errors(&[429, 503]),
+    route!(Delete, "/v1/hubs/{id}", "removeHub", Operate, hubs::remove)
+        .summary("Remove a hub. It receives no more notifications.")
+        .gives::<HubAnswer>()
+        .errors(&[400, 404, 429, 503]),
 ];

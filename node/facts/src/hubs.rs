@@ -9,6 +9,7 @@ use actors::base::timestamp::Timestamp;
 use actors::playbook::{Destination, Feed};
 use node_api::fact::{FactAnswer, FactPosition};
 use node_api::time::Time;
+use node_outbound::allowlist;
 use node_runtime::store::kv::Document;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
@@ -95,19 +96,27 @@ pub async fn add(store: &dyn Store, hub: Hub, now: Timestamp) -> Result<Option<H
     Document::new(store, KEY).update(add).await
 }
 
-/// Ends a hub. Whether there was one.
+/// Removes a hub of this API, or of any, and returns it.
 ///
 /// # Errors
 /// Those of the store.
-pub async fn remove(store: &dyn Store, api: &str, id: &str) -> Result<bool, StoreError> {
+pub async fn remove(store: &dyn Store, api: Option<&str>, id: &str) -> Result<Option<Hub>, StoreError> {
     let take = |hubs: &mut Vec<Hub>| {
-        hubs.iter().position(|hub| hub.id == id && hub.api == api).map(|place| hubs.remove(place))
+        let place = hubs.iter().position(|hub| hub.id == id && api.is_none_or(|api| hub.api == api));
+        place.map(|place| hubs.remove(place))
     };
-    let Some(hub) = Document::new(store, KEY).update(take).await? else { return Ok(false) };
-    notices::remove(store, &hub, |notice| notice.hub == id).await.map(|()| true)
+    let Some(hub) = Document::new(store, KEY).update(take).await? else { return Ok(None) };
+    notices::remove(store, &hub, |notice| notice.hub == id).await?;
+    Ok(Some(hub))
 }
 
 impl Hub {
+    /// Its callback as lists and the audit show it.
+    #[must_use]
+    pub fn address(&self) -> String {
+        allowlist::address(&self.feed().reach)
+    }
+
     /// Where its feed resumes. The stored position may be that of an earlier hub in the same slot.
     #[must_use]
     pub fn resume_at(&self, stored: Option<FactPosition>) -> Option<FactPosition> {
@@ -227,7 +236,7 @@ mod tests {
     async fn an_unreadable_list_of_hubs_is_not_overwritten() {
         let store = Memory::new();
         store.compare_and_set(KEY, None, "[{").await.unwrap();
-        assert!(all(&store).await.is_err() && remove(&store, "a", "h").await.is_err());
+        assert!(all(&store).await.is_err() && remove(&store, None, "h").await.is_err());
         assert!(add(&store, hub(), Timestamp::from_ms(0)).await.is_err());
         assert_eq!(store.value(KEY).await.unwrap().as_deref(), Some("[{"));
     }

@@ -53,6 +53,10 @@ pub(crate) fn start(core: &Arc<Core>) {
 async fn hub_streams(core: &Core) -> JobResult<BTreeMap<String, HubStream>> {
     let mut streams = BTreeMap::new();
     for hub in hubs::all(&*core.store).await? {
+        // It may have been registered before the option was set.
+        if core.require_allowed_host(&hub.callback).is_err() {
+            continue;
+        }
         let feed = hub.feed();
         if hub.gets_notices() || feed.types.is_empty() {
             streams.insert(format!("notices:{}", feed.id), HubStream::Notices(hub.clone()));

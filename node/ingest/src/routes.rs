@@ -5,6 +5,7 @@ use node_api::event::{CloudEvent, EventsAnswer};
 use node_api::import::{ConsentLine, ContactLine, ImportAnswer, ImportQuery, TagLine};
 use node_api::recent_event::{RecentEventsAnswer, RecentEventsQuery};
 use node_api::segment::SegmentAnswer;
+use node_web::limits::Limits;
 use node_web::route;
 use node_web::routes::{FILE, JSON, JsonObject, LINES, Route, shape};
 
@@ -28,6 +29,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .gives::<RecentEventsAnswer>()
         .errors(&[400, 503]),
     route!(Post, "/v1/cloudevents", "postCloudEvents", Ingest, event_sink::post)
+        .limits(Limits::RECORDS)
         .summary("A sink for senders of CloudEvents: the status says whether each event is durable.")
         .takes_any(&[
             ("application/cloudevents+json", shape::<CloudEvent>),
@@ -37,12 +39,14 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Options, "/v1/cloudevents", "admitSender", Ingest, event_sink::admit_sender)
         .summary("The handshake of webhooks: every sender may send."),
     route!(Post, "/segment/v1/{call}", "segmentCall", Collect, segment::post)
+        .limits(Limits::BATCH)
         .summary(
             "Calls as Segment's SDKs send them: identify, track, page, screen, group, alias, and batches.",
         )
         .gives::<SegmentAnswer>()
         .errors(&[400, 404, 413, 429, 503]),
     route!(Post, "/segment/{key}/v1/{call}", "segmentCallOfPage", Collect, segment::post)
+        .limits(Limits::BATCH)
         .summary("The same from web pages, whose SDK sends no header with its key.")
         .gives::<SegmentAnswer>()
         .errors(&[400, 404, 413, 429, 503]),

@@ -2,6 +2,7 @@
 //!
 //! Makes one attempt at a time. Callers decide what is sent, and whether it is retried.
 
+pub mod allowlist;
 pub mod authorities;
 mod connection;
 pub mod download;
@@ -24,6 +25,8 @@ use std::path::PathBuf;
 pub struct GatewayOptions {
     /// Relative paths of files begin here.
     pub data_dir: PathBuf,
+    /// Where the node may write and call.
+    pub allowlist: allowlist::Allowlist,
     /// Secrets lie here, a file a channel.
     pub secrets_dir: Option<PathBuf>,
     /// The authorities that may sign gateways' certificates.

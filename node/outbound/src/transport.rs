@@ -4,6 +4,7 @@
 //! No call blocks its thread. Leaves out when an attempt is made and what its result means.
 
 use crate::GatewayOptions;
+use crate::allowlist::Refusal;
 use crate::http_client::HttpClient;
 use crate::kafka::{Kafka, Topic};
 use crate::message_headers::DeliveryAttempt;
@@ -72,8 +73,16 @@ impl Transport {
         bytes: Vec<u8>,
         write: fn(&Path, &[u8]) -> DispatchResult,
     ) -> DispatchResult {
-        let path = self.settings.options.data_dir.join(path);
-        let written = spawn_blocking(move || write(&path, &bytes)).await;
+        let (settings, path) = (Arc::clone(&self.settings), path.to_owned());
+        // A playbook of an earlier release may name such a file.
+        let written = spawn_blocking(move || match settings.options.allowlist.is_own_file(&path) {
+            true => {
+                let (what, fix) = Refusal::OwnFile.explain();
+                DispatchResult::NotSent { why: format!("{path} {what}; {fix}"), not_before: None }
+            }
+            false => write(&settings.options.data_dir.join(path), &bytes),
+        });
+        let written = written.await;
         written.unwrap_or_else(|error| DispatchResult::Doubtful { why: error.to_string() })
     }
 

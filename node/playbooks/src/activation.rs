@@ -40,6 +40,7 @@ impl Playbooks {
         let id = written_id(id);
         let next = self.by_id(id).await?;
         check_build(&next)?;
+        self.check_destinations(&next, Arc::default()).await?;
         let whole = self.with_catalogue(id).await?;
         if node.ownership().decides_alone() {
             if !node.holds_lease() {

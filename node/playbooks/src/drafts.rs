@@ -5,8 +5,11 @@
 
 use super::difference::{Loss, difference, undone};
 use super::patch::patch;
-use super::{PlaybookError, Playbooks, compiling::run_blocking};
+use super::{AcceptedPlaybook, PlaybookError, Playbooks, compiling::run_blocking};
 use actors::playbook::source::Source;
+use node_web::Core;
+use node_web::masks::TagMask;
+use node_web::masks::drafts::DraftUse;
 use serde_json::Value as Json;
 use std::sync::Arc;
 
@@ -97,4 +100,21 @@ pub async fn document_of(canonical: Arc<[u8]>) -> Result<Json, PlaybookError> {
     let read = move || serde_json::to_value(Source::from_canonical(&canonical).ok()?).ok();
     let unreadable = || PlaybookError::Unreadable("it was written by another program".to_owned());
     run_blocking(read).await?.ok_or_else(unreadable)
+}
+
+/// How a draft uses tags that a mask hides, compared with the active playbook.
+///
+/// # Errors
+/// As [`Playbooks::by_id`].
+pub async fn draft_use(
+    core: &Core,
+    mask: &TagMask,
+    draft: &AcceptedPlaybook,
+) -> Result<DraftUse, PlaybookError> {
+    let Some(active) = core.node.playbook().filter(|_| mask.hides_something()) else {
+        return Ok(DraftUse::default());
+    };
+    let before = core.state::<Playbooks>().document(&active.playbook.id).await?;
+    let (after, mask) = (document_of(Arc::clone(&draft.canonical)).await?, mask.clone());
+    run_blocking(move || mask.draft_use(&before, &after)).await
 }

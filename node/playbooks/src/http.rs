@@ -15,6 +15,7 @@ use node_api::preflight::{PreflightAnswer, PreflightQuery, PreflightQuestion};
 use node_api::proposal::{
     AudienceAnswer, AudienceQuery, ProposalAnswer, ProposalBody, ProposalsAnswer, RefusalBody,
 };
+use node_web::limits::Limits;
 use node_web::route;
 use node_web::routes::{JsonObject, Route};
 
@@ -42,6 +43,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .gives::<PlaybooksAnswer>()
         .errors(&[503]),
     route!(Post, "/v1/playbooks", "postPlaybook", Draft, playbooks::post)
+        .limits(Limits::PLAYBOOK)
         .summary("Store a valid playbook, and put it in force if asked to.")
         .query::<UploadQuery>()
         .takes::<PlaybookUpload>()
@@ -60,6 +62,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .gives::<ScheduledAnswer>()
         .errors(&[404, 503]),
     route!(Post, "/v1/playbooks/preflight", "beginPreflight", Draft, preflights::begin)
+        .limits(Limits::PLAYBOOK_FILES)
         .summary("Try a playbook with the stored customers before it is in force; answers at once.")
         .takes::<PreflightQuestion>()
         .gives::<PreflightAnswer>()
@@ -74,6 +77,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .gives::<PreflightAnswer>()
         .errors(&[404]),
     route!(Post, "/v1/playbooks/impact", "showPlaybookImpact", Draft, impact::show)
+        .limits(Limits::PLAYBOOK_FILES)
         .summary(
             "Whom a changed playbook would touch: who gains or loses an offer, who stands at a changed \
              step. By a sample of a second.",

@@ -10,6 +10,7 @@
 
 pub mod directory;
 mod compiling;
+mod destinations;
 mod activation;
 mod schedule;
 mod succession;
@@ -29,6 +30,7 @@ pub mod http;
 mod jobs;
 
 use crate::catalogue::Catalogue;
+use crate::destinations::DestinationPolicy;
 use actors::Name;
 use actors::learning::active::Active;
 use actors::playbook::compile::{self, from_canonical};
@@ -37,6 +39,7 @@ use actors::playbook::{Diagnostic, Dictionary, Playbook};
 use actors::serving::options::Clock;
 use cluster::state::Refusal;
 use compiling::{compile_files, run_blocking};
+pub use drafts::draft_use;
 use editions::{edition_in, written_id};
 use former_journeys::FormerJourneys;
 use node_outbound::kafka;
@@ -51,7 +54,10 @@ use storage::{Activation, PlaybookRow, Store, StoreError, StoredDictionary};
 pub const FEATURE: Feature = Feature {
     routes: http::ROUTES,
     init: |setup| {
-        setup.states.insert(Playbooks::new(Arc::clone(setup.store), Arc::clone(setup.clock)));
+        let policy = Some(Arc::new(DestinationPolicy::of(setup.options)));
+        setup
+            .states
+            .insert(Playbooks { policy, ..Playbooks::new(Arc::clone(setup.store), Arc::clone(setup.clock)) });
         setup.states.insert(preflight::Preflights::default());
         setup.states.insert(spelling_links::SpellingLinks::default());
         Ok(())
@@ -166,6 +172,8 @@ pub struct Playbooks {
     store: Arc<dyn Store>,
     clock: Clock,
     catalogue: Catalogue,
+    /// `None`: any destination is allowed.
+    policy: Option<Arc<DestinationPolicy>>,
     /// One change at a time.
     changing: tokio::sync::Mutex<()>,
     /// The most recently used first.
@@ -179,6 +187,7 @@ impl Playbooks {
     pub fn new(store: Arc<dyn Store>, clock: Clock) -> Self {
         Playbooks {
             catalogue: Catalogue::new(Arc::clone(&store)),
+            policy: None,
             store,
             clock,
             changing: tokio::sync::Mutex::default(),
@@ -215,9 +224,20 @@ impl Playbooks {
         self.compile(Arc::new(files), dictionary).await
     }
 
+    /// Compiles files, and checks where they send data.
+    async fn compile(
+        &self,
+        files: Arc<PlaybookFiles>,
+        dictionary: Dictionary,
+    ) -> Result<AcceptedPlaybook, PlaybookError> {
+        let mut accepted = self.compile_new_or_stored(Arc::clone(&files), dictionary).await?;
+        accepted.warnings.extend(self.check_destinations(&accepted.playbook, files).await?);
+        Ok(accepted)
+    }
+
     /// Compiles files. Those of a playbook that is stored already are taken although words in them name nothing, which
     /// were not refused then.
-    async fn compile(
+    async fn compile_new_or_stored(
         &self,
         files: Arc<PlaybookFiles>,
         dictionary: Dictionary,

@@ -10,6 +10,7 @@ mod keys;
 use crate::error::NodeError;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use storage::ScyllaOptions;
 
@@ -37,6 +38,13 @@ pub struct NodeOptions {
     pub oidc_issuer: Option<String>,
     /// For whom the provider's tokens have to be (`aud`). Default rapport.
     pub oidc_audience: String,
+    /// The console's client id at the provider. Tokens that were issued for it are accepted too. Default none: `oidc_audience`.
+    pub oidc_client_id: Option<String>,
+    /// The secret of that client; better given as RAPPORT_OIDC_CLIENT_SECRET than in a file. Default none: a public client.
+    pub oidc_client_secret: Option<String>,
+    /// The scopes that the console requests, separated by spaces. Default none: `openid profile email`, and `offline_access` where the
+    /// provider needs it to issue refresh tokens.
+    pub oidc_scopes: Option<String>,
     /// The claim that says a person's role, or a list of roles; a path such as realm_access.roles leads into a claim. Default role.
     pub oidc_role_claim: String,
     /// The claim that says a person's team. Default team.
@@ -86,6 +94,14 @@ pub struct NodeOptions {
     pub peer_tls_certificate: Option<PathBuf>,
     /// The key of that certificate, a PEM file. Default none.
     pub peer_tls_key: Option<PathBuf>,
+    /// Lets a cluster that asks for tokens use a peer address outside loopback without TLS. Whoever reaches that port needs no token, so
+    /// set it only for a network that nobody else reaches. Default false.
+    pub allow_plaintext_peers: bool,
+    /// The hosts that webhooks, feeds, hubs and import jobs may call, separated by commas: `dwh.example`, `10.0.0.7:8443` or
+    /// `*.gateways.example`. Default empty: any host.
+    pub allowed_hosts: String,
+    /// Directories besides the data directory in which a playbook may name files, separated by commas. Default empty.
+    pub allowed_paths: String,
     /// A playbook's directory, to begin with: it is put in force where no playbook ever was. Later starts leave what is in
     /// force, and log a warning when the directory differs; `rapport playbook apply` changes it. Default none: before the
     /// first playbook the node is not ready.
@@ -216,6 +232,9 @@ impl Default for NodeOptions {
             admin_token_file: None,
             oidc_issuer: None,
             oidc_audience: "rapport".into(),
+            oidc_client_id: None,
+            oidc_client_secret: None,
+            oidc_scopes: None,
             oidc_role_claim: "role".into(),
             oidc_team_claim: "team".into(),
             http_tls_certificate: None,
@@ -236,6 +255,9 @@ impl Default for NodeOptions {
             peer_tls_authority: None,
             peer_tls_certificate: None,
             peer_tls_key: None,
+            allow_plaintext_peers: false,
+            allowed_hosts: String::new(),
+            allowed_paths: String::new(),
             playbook_dir: None,
             channel_secrets_dir: None,
             channel_authorities: None,
@@ -333,6 +355,26 @@ impl NodeOptions {
     #[must_use]
     pub fn is_member(&self) -> bool {
         self.peer.is_some() && self.store == StoreKind::Scylla
+    }
+
+    /// The address outside loopback at which other nodes reach this one without TLS, unless the operator allows that.
+    #[must_use]
+    pub fn exposed_peer_address(&self) -> Option<&str> {
+        let is_loopback = |address: &str| {
+            let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
+            host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+        };
+        let mut addresses = self.peer.iter().chain(&self.peer_address).map(String::as_str);
+        let is_plain = self.peer_tls_authority.is_none() && !self.allow_plaintext_peers;
+        addresses.find(|address| is_plain && !is_loopback(address))
+    }
+
+    /// The files and directories that the options name for the node's own use.
+    pub fn own_files(&self) -> impl Iterator<Item = &Path> {
+        let http = [&self.http_tls_certificate, &self.http_tls_key, &self.http_tls_client_authority];
+        let peer = [&self.peer_tls_authority, &self.peer_tls_certificate, &self.peer_tls_key];
+        let others = [&self.admin_token_file, &self.channel_secrets_dir, &self.channel_authorities];
+        [http, peer, others].into_iter().flatten().filter_map(Option::as_deref)
     }
 
     /// How the store over CQL is reached.

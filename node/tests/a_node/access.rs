@@ -9,10 +9,10 @@ use node_web::routes::Route;
 use serde_json::{Value as Json, json};
 use std::path::Path;
 
-const ADMIN: &str = "the-admins-own-secret-of-this-test";
+pub const ADMIN: &str = "the-admins-own-secret-of-this-test";
 
 /// A node that asks everybody for a token.
-fn closed(dir: &Path, playbook: &str, more: impl FnOnce(&mut node::NodeOptions)) -> (Background, Client) {
+pub fn closed(dir: &Path, playbook: &str, more: impl FnOnce(&mut node::NodeOptions)) -> (Background, Client) {
     let (playbook_dir, token) = (dir.join("playbook"), dir.join("admin-token"));
     std::fs::create_dir_all(&playbook_dir).unwrap();
     std::fs::write(playbook_dir.join("all.yaml"), playbook).unwrap();
@@ -25,7 +25,7 @@ fn closed(dir: &Path, playbook: &str, more: impl FnOnce(&mut node::NodeOptions))
     })
 }
 
-fn ask(client: &Client, token: &str, method: &str, path: &str, body: &Json) -> Reply {
+pub fn ask(client: &Client, token: &str, method: &str, path: &str, body: &Json) -> Reply {
     let bearer = format!("Bearer {token}");
     let headers = [("content-type", "application/json"), ("authorization", &*bearer)];
     let body = if body.is_null() { String::new() } else { body.to_string() };
@@ -33,14 +33,14 @@ fn ask(client: &Client, token: &str, method: &str, path: &str, body: &Json) -> R
 }
 
 /// Makes a token: its id and its secret.
-fn token(client: &Client, body: &Json) -> (String, String) {
+pub fn token(client: &Client, body: &Json) -> (String, String) {
     let made = ask(client, ADMIN, "POST", "/v1/access/tokens", body);
     assert_eq!(made.status, 200, "{}", String::from_utf8_lossy(&made.body));
     let text = |key: &str| made.json()[key].as_str().unwrap().to_owned();
     (text("id"), text("token"))
 }
 
-fn code(reply: &Reply) -> String {
+pub fn code(reply: &Reply) -> String {
     reply.json()["code"].as_str().unwrap_or_default().to_owned()
 }
 

@@ -40,7 +40,7 @@ pub fn start(count: usize) -> Setup {
 }
 
 /// For what the cluster's consensus does, which is no job.
-fn wait_until(what: &str, holds: impl Fn() -> bool) {
+pub fn wait_until(what: &str, holds: impl Fn() -> bool) {
     for _ in 0..1_200 {
         if holds() {
             return;

@@ -67,7 +67,12 @@ pub fn read(answer: &[u8]) -> Reply {
     let status = lines.next().unwrap().split(' ').nth(1).unwrap().parse().unwrap();
     let header =
         |line: &str| line.split_once(": ").map(|(name, value)| (name.to_lowercase(), value.to_string()));
-    let headers: HashMap<_, _> = lines.filter_map(header).collect();
+    let mut headers: HashMap<String, String> = HashMap::new();
+    for (name, value) in lines.filter_map(header) {
+        // Several cookies stand in one line each.
+        let known = headers.remove(&name).filter(|_| name == "set-cookie");
+        headers.insert(name, known.map_or_else(|| value.clone(), |known| format!("{known}\n{value}")));
+    }
     let body = &answer[end + 4..];
     let body = match headers.get("transfer-encoding") {
         Some(coding) => {

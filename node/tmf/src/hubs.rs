@@ -7,6 +7,7 @@ use actix_web::http::header::{HeaderValue, LOCATION};
 use actix_web::{HttpRequest, HttpResponse, web};
 use node_facts::hubs;
 use node_facts::hubs::{HUBS_MAX, Hub};
+use node_web::admission::note_subject;
 use node_web::error::Problem;
 use node_web::{Core, reply, request};
 use serde_json::{Map, Value as Json, json};
@@ -17,7 +18,7 @@ const PLACE: usize = 2;
 /// `POST /tmf-api/{api}/v4/hub`
 ///
 /// # Errors
-/// 400 `bad_request`, 409 `too_many_hubs`, 404 `unknown_resource` for another API, those of the request and the store.
+/// 400 `bad_request`, 403 `host_not_allowed`, 409 `too_many_hubs`, 404 `unknown_resource` for another API, those of the request and the store.
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -40,6 +41,8 @@ pub async fn create(
         origin: ids::origin(&request),
         since: None,
     };
+    note_subject(&request, format!("hub {} to {}", hub.id, hub.address()));
+    core.require_allowed_host(callback)?;
     let Some(hub) = hubs::add(&*core.store, hub, (core.clock)()).await? else {
         let detail = format!("there are {HUBS_MAX} hubs already; delete one that nobody needs");
         return Err(Problem::new(StatusCode::CONFLICT, "too_many_hubs", detail));
@@ -63,10 +66,24 @@ pub async fn create(
 pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let api = request::path_id(&request, PLACE, "the API")?;
     let id = ids::of_path(&request)?;
-    match hubs::remove(&*core.store, &api, &id).await? {
-        true => Ok(HttpResponse::NoContent().finish()),
-        false => Err(super::answers::missing("hub", &id)),
+    let hub = hubs::remove(&*core.store, Some(&api), &id).await?;
+    let hub = hub.ok_or_else(|| super::answers::missing("hub", &id))?;
+    note_subject(&request, format!("hub to {}", hub.address()));
+    Ok(HttpResponse::NoContent().finish())
+}
+
+/// `GET /tmf-api/{api}/v4/hub`
+///
+/// # Errors
+/// 404 `unknown_resource` for another API, those of the store.
+pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let api = request::path_id(&request, PLACE, "the API")?;
+    if hubs::event_types(&api).is_empty() {
+        return Err(super::answers::missing("API", &api));
     }
+    let own = hubs::all(&*core.store).await?.into_iter().filter(|hub| hub.api == api);
+    let resource = |hub: Hub| json!({"id": hub.id, "callback": hub.address(), "query": format!("eventType={}", hub.event_types.join(","))});
+    Ok(reply::json(&own.map(resource).collect::<Vec<_>>()))
 }
 
 /// The events that a query names. Any other condition is refused: it would not be heeded.

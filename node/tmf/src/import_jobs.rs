@@ -9,13 +9,16 @@ use super::{answers, catalogue, ids};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, rt, web};
 use actors::Timestamp;
+use actors::playbook::Destination;
 use actors::serving::error::TurnError;
 use node_api::time::Time;
+use node_outbound::allowlist::address;
 use node_outbound::authorities::Authorities;
 use node_outbound::download::download;
 use node_playbooks::Playbooks;
 use node_playbooks::catalogue::import_file::ImportFile;
 use node_runtime::call_error::CallError;
+use node_web::admission::note_subject;
 use node_web::error::Problem;
 use node_web::{Core, request};
 use serde_json::{Map, Value as Json, json};
@@ -47,7 +50,7 @@ struct JobProgress {
 /// `POST /tmf-api/productCatalogManagement/v4/importJob`: answers at once.
 ///
 /// # Errors
-/// 400 `bad_request`, 429 `overloaded`, 503 `no_playbook`, those of the request and the store.
+/// 400 `bad_request`, 403 `host_not_allowed`, 429 `overloaded`, 503 `no_playbook`, those of the request and the store.
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -55,6 +58,8 @@ pub async fn create(
 ) -> Result<HttpResponse, Problem> {
     let said: Map<String, Json> = request::read_object(&request, payload, &core).await?;
     let url = ids::address_in(&said, "url")?.to_owned();
+    note_subject(&request, address(&Destination::Webhook { url: url.as_str().into() }));
+    core.require_allowed_host(&url)?;
     core.node.require_playbook()?;
     let Ok(place) = RUNNING.try_acquire() else {
         return Err(CallError::from(TurnError::Overloaded { what: "imports", retry_after_ms: 5_000 }).into());

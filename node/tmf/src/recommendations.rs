@@ -24,6 +24,7 @@ use node_web::admission::require_channel;
 use node_web::customer::load_view;
 use node_web::customer_rows::{CustomerRows, first_page};
 use node_web::error::Problem;
+use node_web::masks::TagMask;
 use node_web::{Core, request};
 use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
@@ -230,7 +231,10 @@ fn resource(
     decision: &Decision,
     asked: &Map<String, Json>,
 ) -> Json {
-    let answer = with_titles(core, DecisionAnswer::of(customer, decision));
+    let answer = with_titles(
+        core,
+        TagMask::of_request(request, core).decision(DecisionAnswer::of(customer, decision)),
+    );
     let id = ids::of_customer(customer, &answer.decision_id);
     let mut resource = asked.clone();
     resource.insert("href".into(), json!(ids::href(request, COLLECTION, &id)));

@@ -31,15 +31,13 @@ pub fn receivers(message: &Map<String, Json>) -> Result<Vec<CustomerId>, Problem
             None => ids::party(Some(receiver), "receiver")?,
         };
         customers.extend(customer.filter(|customer| !customers.contains(customer)));
-    }
-    match customers.len() <= RECEIVERS_MAX {
-        true => Ok(customers),
-        false => {
+        if customers.len() > RECEIVERS_MAX {
             let detail =
                 format!("receiver names more than {RECEIVERS_MAX} customers; send the message in parts");
-            Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", detail))
+            return Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", detail));
         }
     }
+    Ok(customers)
 }
 
 /// Notes a contact with each receiver. Returns the contact's name, which is the same for all of them.

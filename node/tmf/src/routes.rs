@@ -3,12 +3,28 @@
 use super::{
     catalogue, customers, hubs, import_jobs, messages, privacy, privacy_listener, products, recommendations,
 };
+use node_web::limits::{BodyLimit, ByteLimit, Limits};
 use node_web::route;
 use node_web::routes::JsonObject;
 use node_web::routes::Route;
 
+/// Stored resources have at most 64 KiB, so fewer values and items than this. Each id in a query can cost a turn, and a page has 1,000.
+const LIMITS: Limits = Limits {
+    body: BodyLimit::Json { bytes: ByteLimit::Body, values_max: 64 << 10, items_max: 10_000 },
+    query_items_max: 1_000,
+};
+
+const fn with_limits<const N: usize>(mut routes: [Route; N]) -> [Route; N] {
+    let mut place = 0;
+    while place < N {
+        routes[place].limits = LIMITS;
+        place += 1;
+    }
+    routes
+}
+
 /// All of them.
-pub const TMF_ROUTES: &[Route] = &[
+pub const TMF_ROUTES: &[Route] = &with_limits([
     route!(
         Post,
         "/tmf-api/recommendationManagement/v4/queryProductRecommendation",
@@ -233,6 +249,8 @@ pub const TMF_ROUTES: &[Route] = &[
     .summary("List an import no longer."),
     route!(Post, "/tmf-api/{api}/v4/hub", "registerListener", Operate, hubs::create)
         .summary("Be told of what happens."),
+    route!(Get, "/tmf-api/{api}/v4/hub", "listListeners", Operate, hubs::list)
+        .summary("List the hubs of an API."),
     route!(Delete, "/tmf-api/{api}/v4/hub/{id}", "unregisterListener", Operate, hubs::remove)
         .summary("Be told no longer."),
     // Last, since `{kind}` would stand for the paths above too.
@@ -278,4 +296,4 @@ pub const TMF_ROUTES: &[Route] = &[
         catalogue::remove
     )
     .summary("Take one of them away."),
-];
+]);

@@ -6,6 +6,7 @@
 use crate::access::auth_mode::AuthMode;
 use crate::access::caller::Caller;
 use crate::access::rights::Right;
+use crate::access::sign_on::NO_ROLE;
 use crate::access::token::KnownToken;
 use crate::access::token_registry::TokenError;
 use crate::access::write_key;
@@ -84,7 +85,12 @@ pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<
         key = Box::pin(write_key::in_body(core, request, needs_none)).await?;
     }
     let key = || key.map(Cow::Owned);
-    let session = || page_session::cookie(request.headers(), SESSION).filter(|_| is_page).map(Cow::Borrowed);
+    let refreshed = match is_page {
+        true => Box::pin(page_session::refresh(core, request.request())).await,
+        false => None,
+    };
+    let cookie = || page_session::cookie(request.headers(), SESSION).filter(|_| is_page).map(Cow::Borrowed);
+    let session = || refreshed.map(Cow::Owned).or_else(cookie);
     let caller = match bearer(request.headers()).map(Cow::Borrowed).or_else(key).or_else(session) {
         Some(secret) => match identify(core, &secret).await {
             // A public key opens no page of the console.
@@ -97,6 +103,7 @@ pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<
             // The page asks its reader to sign in again. Who guesses has waited.
             Err(why) if is_page => {
                 refuse_token(&why).await;
+                page_session::note_outage(request.request(), why);
                 Caller::Nobody
             }
             Err(why) => return Err(refuse_token(&why).await.into()),
@@ -146,26 +153,29 @@ pub fn complete(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> 
     response
 }
 
-/// Lets a request pass to its route, if its sender has the right that the route needs.
+/// Lets a request pass to its route, if its sender has the right that the route needs and it is within the route's limits.
 ///
 /// # Errors
 /// None of its own.
 pub async fn pass_right(
     route: &'static Route,
-    request: ServiceRequest,
+    mut request: ServiceRequest,
     next: Next<BoxBody>,
 ) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
     let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Nobody);
-    let is_audited = is_kept(&caller, route, request.query_string());
-    let core = is_audited.then(|| request.app_data::<web::Data<Core>>().cloned()).flatten();
-    let entry = core.as_ref().map(|core| begin_entry(core, &caller, route, request.request()));
-    let response = match require(&caller, route.right) {
+    let core = request.app_data::<web::Data<Core>>().cloned().expect("a node that answers has one");
+    let admitted = match require(&caller, route.right) {
+        Ok(()) => route.limits.enforce(&core, &mut request).await,
+        refused => refused,
+    };
+    let response = match admitted {
         Ok(()) => next.call(request).await?,
         // Not `into_response`, which forgets the code that the audit keeps.
         Err(refused) => ServiceResponse::new(request.into_parts().0, HttpResponse::from_error(refused)),
     };
-    if let (Some(entry), Some(core)) = (entry, core) {
-        let entry = end_entry(entry, &response, Time((core.clock)()));
+    let request = response.request();
+    if is_kept(&caller, route, request.query_string()) || request.extensions().contains::<AuditedSubject>() {
+        let entry = end_entry(begin_entry(&core, &caller, route, request), &response, Time((core.clock)()));
         Box::pin(core.audit.keep(entry)).await;
     }
     Ok(response)
@@ -181,7 +191,12 @@ pub fn require(caller: &Caller, right: Right) -> Result<(), Problem> {
     }
     metrics::count_refused_access("forbidden");
     let (role, word, holders) = (caller.role(), right.word(), right.holders());
-    let detail = format!("this needs the right {word}, which {holders} may use; this token's role is {role}");
+    let hint = match role {
+        NO_ROLE => ": it names no role of this node in the claim that oidc_role_claim names",
+        _ => "",
+    };
+    let detail =
+        format!("this needs the right {word}, which {holders} may use; this token's role is {role}{hint}");
     Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail))
 }
 
@@ -327,6 +342,14 @@ pub fn note_change(request: &HttpRequest, before: Option<String>, after: Option<
     request.extensions_mut().insert(AuditedChange { before, after });
 }
 
+/// What a handler adds to an entry's `about`.
+struct AuditedSubject(String);
+
+/// Has a request audited, whoever sent it, and adds to the entry's `about`. The text must not identify a customer.
+pub fn note_subject(request: &HttpRequest, subject: String) {
+    request.extensions_mut().insert(AuditedSubject(subject));
+}
+
 /// What people do counts: each change, and the first look at persons. Where nobody shows a token, people can't be told from programs;
 /// then what programs do by themselves is left out, and so is what they do for each customer.
 fn is_kept(caller: &Caller, route: &Route, query: &str) -> bool {
@@ -378,8 +401,12 @@ fn begin_entry(core: &Core, caller: &Caller, route: &Route, request: &HttpReques
 fn end_entry(entry: AuditEntry, response: &ServiceResponse<BoxBody>, at: Time) -> AuditEntry {
     let error = response.response().error().and_then(|error| error.as_error::<Problem>());
     let change = response.request().extensions().get::<AuditedChange>().cloned().unwrap_or_default();
+    let subject = response.request().extensions().get::<AuditedSubject>().map(|subject| subject.0.clone());
+    let about =
+        entry.about.iter().cloned().chain(subject).reduce(|path, subject| format!("{path}; {subject}"));
     AuditEntry {
         at,
+        about: about.map(shortened),
         before: change.before.map(shortened),
         after: change.after.map(shortened),
         status: response.status().as_u16(),

@@ -80,6 +80,7 @@ pub async fn erase_from_files(
     ids: &[CustomerId],
 ) -> Result<(), Problem> {
     let file = |destination: &Destination| match destination {
+        Destination::File { path } if core.outbound.options().allowlist.is_own_file(path) => None,
         Destination::File { path } => Some(core.options.data_dir.join(&**path)),
         Destination::Webhook { .. } | Destination::Kafka { .. } => None,
     };

@@ -1,7 +1,7 @@
 //! Compressed bodies: what comes as gzip is inflated before anybody reads it, and answers leave as gzip where the caller asks.
 //!
 //! A body is inflated piece by piece and counts in its inflated size, so that a small one can't fill the node. Leaves out which
-//! bodies are too large ([`super::request`], `node_ingest::lines`).
+//! bodies are too large ([`super::limits`], `node_ingest::lines`).
 
 use crate::error::Problem;
 use actix_http::encoding::Encoder;
@@ -19,8 +19,14 @@ use flate2::write::MultiGzDecoder;
 use futures_util::{Stream, StreamExt, stream};
 use std::io::{self, Write};
 
-/// Compressed bytes inflated at once: they become 1 MiB at most, a thousand times as much.
-const INFLATED_AT_ONCE: usize = 1 << 10;
+/// Compressed bytes inflated at once: they become 128 KiB at most, a thousand times as much.
+const INFLATED_AT_ONCE: usize = 128;
+/// Inflated bytes after which a piece is passed on. The allocator retains several times the size of large pieces.
+const PIECE_BYTES: usize = 64 << 10;
+/// How many times its compressed size a large body may have. Repetitive data reaches about 100, a decompression bomb 1,000.
+pub const RATIO_MAX: u64 = 200;
+/// Up to this size a body may have any ratio.
+const ANY_RATIO_BYTES_MAX: u64 = 16 << 20;
 /// Answers up to this size leave as they are: compressed they would fill the same packet.
 const PLAIN_BYTES_MAX: u64 = 1 << 10;
 
@@ -58,11 +64,20 @@ struct Inflation {
     rest: Bytes,
     decoder: MultiGzDecoder<Vec<u8>>,
     has_ended: bool,
+    read_bytes: u64,
+    inflated_bytes: u64,
 }
 
 fn inflated(compressed: Payload) -> impl Stream<Item = Result<Bytes, PayloadError>> {
     let decoder = MultiGzDecoder::new(Vec::new());
-    let begun = Inflation { compressed, rest: Bytes::new(), decoder, has_ended: false };
+    let begun = Inflation {
+        compressed,
+        rest: Bytes::new(),
+        decoder,
+        has_ended: false,
+        read_bytes: 0,
+        inflated_bytes: 0,
+    };
     stream::try_unfold(begun, |mut inflation| async move {
         let piece = inflation.next_piece().await?;
         Ok(piece.map(|piece| (piece, inflation)))
@@ -81,12 +96,19 @@ impl Inflation {
                     }
                 }
             } else {
-                let piece = self.rest.split_to(self.rest.len().min(INFLATED_AT_ONCE));
-                self.decoder.write_all(&piece).map_err(|_| no_gzip())?;
+                while !self.rest.is_empty() && self.decoder.get_ref().len() < PIECE_BYTES {
+                    let piece = self.rest.split_to(self.rest.len().min(INFLATED_AT_ONCE));
+                    self.read_bytes += piece.len() as u64;
+                    self.decoder.write_all(&piece).map_err(|_| no_gzip())?;
+                }
                 // Others have their turn: much may come of little.
                 rt::task::yield_now().await;
             }
             let piece = std::mem::take(self.decoder.get_mut());
+            self.inflated_bytes += piece.len() as u64;
+            if self.inflated_bytes > ANY_RATIO_BYTES_MAX.max(self.read_bytes * RATIO_MAX) {
+                return Err(PayloadError::Overflow);
+            }
             if !piece.is_empty() {
                 return Ok(Some(piece.into()));
             }

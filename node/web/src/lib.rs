@@ -16,6 +16,7 @@ mod revocation;
 pub mod own_channels;
 pub mod masks;
 mod encodings;
+pub mod limits;
 pub mod request;
 pub mod reply;
 pub mod error;
@@ -36,10 +37,12 @@ pub mod server;
 
 use crate::access::audit::AuditLog;
 use crate::access::audit::AuditWriter;
+use crate::access::caller::Caller;
 use crate::access::sign_on::SignOn;
 use crate::access::token_registry::TokenRegistry;
 use crate::error::Problem;
 use crate::feature::{Feature, States};
+use crate::limits::Limits;
 use crate::long_work::LongWork;
 use crate::metrics::{RouteMetrics, Stopwatch};
 use crate::page_session::PAGES;
@@ -47,12 +50,13 @@ use crate::routes::RouteTable;
 use crate::slow_clients::WaitingBytes;
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
-use actix_web::http::Method;
 use actix_web::http::header::{AcceptEncoding, CONNECTION, HeaderName, HeaderValue, ORIGIN};
+use actix_web::http::{Method, StatusCode};
 use actix_web::middleware::Next;
 use actix_web::{HttpMessage, web};
 use actors::serving::options::Clock;
 use node_outbound::GatewayOptions;
+use node_outbound::allowlist::{Allowlist, Place};
 use node_outbound::authorities::Authorities;
 use node_outbound::transport::TransportSettings;
 use node_runtime::call_error::CallError;
@@ -138,6 +142,7 @@ impl Core {
         };
         let outbound = GatewayOptions {
             data_dir: options.data_dir.clone(),
+            allowlist: allowlist(&options),
             secrets_dir: options.channel_secrets_dir.clone(),
             authorities: Authorities::read(options.channel_authorities.as_deref())
                 .map_err(NodeError::Options)?,
@@ -168,6 +173,18 @@ impl Core {
     #[must_use]
     pub fn state<T: Any>(&self) -> &T {
         self.states.get()
+    }
+
+    /// Refuses a URL whose host is not in `allowed_hosts`.
+    ///
+    /// # Errors
+    /// 403 `host_not_allowed`.
+    pub fn require_allowed_host(&self, url: &str) -> Result<(), Problem> {
+        let place = Place::of_url(url);
+        self.outbound.options().allowlist.check(&place).map_err(|refusal| {
+            let (what, fix) = refusal.explain();
+            Problem::new(StatusCode::FORBIDDEN, "host_not_allowed", format!("{place} {what}; {fix}"))
+        })
     }
 
     /// Requests whose response has not begun yet.
@@ -210,6 +227,13 @@ impl Core {
     }
 }
 
+/// Where a node with these options may write and call.
+#[must_use]
+pub fn allowlist(options: &NodeOptions) -> Allowlist {
+    Allowlist::new(&options.data_dir, &options.allowed_paths, &options.allowed_hosts)
+        .protecting(options.own_files())
+}
+
 /// The node's name as the value of the header [`NODE`].
 ///
 /// # Errors
@@ -237,7 +261,10 @@ pub async fn observe_request(
     let accepted = request.get_header::<AcceptEncoding>();
     let response = match admission::admit(&core, &mut request).await {
         Ok(()) => match encodings::inflate_body(&mut request) {
-            Ok(()) => admission::complete(next.call(request).await?.map_into_boxed_body()),
+            Ok(()) => match limit_page(&core, &mut request).await {
+                Ok(()) => admission::complete(next.call(request).await?.map_into_boxed_body()),
+                Err(refused) => request.into_response(refused.response()),
+            },
             Err(refused) => request.into_response(*refused),
         },
         Err(refused) => request.into_response(*refused),
@@ -252,6 +279,7 @@ pub async fn observe_request(
         false => core.routes.metrics_of(response.request().match_name()),
     };
     route.count(response.status().as_u16(), watch.elapsed());
+    page_session::set_cookies(&mut response, core.options.http_tls_certificate.is_some());
     let origin = response.request().headers().get(ORIGIN).cloned();
     let headers = response.headers_mut();
     origins::tell(origin.as_ref(), &core.options.web_origins, headers);
@@ -260,6 +288,18 @@ pub async fn observe_request(
         headers.insert(CONNECTION, HeaderValue::from_static("close"));
     }
     Ok(response)
+}
+
+/// Enforces the limits of pages, which are no rows of the route table.
+async fn limit_page(core: &Core, request: &mut ServiceRequest) -> Result<(), Problem> {
+    // As the router reads it, so that no spelling of a path escapes.
+    let path = request.match_info().as_str();
+    if !page_session::is_page(path) && !core.routes.is_signed(path) {
+        return Ok(());
+    }
+    let is_signed_out = matches!(request.extensions().get::<Caller>(), None | Some(Caller::Nobody));
+    let limits = if is_signed_out { Limits::PUBLIC_FORM } else { Limits::FORM };
+    Box::pin(limits.enforce(core, request)).await
 }
 
 /// Counts an answer as long as its caller takes it. One that would not fit is left away if it can be asked for again.

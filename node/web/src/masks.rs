@@ -1,17 +1,26 @@
-//! Private tags, hidden from whoever may not see them: an admin sees all, a team its own.
+//! What a caller may learn of private tags and of persons. Handlers ask the [`TagMask`], and decide nothing themselves.
 //!
-//! What a customer decides by itself never tells private tags to anybody: explanations and the words for agents leave them out where
-//! they are made. This is for what shows tags as they are.
+//! A private tag is *hidden* from everybody but admins and the team that owns it. A `string` tag is *identifying*. Views, rules and
+//! examples are masked here, counts in [`counts`], the scores of decisions in `scores`, and drafts in [`drafts`]. Texts, scripts and
+//! reasons name no private tag to anybody: the engine leaves them out where they are made.
 
+pub mod counts;
+pub mod drafts;
+mod scores;
+
+use crate::Core;
 use crate::access::caller::Caller;
+use crate::access::rights::Right;
 use crate::error::Problem;
 use actix_web::http::StatusCode;
-use actors::playbook::{Playbook, Rule, Tag};
+use actix_web::{HttpMessage, HttpRequest};
+use actors::playbook::{Playbook, Rule, Tag, TagKind, TagNumber};
 use node_api::customer::CustomerAnswer;
 use serde_json::Value as Json;
 use std::sync::Arc;
 
 /// What a caller may not see of a playbook's tags.
+#[derive(Clone)]
 pub struct TagMask {
     playbook: Option<Arc<Playbook>>,
     caller: Caller,
@@ -24,22 +33,23 @@ impl TagMask {
         TagMask { playbook, caller }
     }
 
-    fn hides(&self, tag: &Tag) -> bool {
-        let owner_team = tag.governance.as_ref().and_then(|governance| governance.owner_team.as_ref());
-        tag.private && !self.caller.may_see_private(owner_team)
+    /// The mask for the sender of a request, by the active playbook.
+    #[must_use]
+    pub fn of_request(request: &HttpRequest, core: &Core) -> Self {
+        let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Nobody);
+        TagMask::of(caller, core.node.playbook().map(|active| active.playbook))
     }
 
     /// Whether there is anything that the caller may not see.
     #[must_use]
     pub fn hides_something(&self) -> bool {
-        self.playbook.iter().flat_map(|playbook| playbook.tags.values()).any(|tag| self.hides(tag))
+        self.tags().any(|tag| self.hides(tag))
     }
 
     /// Takes the values of hidden tags out of a view.
     #[must_use]
     pub fn apply(&self, mut answer: CustomerAnswer) -> CustomerAnswer {
-        let tags = self.playbook.iter().flat_map(|playbook| playbook.tags.values());
-        for tag in tags.filter(|tag| self.hides(tag)) {
+        for tag in self.tags().filter(|tag| self.hides(tag)) {
             if let Some(shown) = answer.tags.get_mut(&tag.id) {
                 (shown.value, shown.hidden) = (Json::Null, Some(true));
             }
@@ -47,16 +57,57 @@ impl TagMask {
         answer
     }
 
-    /// Refuses a rule that reads a hidden tag: who fits it would tell the tag.
+    /// Whether an example of a segment may hold this tag's value.
+    #[must_use]
+    pub fn shows_in_example(&self, tag: &Tag) -> bool {
+        !tag.private && (!is_identifying(tag) || self.caller.may(Right::List))
+    }
+
+    /// Refuses a rule that selects persons by a hidden tag: who matches it would reveal the tag.
     ///
     /// # Errors
     /// 403 `forbidden`.
     pub fn check_rule(&self, rule: &Rule) -> Result<(), Problem> {
-        if rule.public_text() == rule.text() || !self.hides_something() {
-            return Ok(());
+        match self.declared(rule.reads_tags()).find(|tag| self.hides(tag)) {
+            None => Ok(()),
+            Some(tag) => Err(forbidden(format!(
+                "the rule reads the private tag {}, which this token may not see; leave the tag out of the rule",
+                tag.id
+            ))),
         }
-        let detail =
-            "the rule reads a private tag, which this token may not see; leave the tag out of the rule";
-        Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail))
     }
+
+    fn hides(&self, tag: &Tag) -> bool {
+        let owner_team = tag.governance.as_ref().and_then(|governance| governance.owner_team.as_ref());
+        tag.private && !self.caller.may_see_private(owner_team)
+    }
+
+    /// Refuses tags that one rule reads, if one is hidden and another can single out a person.
+    fn check_together(&self, tags: &[&Tag]) -> Result<(), Problem> {
+        for hidden in tags.iter().filter(|tag| self.hides(tag)) {
+            if let Some(other) = tags.iter().find(|tag| is_identifying(tag) && tag.number != hidden.number) {
+                return Err(forbidden(format!(
+                    "a rule reads the private tag {} together with {}, which can identify a person; leave one of them out",
+                    hidden.id, other.id
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    fn tags(&self) -> impl Iterator<Item = &Tag> {
+        self.playbook.iter().flat_map(|playbook| playbook.tags.values())
+    }
+
+    fn declared(&self, numbers: impl Iterator<Item = TagNumber>) -> impl Iterator<Item = &Tag> {
+        numbers.filter_map(|number| self.playbook.as_ref()?.tags.get(&number))
+    }
+}
+
+fn is_identifying(tag: &Tag) -> bool {
+    tag.kind == TagKind::Text
+}
+
+fn forbidden(detail: String) -> Problem {
+    Problem::new(StatusCode::FORBIDDEN, "forbidden", detail)
 }

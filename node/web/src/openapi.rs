@@ -42,7 +42,7 @@ const GROUPS: &[(&str, &str, &[&str])] = &[
             "/v1/tags",
         ],
     ),
-    ("facts", "What happened, and who is told.", &["/v1/facts", "/v1/feeds"]),
+    ("facts", "What happened, and who is told.", &["/v1/facts", "/v1/feeds", "/v1/hubs"]),
     ("holds", "Sending that is stopped by hand.", &["/v1/holds"]),
     ("playbooks", "The marketers' rules.", &["/v1/playbooks"]),
     ("results", "What was learned, and what experiments gained.", &["/v1/learning", "/v1/experiments"]),

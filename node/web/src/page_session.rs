@@ -1,15 +1,86 @@
-//! The session of somebody who reads the console's pages: a cookie that holds their token.
+//! The session of somebody who reads the console's pages: a cookie that holds their token, and after single sign-on another
+//! with the refresh token. Nodes keep nothing of it, so any of them can serve the next page.
 //!
 //! The cookie is sent to the pages alone, never to the API, and no script can read it. So a page of another site can do nothing with
 //! it: forms come with a token of their own beside it. Leaves out the pages.
 
-use actix_web::dev::RequestHead;
-use actix_web::http::header::{COOKIE, HeaderMap};
+use crate::Core;
+use crate::access::sign_on::code_flow::Session;
+use crate::access::token_registry::TokenError;
+use crate::request::percent_decoded;
+use actix_web::dev::{RequestHead, ServiceResponse};
+use actix_web::http::header::{COOKIE, HeaderMap, SET_COOKIE};
+use actix_web::{HttpMessage, HttpRequest};
+use node_api::url::encode;
+use tracing::info;
 
 /// Where the pages are.
 pub const PAGES: &str = "/console";
 /// The cookie that holds the token.
 pub const SESSION: &str = "rapport_session";
+/// The cookie that holds the refresh token.
+const REFRESH: &str = "rapport_refresh";
+
+/// Why the provider of single sign-on could not confirm the session of a request.
+pub struct ProviderOutage(pub String);
+
+/// The session of a request, if it has a refresh token: as it was refreshed, or else as the cookies have it.
+#[must_use]
+pub fn refreshable(request: &HttpRequest) -> Option<Session> {
+    let refreshed = request.extensions().get::<Session>().cloned();
+    refreshed.or_else(|| {
+        let (token, refresh_token) =
+            (cookie(request.headers(), SESSION)?, cookie(request.headers(), REFRESH)?);
+        Some(Session { token: token.to_owned(), refresh_token: percent_decoded(refresh_token)? })
+    })
+}
+
+/// Has the response to a request replace the browser's session.
+pub fn replace(request: &HttpRequest, session: Session) {
+    request.extensions_mut().insert(session);
+}
+
+/// Refreshes a session whose token has expired, and returns the token to use instead: an empty one if the provider has ended it.
+pub(crate) async fn refresh(core: &Core, request: &HttpRequest) -> Option<String> {
+    let (sign_on, session) = (core.sign_on.as_ref()?, refreshable(request)?);
+    if !sign_on.needs_refresh(&session.token).await {
+        return None;
+    }
+    let next = match sign_on.refresh(&session).await {
+        Ok(next) => next,
+        Err(TokenError::Refused(why)) => {
+            info!(why, "the provider of single sign-on ended a session");
+            Session::default()
+        }
+        Err(why) => {
+            note_outage(request, why);
+            return None;
+        }
+    };
+    replace(request, next.clone());
+    Some(next.token)
+}
+
+/// Notes an error that is a [`ProviderOutage`], so that the page can tell it from a session that has ended.
+pub(crate) fn note_outage(request: &HttpRequest, why: TokenError) {
+    if let TokenError::NotNow(why) = why {
+        request.extensions_mut().insert(ProviderOutage(why));
+    }
+}
+
+/// Sets the cookies of a session that was replaced.
+pub(crate) fn set_cookies(response: &mut ServiceResponse, has_tls: bool) {
+    let Some(session) = response.request().extensions_mut().remove::<Session>() else { return };
+    let is_encrypted = is_encrypted(response.request().head(), has_tls);
+    let had_refresh_token = cookie(response.request().headers(), REFRESH).is_some();
+    let refresh = Some((REFRESH, encode(&session.refresh_token)))
+        .filter(|(_, value)| had_refresh_token || !value.is_empty());
+    for (name, value) in [(SESSION, session.token)].into_iter().chain(refresh) {
+        if let Ok(cookie) = set_cookie(name, &value, is_encrypted).parse() {
+            response.headers_mut().append(SET_COOKIE, cookie);
+        }
+    }
+}
 
 /// Whether a path leads to a page.
 #[must_use]

@@ -1,9 +1,11 @@
 //! How a request is read: bounded bodies, JSON with errors that say where, the customer named in the path.
 
 use crate::Core;
-use crate::encodings::is_no_gzip;
+use crate::encodings::{RATIO_MAX, is_no_gzip};
 use crate::error::Problem;
+use crate::limits::ShapeCheck;
 use crate::slow_clients::{HeldBytes, Pace, SMALL_BYTES, playbook_body_bytes_max};
+use actix_web::error::PayloadError;
 use actix_web::http::StatusCode;
 use actix_web::http::header::CONTENT_LENGTH;
 use actix_web::{HttpMessage, HttpRequest, web};
@@ -18,10 +20,17 @@ use node_runtime::call_error::CallError;
 use node_runtime::options::NodeOptions;
 use percent_encoding::percent_decode_str;
 use serde::de::{Deserialize, DeserializeOwned};
+use std::fs::File;
+use std::io::{self, Read, Seek, Write};
+use std::path::Path;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+/// A larger body is received in parts of about this size. One buffer that keeps doubling would leave the allocator with several times as much.
+const PART_BYTES: usize = 128 << 10;
+/// How much of a body is kept in memory while it arrives. The allocator retains several times this for each thread.
+const IN_MEMORY_BYTES_MAX: usize = 4 << 20;
 
 /// A body while it arrives, as long as its sender keeps up.
 pub struct ArrivingBody {
@@ -63,6 +72,12 @@ impl ArrivingBody {
                 let detail = "the body is no whole gzip, though content-encoding says so; compress it anew, or send it as it is";
                 Err(Problem::bad("bad_encoding", detail))
             }
+            Ok(Some(Err(PayloadError::Overflow))) => {
+                let detail = format!(
+                    "the body inflates to more than {RATIO_MAX} times its size; send it uncompressed. Of a stream, earlier lines may be applied"
+                );
+                Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", detail))
+            }
             Ok(Some(Err(error))) => {
                 Err(Problem::bad("body_cut_off", format!("the body ended early: {error}")))
             }
@@ -84,7 +99,13 @@ impl ArrivingBody {
     }
 }
 
-/// The whole body. Its bytes are counted until the request is answered.
+/// A body that has arrived. Its bytes are counted until it is dropped.
+pub(crate) struct WholeBody {
+    pub bytes: Bytes,
+    _held: HeldBytes,
+}
+
+/// The whole body, within the [`Limits`](crate::limits::Limits) of its route. Its bytes are counted until the request is answered.
 ///
 /// # Errors
 /// 413 `body_too_large` beyond `bytes_max`, 429 `overloaded` when there is no room for it, and those of
@@ -95,6 +116,28 @@ pub async fn read_body(
     payload: web::Payload,
     bytes_max: usize,
 ) -> Result<Bytes, Problem> {
+    let received = request.extensions().get::<WholeBody>().map(|body| body.bytes.clone());
+    let bytes = match received {
+        Some(bytes) if bytes.len() > bytes_max => return Err(too_large(bytes_max)),
+        Some(bytes) => bytes,
+        None => {
+            let body = receive(request, core, payload, bytes_max, None).await?;
+            let bytes = body.bytes.clone();
+            request.extensions_mut().insert(body);
+            bytes
+        }
+    };
+    Ok(without_mark(bytes))
+}
+
+/// Receives a body and checks its shape.
+pub(crate) async fn receive(
+    request: &HttpRequest,
+    core: &Core,
+    payload: web::Payload,
+    bytes_max: usize,
+    shape: Option<ShapeCheck>,
+) -> Result<WholeBody, Problem> {
     let length = request.headers().get(CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
     let length: usize = length.unwrap_or_default();
     if length > bytes_max {
@@ -104,9 +147,83 @@ pub async fn read_body(
         return Err(CallError::from(core.waiting_bytes.overloaded()).into());
     }
     let mut held = HeldBytes::none(&core.waiting_bytes);
-    let body = gather(ArrivingBody::whole(payload, &core.options), &mut held, bytes_max).await?;
-    request.extensions_mut().insert(held);
-    Ok(without_mark(body))
+    let mut body = ArrivingBody::whole(payload, &core.options);
+    let mut bytes = gather(&mut body, &mut held, bytes_max).await?;
+    match shape {
+        // Boxed, so that small requests do not carry its state.
+        _ if bytes.len() > PART_BYTES => {
+            bytes = Box::pin(receive_parts(core, bytes, (body, &mut held), bytes_max, shape)).await?;
+        }
+        Some(mut shape) => read_apart(core, bytes.clone(), move |bytes| shape.scan(bytes)).await?,
+        None => {}
+    }
+    Ok(WholeBody { bytes, _held: held })
+}
+
+/// Receives the rest of a large body. Its parts are joined only when all of it has passed the limits, and beyond
+/// [`IN_MEMORY_BYTES_MAX`] they wait in a temporary file: a body that is refused costs little memory.
+async fn receive_parts(
+    core: &Core,
+    first: Bytes,
+    (mut body, held): (ArrivingBody, &mut HeldBytes),
+    bytes_max: usize,
+    shape: Option<ShapeCheck>,
+) -> Result<Bytes, Problem> {
+    let mut large = LargeBody { parts: vec![first], file: None };
+    while large.parts.last().is_none_or(|part| part.len() > PART_BYTES) {
+        if large.parts.iter().map(Bytes::len).sum::<usize>() > IN_MEMORY_BYTES_MAX {
+            let folder = core.options.data_dir.clone();
+            large = core.long_work.run(move || large.spill(&folder).map(|()| large)).await??;
+        }
+        large.parts.push(gather(&mut body, held, bytes_max).await?);
+    }
+    let length = held.bytes();
+    core.long_work.run(move || large.join(length, shape)).await?
+}
+
+struct LargeBody {
+    /// What has arrived since the last spill.
+    parts: Vec<Bytes>,
+    file: Option<File>,
+}
+
+impl LargeBody {
+    fn spill(&mut self, folder: &Path) -> Result<(), Problem> {
+        let file = self.file.take().map_or_else(|| tempfile::tempfile_in(folder), Ok);
+        let written = file.and_then(|mut file| {
+            self.parts.drain(..).try_for_each(|part| file.write_all(&part)).map(|()| file)
+        });
+        self.file = Some(written.map_err(|error| disk_problem(&error))?);
+        Ok(())
+    }
+
+    fn join(self, length: usize, shape: Option<ShapeCheck>) -> Result<Bytes, Problem> {
+        if let Some(mut shape) = shape {
+            self.each_part(&mut |part| shape.scan(part))?;
+        }
+        let mut whole = Vec::with_capacity(length);
+        self.each_part(&mut |part| {
+            whole.extend_from_slice(part);
+            Ok(())
+        })?;
+        Ok(whole.into())
+    }
+
+    fn each_part(&self, read: &mut dyn FnMut(&[u8]) -> Result<(), Problem>) -> Result<(), Problem> {
+        if let Some(mut file) = self.file.as_ref() {
+            let mut part = vec![0; SMALL_BYTES];
+            file.rewind().map_err(|error| disk_problem(&error))?;
+            while let length @ 1.. = file.read(&mut part).map_err(|error| disk_problem(&error))? {
+                read(&part[..length])?;
+            }
+        }
+        self.parts.iter().try_for_each(|part| read(part))
+    }
+}
+
+fn disk_problem(error: &io::Error) -> Problem {
+    let detail = format!("the body can't be put on disk: {error}");
+    Problem::new(StatusCode::INSUFFICIENT_STORAGE, "no_room_on_disk", detail)
 }
 
 /// Text without the mark that some systems put before UTF-8.
@@ -118,11 +235,14 @@ pub fn without_mark(mut text: Bytes) -> Bytes {
     text
 }
 
-async fn gather(mut body: ArrivingBody, held: &mut HeldBytes, bytes_max: usize) -> Result<Bytes, Problem> {
+/// The rest of a body, or its next part if that has more than [`PART_BYTES`].
+async fn gather(body: &mut ArrivingBody, held: &mut HeldBytes, bytes_max: usize) -> Result<Bytes, Problem> {
     // Most bodies come in one chunk, which need not be copied.
     let (mut first, mut joined) = (Bytes::new(), BytesMut::new());
-    while let Some(bytes) = body.next_chunk().await? {
-        let length = first.len().max(joined.len()) + bytes.len();
+    while first.len().max(joined.len()) <= PART_BYTES
+        && let Some(bytes) = body.next_chunk().await?
+    {
+        let length = held.bytes() + bytes.len();
         if length > bytes_max {
             return Err(too_large(bytes_max));
         }
@@ -214,11 +334,7 @@ pub async fn read_object<T: DeserializeOwned + Send + 'static>(
     core: &Core,
 ) -> Result<T, Problem> {
     let body = read_body(request, core, payload, core.options.body_bytes_max).await?;
-    let read = |body: &Bytes| {
-        strict::check_values(body)?;
-        parse_object(body)
-    };
-    read_apart(core, body, read).await
+    read_apart(core, body, |body| parse_object(body)).await
 }
 
 /// Bytes as a JSON object of the given shape.
@@ -323,7 +439,7 @@ mod tests {
         let payload = web::Payload::from_request(&request, &mut payload).await.unwrap();
         let options = NodeOptions::default();
         let mut held = HeldBytes::none(&Arc::new(WaitingBytes::new(&options)));
-        let body = gather(ArrivingBody::whole(payload, &options), &mut held, bytes_max).await.ok()?;
+        let body = gather(&mut ArrivingBody::whole(payload, &options), &mut held, bytes_max).await.ok()?;
         assert_eq!(held.bytes(), body.len());
         Some(body)
     }

@@ -5,6 +5,7 @@ use crate::access::rights::Right;
 use crate::admission::pass_right;
 use crate::error::Problem;
 use crate::feature::Feature;
+use crate::limits::Limits;
 use crate::metrics::RouteMetrics;
 use crate::openapi;
 use actix_web::guard::{self, GuardContext};
@@ -68,6 +69,8 @@ pub struct Route {
     pub gives: Option<(&'static str, SchemaWriter)>,
     /// Errors of its own, beside those of every route.
     pub errors: &'static [u16],
+    /// What it accepts at most.
+    pub limits: Limits,
     /// Attaches its handler.
     handler: fn(actix_web::Route) -> actix_web::Route,
 }
@@ -115,6 +118,10 @@ impl Route {
             takes: &[],
             gives: None,
             errors: &[],
+            limits: match method {
+                Method::Get | Method::Delete | Method::Options => Limits::NO_BODY,
+                Method::Post | Method::Put | Method::Patch => Limits::DOCUMENT,
+            },
             handler,
         }
     }
@@ -134,9 +141,21 @@ impl Route {
         self.takes_any(const { &[(JSON, shape::<T>)] })
     }
 
-    /// Takes a body of one of these content types.
+    /// Takes a body of one of these content types. With [`LINES`] among them, its limits are [`Limits::RECORDS`].
     pub const fn takes_any(self, takes: &'static [(&'static str, SchemaWriter)]) -> Route {
-        Route { takes, ..self }
+        let (mut limits, mut rest) = (self.limits, takes);
+        while let [(kind, _), others @ ..] = rest {
+            if kind.as_bytes().eq_ignore_ascii_case(LINES.as_bytes()) {
+                limits = Limits::RECORDS;
+            }
+            rest = others;
+        }
+        Route { takes, limits, ..self }
+    }
+
+    /// Replaces its default limits.
+    pub const fn limits(self, limits: Limits) -> Route {
+        Route { limits, ..self }
     }
 
     /// Responds with JSON of this type.

@@ -13,7 +13,10 @@ use actors::playbook::Rule;
 use actors::playbook::rules::Scope;
 use node_api::scan::ScanPage;
 use std::sync::Arc;
-use storage::StoredCustomer;
+use storage::{StoredCustomer, WalkPage};
+
+/// Customers in memory at once, of a page that has more.
+const ROWS_AT_ONCE: usize = 2_000;
 
 /// Reads one page of the store and describes each customer in it. Not on a thread that serves others.
 pub async fn scan_page<T: Send + 'static>(
@@ -21,16 +24,25 @@ pub async fn scan_page<T: Send + 'static>(
     scan: ScanPage,
     describe: impl Fn(Customer) -> Option<T> + Send + 'static,
 ) -> Result<(Vec<T>, usize, Option<String>), Problem> {
-    let page = core.store.walk(scan.after, scan.rows_max).await?;
-    let next_cursor = page.next.as_ref().map(|place| place.as_str().to_owned());
-    let scanned = web::block(move || {
-        let customers: Vec<Customer> =
-            page.customers.iter().filter_map(|(id, stored)| open_customer(id, stored)).collect();
-        let walked = customers.len();
-        (customers.into_iter().filter_map(describe).collect::<Vec<T>>(), walked)
-    });
-    let (described, walked) = scanned.await.map_err(|error| Problem::ours("internal", error.to_string()))?;
-    Ok((described, walked, next_cursor))
+    let (mut found, mut walked, mut after) = (Vec::new(), 0, scan.after);
+    let (mut rows_left, mut describe) = (scan.rows_max, describe);
+    loop {
+        let rows = rows_left.min(ROWS_AT_ONCE);
+        let WalkPage { customers, next } = core.store.walk(after, rows).await?;
+        let scanned = web::block(move || {
+            for customer in customers.iter().filter_map(|(id, stored)| open_customer(id, stored)) {
+                walked += 1;
+                found.extend(describe(customer));
+            }
+            (found, walked, describe)
+        });
+        (found, walked, describe) =
+            scanned.await.map_err(|error| Problem::ours("internal", error.to_string()))?;
+        (after, rows_left) = (next, rows_left - rows);
+        if after.is_none() || rows_left == 0 {
+            return Ok((found, walked, after.map(|place| place.as_str().to_owned())));
+        }
+    }
 }
 
 /// A stored customer. `None` for an alias, whose customer has a row of its own, and for a customer that can't

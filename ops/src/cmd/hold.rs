@@ -33,7 +33,7 @@ pub struct HoldArgs {
     /// Why; everybody sees it
     #[arg(long)]
     reason: Name,
-    /// Who says so; you when left out
+    /// Who says so; you when left out. With a token, its name is recorded instead
     #[arg(long, env = "USER", default_value = "somebody", hide_env_values = true)]
     by: Name,
     #[command(flatten)]

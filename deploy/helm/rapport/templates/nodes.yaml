@@ -59,6 +59,8 @@ spec:
             - {name: RAPPORT_PEER_TLS_AUTHORITY, value: /peers/ca.crt}
             - {name: RAPPORT_PEER_TLS_CERTIFICATE, value: /peers/tls.crt}
             - {name: RAPPORT_PEER_TLS_KEY, value: /peers/tls.key}
+            {{- else }}
+            - {name: RAPPORT_ALLOW_PLAINTEXT_PEERS, value: "true"}
             {{- end }}
             {{- if .Values.secrets.http }}
             - {name: RAPPORT_HTTP_TLS_CERTIFICATE, value: /http/tls.crt}

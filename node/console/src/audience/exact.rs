@@ -30,10 +30,12 @@ pub(super) struct ExactQuery {
 /// `GET /console/audience/exact`
 pub(super) async fn show(visit: Visit, query: web::Query<ExactQuery>) -> Result<HttpResponse, ApiRefusal> {
     let ExactQuery { rule, cursor, mut found, walked } = query.into_inner();
+    let mut is_rounded = false;
     let (looked, cursor) = scan(PART, cursor, async |cursor| {
         let query = SegmentQuery { segment: Some(rule.clone()), channel: None, limit: Some(1_000), cursor };
         let page: SegmentPage = visit.api.query("/v1/customers", &query).await?;
         found += page.count as u64;
+        is_rounded |= page.rounded;
         Ok((page.walked, page.next_cursor))
     })
     .await?;
@@ -50,6 +52,7 @@ pub(super) async fn show(visit: Visit, query: web::Query<ExactQuery>) -> Result<
         p data-next=[next.as_deref()] role="status" {
             strong { (grouped(found)) } " customers"
             @match &next {
+                None if is_rounded => { " of " (many(walked, "customer")) ", rounded because the rule reads a private tag." }
                 None => { " exactly, of " (many(walked, "customer")) "." }
                 Some(next) => { " so far" @if let Some(share) = share { ", " (percent(share)) " are looked at" } ". " a href=(next) { "Go on" } }
             }

@@ -79,6 +79,7 @@ pub(super) async fn section(visit: &Visit, wish: &Wish, rule: &str) -> Markup {
             p.quiet {
                 @if sample.is_all() { "All " (many(sample.walked, "customer")) " were looked at." }
                 @else { "From a sample of " (many(sample.walked, "customer")) ": the truth lies within the range 95 of 100 times." }
+                @if sample.found.rounded { " The numbers depend on a private tag, so they are rounded, and small ones count as 0." }
                 @if sample.found.not_looked_at > 0 { " " (percent(sample.found.not_looked_at as f64 / sample.walked as f64)) " have not agreed to profiling, so nobody looks at what is known of them." }
             }
             @if !sample.is_all() { div data-then=(exact) { p { a.button href=(exact) { "Count them exactly" } } } }
@@ -92,7 +93,7 @@ pub(super) async fn section(visit: &Visit, wish: &Wish, rule: &str) -> Markup {
             }
             section.card {
                 h2 { "Some of them" }
-                @if sample.found.examples.is_empty() { p.quiet { "None was found in the sample." } }
+                @if sample.found.examples.is_empty() { p.quiet { @if sample.found.rounded { "None is shown for a rule over a private tag." } @else { "None was found in the sample." } } }
                 ul.plain { @for one in &sample.found.examples { li { (example(visit, one)) } } }
                 p.quiet { "Names are hidden: each customer has a pseudonym." }
             }

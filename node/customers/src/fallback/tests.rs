@@ -11,6 +11,7 @@ use node_runtime::jobs::Jobs;
 use node_runtime::options::NodeOptions;
 use node_runtime::routing::test_node;
 use node_web::Parts;
+use node_web::access::caller::Caller;
 use node_web::feature::States;
 use node_web::routes::RouteTable;
 use serde_json::Value as Json;
@@ -64,7 +65,9 @@ async fn decided_too_late(core: &web::Data<Core>, store: &Faulty, question: Deci
     ask_customer(core, &customer, Command::PutConsents(vec![granted])).await;
     let gate = Gate::new();
     store.queue(Operation::Save, Fault::HoldBefore(gate.clone()));
-    let answer = decide_or_fall_back(core, &customer, question).await.expect("an answer");
+    let answer = decide_or_fall_back(core, &TagMask::of(Caller::Anybody, None), &customer, question)
+        .await
+        .expect("an answer");
     let body = to_bytes(answer.into_body()).await.unwrap_or_else(|_| panic!("a body"));
     let answer: Json = serde_json::from_slice(&body).expect("JSON");
     assert_eq!(answer["basis"], "fallback", "{answer}");
@@ -101,6 +104,8 @@ async fn a_wrong_question_is_refused_as_ever() {
         ..DecisionRequest::plain("sms", Direction::Inbound)
     };
     let ann = CustomerId::new("ann").expect("an id");
-    let refused = decide_or_fall_back(&core, &ann, question).await.expect_err("refused");
+    let refused = decide_or_fall_back(&core, &TagMask::of(Caller::Anybody, None), &ann, question)
+        .await
+        .expect_err("refused");
     assert_eq!(refused.code(), "not_outbound");
 }

@@ -11,6 +11,7 @@ use actors::decision::holds::keys_of_id;
 use actors::playbook::Playbook;
 use actors::playbook::text::or_nearest;
 use node_api::hold::{HeldAnswer, HeldCustomersAnswer, HeldCustomersBody, HoldAnswer, HoldBody, HoldsAnswer};
+use node_web::access::caller::Caller;
 use node_web::admission::note_change;
 use node_web::error::Problem;
 use node_web::{Core, reply, request};
@@ -32,10 +33,14 @@ pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
 pub async fn hold(
     request: HttpRequest,
     core: web::Data<Core>,
+    caller: Caller,
     payload: web::Payload,
 ) -> Result<HttpResponse, Problem> {
     let body: HoldBody = request::read_object(&request, payload, &core).await?;
-    let wanted = body.into_hold((core.clock)())?;
+    let mut wanted = body.into_hold((core.clock)())?;
+    if caller.token().is_some() {
+        wanted.by = caller.name().into();
+    }
     if wanted.scope != HoldScope::All {
         check_subject(&wanted, &core.node.require_playbook()?.playbook)?;
     }

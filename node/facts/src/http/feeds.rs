@@ -15,6 +15,7 @@ use actors::playbook::{Destination, Feed, Playbook};
 use node_api::fact::{FactPosition, WantedFacts};
 use node_api::feed::{FeedAnswer, FeedKind, FeedsAnswer, ReplayBody};
 use node_api::time::Time;
+use node_outbound::allowlist::address;
 use node_runtime::jobs;
 use node_web::error::Problem;
 use node_web::{Core, reply, request};
@@ -94,6 +95,7 @@ async fn answer(feed: &Feed, core: &Core) -> Result<FeedAnswer, Problem> {
             Destination::File { .. } => FeedKind::File,
             Destination::Kafka { .. } => FeedKind::Kafka,
         },
+        address: address(&feed.reach),
         position: state.after,
         behind_seconds: behind_ms as f64 / 1_000.0,
         stopped: state.trouble.as_ref().is_some_and(|trouble| trouble.is_stopped),

@@ -2,12 +2,14 @@
 
 use crate::Playbooks;
 use crate::difference::changed_items;
-use crate::drafts::document_of;
+use crate::drafts::{document_of, draft_use};
 use actix_web::{HttpRequest, HttpResponse, web};
 use actors::Name;
 use actors::decision::impact::Impact;
 use node_api::impact::{ImpactAnswer, ImpactQuestion, OfferImpactAnswer, StepImpactAnswer};
 use node_web::error::Problem;
+use node_web::masks::TagMask;
+use node_web::masks::counts::Rounding;
 use node_web::{Core, reply, request, sample};
 use serde_json::Value as Json;
 use std::sync::Arc;
@@ -18,7 +20,7 @@ const COUNTED_MAX: usize = 100;
 /// `POST /v1/playbooks/impact`
 ///
 /// # Errors
-/// 422 `invalid_playbook` with every mistake, `not_built`, those of the request and the store.
+/// 403 `forbidden` for a new rule over a private and an identifying tag, 422 `invalid_playbook` with every mistake, `not_built`, those of the request and the store.
 pub async fn show(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -28,6 +30,8 @@ pub async fn show(
     let files = question.files.into_iter().map(|file| (file.name, file.text)).collect();
     let in_force = core.node.require_playbook()?.playbook;
     let changed = core.state::<Playbooks>().try_out(files).await?;
+    let mask = TagMask::of_request(&request, &core);
+    let rounding = mask.count_draft(&request, draft_use(&core, &mask, &changed).await?, &changed.playbook)?;
     let before = core.state::<Playbooks>().document(&in_force.id).await?;
     let after = document_of(changed.canonical).await?;
     let offers = changed_items(&before["offers"], &after["offers"]);
@@ -38,7 +42,7 @@ pub async fn show(
         true => (impact, Some(0.0)),
         false => sample::look(&core, &in_force, impact, Impact::count).await?,
     };
-    Ok(reply::json(&answer(impact, share)))
+    Ok(reply::json(&answer(impact, share, rounding)))
 }
 
 /// Steps at which people may stand now, and that are no longer the same.
@@ -58,14 +62,18 @@ fn changed_steps(before: &Json, after: &Json) -> Vec<(Name, Name)> {
     steps
 }
 
-fn answer(impact: Impact, share: Option<f64>) -> ImpactAnswer {
+fn answer(impact: Impact, share: Option<f64>, rounding: Rounding) -> ImpactAnswer {
     let offers = impact.offers.into_iter();
     let steps = impact.steps.into_iter();
     ImpactAnswer {
         walked: impact.customers,
         share,
         offers: offers
-            .map(|one| OfferImpactAnswer { offer: one.offer, gains: one.gains, loses: one.loses })
+            .map(|one| OfferImpactAnswer {
+                offer: one.offer,
+                gains: rounding.apply(one.gains),
+                loses: rounding.apply(one.loses),
+            })
             .collect(),
         steps: steps
             .map(|one| StepImpactAnswer { journey: one.journey, step: one.step, people: one.people })

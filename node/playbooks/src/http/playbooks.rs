@@ -2,6 +2,7 @@
 
 use crate::Playbooks;
 use crate::approvals::{Approval, Approvals, Person};
+use crate::destinations::new_addresses;
 use crate::drafts::Changes;
 use crate::editions::written_id;
 use crate::sent_files::SentFiles;
@@ -21,7 +22,7 @@ use node_api::time::Time;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::access::token::KnownToken;
-use node_web::admission::{note_change, require};
+use node_web::admission::{note_change, note_subject, require};
 use node_web::error::Problem;
 use node_web::{Core, reply, request};
 use serde::de::IgnoredAny;
@@ -57,6 +58,7 @@ pub async fn post(
     }
     let sent = SentFiles { files, began_from: upload.began_from };
     let accepted = submit(&core, &caller, sent).await?;
+    note_addresses(&request, &core, &accepted.playbook);
     let before = active_id(&core);
     note_change(&request, before.filter(|_| upload.activate), Some(accepted.playbook.id.to_string()));
     let later = later(&core, &accepted.playbook, upload.at.as_deref())?;
@@ -80,6 +82,14 @@ pub async fn submit(core: &Core, caller: &Caller, sent: SentFiles) -> Result<Acc
         core.state::<Playbooks>().note_author(&accepted.playbook.id, &person(token)).await?;
     }
     Ok(accepted)
+}
+
+/// Has the audit record where a playbook sends data that the active one does not.
+fn note_addresses(request: &HttpRequest, core: &Core, playbook: &Playbook) {
+    let active = core.node.playbook().map(|active| active.playbook);
+    if let Some(addresses) = new_addresses(playbook, active.as_deref()) {
+        note_subject(request, addresses);
+    }
 }
 
 /// Refuses a draft that names no playbook as the one it began from: nobody could tell what it would undo.
@@ -120,6 +130,7 @@ pub async fn activate(
     query: web::Query<ActivateQuery>,
 ) -> Result<HttpResponse, Problem> {
     let id = request::path_id(&request, 3, "the playbook's id")?;
+    note_addresses(&request, &core, &*core.state::<Playbooks>().by_id(&id).await?);
     let later = match &query.at {
         None => None,
         Some(at) => later(&core, &*core.state::<Playbooks>().by_id(&id).await?, Some(at))?,

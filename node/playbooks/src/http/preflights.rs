@@ -1,5 +1,6 @@
 //! Preflights over HTTP: begin one, see how far it is, stop it.
 
+use crate::draft_use;
 use crate::preflight::Preflights;
 use crate::preflight::{
     CUSTOMERS_PER_SECOND, PreflightEnd, PreflightResult, PreflightRun, ScanLimits, ScanPace,
@@ -17,6 +18,7 @@ use node_api::preflight::{
     PreflightReport,
 };
 use node_web::error::Problem;
+use node_web::masks::TagMask;
 use node_web::{Core, reply, request};
 use std::sync::Arc;
 
@@ -41,6 +43,8 @@ pub async fn begin(
     };
     let files = question.files.into_iter().map(|file| (file.name, file.text)).collect();
     let accepted = core.state::<Playbooks>().try_out(files).await?;
+    let mask = TagMask::of_request(&request, &core);
+    mask.count_draft(&request, draft_use(&core, &mask, &accepted).await?, &accepted.playbook)?;
     let now = (core.clock)();
     let learning_since = core.node.playbook().map_or(now, |active| active.learning_since);
     let active = Active::new(accepted.playbook, learning_since);
@@ -48,17 +52,23 @@ pub async fn begin(
         let detail = "a preflight is running on this node; wait for its end, or stop it with DELETE";
         return Err(Problem::new(StatusCode::CONFLICT, "preflight_running", detail));
     };
-    Ok(reply::json(&answer(&run)))
+    Ok(reply::json(&masked(&request, &core, &run)))
 }
 
 /// `GET /v1/playbooks/preflight`: the one at work on this node, or the last one, which may be that of an activation.
 ///
 /// # Errors
 /// 404 `no_preflight`, those of the store.
-pub async fn show(core: web::Data<Core>, query: web::Query<PreflightQuery>) -> Result<HttpResponse, Problem> {
+pub async fn show(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: web::Query<PreflightQuery>,
+) -> Result<HttpResponse, Problem> {
     let shown = match core.state::<Preflights>().last().filter(|_| !query.activation) {
-        Some(run) if !run.is_superseded(&core) => Some(answer(&run)),
-        run => activation_preflight::last(&core).await?.or_else(|| run.as_deref().map(answer)),
+        Some(run) if !run.is_superseded(&core) => Some(masked(&request, &core, &run)),
+        run => {
+            activation_preflight::last(&core).await?.or_else(|| run.map(|run| masked(&request, &core, &run)))
+        }
     };
     Ok(reply::json(&shown.ok_or_else(no_preflight)?))
 }
@@ -67,10 +77,36 @@ pub async fn show(core: web::Data<Core>, query: web::Query<PreflightQuery>) -> R
 ///
 /// # Errors
 /// 404 `no_preflight`.
-pub async fn stop(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+pub async fn stop(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let run = core.state::<Preflights>().last().ok_or_else(no_preflight)?;
     run.stop();
-    Ok(reply::json(&answer(&run)))
+    Ok(reply::json(&masked(&request, &core, &run)))
+}
+
+/// The answer, with the counts of offers rounded whose rules read a tag that the caller may not see.
+fn masked(request: &HttpRequest, core: &Core, run: &PreflightRun) -> PreflightAnswer {
+    let (mask, mut answer) = (TagMask::of_request(request, core), answer(run));
+    for one in answer.report.iter_mut().flat_map(|report| &mut report.offers) {
+        let Some(offer) = run.playbook.offer(&one.offer) else { continue };
+        let rounding = mask.count_offer(offer, &run.playbook.id);
+        let OfferAnswer {
+            audience,
+            eligible,
+            applicable,
+            suitable,
+            shown,
+            first,
+            not_finite,
+            would_get,
+            gets_now,
+            ..
+        } = one;
+        for count in [audience, eligible, applicable, suitable, shown, first, not_finite, would_get, gets_now]
+        {
+            *count = rounding.apply(*count);
+        }
+    }
+    answer
 }
 
 fn no_preflight() -> Problem {

@@ -24,6 +24,7 @@ impl NodeOptions {
         }
         self.check_cluster()?;
         self.check_web_origins()?;
+        self.check_allowed_hosts()?;
         self.check_links_url()?;
         self.check_http_tls()?;
         self.check_issuer()?;
@@ -97,6 +98,18 @@ impl NodeOptions {
         match sites.clone().find(|site| !is_origin(site)) {
             Some(site) => Err(NodeError::Options(format!(
                 "web_origins: {site} is no origin; write each as https://app.example, without a path, separated by commas"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// An entry that can match no host would refuse a destination that the operator meant to allow.
+    fn check_allowed_hosts(&self) -> Result<(), NodeError> {
+        let is_wrong =
+            |entry: &&str| entry.strip_prefix("*.").unwrap_or(entry).contains(['/', '*', '@', ' ']);
+        match self.allowed_hosts.split(',').map(str::trim).find(is_wrong) {
+            Some(entry) => Err(NodeError::Options(format!(
+                "allowed_hosts: {entry} is no host; write each as dwh.example, dwh.example:8443 or *.example, separated by commas"
             ))),
             None => Ok(()),
         }
@@ -181,6 +194,7 @@ mod tests {
             ),
             (NodeOptions { oidc_issuer: Some("http://login.example".into()), ..defaults() }, "oidc_issuer"),
             (NodeOptions { http_tls_key: Some("k".into()), ..defaults() }, "http_tls_certificate"),
+            (NodeOptions { allowed_hosts: "https://a.example".into(), ..defaults() }, "allowed_hosts"),
             (NodeOptions { in_flight_max: 0, ..defaults() }, "in_flight_max"),
             (NodeOptions { log: "verbose".into(), ..defaults() }, "no level verbose"),
         ] {

@@ -27,11 +27,11 @@ pub(super) fn set(options: &NodeOptions, key: &str, value: Value) -> Result<Node
     serde_json::from_value(Value::Object(fields)).map_err(|error| format!("{key}: {error}"))
 }
 
-/// As [`set`], from a text that does not say whether it is a word or a number.
+/// As [`set`], from a text that does not say whether it is a word, a number or a flag.
 pub(super) fn set_text(options: &NodeOptions, key: &str, text: &str) -> Result<NodeOptions, String> {
     set(options, key, Value::from(text)).or_else(|as_word| match text.parse::<u64>() {
         Ok(number) => set(options, key, Value::from(number)),
-        Err(_) => Err(as_word),
+        Err(_) => text.parse().map_or(Err(as_word), |flag| set(options, key, Value::Bool(flag))),
     })
 }
 

@@ -15,7 +15,7 @@ use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::jwk::{AlgorithmParameters, JwkSet};
 use jsonwebtoken::{DecodingKey, Header, Validation, decode, decode_header};
 use node_outbound::authorities::Authorities;
-use node_outbound::http_client::{HttpClient, Request, RequestBuilder, RequestLimits};
+use node_outbound::http_client::{HttpClient, HttpResponse, Request, RequestLimits};
 use node_outbound::proxy::Proxies;
 use node_runtime::error::NodeError;
 use node_runtime::jobs::{Job, StopPhase};
@@ -40,6 +40,9 @@ const END_EVERY: Duration = Duration::from_secs(5);
 /// Tokens remembered at most, so that each is checked once.
 const REMEMBERED_MAX: usize = 10_000;
 
+/// The role of somebody whose token names none of ours.
+pub(crate) const NO_ROLE: &str = "unknown";
+
 /// What a provider's token says of its owner.
 type Claims = Map<String, Json>;
 
@@ -47,12 +50,17 @@ type Claims = Map<String, Json>;
 pub struct SignOn {
     issuer: String,
     audience: String,
+    client_id: String,
+    client_secret: Option<String>,
+    scopes: Option<String>,
     role_claim: String,
     team_claim: String,
     http: HttpClient,
     clock: Clock,
     keys: RwLock<Arc<JwkSet>>,
-    asked_at: tokio::sync::Mutex<Option<Instant>>,
+    /// When the keys were last requested, and why that failed.
+    asked: tokio::sync::Mutex<Option<(Instant, Result<(), String>)>>,
+    refreshes: Mutex<code_flow::Refreshes>,
     remembered: Mutex<HashMap<u64, Arc<KnownToken>>>,
 }
 
@@ -68,12 +76,16 @@ impl SignOn {
         Ok(Some(SignOn {
             issuer,
             audience: options.oidc_audience.clone(),
+            client_id: options.oidc_client_id.clone().unwrap_or_else(|| options.oidc_audience.clone()),
+            client_secret: options.oidc_client_secret.clone().filter(|secret| !secret.is_empty()),
+            scopes: options.oidc_scopes.clone(),
             role_claim: options.oidc_role_claim.clone(),
             team_claim: options.oidc_team_claim.clone(),
             http: HttpClient::new(&authorities, Proxies::from_env()),
             clock: Arc::clone(clock),
             keys: RwLock::new(Arc::new(JwkSet { keys: Vec::new() })),
-            asked_at: tokio::sync::Mutex::default(),
+            asked: tokio::sync::Mutex::default(),
+            refreshes: Mutex::default(),
             remembered: Mutex::default(),
         }))
     }
@@ -88,6 +100,29 @@ impl SignOn {
             known.note_use(now);
             return Ok(known);
         }
+        let stored = self.describe(&self.verify(token).await?, &hash, now);
+        if !stored.is_good(now) {
+            return Err(TokenError::Refused("it has expired; sign in again".to_owned()));
+        }
+        let known = KnownToken::of(stored, None).ok_or(TokenError::Unknown)?;
+        known.note_use(now);
+        Ok(self.remember(known, now))
+    }
+
+    /// Whether the provider issued this token, and its time is over.
+    pub(crate) async fn needs_refresh(&self, token: &str) -> bool {
+        let (hash, now) = (hash_of(token), (self.clock)());
+        let expires_at = match self.recall(&hash, now) {
+            Some(known) => known.stored.expires_at,
+            None => {
+                self.verify(token).await.ok().and_then(|claims| self.describe(&claims, &hash, now).expires_at)
+            }
+        };
+        expires_at.is_some_and(|at| at <= now.plus_ms(CLOCKS_APART_S as i64 * 1_000))
+    }
+
+    /// The claims of a token that the provider has issued for this node, expired or not.
+    async fn verify(&self, token: &str) -> Result<Claims, TokenError> {
         let head = decode_header(token).map_err(|_| TokenError::Unknown)?;
         let key = match self.key(&head) {
             Some(key) => key,
@@ -102,14 +137,28 @@ impl SignOn {
         let mut rules = Validation::new(head.alg);
         rules.leeway = CLOCKS_APART_S;
         rules.validate_nbf = true;
-        rules.set_issuer(&[&self.issuer]);
-        rules.set_audience(&[&self.audience]);
-        rules.set_required_spec_claims(&["exp", "iss", "aud"]);
-        let claims =
-            decode::<Claims>(token, &key, &rules).map_err(|error| self.refusal(error.kind()))?.claims;
-        let known = KnownToken::of(self.describe(&claims, &hash, now), None).ok_or(TokenError::Unknown)?;
-        known.note_use(now);
-        Ok(self.remember(known, now))
+        (rules.validate_exp, rules.validate_aud) = (false, false);
+        rules.set_required_spec_claims(&["exp", "iss"]);
+        let claims = decode::<Claims>(token, &key, &rules).map_err(|error| refusal(error.kind()))?.claims;
+        self.check_parties(&claims).map(|()| claims).map_err(TokenError::Refused)
+    }
+
+    fn check_parties(&self, claims: &Claims) -> Result<(), String> {
+        let text = |name: &str| claims.get(name).and_then(Json::as_str).unwrap_or_default();
+        if text("iss") != self.issuer {
+            return Err(format!("its issuer is {}, and oidc_issuer is {}", text("iss"), self.issuer));
+        }
+        let audiences = words(claims, "aud");
+        let is_for_us =
+            audiences.iter().any(|audience| [&self.audience, &self.client_id].contains(&audience));
+        // Keycloak's access tokens, of type `Bearer`, name their client as `azp` and leave it out of `aud`.
+        match is_for_us || text("typ") == "Bearer" && text("azp") == self.client_id {
+            true => Ok(()),
+            false => Err(format!(
+                "it is for somebody else: its audience (aud) is {audiences:?}, and oidc_audience is {}",
+                self.audience
+            )),
+        }
     }
 
     /// Keeps the provider's keys fresh, and ends tokens that have expired.
@@ -139,14 +188,15 @@ impl SignOn {
         fitting.next().and_then(|key| DecodingKey::from_jwk(key).ok())
     }
 
-    /// Asks the provider, unless that was done a moment ago.
+    /// Asks the provider, unless that was done a moment ago: then the result is that of the last time.
     async fn ask_for_keys(&self, not_within: Duration) -> Result<(), String> {
-        let mut asked_at = self.asked_at.lock().await;
-        if asked_at.is_some_and(|at| at.elapsed() < not_within) {
-            return Ok(());
+        let mut asked = self.asked.lock().await;
+        if let Some((_, result)) = asked.as_ref().filter(|(at, _)| at.elapsed() < not_within) {
+            return result.clone();
         }
-        *asked_at = Some(Instant::now());
-        let keys = self.fetch_keys().await?;
+        let fetched = self.fetch_keys().await;
+        *asked = Some((Instant::now(), fetched.as_ref().map(drop).map_err(String::clone)));
+        let keys = fetched?;
         let before = std::mem::replace(
             &mut *self.keys.write().unwrap_or_else(PoisonError::into_inner),
             Arc::new(keys.clone()),
@@ -165,8 +215,7 @@ impl SignOn {
 
     /// The provider's current signing keys.
     async fn fetch_keys(&self) -> Result<JwkSet, String> {
-        let url = self.discover("jwks_uri").await?;
-        let mut keys = self.fetch_json(&url, Request::builder(), &[]).await?;
+        let mut keys = self.get_json(endpoint(&self.discover().await?, "jwks_uri")?).await?;
         // One key of an unknown type must not cost the others.
         if let Some(Json::Array(all)) = keys.get_mut("keys") {
             all.retain(|key| serde_json::from_value::<jsonwebtoken::jwk::Jwk>(key.clone()).is_ok());
@@ -174,29 +223,19 @@ impl SignOn {
         serde_json::from_value(keys).map_err(|error| format!("its keys can't be read: {error}"))
     }
 
-    /// A URL from the provider's discovery document.
-    async fn discover(&self, field: &str) -> Result<String, String> {
+    /// The provider's discovery document.
+    async fn discover(&self) -> Result<Json, String> {
         let url = format!("{}/.well-known/openid-configuration", self.issuer.trim_end_matches('/'));
-        let document = self.fetch_json(&url, Request::builder(), &[]).await?;
-        if document["issuer"] != self.issuer {
-            return Err(format!("it calls itself {}: write oidc_issuer like that", document["issuer"]));
+        let document = self.get_json(&url).await?;
+        match document["issuer"] == self.issuer {
+            true => Ok(document),
+            false => Err(format!("it calls itself {}: write oidc_issuer like that", document["issuer"])),
         }
-        document[field]
-            .as_str()
-            .map(str::to_owned)
-            .ok_or_else(|| format!("its discovery document has no {field}"))
     }
 
-    async fn fetch_json(&self, url: &str, request: RequestBuilder, body: &[u8]) -> Result<Json, String> {
-        let response = self.http.send(request.uri(url), body, LIMITS).await;
-        let response = response.map_err(|error| format!("{url}: {error}"))?;
-        if !response.status.is_success() {
-            return Err(format!("{url}: HTTP {}", response.status.as_u16()));
-        }
-        match response.body_error {
-            None => serde_json::from_slice(&response.body).map_err(|error| format!("{url}: {error}")),
-            Some(error) => Err(format!("{url}: {error}")),
-        }
+    async fn get_json(&self, url: &str) -> Result<Json, String> {
+        let response = self.http.send(Request::get(url), &[], LIMITS).await;
+        read_json(url, &response.map_err(|error| format!("{url}: {error}"))?)
     }
 
     fn recall(&self, hash: &SecretHash, now: Timestamp) -> Option<Arc<KnownToken>> {
@@ -247,7 +286,7 @@ impl SignOn {
         StoredToken {
             id: format!("sign-on {subject}"),
             name: name.unwrap_or(subject).into(),
-            role: role.cloned().unwrap_or_else(|| "unknown".to_owned()),
+            role: role.cloned().unwrap_or_else(|| NO_ROLE.to_owned()),
             hash: write_hash(hash),
             channels: None,
             team: words(claims, &self.team_claim).first().map(|team| Name::from(team.as_str())),
@@ -260,18 +299,28 @@ impl SignOn {
             seen_in_browser_at: None,
         }
     }
+}
 
-    fn refusal(&self, why: &ErrorKind) -> TokenError {
-        TokenError::Refused(match why {
-            ErrorKind::ExpiredSignature => "it has expired; sign in again".to_owned(),
-            ErrorKind::ImmatureSignature => {
-                "it is not good yet: compare the clocks of both machines".to_owned()
-            }
-            ErrorKind::InvalidAudience => format!("it is for somebody else than {}", self.audience),
-            ErrorKind::InvalidIssuer => format!("it does not come from {}", self.issuer),
-            ErrorKind::MissingRequiredClaim(claim) => format!("it does not say {claim}"),
-            _ => "its signature is wrong".to_owned(),
-        })
+fn refusal(why: &ErrorKind) -> TokenError {
+    TokenError::Refused(match why {
+        ErrorKind::ImmatureSignature => "it is not valid yet: compare the clocks of both machines".to_owned(),
+        ErrorKind::MissingRequiredClaim(claim) => format!("it has no claim {claim}"),
+        _ => "its signature is wrong".to_owned(),
+    })
+}
+
+/// A URL from the discovery document.
+fn endpoint<'a>(discovery: &'a Json, field: &str) -> Result<&'a str, String> {
+    discovery[field].as_str().ok_or_else(|| format!("its discovery document has no {field}"))
+}
+
+fn read_json(url: &str, response: &HttpResponse) -> Result<Json, String> {
+    if !response.status.is_success() {
+        return Err(format!("{url}: HTTP {}", response.status.as_u16()));
+    }
+    match &response.body_error {
+        None => serde_json::from_slice(&response.body).map_err(|error| format!("{url}: {error}")),
+        Some(error) => Err(format!("{url}: {error}")),
     }
 }
 

@@ -114,6 +114,18 @@ impl TokenRegistry {
         }
     }
 
+    /// Whether a node with this mode asks anybody for a token once it has started on a store. Writes nothing.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub async fn will_ask_for_tokens(store: &dyn Store, mode: AccessMode) -> Result<bool, StoreError> {
+        let is_closed = match Document::<TokenList>::new(store, ACCESS_KEY).get().await? {
+            Some(list) => list.is_closed,
+            None => store.playbooks().await?.is_empty(),
+        };
+        Ok(AuthMode::of(mode, is_closed, false) != AuthMode::Open)
+    }
+
     /// Who may come without a token.
     #[must_use]
     pub fn door(&self) -> AuthMode {

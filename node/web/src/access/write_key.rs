@@ -3,6 +3,7 @@
 use crate::access::rights::WEB;
 use crate::access::token::KnownToken;
 use crate::error::Problem;
+use crate::limits::Limits;
 use crate::{Core, encodings, request};
 use actix_web::dev::{Payload, ServiceRequest};
 use actix_web::http::header::ORIGIN;
@@ -70,6 +71,9 @@ pub(crate) async fn in_body(
 ) -> Result<Option<String>, Box<HttpResponse>> {
     let answer = |problem: Problem| Box::new(problem.response());
     encodings::inflate_body(request)?;
+    if is_trusted {
+        Limits::BATCH.enforce(core, request).await.map_err(answer)?;
+    }
     let Ok(payload) = request.extract::<web::Payload>().await else { return Ok(None) };
     let bytes_max = core.options.body_bytes_max;
     let bytes_max = if is_trusted { bytes_max } else { bytes_max.min(UNAUTHENTICATED_BYTES_MAX) };

@@ -63,6 +63,7 @@ fn told(reach: &ReachPage) -> String {
         ),
     ];
     lines.extend(reasons(&reach.out).map(|told| format!("out are {told}")));
+    lines.extend(reach.rounded.then(|| "the counts depend on a private tag, so they are rounded".to_owned()));
     lines.push("a dry run asks nobody".to_owned());
     lines.join("\n")
 }

@@ -56,7 +56,13 @@ fn offers(items: &[ItemAnswer], explanation: Option<&ExplanationAnswer>) -> Tabl
         let ItemAnswer { rank, propensity, context_weight, value, lever, priority, .. } = item;
         let (offer, because) =
             (words::title_and_id(&item.offer, &item.title), words::because(Vec::new(), item, explanation));
-        table.push(&[rank, &offer, propensity, context_weight, value, lever, priority, &because]);
+        let shown = |name: &str, number: &f64| {
+            Some(*number).filter(|_| !item.hidden.iter().any(|hidden| hidden == name))
+        };
+        let [p, c, v] =
+            [shown("propensity", propensity), shown("context_weight", context_weight), shown("value", value)];
+        let priority = Some(*priority).filter(|_| item.hidden.is_empty());
+        table.push(&[rank, &offer, &p, &c, &v, lever, &priority, &because]);
     }
     table
 }

@@ -1,26 +1,54 @@
 //! Signing in with a browser: it goes to the provider, comes back with a code, and the node gets a token for the code.
 //!
-//! Only who began can end it, by a proof that never leaves the node and its browser (PKCE, RFC 7636). So the node needs no secret: its
-//! client at the provider is public, and is called like the audience. Leaves out the browser.
+//! Only the browser that began can finish it, by PKCE (RFC 7636). The client is public, or has `oidc_client_secret`. A refresh token
+//! then extends the session. Leaves out the browser and its cookies ([`crate::page_session`]).
 
-use super::SignOn;
-use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
-use node_outbound::http_client::Request;
+use super::{LIMITS, SignOn, endpoint, read_json};
+use crate::access::token::{SecretHash, hash_of};
+use crate::access::token_registry::TokenError;
+use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
+use node_api::url::encode;
+use node_outbound::http_client::{HttpResponse, Request};
 use ring::digest::{SHA256, digest};
+use serde_json::Value as Json;
+use std::collections::HashMap;
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+use tokio::sync::OnceCell;
+use tokio::time::Instant;
+use tracing::{debug, warn};
+
+/// Browsers keep no larger cookie.
+pub const TOKEN_BYTES_MAX: usize = 3_800;
+/// How long the result of a refresh serves other requests of the same browser. A provider may accept each refresh token only once.
+const REFRESH_SHARED_FOR: Duration = Duration::from_secs(10);
+/// Refreshes that are remembered for that long.
+const REFRESHES_MAX: usize = 1_000;
+
+/// Recent refreshes, by the hash of the session that they replace.
+pub(super) type Refreshes = HashMap<SecretHash, (Instant, Arc<OnceCell<Session>>)>;
+
+/// What a browser keeps while it is signed in. The default is signed out.
+#[derive(Clone, Default)]
+pub struct Session {
+    /// The token that its requests are made with.
+    pub token: String,
+    /// Gets the next one from the provider; empty if there is none.
+    pub refresh_token: String,
+}
 
 /// What a browser brings back from the provider.
 pub struct BroughtCode {
     /// The code.
     pub code: String,
-    /// What its [`challenge`] was made of.
+    /// The PKCE verifier.
     pub proof: String,
     /// Where the provider sent the browser.
     pub back_to: String,
 }
 
 /// What the provider may know of a proof beforehand.
-#[must_use]
-pub fn challenge(proof: &str) -> String {
+fn challenge(proof: &str) -> String {
     BASE64_URL_SAFE_NO_PAD.encode(digest(&SHA256, proof.as_bytes()))
 }
 
@@ -32,46 +60,144 @@ impl SignOn {
         rest.split(['/', ':']).next().unwrap_or_default()
     }
 
-    /// Our name at the provider.
-    #[must_use]
-    pub fn client(&self) -> &str {
-        &self.audience
-    }
-
-    /// Where browsers sign in.
+    /// Where a browser signs in.
     ///
     /// # Errors
     /// The provider can't be asked.
-    pub async fn entrance(&self) -> Result<String, String> {
-        self.discover("authorization_endpoint").await
+    pub async fn sign_in_url(&self, back_to: &str, state: &str, proof: &str) -> Result<String, String> {
+        let discovery = self.discover().await?;
+        // Keycloak issues refresh tokens without the scope, and with it ones that outlive the person's session there.
+        let is_offline =
+            lists(&discovery["scopes_supported"], "offline_access") && !self.issuer.contains("/realms/");
+        let usual = if is_offline { "openid profile email offline_access" } else { "openid profile email" };
+        let query = [
+            ("response_type", "code"),
+            ("client_id", &self.client_id),
+            ("redirect_uri", back_to),
+            ("scope", self.scopes.as_deref().unwrap_or(usual)),
+            ("state", state),
+            ("code_challenge", &challenge(proof)),
+            ("code_challenge_method", "S256"),
+        ]
+        .map(|(name, value)| format!("{name}={}", encode(value)));
+        let url = endpoint(&discovery, "authorization_endpoint")?;
+        Ok(format!("{url}{}{}", if url.contains('?') { '&' } else { '?' }, query.join("&")))
     }
 
-    /// The token for a code: of those that the provider gives the first that says a role.
+    /// The session for a code.
     ///
     /// # Errors
-    /// Why there is none.
-    pub async fn token_for(&self, brought: BroughtCode) -> Result<String, String> {
-        let url = self.discover("token_endpoint").await?;
-        let form = form_urlencoded::Serializer::new(String::new())
-            .append_pair("grant_type", "authorization_code")
-            .append_pair("code", &brought.code)
-            .append_pair("redirect_uri", &brought.back_to)
-            .append_pair("client_id", &self.audience)
-            .append_pair("code_verifier", &brought.proof)
-            .finish();
-        let request =
-            Request::builder().method("POST").header("content-type", "application/x-www-form-urlencoded");
-        let answer = self.fetch_json(&url, request, form.as_bytes()).await?;
-        let mut why = "it gives no token".to_owned();
-        for token in ["access_token", "id_token"].iter().filter_map(|kind| answer[*kind].as_str()) {
-            match self.check(token).await {
-                Ok(known) if known.role.is_some() => return Ok(token.to_owned()),
-                Ok(_) => why = "its token names no role of this node".to_owned(),
-                Err(_) => {}
+    /// [`TokenError::Refused`] with the reason, or [`TokenError::NotNow`] if the provider does not answer.
+    pub async fn session_for(&self, brought: &BroughtCode) -> Result<Session, TokenError> {
+        self.grant(&[
+            ("grant_type", "authorization_code"),
+            ("code", &brought.code),
+            ("redirect_uri", &brought.back_to),
+            ("code_verifier", &brought.proof),
+        ])
+        .await
+    }
+
+    /// The session that follows an expired one. Fails as [`SignOn::session_for`].
+    pub(crate) async fn refresh(&self, expired: &Session) -> Result<Session, TokenError> {
+        let shared = {
+            let mut recent = self.refreshes.lock().unwrap_or_else(PoisonError::into_inner);
+            recent.retain(|_, (at, _)| at.elapsed() < REFRESH_SHARED_FOR);
+            if recent.len() >= REFRESHES_MAX {
+                recent.clear();
+            }
+            let key = hash_of(&format!("{} {}", expired.token, expired.refresh_token));
+            Arc::clone(&recent.entry(key).or_insert_with(|| (Instant::now(), Arc::default())).1)
+        };
+        let form = [("grant_type", "refresh_token"), ("refresh_token", &expired.refresh_token)];
+        let mut next = shared.get_or_try_init(|| self.grant(&form)).await?.clone();
+        if next.refresh_token.is_empty() {
+            next.refresh_token.clone_from(&expired.refresh_token);
+        }
+        Ok(next)
+    }
+
+    /// Revokes a refresh token, where the provider offers that (RFC 7009). Signing out does not depend on it.
+    pub async fn revoke(&self, refresh_token: &str) {
+        let form = [("token", refresh_token), ("token_type_hint", "refresh_token")];
+        if let Err(why) = self.post("revocation_endpoint", &form).await {
+            debug!(why, "could not revoke a refresh token");
+        }
+    }
+
+    /// Requests tokens, and takes the first that names a role: Keycloak's access token, or Entra's ID token.
+    async fn grant(&self, form: &[(&str, &str)]) -> Result<Session, TokenError> {
+        let response = self.post("token_endpoint", form).await.map_err(TokenError::NotNow)?;
+        if response.status.is_client_error() && response.status != 429 {
+            let body: Json = serde_json::from_slice(&response.body).unwrap_or_default();
+            let error = body["error"].as_str().unwrap_or(response.status.as_str());
+            return Err(TokenError::Refused(describe_error(error, body["error_description"].as_str())));
+        }
+        let answer = read_json("its token endpoint", &response).map_err(TokenError::NotNow)?;
+        let mut refresh_token = answer["refresh_token"].as_str().unwrap_or_default();
+        if encode(refresh_token).len() >= TOKEN_BYTES_MAX {
+            warn!(
+                "the provider's refresh token is too long for a cookie, so the session ends with its token"
+            );
+            refresh_token = "";
+        }
+        let mut reasons = Vec::new();
+        for kind in ["access_token", "id_token"] {
+            let Some(token) = answer[kind].as_str() else { continue };
+            let reason = match self.check(token).await {
+                Ok(known) if known.role.is_none() => {
+                    format!("its claim {} (oidc_role_claim) names no role of this node", self.role_claim)
+                }
+                Ok(_) if token.len() >= TOKEN_BYTES_MAX => {
+                    "it is too long for a cookie; leave out claims".to_owned()
+                }
+                Ok(_) => {
+                    return Ok(Session { token: token.to_owned(), refresh_token: refresh_token.to_owned() });
+                }
+                Err(TokenError::Refused(why)) => why,
+                Err(TokenError::Unknown | TokenError::Expired(_)) => "it is no JWT".to_owned(),
+                Err(outage @ TokenError::NotNow(_)) => return Err(outage),
+            };
+            reasons.push(format!("{kind}: {reason}"));
+        }
+        Err(TokenError::Refused(if reasons.is_empty() {
+            "it issued no token".to_owned()
+        } else {
+            reasons.join("; ")
+        }))
+    }
+
+    /// Posts a form as our client to an endpoint of the discovery document.
+    async fn post(&self, field: &str, fields: &[(&str, &str)]) -> Result<HttpResponse, String> {
+        let discovery = self.discover().await?;
+        let url = endpoint(&discovery, field)?;
+        let mut request = Request::post(url).header("content-type", "application/x-www-form-urlencoded");
+        let mut fields = [fields, &[("client_id", &self.client_id)]].concat();
+        match &self.client_secret {
+            None => {}
+            Some(secret)
+                if lists(&discovery["token_endpoint_auth_methods_supported"], "client_secret_post") =>
+            {
+                fields.push(("client_secret", secret));
+            }
+            Some(secret) => {
+                let pair = BASE64_STANDARD.encode(format!("{}:{}", encode(&self.client_id), encode(secret)));
+                request = request.header("authorization", format!("Basic {pair}"));
             }
         }
-        Err(why)
+        let form = form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
+        self.http.send(request, form.as_bytes(), LIMITS).await.map_err(|error| format!("{url}: {error}"))
     }
+}
+
+/// An OAuth error with the provider's description of it.
+#[must_use]
+pub fn describe_error(error: &str, description: Option<&str>) -> String {
+    description.map_or_else(|| error.to_owned(), |description| format!("{description} ({error})"))
+}
+
+fn lists(list: &Json, wanted: &str) -> bool {
+    list.as_array().is_some_and(|items| items.iter().any(|item| item == wanted))
 }
 
 #[cfg(test)]

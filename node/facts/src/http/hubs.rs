@@ -1,0 +1,45 @@
+//! The hubs of all TM Forum APIs, for operators: list them, and remove one.
+
+use crate::hubs::{self, Hub};
+use actix_web::{HttpRequest, HttpResponse, web};
+use node_api::feed::{HubAnswer, HubsAnswer};
+use node_api::time::Time;
+use node_web::admission::note_subject;
+use node_web::error::Problem;
+use node_web::{Core, reply, request};
+
+/// `GET /v1/hubs`
+///
+/// # Errors
+/// Those of the store.
+pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let hubs = hubs::all(&*core.store).await?.into_iter().map(|hub| answer(&core, hub)).collect();
+    Ok(reply::json(&HubsAnswer { hubs }))
+}
+
+/// `DELETE /v1/hubs/{id}`
+///
+/// # Errors
+/// 404 `unknown_hub`, those of the store.
+pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+    let id = request::path_id(&request, 3, "the hub's id")?;
+    let Some(hub) = hubs::remove(&*core.store, None, &id).await? else {
+        return Err(Problem::missing(
+            "unknown_hub",
+            format!("there is no hub {id}; GET /v1/hubs lists them"),
+        ));
+    };
+    note_subject(&request, format!("hub to {}", hub.address()));
+    Ok(reply::json(&answer(&core, hub)))
+}
+
+fn answer(core: &Core, hub: Hub) -> HubAnswer {
+    HubAnswer {
+        callback: hub.address(),
+        allowed: core.require_allowed_host(&hub.callback).is_ok(),
+        since: hub.since.map(Time),
+        id: hub.id,
+        api: hub.api,
+        event_types: hub.event_types,
+    }
+}

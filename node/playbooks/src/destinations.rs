@@ -1,0 +1,123 @@
+//! Confines the destinations of a playbook's feeds and channels to what the node's [`Allowlist`] allows.
+//!
+//! A place that the active playbook or the directory of `--playbook` names stays allowed, with a warning, so that an upgrade or a new
+//! option stops nothing. The node's own files are always refused.
+
+use crate::compiling::run_blocking;
+use crate::directory::read_directory;
+use crate::{PlaybookError, PlaybookFiles, Playbooks};
+use actors::playbook::compile::compile_stored;
+use actors::playbook::{Destination, Diagnostic, Dictionary, Playbook, Severity};
+use node_outbound::allowlist::{Allowlist, Place, Refusal, address};
+use node_runtime::options::NodeOptions;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// What a node's options say of destinations.
+pub(crate) struct DestinationPolicy {
+    allowlist: Allowlist,
+    playbook_dir: Option<PathBuf>,
+}
+
+impl DestinationPolicy {
+    pub(crate) fn of(options: &NodeOptions) -> Self {
+        DestinationPolicy {
+            allowlist: node_web::allowlist(options),
+            playbook_dir: options.playbook_dir.clone(),
+        }
+    }
+
+    /// Each place of a playbook that the allowlist refuses, with its user and its destination.
+    fn refused<'p>(&self, playbook: &'p Playbook) -> Vec<(String, &'p Destination, Place, Refusal)> {
+        let mut refused = Vec::new();
+        for (user, destination) in destinations(playbook) {
+            for place in self.allowlist.places(destination) {
+                refused.extend(
+                    self.allowlist.check(&place).err().map(|why| (user.clone(), destination, place, why)),
+                );
+            }
+        }
+        refused
+    }
+
+    fn diagnose(&self, next: &Playbook, active: Option<&Playbook>, files: &PlaybookFiles) -> Vec<Diagnostic> {
+        let places = |playbook| self.refused(playbook).into_iter().map(|(_, _, place, _)| place);
+        let (refused, mut inherited) =
+            (self.refused(next), active.into_iter().flat_map(places).collect::<Vec<_>>());
+        if refused.iter().any(|(_, _, place, _)| !inherited.contains(place)) {
+            inherited.extend(self.places_of_directory().unwrap_or_default());
+        }
+        let diagnostic = |(user, destination, place, why): (String, &Destination, Place, Refusal)| {
+            let (what, fix) = why.explain();
+            let (severity, note) = match why != Refusal::OwnFile && inherited.contains(&place) {
+                true => (
+                    Severity::Warning,
+                    ", and is accepted only because the active playbook or --playbook names it",
+                ),
+                false => (Severity::Error, ""),
+            };
+            let (file, line) = locate(destination, files);
+            Diagnostic {
+                severity,
+                file,
+                line,
+                what: format!("{user}: {place} {what}{note}"),
+                fix: fix.to_owned(),
+            }
+        };
+        refused.into_iter().map(diagnostic).collect()
+    }
+
+    /// The refused places of `--playbook`; `None` without a readable one.
+    fn places_of_directory(&self) -> Option<Vec<Place>> {
+        let files = read_directory(self.playbook_dir.as_deref()?).ok()?;
+        let playbook = compile_stored(&files, &Dictionary::default()).ok()?.playbook;
+        Some(self.refused(&playbook).into_iter().map(|(_, _, place, _)| place).collect())
+    }
+}
+
+impl Playbooks {
+    /// Checks a playbook's destinations, and returns the warnings. `files` give the diagnostics their lines.
+    pub(crate) async fn check_destinations(
+        &self,
+        next: &Arc<Playbook>,
+        files: Arc<PlaybookFiles>,
+    ) -> Result<Vec<Diagnostic>, PlaybookError> {
+        let Some(policy) = self.policy.clone().filter(|policy| !policy.refused(next).is_empty()) else {
+            return Ok(Vec::new());
+        };
+        let active = match self.store.activations().await?.last() {
+            Some(last) => Some(self.by_id(&last.playbook_id).await?),
+            None => None,
+        };
+        let next = Arc::clone(next);
+        let found = run_blocking(move || policy.diagnose(&next, active.as_deref(), &files)).await?;
+        let (errors, warnings): (Vec<_>, _) =
+            found.into_iter().partition(|one| one.severity == Severity::Error);
+        if errors.is_empty() { Ok(warnings) } else { Err(PlaybookError::Invalid(errors)) }
+    }
+}
+
+/// For the audit: the feeds and channels of `next` whose destination is not that of `active`, each with its address.
+pub(crate) fn new_addresses(next: &Playbook, active: Option<&Playbook>) -> Option<String> {
+    let known: Vec<_> = active.into_iter().flat_map(destinations).collect();
+    let new = destinations(next).filter(|one| !known.contains(one));
+    new.map(|(user, destination)| format!("{user} to {}", address(destination)))
+        .reduce(|all, one| format!("{all}, {one}"))
+}
+
+fn destinations(playbook: &Playbook) -> impl Iterator<Item = (String, &Destination)> {
+    let feeds = playbook.feeds.iter().map(|feed| (format!("feed {}", feed.id), &feed.reach));
+    let channel = |(name, adapter): (&str, _)| Some((format!("channel {name}"), adapter?));
+    feeds.chain(playbook.adapters().map(|(name, adapter)| (name, adapter.reach.as_ref())).filter_map(channel))
+}
+
+/// The first line that names a destination. A compiled playbook keeps no positions.
+fn locate(destination: &Destination, files: &PlaybookFiles) -> (String, usize) {
+    let text = address(destination);
+    let text = if let Destination::Kafka { brokers, .. } = destination { brokers } else { text.as_str() };
+    let found = files
+        .iter()
+        .find_map(|(name, lines)| Some((name, lines.lines().position(|line| line.contains(text))?)));
+    found.map_or_else(|| ("playbook".to_owned(), 1), |(name, index)| (name.clone(), index + 1))
+}

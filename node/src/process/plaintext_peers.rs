@@ -1,0 +1,39 @@
+//! The peer port asks for no token. Without TLS, whoever reaches it gets around the authentication of the HTTP port.
+
+use node_runtime::error::NodeError;
+use node_runtime::options::NodeOptions;
+use node_runtime::store::NodeStore;
+use node_web::Core;
+use node_web::access::auth_mode::AuthMode;
+use node_web::access::token_registry::TokenRegistry;
+
+/// Refuses to found a cluster that asks for tokens and has such a port. An existing cluster starts as before.
+pub(super) async fn check_new_cluster(options: &NodeOptions, store: &NodeStore) -> Result<(), NodeError> {
+    let Some(address) = options.exposed_peer_address() else { return Ok(()) };
+    let shared = store.shared();
+    let exists = match store.over_cql() {
+        Some(store) => store.cluster().await?.is_some(),
+        None => !shared.activations().await?.is_empty(),
+    };
+    match !exists && TokenRegistry::will_ask_for_tokens(&*shared, options.access).await? {
+        true => Err(NodeError::Options(describe(address))),
+        false => Ok(()),
+    }
+}
+
+/// What the log and `cluster status` say of a member with such a port.
+pub(crate) fn warning(core: &Core) -> Option<String> {
+    let is_member = !core.node.ownership().decides_alone();
+    core.options
+        .exposed_peer_address()
+        .filter(|_| is_member && core.access.door() != AuthMode::Open)
+        .map(describe)
+}
+
+fn describe(address: &str) -> String {
+    format!(
+        "the peer address {address} has no TLS, so whoever reaches it can read and change customers without a token. Set \
+         peer_tls_authority, peer_tls_certificate and peer_tls_key on all nodes, or allow_plaintext_peers: true if nobody else reaches \
+         their network"
+    )
+}

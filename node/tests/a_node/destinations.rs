@@ -1,0 +1,216 @@
+//! Data leaves only to places that the operator allows, and the audit says where.
+
+use crate::access::{ADMIN, ask, closed, code, token};
+use crate::client::{Client, Reply};
+use crate::{PLAYBOOK, start};
+use node::harness::{TestClock, TestCluster};
+use node::{AccessMode, Background, Environment, NodeOptions};
+use serde_json::{Value as Json, json};
+use std::sync::Arc;
+use storage::{Memory, Store};
+
+const HUB: &str = "/tmf-api/customerManagement/v4/hub";
+
+fn with_feed(feed: &str) -> String {
+    format!("{PLAYBOOK}feeds: [{{id: dwh, {feed}}}]\n")
+}
+
+fn publish(client: &Client, token: &str, text: &str) -> Reply {
+    let upload = json!({"files": [{"name": "all.yaml", "text": text}], "activate": true});
+    ask(client, token, "POST", "/v1/playbooks", &upload)
+}
+
+fn audit(client: &Client) -> String {
+    String::from_utf8(ask(client, ADMIN, "GET", "/v1/audit", &Json::Null).body).unwrap()
+}
+
+#[test]
+fn a_playbook_names_only_allowed_paths_and_hosts() {
+    let dir = tempfile::tempdir().unwrap();
+    let lake = dir.path().join("lake");
+    let (node, client) = closed(dir.path(), PLAYBOOK, |options| {
+        options.allowed_hosts = "127.0.0.1".into();
+        options.allowed_paths = lake.to_str().unwrap().into();
+    });
+    let (_, publisher) = token(&client, &json!({"name": "pub", "role": "publisher"}));
+    let outside = format!("kind: file, path: {}", dir.path().join("outside").display());
+    for (destination, fix) in [
+        ("kind: file, path: store.db", "own files"),
+        ("kind: file, path: x/../store.db-wal", "own files"),
+        ("kind: file, path: ../admin-token", "own files"),
+        ("kind: file, path: ../outside", "allowed_paths"),
+        (&outside, "allowed_paths"),
+        ("kind: webhook, url: \"http://127.0.0.2:9/facts\"", "allowed_hosts"),
+    ] {
+        let channel = format!("{PLAYBOOK}channels: {{app: {{kind: inbound}}, desk: {{{destination}}}}}\n");
+        for text in [with_feed(destination), channel] {
+            let refused = publish(&client, &publisher, &text).json();
+            let mistake = &refused["mistakes"][0];
+            assert!(
+                refused["code"] == "invalid_playbook" && mistake.to_string().contains(fix),
+                "{destination}: {refused}"
+            );
+            assert_eq!(
+                (&mistake["file"], &mistake["line"]),
+                (&json!("all.yaml"), &json!(text.lines().count()))
+            );
+        }
+    }
+    assert!(!dir.path().join("outside").exists());
+    for destination in
+        ["kind: file, path: ../lake/facts", "kind: webhook, url: \"http://127.0.0.1:9/facts?key=s3cret\""]
+    {
+        assert_eq!(publish(&client, &publisher, &with_feed(destination)).status, 200, "{destination}");
+    }
+    let audit = audit(&client);
+    assert!(audit.contains("feed dwh to http://127.0.0.1:9/facts") && !audit.contains("s3cret"), "{audit}");
+    node.stop().unwrap();
+}
+
+#[test]
+fn a_place_of_the_active_playbook_or_of_the_directory_stays_allowed_with_a_warning() {
+    let dir = tempfile::tempdir().unwrap();
+    let of_directory = with_feed("kind: file, path: ../first");
+    let (node, client) = closed(dir.path(), &of_directory, |_| {});
+    let hook = |host: &str| with_feed(&format!("kind: webhook, url: \"http://{host}:9/facts\""));
+    let earlier = publish(&client, ADMIN, &hook("127.0.0.3")).json();
+    assert_eq!(publish(&client, ADMIN, &hook("127.0.0.2")).status, 200);
+    node.stop().unwrap();
+
+    let (node, client) =
+        closed(dir.path(), &of_directory, |options| options.allowed_hosts = "127.0.0.1".into());
+    let activate = format!("/v1/playbooks/{}/activate", earlier["id"].as_str().unwrap());
+    assert_eq!(
+        code(&ask(&client, ADMIN, "POST", &activate, &Json::Null)),
+        "invalid_playbook",
+        "stored before the option"
+    );
+    for (text, option) in [(hook("127.0.0.2"), "allowed_hosts"), (of_directory, "allowed_paths")] {
+        let answer = publish(&client, ADMIN, &text.replace("240", "250")).json();
+        assert!(answer["active"] == true && answer["warnings"].to_string().contains(option), "{answer}");
+    }
+    assert_eq!(code(&publish(&client, ADMIN, &with_feed("kind: file, path: ../second"))), "invalid_playbook");
+    node.stop().unwrap();
+
+    std::fs::write(dir.path().join("playbook/all.yaml"), with_feed("kind: file, path: store.db")).unwrap();
+    let (node, client) =
+        start(dir.path(), |options| options.playbook_dir = Some(dir.path().join("playbook")));
+    assert_eq!(code(&publish(&client, ADMIN, &with_feed("kind: file, path: store.db"))), "invalid_playbook");
+    node.stop().unwrap();
+}
+
+#[test]
+fn hubs_are_confined_listed_removed_and_audited() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let (_, operator) = token(&client, &json!({"name": "otto", "role": "operator"}));
+    let register =
+        |client: &Client, url: &str| ask(client, &operator, "POST", HUB, &json!({"callback": url}));
+    let earlier = register(&client, "http://127.0.0.2:9/earlier").json();
+    node.stop().unwrap();
+
+    let (node, client) = closed(dir.path(), PLAYBOOK, |options| options.allowed_hosts = "127.0.0.1".into());
+    assert_eq!(register(&client, "http://127.0.0.1@127.0.0.2:9/refused").status, 403);
+    let job = json!({"url": "http://127.0.0.2:9/catalogue"});
+    assert_eq!(
+        ask(&client, ADMIN, "POST", "/tmf-api/productCatalogManagement/v4/importJob", &job).status,
+        403
+    );
+    assert_eq!(register(&client, "http://127.0.0.1:9/allowed").status, 201);
+    let get = |path: &str| ask(&client, ADMIN, "GET", path, &Json::Null).json();
+    let hubs = get("/v1/hubs");
+    let listed: Vec<_> =
+        hubs["hubs"].as_array().unwrap().iter().map(|hub| json!([hub["callback"], hub["allowed"]])).collect();
+    assert_eq!(
+        listed,
+        [json!(["http://127.0.0.2:9/earlier", false]), json!(["http://127.0.0.1:9/allowed", true])]
+    );
+    crate::jobs::wait_until("the allowed hub is served", || {
+        get("/v1/jobs").to_string().contains("tmf-hub-1")
+    });
+    assert!(!get("/v1/jobs").to_string().contains("tmf-hub-0"));
+
+    let remove = || {
+        ask(
+            &client,
+            &operator,
+            "DELETE",
+            &format!("/v1/hubs/{}", earlier["id"].as_str().unwrap()),
+            &Json::Null,
+        )
+    };
+    assert_eq!((remove().status, code(&remove())), (200, "unknown_hub".to_owned()));
+    assert_eq!(get(HUB).as_array().map(Vec::len), Some(1));
+    let audit = audit(&client);
+    for (address, times) in
+        [("127.0.0.2:9/earlier", 2), ("127.0.0.2:9/refused", 1), ("127.0.0.1:9/allowed", 1)]
+    {
+        assert_eq!(audit.matches(address).count(), times, "{address}: {audit}");
+    }
+    node.stop().unwrap();
+}
+
+#[test]
+fn a_hold_and_an_override_name_the_token_that_made_them() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let (_, agent) = token(&client, &json!({"name": "desk-7", "role": "agent"}));
+    ask(
+        &client,
+        &agent,
+        "POST",
+        "/v1/holds",
+        &json!({"scope": "all", "reason": "a test", "by": "the director"}),
+    );
+    assert_eq!(ask(&client, ADMIN, "GET", "/v1/holds", &Json::Null).json()["holds"][0]["by"], "desk-7");
+    let until = node_api::time::Time((Environment::system().clock)().plus_ms(3_600_000));
+    let block =
+        json!({"offer": "data-xl", "action": "block", "reason": "a test", "by": "ann", "expires_at": until});
+    assert_eq!(ask(&client, &agent, "PUT", "/v1/customers/c/overrides", &block).status, 200);
+    let view = ask(&client, ADMIN, "GET", "/v1/customers/c", &Json::Null).json();
+    assert_eq!(view["overrides"][0]["by"], "desk-7 for ann");
+    node.stop().unwrap();
+}
+
+#[test]
+fn a_new_cluster_that_asks_for_tokens_needs_tls_between_its_nodes() {
+    // Listens on loopback alone, and has no other member that would use the address.
+    let start = |change: &dyn Fn(&mut NodeOptions)| {
+        let dir = tempfile::tempdir().unwrap();
+        let mut options = NodeOptions {
+            data_dir: dir.path().to_owned(),
+            http: "127.0.0.1:0".into(),
+            peer: Some("127.0.0.1:0".into()),
+            peer_address: Some("n1.invalid:7080".into()),
+            shard_count: 16,
+            log: "error".into(),
+            ..NodeOptions::default()
+        };
+        change(&mut options);
+        let store: Arc<dyn Store> = Arc::new(Memory::default());
+        let node = Background::start_in(options, Environment { store: Some(store), ..Environment::system() });
+        node.map(|node| Client(node.address()).get("/v1/cluster").json()["access_warning"].take())
+            .map_err(|error| error.to_string())
+    };
+    let refused = start(&|_| {}).unwrap_err();
+    assert!(refused.contains("peer_tls_authority") && refused.contains("allow_plaintext_peers"), "{refused}");
+    let opt_out = [("RAPPORT_ALLOW_PLAINTEXT_PEERS".to_owned(), "true".to_owned())];
+    assert_eq!(
+        start(&|options| *options = options.clone().with_environment(opt_out.clone()).unwrap()),
+        Ok(Json::Null)
+    );
+    assert_eq!(start(&|options| options.peer_address = None), Ok(Json::Null));
+    assert!(start(&|options| options.access = AccessMode::Open).is_ok());
+
+    // These run already, as a cluster from an earlier release does.
+    let (dir, store) = (tempfile::tempdir().unwrap(), Arc::new(Memory::default()) as Arc<dyn Store>);
+    let options = NodeOptions { shard_count: 16, log: "error".into(), ..NodeOptions::default() };
+    let clock = TestClock::at((Environment::system().clock)());
+    let cluster = TestCluster::start(2, dir.path(), &options, &store, &clock).unwrap();
+    let status = Client(cluster.nodes[0].address()).get("/v1/cluster").json();
+    assert!(
+        status["access_warning"].as_str().is_some_and(|warning| warning.contains("has no TLS")),
+        "{status}"
+    );
+    cluster.stop().unwrap();
+}

@@ -1,0 +1,237 @@
+//! No role learns a private tag or a person's name through examples, counts, scores or drafts.
+
+use crate::access::{ADMIN, ask, closed, code, token};
+use crate::client::{Client, Reply};
+use node::Background;
+use node_api::url::encode;
+use serde_json::{Value as Json, json};
+use std::collections::BTreeSet;
+
+const PLAYBOOK: &str = r#"
+tenant: {zone: UTC, currency: EUR}
+kpi: {active: clv}
+learning: {enabled: false}
+tags:
+  - {id: age, type: int}
+  - {id: msisdn, type: string}
+  - {id: income, type: int, private: true, owner_team: finance}
+channels: {sms: {kind: file, path: sms.ndjson}, desk: {kind: inbound}}
+context_weights: [{when: "t.income > 4500", offer: gold, weight: 30}]
+offers:
+  - id: gold
+    title: Gold
+    purpose: service
+    value: {clv: "t.income / 10"}
+    prior: {default: 0.03}
+    affinity: [{tag: income, weight: 0.8, center: 3000, scale: 2000}, {tag: age, weight: 0.2, center: 10, scale: 50}]
+    rules: {eligible: "t.income > 1000"}
+    channels: [desk, sms]
+    content: {desk: {title: "Gold for you"}, sms: {text: "Gold"}}
+  - {id: plain, purpose: service, value: {clv: "1"}, rules: {eligible: "t.age > 500"}, channels: [desk]}
+"#;
+const CUSTOMERS: u64 = 61;
+
+struct Setup {
+    _node: Background,
+    client: Client,
+    _dir: tempfile::TempDir,
+}
+
+/// Customer `cN` is N years old and earns 4,001 + 10 N. The twin is as old as `c0`, and earns 4,711.
+fn start() -> Setup {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let people = (0..CUSTOMERS - 1).map(|n| (format!("c{n}"), n, 4_001 + 10 * n));
+    for (id, age, income) in people.chain([("twin".to_owned(), 0, 4_711)]) {
+        let tags = json!({"source": "crm", "set": {"age": age, "msisdn": format!("+49170555{age}"), "income": income}});
+        let consents = json!([{"purpose": "profiling", "channel": "any", "state": "granted"}]);
+        assert_eq!(ask(&client, ADMIN, "PATCH", &format!("/v1/customers/{id}/tags"), &tags).status, 200);
+        assert_eq!(
+            ask(&client, ADMIN, "PUT", &format!("/v1/customers/{id}/consents"), &consents).status,
+            200
+        );
+    }
+    Setup { _node: node, client, _dir: dir }
+}
+
+impl Setup {
+    fn token(&self, role: &str, team: Option<&str>) -> String {
+        token(&self.client, &json!({"name": role, "role": role, "team": team})).1
+    }
+
+    fn post(&self, token: &str, path: &str, body: &Json) -> Reply {
+        ask(&self.client, token, "POST", path, body)
+    }
+
+    fn get(&self, token: &str, path: &str) -> Reply {
+        ask(&self.client, token, "GET", path, &Json::Null)
+    }
+
+    fn count(&self, token: &str, rule: &str) -> Reply {
+        self.get(token, &format!("/v1/customers?segment={}", encode(rule)))
+    }
+
+    fn reach(&self, token: &str, rule: &str) -> Reply {
+        self.post(token, "/v1/reach", &json!({"segment": rule, "channel": "sms", "purpose": "service"}))
+    }
+}
+
+fn text(reply: &Reply) -> String {
+    let text = String::from_utf8_lossy(&reply.body).into_owned();
+    assert_eq!(reply.status, 200, "{text}");
+    text
+}
+
+/// The playbook with some changes, as the files of a request.
+fn draft(changes: &[(&str, &str)]) -> Json {
+    let change = |text: String, (from, to): &(&str, &str)| {
+        assert!(text.contains(from), "{from}");
+        text.replace(from, to)
+    };
+    json!([{"name": "all.yaml", "text": changes.iter().fold(PLAYBOOK.to_owned(), change)}])
+}
+
+#[test]
+fn examples_and_counts_single_out_nobody_for_a_marketer() {
+    let setup = start();
+    let marketer = setup.token("marketer", None);
+    let named = "t.msisdn != '' && t.age >= 0";
+    let page = setup.reach(&marketer, named);
+    assert!(!text(&page).contains("+49170"), "{}", text(&page));
+    assert_eq!(
+        (&page.json()["customers"], page.json()["examples"][0]["tags"]["age"].is_u64()),
+        (&json!(CUSTOMERS), true)
+    );
+    assert!(text(&setup.reach(&setup.token("reader", None), named)).contains("+49170"));
+    assert_eq!(setup.count(&marketer, "t.age < 37").json()["count"], 38, "other counts are exact");
+
+    // One person by name, alone and as the difference of two counts.
+    for rule in ["t.msisdn == '+491705557' && t.income > 4000", "t.msisdn != '+491705557' && t.income > 4000"]
+    {
+        assert_eq!(
+            [code(&setup.count(&marketer, rule)), code(&setup.reach(&marketer, rule))],
+            ["forbidden"; 2]
+        );
+    }
+    assert_eq!(
+        setup.reach(&marketer, "t.msisdn == '+491705557'").json()["could_get"],
+        0,
+        "gold reads the income"
+    );
+
+    // The same by an age that only one has, and by pages of one customer.
+    let page = setup.reach(&marketer, "t.age == 7 && t.income > 4000").json();
+    assert_eq!(
+        (&page["customers"], &page["examples"], &page["out"]),
+        (&json!(0), &json!([]), &json!({})),
+        "{page}"
+    );
+    let page =
+        setup.get(&marketer, &format!("/v1/customers?limit=1&segment={}", encode("t.income > 0"))).json();
+    assert_eq!((&page["walked"], &page["rounded"]), (&json!(CUSTOMERS), &json!(true)));
+
+    // A difference: 24 others, and one whose income is asked for. Either answer occurs whatever that income is.
+    let counts = |least: u64| -> BTreeSet<u64> {
+        let rule = |n| format!("t.age < 23 && t.age != {} || t.age == 50 && t.income > {least}", 1_000 + n);
+        (0..50).map(|n| setup.count(&marketer, &rule(n)).json()["count"].as_u64().unwrap()).collect()
+    };
+    assert_eq!([counts(4_500), counts(4_501)], [BTreeSet::from([20, 30]), BTreeSet::from([20, 30])]);
+
+    let audit = text(&setup.get(ADMIN, "/v1/audit?who=marketer&limit=200"));
+    assert_eq!(audit.matches("private tags: income").count(), 108, "refused ones too: {audit}");
+    assert!(!audit.contains("+49170"));
+    let of_team = setup.count(&setup.token("marketer", Some("finance")), "t.age == 7 && t.income > 4000");
+    assert_eq!(of_team.json()["count"], 1);
+}
+
+#[test]
+fn scores_are_the_same_for_two_who_differ_only_in_a_hidden_tag() {
+    let setup = start();
+    let question = json!({"channel": "desk"});
+    let scores = |token: &str, customer: &str| {
+        let path = format!("/v1/customers/{customer}");
+        let decision = setup.post(token, &format!("{path}/decisions"), &question).json();
+        let id = decision["decision_id"].as_str().unwrap();
+        let explained = [
+            setup.get(token, &format!("{path}/decisions/{id}")).json(),
+            setup.get(token, &format!("{path}/explain/{id}")).json()["decision"].take(),
+            setup.post(token, &format!("{path}/looks"), &question).json(),
+        ];
+        let decided = [
+            setup.post(token, &format!("{path}/decisions"), &json!({"channel": "desk", "look": true})).json(),
+            setup.get(token, &format!("{path}/decisions")).json()["decisions"][0].take(),
+            setup.get(token, &format!("{path}/export")).json()["decisions"][0].take(),
+            decision,
+        ];
+        let factors = |one: &Json| {
+            json!(
+                ["propensity", "context_weight", "value", "priority"]
+                    .map(|key| one["items"][0][key].as_f64().unwrap())
+            )
+        };
+        let mut scores: Vec<Json> =
+            explained.iter().map(|one| one["candidates"][0]["score"].clone()).collect();
+        scores.extend(explained.iter().chain(&decided).map(factors));
+        let asked = json!({"relatedParty": {"id": customer}, "channel": [{"id": "desk"}]});
+        let tmf = setup
+            .post(token, "/tmf-api/recommendationManagement/v4/queryProductRecommendation", &asked)
+            .json();
+        scores.push(json!(
+            tmf["recommendationItem"][0]["product"]["productCharacteristic"].as_array().unwrap()[..3]
+        ));
+        scores
+    };
+    let agent = setup.token("agent", None);
+    let masked = scores(&agent, "twin");
+    assert_eq!(masked, scores(&agent, "c0"));
+    assert_eq!(masked[0]["hidden"], json!(["propensity", "context_weight", "value"]));
+    let number = |value: &Json| value.as_f64().unwrap();
+    let logit = number(&masked[0]["prior_logit"]) + number(&masked[0]["contributions"][0]["contribution"]);
+    assert!((number(&masked[0]["propensity"]) - 1.0 / (1.0 + (-logit).exp())).abs() < 1e-9, "{}", masked[0]);
+
+    let finance = setup.token("agent", Some("finance"));
+    assert!(scores(&finance, "twin").iter().zip(scores(&finance, "c0")).all(|(one, other)| *one != other));
+    let of_channel =
+        setup.post(&setup.token("channel", None), "/v1/customers/twin/decisions", &question).json();
+    assert_eq!(of_channel["items"][0]["value"], 471.1);
+}
+
+#[test]
+fn a_draft_neither_prints_nor_tests_a_hidden_tag() {
+    let setup = start();
+    let (publisher, marketer) = (setup.token("publisher", None), setup.token("marketer", None));
+    let look = |token: &str, changes: &[(&str, &str)]| {
+        setup.post(token, "/v1/customers/twin/looks", &json!({"channel": "desk", "files": draft(changes)}))
+    };
+    let printed = [("private: true, ", ""), ("Gold for you", "{{ t.income }}")];
+    let shows = |reply: Reply| ["4711\"", "4,711", "471.1"].iter().any(|value| text(&reply).contains(value));
+    assert!(shows(look(ADMIN, &printed)) && !shows(look(&publisher, &printed)));
+    for tag in ["t.income", r"t // a comment\n .income"] {
+        let shown = |token: &str, least: u64| {
+            let reply = look(token, &[("t.age > 500", &format!("{tag} > {least}"))]);
+            reply.json()["items"].as_array().unwrap().len()
+        };
+        assert_ne!(shown(ADMIN, 4_710), shown(ADMIN, 4_711));
+        assert_eq!(shown(&publisher, 4_710), shown(&publisher, 4_711), "{tag}");
+    }
+    let retitled = look(&publisher, &[("title: Gold\n", "title: Platinum\n")]).json();
+    assert_eq!(retitled["items"][0]["title"], "Platinum", "rules that are active work in a preview");
+
+    let send = |path: &str, rule: &str| {
+        setup.post(&marketer, path, &json!({"files": draft(&[("t.age > 500", rule)])}))
+    };
+    for path in ["/v1/playbooks/impact", "/v1/playbooks/preflight", "/v1/backtests"] {
+        assert_eq!(code(&send(path, "t.msisdn == '+491705557' && t.income > 4000")), "forbidden", "{path}");
+    }
+    let single = "t.age == 7 && t.income > 4000";
+    assert_eq!(send("/v1/playbooks/impact", "t.age == 7").json()["offers"][0]["gains"], 1);
+    assert_eq!(send("/v1/playbooks/impact", single).json()["offers"][0]["gains"], 0);
+    assert_eq!(code(&send("/v1/backtests", single)), "forbidden");
+    text(&send("/v1/playbooks/preflight", single));
+    let eligible = |token: &str| {
+        let offers = setup.get(token, "/v1/playbooks/preflight").json()["report"]["offers"].take();
+        offers.as_array()?.iter().find(|one| one["offer"] == "plain")?["eligible"].as_u64()
+    };
+    crate::jobs::wait_until("the preflight ends", || eligible(ADMIN).is_some());
+    assert!(eligible(ADMIN) > Some(0) && eligible(&marketer) == Some(0));
+}

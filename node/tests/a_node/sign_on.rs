@@ -1,0 +1,291 @@
+//! Signing in to the console at a provider that issues tokens in the shapes of Keycloak and of Microsoft Entra ID.
+
+use crate::client::{Client, Reply};
+use actors::serving::options::Clock;
+use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
+use node::harness::{TestClock, TestCluster};
+use node::{AccessMode, Environment, NodeOptions};
+use node_web::request::percent_decoded;
+use ring::rand::SystemRandom;
+use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
+use serde_json::{Value as Json, json};
+use std::collections::HashMap;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
+use std::time::Duration;
+use storage::{Memory, Store};
+
+const SECRET: &str = "s3cret~of/the+client";
+const CLIENT: &str = "rapport";
+const PAGE: &str = "/console/playbook";
+/// Longer than a token lives, with the minute by which clocks may differ.
+const LATER: Duration = Duration::from_secs(400);
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Shape {
+    /// The roles are in the access token, whose audience is `account`. The ID token has none.
+    Keycloak,
+    /// The roles are in the ID token. The access token is for Microsoft Graph, and others can't verify it.
+    Entra,
+}
+
+struct Provider {
+    shape: Shape,
+    issuer: String,
+    key: EcdsaKeyPair,
+    clock: Clock,
+    /// The number of the only refresh token that is valid.
+    issued: AtomicUsize,
+    is_down: AtomicBool,
+}
+
+impl Provider {
+    fn start(shape: Shape, clock: Clock) -> Arc<Provider> {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let path = if shape == Shape::Keycloak { "realms/telco" } else { "tenant/v2.0" };
+        let issuer = format!("http://{}/{path}", listener.local_addr().unwrap());
+        let (random, algorithm) = (SystemRandom::new(), &ECDSA_P256_SHA256_FIXED_SIGNING);
+        let key = EcdsaKeyPair::generate_pkcs8(algorithm, &random).unwrap();
+        let key = EcdsaKeyPair::from_pkcs8(algorithm, key.as_ref(), &random).unwrap();
+        let provider =
+            Arc::new(Provider { shape, issuer, key, clock, issued: 0.into(), is_down: false.into() });
+        let serving = Arc::clone(&provider);
+        std::thread::spawn(move || {
+            listener.incoming().flatten().take(1_000).for_each(|stream| serving.serve(stream));
+        });
+        provider
+    }
+
+    fn serve(&self, stream: TcpStream) {
+        let mut stream = BufReader::new(stream);
+        let head: Vec<String> =
+            stream.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+        let header = |name: &str| head.iter().find_map(|line| line.strip_prefix(name));
+        let mut form = String::new();
+        let length = header("content-length: ").map_or(0, |length| length.parse().unwrap());
+        stream.by_ref().take(length).read_to_string(&mut form).unwrap();
+        let Some(path) = head.first().and_then(|line| line.split(' ').nth(1)) else { return };
+        let (status, body) = self.answer(path, &fields(&form), header("authorization: Basic "));
+        let body = body.to_string();
+        let _ = write!(
+            stream.get_mut(),
+            "HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}",
+            body.len()
+        );
+    }
+
+    fn answer(&self, path: &str, form: &HashMap<String, String>, basic: Option<&str>) -> (u16, Json) {
+        let field = |name: &str| form.get(name).map_or("", String::as_str);
+        let basic = basic
+            .and_then(|pair| percent_decoded(&String::from_utf8(BASE64_STANDARD.decode(pair).ok()?).ok()?));
+        let is_client = field("client_secret") == SECRET || basic == Some(format!("{CLIENT}:{SECRET}"));
+        let is_valid =
+            field("code") == "the-code" || field("refresh_token") == refresh_token(self.issued.load(SeqCst));
+        let url = |name: &str| format!("{}/{name}", self.issuer);
+        let point = |at: usize| BASE64_URL_SAFE_NO_PAD.encode(&self.key.public_key().as_ref()[at..at + 32]);
+        match path.rsplit('/').next().unwrap() {
+            _ if self.is_down.load(SeqCst) => (502, Json::Null),
+            "openid-configuration" => {
+                let method =
+                    if self.shape == Shape::Entra { "client_secret_post" } else { "client_secret_basic" };
+                let document = json!({
+                    "issuer": self.issuer, "jwks_uri": url("keys"), "authorization_endpoint": url("authorize"),
+                    "token_endpoint": url("token"), "revocation_endpoint": url("revoke"),
+                    "scopes_supported": ["openid", "offline_access"], "token_endpoint_auth_methods_supported": [method],
+                });
+                (200, document)
+            }
+            "keys" => (
+                200,
+                json!({"keys": [{"kty": "EC", "crv": "P-256", "kid": "k", "x": point(1), "y": point(33)}]}),
+            ),
+            _ if !is_client => {
+                (401, json!({"error": "invalid_client", "error_description": "The secret is wrong"}))
+            }
+            "revoke" => (200, json!(self.issued.fetch_add(1, SeqCst))),
+            _ if !is_valid => {
+                (400, json!({"error": "invalid_grant", "error_description": "Session not active"}))
+            }
+            _ => {
+                let (access, id) = match self.shape {
+                    Shape::Keycloak => (
+                        json!({"typ": "Bearer", "aud": "account", "azp": CLIENT, "realm_access": {"roles": ["offline_access", "agent"]}}),
+                        json!({"typ": "ID", "aud": CLIENT, "azp": CLIENT}),
+                    ),
+                    Shape::Entra => (
+                        json!({"aud": "00000003-0000-0000-c000-000000000000"}),
+                        json!({"aud": CLIENT, "roles": ["agent"]}),
+                    ),
+                };
+                let access = self.sign(access) + if self.shape == Shape::Entra { "AA" } else { "" };
+                let refresh = refresh_token(self.issued.fetch_add(1, SeqCst) + 1);
+                (200, json!({"access_token": access, "id_token": self.sign(id), "refresh_token": refresh}))
+            }
+        }
+    }
+
+    /// A token that lives five minutes.
+    fn sign(&self, mut claims: Json) -> String {
+        (claims["iss"], claims["sub"]) = (json!(self.issuer), json!("ann"));
+        claims["exp"] = json!((self.clock)().ms() / 1_000 + 300);
+        let parts = [json!({"alg": "ES256", "kid": "k"}), claims]
+            .map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string()));
+        let signature = self.key.sign(&SystemRandom::new(), parts.join(".").as_bytes()).unwrap();
+        format!("{}.{}", parts.join("."), BASE64_URL_SAFE_NO_PAD.encode(signature))
+    }
+}
+
+/// With signs that a cookie can't hold as they are.
+fn refresh_token(number: usize) -> String {
+    format!("0.A;r*{number}")
+}
+
+fn fields(form: &str) -> HashMap<String, String> {
+    let pairs = form.split('&').filter_map(|pair| pair.split_once('='));
+    pairs.map(|(name, value)| (name.to_owned(), percent_decoded(value).unwrap())).collect()
+}
+
+/// A node, its provider, and a browser's cookies.
+struct Setup {
+    provider: Arc<Provider>,
+    clock: TestClock,
+    client: Client,
+    cookies: HashMap<String, String>,
+    _cluster: TestCluster,
+    _dir: tempfile::TempDir,
+}
+
+impl Setup {
+    fn start(shape: Shape, change: impl FnOnce(&mut NodeOptions, &Provider)) -> Setup {
+        let (dir, clock) = (tempfile::tempdir().unwrap(), TestClock::at((Environment::system().clock)()));
+        let provider = Provider::start(shape, clock.clock());
+        std::fs::create_dir(dir.path().join("playbook")).unwrap();
+        std::fs::write(dir.path().join("playbook/all.yaml"), crate::PLAYBOOK).unwrap();
+        let mut options = NodeOptions {
+            access: AccessMode::Tokens,
+            oidc_issuer: Some(provider.issuer.clone()),
+            oidc_client_secret: Some(SECRET.into()),
+            oidc_role_claim: if shape == Shape::Keycloak { "realm_access.roles" } else { "roles" }.into(),
+            playbook_dir: Some(dir.path().join("playbook")),
+            shard_count: 16,
+            log: "error".into(),
+            ..NodeOptions::default()
+        };
+        change(&mut options, &provider);
+        let store: Arc<dyn Store> = Arc::new(Memory::default());
+        let cluster = TestCluster::start(1, dir.path(), &options, &store, &clock).unwrap();
+        let client = Client(cluster.nodes[0].address());
+        Setup { provider, clock, client, cookies: HashMap::new(), _cluster: cluster, _dir: dir }
+    }
+
+    fn send(&mut self, method: &str, path: &str, form: &str) -> Reply {
+        let cookies: Vec<String> =
+            self.cookies.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        let reply = self.client.send(method, path, &[("cookie", &cookies.join("; "))], form.as_bytes());
+        for cookie in reply.headers.get("set-cookie").into_iter().flat_map(|cookies| cookies.lines()) {
+            let (name, value) = cookie.split(';').next().unwrap().split_once('=').unwrap();
+            self.cookies.insert(name.to_owned(), value.to_owned());
+        }
+        reply
+    }
+
+    fn open(&mut self, path: &str) -> Reply {
+        self.send("GET", path, "")
+    }
+
+    /// The scopes that were requested, and the node's response when the browser comes back with this query.
+    fn sign_in(&mut self, query: &str) -> (String, Reply) {
+        let departure = self.open("/console/sign-in/provider");
+        let mut asked = fields(departure.headers["location"].split_once('?').unwrap().1);
+        (
+            asked.remove("scope").unwrap(),
+            self.open(&format!("/console/sign-in/back?state={}&{query}", asked["state"])),
+        )
+    }
+
+    fn call(&self, token: &str) -> Reply {
+        self.client.send("GET", "/v1/playbooks", &[("authorization", &format!("Bearer {token}"))], b"")
+    }
+}
+
+#[track_caller]
+fn assert_says(reply: &Reply, status: u16, words: &str) {
+    let text = String::from_utf8_lossy(&reply.body);
+    assert!(reply.status == status && text.contains(words), "{}: {text}", reply.status);
+}
+
+#[test]
+fn a_session_outlives_its_token_until_the_provider_ends_it() {
+    for shape in [Shape::Keycloak, Shape::Entra] {
+        let mut setup = Setup::start(shape, |_, _| {});
+        let (scopes, back) = setup.sign_in("code=the-code");
+        assert_says(&back, 303, "");
+        assert_eq!(scopes.contains("offline_access"), shape == Shape::Entra);
+        let first = setup.cookies["rapport_session"].clone();
+        assert_eq!((setup.open(PAGE).status, setup.call(&first).status), (200, 200), "{shape:?}");
+
+        for refreshes in 1..=2 {
+            setup.clock.advance(LATER);
+            let before = setup.cookies.clone();
+            assert_eq!(setup.open(PAGE).status, 200);
+            // Another tab sent its request before the new cookies arrived.
+            setup.cookies = before;
+            assert_eq!([setup.open(PAGE).status, setup.open(PAGE).status], [200; 2]);
+            assert_eq!(setup.provider.issued.load(SeqCst), 1 + refreshes);
+        }
+        assert_says(&setup.call(&first), 401, "expired");
+
+        setup.clock.advance(LATER);
+        setup.provider.is_down.store(true, SeqCst);
+        assert_says(&setup.open(PAGE), 503, "unavailable");
+        setup.provider.is_down.store(false, SeqCst);
+        assert_eq!(setup.open(PAGE).status, 200, "an outage ends no session");
+
+        setup.clock.advance(LATER);
+        setup.provider.issued.fetch_add(1, SeqCst);
+        assert!(setup.open(PAGE).headers["location"].starts_with("/console/sign-in"));
+        assert_eq!(setup.cookies["rapport_refresh"], "");
+    }
+}
+
+#[test]
+fn signing_out_revokes_the_refresh_token() {
+    let mut setup = Setup::start(Shape::Keycloak, |_, _| {});
+    setup.sign_in("code=the-code");
+    setup.open(PAGE);
+    let copied = setup.cookies.clone();
+    assert_eq!(
+        setup.send("POST", "/console/sign-out", &format!("form={}", copied["rapport_form"])).status,
+        303
+    );
+    assert_eq!([&setup.cookies["rapport_session"], &setup.cookies["rapport_refresh"]], ["", ""]);
+    setup.cookies = copied;
+    setup.clock.advance(LATER);
+    assert_eq!(setup.open(PAGE).status, 303);
+}
+
+#[test]
+fn a_failed_sign_in_gives_the_real_reason() {
+    let mut setup = Setup::start(Shape::Keycloak, |options, _| options.oidc_role_claim = "role".into());
+    assert_says(&setup.sign_in("code=the-code").1, 401, "its claim role (oidc_role_claim) names no role");
+    assert_says(&setup.sign_in("code=another").1, 401, "Session not active (invalid_grant)");
+    assert_says(&setup.sign_in("error=access_denied&error_description=Not+assigned").1, 401, "Not assigned");
+    for claims in [
+        json!({"typ": "Bearer", "aud": "account", "azp": "billing"}),
+        json!({"aud": "account", "azp": CLIENT}),
+    ] {
+        assert_says(&setup.call(&setup.provider.sign(claims)), 401, "account");
+    }
+    assert_says(&setup.call(&setup.provider.sign(json!({"aud": CLIENT}))), 403, "oidc_role_claim");
+
+    let mut setup =
+        Setup::start(Shape::Entra, |options, _| options.oidc_client_secret = Some("wrong".into()));
+    assert_says(&setup.sign_in("code=the-code").1, 401, "The secret is wrong");
+
+    let mut setup = Setup::start(Shape::Entra, |_, provider| provider.is_down.store(true, SeqCst));
+    let token = setup.provider.sign(json!({"aud": CLIENT, "roles": ["agent"]}));
+    assert_eq!([setup.call(&token).status, setup.call(&token).status], [503; 2]);
+    assert_says(&setup.open("/console/sign-in/provider"), 503, "HTTP 502");
+}

@@ -1,0 +1,54 @@
+//! `rapport hub`: the addresses that receive notifications of the TM Forum APIs.
+
+use crate::cmd::flags::CallArgs;
+use crate::error::Failure;
+use crate::output::Table;
+use clap::Subcommand;
+use node_api::feed::{HubAnswer, HubsAnswer};
+use node_api::url::encode;
+
+/// `rapport hub`.
+#[derive(Debug, Subcommand)]
+pub enum HubCommand {
+    /// List the hubs, each with its address
+    List {
+        #[command(flatten)]
+        call: CallArgs,
+    },
+    /// Remove a hub, so that it receives no more notifications
+    Remove {
+        /// The hub's id
+        id: String,
+        #[command(flatten)]
+        call: CallArgs,
+    },
+}
+
+/// Runs one verb.
+pub fn run(command: &HubCommand) -> Result<(), Failure> {
+    match command {
+        HubCommand::List { call } => {
+            let (client, shape) = call.open();
+            let answer = client.get::<HubsAnswer>("/v1/hubs")?;
+            answer.print(shape, &render(&answer.hubs));
+        }
+        HubCommand::Remove { id, call } => {
+            let (client, shape) = call.open();
+            let answer = client.delete::<HubAnswer>(&format!("/v1/hubs/{}", encode(id)))?;
+            answer.print(shape, &format!("removed hub {id}"));
+        }
+    }
+    Ok(())
+}
+
+fn render(hubs: &[HubAnswer]) -> String {
+    if hubs.is_empty() {
+        return "there are no hubs".to_owned();
+    }
+    let mut table = Table::new(&["hub", "api", "callback", "since", ""]);
+    for hub in hubs {
+        let state = if hub.allowed { "" } else { "paused: not in allowed_hosts" }.to_owned();
+        table.push(&[&hub.id, &hub.api, &hub.callback, &hub.since, &state]);
+    }
+    table.to_string()
+}
