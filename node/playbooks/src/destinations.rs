@@ -71,7 +71,7 @@ impl DestinationPolicy {
     /// The refused places of `--playbook`; `None` without a readable one.
     fn places_of_directory(&self) -> Option<Vec<Place>> {
         let files = read_directory(self.playbook_dir.as_deref()?).ok()?;
-        let playbook = compile_stored(&files, &Dictionary::default()).ok()?.playbook;
+        let playbook = compile_stored(&files.files, &Dictionary::default()).ok()?.playbook;
         Some(self.refused(&playbook).into_iter().map(|(_, _, place, _)| place).collect())
     }
 }
