@@ -66,9 +66,14 @@ pub async fn show(
 ) -> Result<HttpResponse, Problem> {
     let shown = match core.state::<Preflights>().last().filter(|_| !query.activation) {
         Some(run) if !run.is_superseded(&core) => Some(masked(&request, &core, &run)),
-        run => {
-            activation_preflight::last(&core).await?.or_else(|| run.map(|run| masked(&request, &core, &run)))
-        }
+        run => match activation_preflight::last(&core).await? {
+            Some(mut stored) => {
+                let playbook = core.state::<Playbooks>().with_catalogue(&stored.playbook).await?;
+                round_counts(&mut stored, &playbook, &TagMask::of_request(&request, &core));
+                Some(stored)
+            }
+            None => run.map(|run| masked(&request, &core, &run)),
+        },
     };
     Ok(reply::json(&shown.ok_or_else(no_preflight)?))
 }
@@ -83,12 +88,17 @@ pub async fn stop(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
     Ok(reply::json(&masked(&request, &core, &run)))
 }
 
-/// The answer, with the counts of offers rounded whose rules read a tag that the caller may not see.
 fn masked(request: &HttpRequest, core: &Core, run: &PreflightRun) -> PreflightAnswer {
-    let (mask, mut answer) = (TagMask::of_request(request, core), answer(run));
+    let mut answer = answer(run);
+    round_counts(&mut answer, &run.playbook, &TagMask::of_request(request, core));
+    answer
+}
+
+/// Rounds the counts of the offers whose rules read a tag that the caller may not see.
+fn round_counts(answer: &mut PreflightAnswer, playbook: &Playbook, mask: &TagMask) {
     for one in answer.report.iter_mut().flat_map(|report| &mut report.offers) {
-        let Some(offer) = run.playbook.offer(&one.offer) else { continue };
-        let rounding = mask.count_offer(offer, &run.playbook.id);
+        let Some(offer) = playbook.offer(&one.offer) else { continue };
+        let rounding = mask.count_offer(offer, &playbook.id);
         let OfferAnswer {
             audience,
             eligible,
@@ -106,7 +116,6 @@ fn masked(request: &HttpRequest, core: &Core, run: &PreflightRun) -> PreflightAn
             *count = rounding.apply(*count);
         }
     }
-    answer
 }
 
 fn no_preflight() -> Problem {
