@@ -82,7 +82,8 @@ pub(crate) async fn customer_at(
     let recipient = Addresses::of(core).look_up(address, playbook).await?.recipient;
     let as_id = [address, address.trim_start_matches('+')].into_iter().filter_map(CustomerId::new);
     for id in recipient.into_iter().chain(as_id) {
-        if load_view(core, &id).await?.1.is_known {
+        let (_, view) = load_view(core, &id).await?;
+        if view.is_known || !view.addresses.is_empty() {
             return Ok(Some(id));
         }
     }

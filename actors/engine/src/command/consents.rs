@@ -53,9 +53,13 @@ impl Customer {
         Outcome { facts: told, ..Outcome::changed(reply) }
     }
 
-    /// Whether anything but opt-outs is known of the customer. An opt-out for an unknown id may have been meant for somebody else.
+    /// Whether anything but opt-outs is known of the customer, and it is no anonymous visitor. An opt-out for an unknown id may have been
+    /// meant for somebody else.
     #[must_use]
     pub fn is_known(&self) -> bool {
+        if self.is_visitor() {
+            return false;
+        }
         *self.decision_count > 0
             || self.consents.history().iter().any(|record| !record.state.is_opt_out())
             || !self.tags.is_empty()

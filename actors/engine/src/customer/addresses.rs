@@ -90,15 +90,18 @@ impl Customer {
         (can_be_checked && is_text).then_some(Address { written, normalized })
     }
 
-    /// Bare digits count as a phone number only where `aliases` says so: they may be a customer number.
+    /// Bare digits count as a phone number only where `aliases` says so: they may be a customer number. An anonymous id is never
+    /// an address: any web page can choose one.
     fn newest_id_of(&self, kind: AddressKind, playbook: &Playbook) -> Option<String> {
         let as_address = |id: &str| {
             let id = playbook.spelling(id).unwrap_or_else(|| id.to_owned());
             let is_marked = kind == AddressKind::Email || id.starts_with('+') || id.contains(':');
             kind.normalize(&id, playbook.phone_country()).filter(|_| is_marked)
         };
-        as_address(self.id()).or_else(|| {
-            let links = self.identity.links(&self.id).filter(|link| link.state != LinkState::Ending);
+        as_address(self.id()).filter(|_| !self.is_visitor()).or_else(|| {
+            let links = self.identity.links(&self.id).filter(|link| {
+                link.state != LinkState::Ending && !self.identity.is_anonymous_id(&link.alias)
+            });
             let addresses = links.filter_map(|link| Some((link.since, as_address(link.alias.as_str())?)));
             addresses.max_by_key(|(since, _)| *since).map(|(_, address)| address)
         })

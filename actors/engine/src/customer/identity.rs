@@ -90,6 +90,12 @@ impl Identity {
         self.aliases.iter().map(ListedAlias::link).chain(merged)
     }
 
+    /// Whether the id was linked at a sign-in, as that of a browser or device.
+    pub(crate) fn is_anonymous_id(&self, id: &CustomerId) -> bool {
+        self.aliases.iter().any(|listed| listed.anonymous && listed.alias == *id)
+            || self.merges.iter().any(|merge| merge.anonymous && merge.from == *id)
+    }
+
     /// Customers taken in for good: the merge's name, who, and since when.
     pub fn merges(&self) -> impl Iterator<Item = (&Name, &CustomerId, Timestamp)> {
         let joined = self

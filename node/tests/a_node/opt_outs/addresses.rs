@@ -48,6 +48,12 @@ fn a_message_carries_its_address_and_a_customer_without_one_is_withheld() {
         site.clock.advance(MINUTE);
         site.call_for("ann", "PUT", &format!("/aliases/{alias}"), &json!({}));
     }
+    site.clock.advance(MINUTE);
+    site.call(
+        "POST",
+        "/segment/v1/identify",
+        &json!({"userId": "ann", "anonymousId": "stranger@example.com"}),
+    );
     assert_eq!(site.send("ann", "mail")["to"], "ann@example.com");
 
     let receipt = |address: &str| {

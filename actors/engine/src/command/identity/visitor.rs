@@ -98,7 +98,7 @@ impl Customer {
         records.iter().filter(|record| !repeats(record)).cloned().collect()
     }
 
-    fn is_visitor(&self) -> bool {
+    pub(crate) fn is_visitor(&self) -> bool {
         Section::stored_bytes(&self.identity) <= VISITOR_IDENTITY_BYTES_MAX && self.identity.anonymous
     }
 }
