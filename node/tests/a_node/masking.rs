@@ -228,10 +228,16 @@ fn a_draft_neither_prints_nor_tests_a_hidden_tag() {
     assert_eq!(send("/v1/playbooks/impact", single).json()["offers"][0]["gains"], 0);
     assert_eq!(code(&send("/v1/backtests", single)), "forbidden");
     text(&send("/v1/playbooks/preflight", single));
-    let eligible = |token: &str| {
-        let offers = setup.get(token, "/v1/playbooks/preflight").json()["report"]["offers"].take();
-        offers.as_array()?.iter().find(|one| one["offer"] == "plain")?["eligible"].as_u64()
+    let is_rounded = |path: &str| {
+        let eligible = |token: &str| {
+            let offers = setup.get(token, path).json()["report"]["offers"].take();
+            offers.as_array()?.iter().find(|one| one["offer"] == "plain")?["eligible"].as_u64()
+        };
+        crate::jobs::wait_until("the preflight ends", || eligible(ADMIN) > Some(0));
+        eligible(&marketer) == Some(0)
     };
-    crate::jobs::wait_until("the preflight ends", || eligible(ADMIN).is_some());
-    assert!(eligible(ADMIN) > Some(0) && eligible(&marketer) == Some(0));
+    assert!(is_rounded("/v1/playbooks/preflight"));
+    let activation = json!({"files": draft(&[("t.age > 500", single)]), "activate": true});
+    assert_eq!(setup.post(ADMIN, "/v1/playbooks", &activation).json()["active"], true);
+    assert!(is_rounded("/v1/playbooks/preflight?activation=true"));
 }
