@@ -23,6 +23,8 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tracing::error;
 
+/// Addresses in one write from which it counts as an import.
+const IMPORTED_ADDRESSES_MIN: usize = 100;
 /// Of fewer callers at once nobody waits for another.
 const GATHERED_MIN: usize = 4;
 /// So many writes make the share of each in a flush small enough.
@@ -105,6 +107,11 @@ impl Write {
             | Write::Probe
             | Write::Rewrite => i64::MIN,
         }
+    }
+
+    /// Whether it is part of a list's import, which touches pages all over the file and none of them soon again.
+    fn is_address_import(&self) -> bool {
+        matches!(self, Write::Addresses(entries) if entries.len() >= IMPORTED_ADDRESSES_MIN)
     }
 
     /// Whether it may use the space that is kept free: what makes room in the file, and what an operator does.
@@ -262,6 +269,11 @@ fn commit(
     let answers = commit_group(conn, statements, &writes, disk);
     metrics::record_commit(writes.len(), watch.elapsed());
     drop(turn);
+    if writes.iter().any(|write| write.is_address_import())
+        && let Err(error) = conn.execute_batch("pragma shrink_memory")
+    {
+        error!(%error, "the page cache could not be emptied");
+    }
     if room.is_ok() && answers.iter().any(Result::is_ok) {
         disk.note_written();
     }

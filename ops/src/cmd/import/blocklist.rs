@@ -16,6 +16,8 @@ use node_tables::row::Row;
 use serde_json::json;
 use std::path::PathBuf;
 
+/// Addresses in one request. Each of the node's threads keeps the memory that its largest request took.
+const REQUEST_ADDRESSES_MAX: usize = ADDRESSES_MAX / 2;
 /// Bytes of addresses in one request: half of the default limit of a body.
 const REQUEST_BYTES_MAX: usize = 512 << 10;
 /// Rejected rows that are printed; the rest is counted.
@@ -103,7 +105,7 @@ impl Upload<'_> {
         self.lines.push(line);
         self.addresses.push(address.to_owned());
         self.bytes += address.len() + r#""","#.len();
-        if self.addresses.len() < ADDRESSES_MAX && self.bytes < REQUEST_BYTES_MAX {
+        if self.addresses.len() < REQUEST_ADDRESSES_MAX && self.bytes < REQUEST_BYTES_MAX {
             Ok(())
         } else {
             self.send()
