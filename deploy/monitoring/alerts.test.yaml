@@ -76,7 +76,7 @@ tests:
       - {series: 'node_http_certificate_days_left{job="rapport"}', values: '-1x200'}
       - {series: 'node_store_traces_left{job="rapport"}', values: '1x200'}
     promql_expr_test:
-      - expr: count by (alertname, severity, instance, channel, source, feed) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, severity, instance, channel, source, feed, list) (ALERTS{alertstate="firing"})
         eval_time: 200m
         exp_samples:
           - {labels: '{alertname="RapportNodeAway",instance="n2",severity="ticket"}', value: 1}

@@ -34,6 +34,15 @@ const ALLOWED: &[(&str, &str, Kind, &str)] = &[
         Kind::Absent,
         "a step of the sender's choice: that there is none is told of steps",
     ),
+    ("changeBlocklist", "add", Kind::EmptyList, "only removals"),
+    ("changeBlocklist", "remove", Kind::EmptyList, "only additions"),
+    (
+        "changeBlocklist",
+        "add[0]",
+        Kind::Any,
+        "a text that is no address is listed in the answer, and the others apply",
+    ),
+    ("changeBlocklist", "remove[0]", Kind::Any, "as for add"),
     ("importModel", "map", Kind::EmptyMap, "every feature is named like its tag"),
     ("importModel", "categories", Kind::EmptyMap, "the file names all categories"),
     ("importModel", "check", Kind::Control, "padding around a cell is not read"),
@@ -306,9 +315,9 @@ fn an_event_whose_attributes_are_headers_is_held_against_the_same_rules() {
 }
 
 fn allowed(body: &Body, slip: &Slip) -> Option<usize> {
-    // Both take the same events.
+    // These take the same bodies as another operation.
     let is_event = ["postCloudEvents", "importEvents"].contains(&body.operation);
-    let asked = if is_event { "postEvents" } else { body.operation };
+    let asked = if is_event { "postEvents" } else { body.operation.trim_end_matches("ByAddress") };
     let fits = |(operation, field, kind, _): &(&str, &str, Kind, &str)| {
         (*operation == "*" || *operation == asked)
             && *field == slip.field.trim_start_matches("[0].").trim_start_matches("[1].")

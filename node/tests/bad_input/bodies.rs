@@ -250,9 +250,41 @@ pub fn all(client: &Client) -> Vec<Body> {
             json!({
                 "contact_id": contact, "decision_id": decision["decision_id"], "offer": "data-xl",
                 "response": "clicked", "at": decision["at"], "response_id": "s1", "reason": "liked it",
-                "by": "customer"
+                "by": "customer", "address": "ann", "channel": "sms", "permanent": null
             }),
-            &["contact_id", "decision_id", "offer", "at", "response_id", "reason", "by"],
+            &[
+                "contact_id",
+                "decision_id",
+                "offer",
+                "at",
+                "response_id",
+                "reason",
+                "by",
+                "address",
+                "channel",
+                "permanent",
+            ],
+        ),
+        object(
+            "postResponseByAddress",
+            "POST",
+            "/v1/responses".into(),
+            json!({
+                "contact_id": contact, "decision_id": decision["decision_id"], "offer": "data-xl",
+                "response": "bounced", "at": decision["at"], "response_id": "s2", "reason": "mailbox full",
+                "by": "customer", "address": "ann", "channel": "sms", "permanent": false
+            }),
+            &[
+                "contact_id",
+                "decision_id",
+                "offer",
+                "at",
+                "response_id",
+                "reason",
+                "by",
+                "channel",
+                "permanent",
+            ],
         ),
         object(
             "reportOrder",
@@ -274,9 +306,33 @@ pub fn all(client: &Client) -> Vec<Body> {
             of_ann("replies"),
             json!({
                 "reply_id": "t1", "channel": "sms", "text": "yes", "at": decision["at"], "contact_id": contact,
-                "language": "en", "line": "l1"
+                "language": "en", "line": "l1", "address": null
+            }),
+            &["at", "contact_id", "language", "line", "address"],
+        ),
+        object(
+            "postReplyByAddress",
+            "POST",
+            "/v1/replies".into(),
+            json!({
+                "reply_id": "t2", "channel": "sms", "text": "yes", "at": decision["at"], "contact_id": contact,
+                "language": "en", "line": "l1", "address": "ann"
             }),
             &["at", "contact_id", "language", "line"],
+        ),
+        object(
+            "changeBlocklist",
+            "POST",
+            "/v1/blocklists/suppression".into(),
+            json!({"add": ["+491701234567"], "remove": ["bob@example.com"], "load": null}),
+            &["add", "remove", "load"],
+        ),
+        object(
+            "lookUpAddress",
+            "POST",
+            "/v1/blocklists/suppression/lookup".into(),
+            json!({"address": "+491701234567"}),
+            &[],
         ),
         object(
             "putConsents",

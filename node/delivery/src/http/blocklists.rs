@@ -52,6 +52,9 @@ impl NamedList {
         if !(1..=ADDRESS_BYTES_MAX).contains(&written.trim().len()) {
             return Err("an address has 1 to 254 bytes");
         }
+        if written.trim().contains(char::is_control) {
+            return Err("an address has no control characters");
+        }
         let Some(list) = &self.declared else { return Ok(self.playbook.normalize_address(written).0) };
         let country = list.country.as_deref().or(self.playbook.phone_country());
         list.kind.normalize(written, country).ok_or(match (list.kind, country) {
