@@ -554,7 +554,9 @@ mod tests {
             let body = r#"{"detail":"no leader is known here","code":"no_leader"}"#;
             let head = "HTTP/1.1 503 Service Unavailable\r\nretry-after: 1\r\nconnection: close";
             write!(asked, "{head}\r\ncontent-length: {}\r\n\r\n{body}", body.len()).expect("an answer");
-            drop(asked);
+            // Closing with a part of the request unread would reset the connection.
+            asked.set_read_timeout(Some(Duration::from_secs(30))).expect("a deadline");
+            let _ = asked.read_to_end(&mut Vec::new());
             // Whoever asks again is refused by the system, and says so.
         });
         let refused = Client::new(&server)
