@@ -11,7 +11,7 @@ mod history;
 mod walks;
 mod playbooks;
 mod records;
-mod addresses;
+mod rows;
 mod totals;
 mod evidence;
 mod due;
@@ -84,8 +84,9 @@ pub fn common() -> Vec<Check> {
         records::a_scan_returns_the_keys_with_its_prefix_in_order,
         records::a_record_expires_by_the_callers_clock,
         records::the_listener_is_called_for_applied_writes_only,
-        addresses::the_highest_version_of_an_entry_stays,
-        addresses::a_scan_meets_every_address_once,
+        rows::the_highest_version_of_a_row_stays,
+        rows::a_range_is_read_in_both_directions_without_expired_rows,
+        rows::a_scan_meets_every_partition_once,
         totals::a_total_is_granted_up_to_its_limit,
         totals::units_given_back_are_granted_again,
         totals::totals_are_told_apart_by_their_names,

@@ -12,7 +12,7 @@ use crate::{
     StoreError, StoreFuture, StoredCustomer, StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage,
     WalkPlace,
 };
-use crate::{AddressEntry, AddressKey, AddressStore};
+use crate::{Row, RowRange, RowStore};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Semaphore;
@@ -59,9 +59,10 @@ pub enum Operation {
     Record,
     WriteRecord,
     ScanKeys,
-    Address,
-    WriteAddresses,
-    ScanAddresses,
+    Rows,
+    WriteRows,
+    DeletePartition,
+    ScanPartitions,
     KeepFactLog,
     EndFactLog,
     DoubtfulFacts,
@@ -461,17 +462,21 @@ impl TotalStore for Faulty {
     }
 }
 
-impl AddressStore for Faulty {
-    fn address(&self, key: AddressKey) -> StoreFuture<'_, Vec<AddressEntry>> {
-        self.suffer(of_all(Operation::Address), self.inner.address(key))
+impl RowStore for Faulty {
+    fn rows<'a>(&'a self, range: RowRange<'a>, now_ms: i64) -> StoreFuture<'a, Vec<Row>> {
+        self.suffer(of_all(Operation::Rows), self.inner.rows(range, now_ms))
     }
 
-    fn write_addresses(&self, entries: Vec<(AddressKey, AddressEntry)>) -> StoreFuture<'_, ()> {
-        self.suffer(of_all(Operation::WriteAddresses), self.inner.write_addresses(entries))
+    fn write_rows(&self, rows: Vec<Row>, now_ms: i64) -> StoreFuture<'_, ()> {
+        self.suffer(of_all(Operation::WriteRows), self.inner.write_rows(rows, now_ms))
     }
 
-    fn scan_addresses(&self, after: Option<AddressKey>, limit: usize) -> StoreFuture<'_, Vec<AddressKey>> {
-        self.suffer(of_all(Operation::ScanAddresses), self.inner.scan_addresses(after, limit))
+    fn delete_partition<'a>(&'a self, partition: &'a str, version: i64) -> StoreFuture<'a, ()> {
+        self.suffer(of_all(Operation::DeletePartition), self.inner.delete_partition(partition, version))
+    }
+
+    fn scan_partitions<'a>(&'a self, after: Option<&'a str>, limit: usize) -> StoreFuture<'a, Vec<String>> {
+        self.suffer(of_all(Operation::ScanPartitions), self.inner.scan_partitions(after, limit))
     }
 }
 

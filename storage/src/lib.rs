@@ -4,7 +4,7 @@
 //! a customer.
 //!
 //! Reading order: the contracts first ([`customer_store`], [`decision_log`], [`playbook_store`],
-//! [`evidence_store`], [`total_store`], [`fact_log`], [`key_value`], [`address_store`]), then the stores
+//! [`evidence_store`], [`total_store`], [`fact_log`], [`key_value`], [`row_store`]), then the stores
 //! that keep them: [`memory`] (for tests), [`faulty`] (a store that fails on demand), [`embedded`] (SQLite, one
 //! machine), [`scylla`] (what a cluster shares). `contract` (feature of the same name) is the suite every store has to
 //! pass.
@@ -18,7 +18,7 @@ pub mod due_index;
 pub mod total_store;
 pub mod fact_log;
 pub mod key_value;
-pub mod address_store;
+pub mod row_store;
 pub mod error;
 mod compare_and_set;
 pub mod memory;
@@ -32,7 +32,6 @@ pub mod metrics;
 #[cfg(feature = "contract")]
 pub mod contract;
 
-pub use address_store::{AddressEntry, AddressKey, AddressStore};
 pub use customer_store::{
     ContactRow, CustomerKey, CustomerStore, DecisionRow, Erasure, Fence, PlanRow, Save, StoredCustomer,
     WalkPage, WalkPlace,
@@ -49,6 +48,7 @@ pub use memory::Memory;
 pub use options::{EmbeddedOptions, ScyllaOptions};
 pub use playbook_store::{Activation, PlaybookRow, PlaybookStore, StoredDictionary};
 pub use retention::{Forgotten, RowsBefore};
+pub use row_store::{Row, RowRange, RowStore, Versions, customer_partition};
 pub use scylla::Scylla;
 pub use total_store::{TotalLease, TotalStore, grantable};
 
@@ -67,7 +67,7 @@ pub trait Store:
     + TotalStore
     + FactLog
     + KeyValueStore
-    + AddressStore
+    + RowStore
 {
 }
 
@@ -80,6 +80,6 @@ impl<S> Store for S where
         + TotalStore
         + FactLog
         + KeyValueStore
-        + AddressStore
+        + RowStore
 {
 }

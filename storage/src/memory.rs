@@ -14,7 +14,7 @@ use crate::{
     StoreFuture, StoredCustomer, StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage, WalkPlace,
     grantable,
 };
-use crate::{AddressEntry, AddressKey, AddressStore};
+use crate::{Row, RowRange, RowStore};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -44,7 +44,7 @@ struct Tables {
     last_fact: i64,
     last_expired_fact: i64,
     records: BTreeMap<String, Record>,
-    addresses: BTreeMap<AddressKey, BTreeMap<String, AddressEntry>>,
+    rows: BTreeMap<String, BTreeMap<String, Row>>,
 }
 
 struct CustomerRows {
@@ -291,6 +291,10 @@ impl DecisionLog for Memory {
             let before = self.horizon.raise(before);
             let mut tables = self.tables();
             tables.records.retain(|_, record| !record.is_expired(before.records_ms));
+            tables.rows.retain(|_, rows| {
+                rows.retain(|_, row| !row.is_expired(before.records_ms));
+                !rows.is_empty()
+            });
             let mut forgotten =
                 Forgotten { facts: tables.remove_facts(before.facts_ms), ..Forgotten::default() };
             for customer in tables.customers.values_mut() {
@@ -507,41 +511,51 @@ impl TotalStore for Memory {
     }
 }
 
-impl AddressStore for Memory {
-    fn address(&self, key: AddressKey) -> StoreFuture<'_, Vec<AddressEntry>> {
+impl RowStore for Memory {
+    fn rows<'a>(&'a self, range: RowRange<'a>, now_ms: i64) -> StoreFuture<'a, Vec<Row>> {
         Box::pin(async move {
-            Ok(self.tables().addresses.get(&key).into_iter().flat_map(BTreeMap::values).cloned().collect())
+            let (tables, (start, end)) = (self.tables(), range.bounds());
+            let Some(partition) = tables.rows.get(range.partition).filter(|_| start < end) else {
+                return Ok(Vec::new());
+            };
+            let live = partition.range(start..end).map(|(_, row)| row).filter(|row| !row.is_expired(now_ms));
+            Ok(match range.descending {
+                true => live.rev().take(range.limit).cloned().collect(),
+                false => live.take(range.limit).cloned().collect(),
+            })
         })
     }
 
-    fn write_addresses(&self, entries: Vec<(AddressKey, AddressEntry)>) -> StoreFuture<'_, ()> {
+    fn write_rows(&self, rows: Vec<Row>, _: i64) -> StoreFuture<'_, ()> {
         Box::pin(async move {
             let mut tables = self.tables();
-            for (key, entry) in entries {
-                let stored = tables.addresses.entry(key).or_default();
-                match stored.get(&entry.name) {
-                    Some(newer) if newer.version > entry.version => None,
-                    _ if entry.value.is_empty() => stored.remove(&entry.name),
-                    _ => stored.insert(entry.name.clone(), entry),
+            for row in rows {
+                let stored = tables.rows.entry(row.partition.clone()).or_default();
+                match stored.get(&row.key) {
+                    Some(newer) if newer.version > row.version => None,
+                    _ if row.value.is_empty() => stored.remove(&row.key),
+                    _ => stored.insert(row.key.clone(), row),
                 };
-                if stored.is_empty() {
-                    tables.addresses.remove(&key);
-                }
             }
             Ok(())
         })
     }
 
-    fn scan_addresses(&self, after: Option<AddressKey>, limit: usize) -> StoreFuture<'_, Vec<AddressKey>> {
-        let start = after.map_or(Bound::Unbounded, Bound::Excluded);
+    fn delete_partition<'a>(&'a self, partition: &'a str, version: i64) -> StoreFuture<'a, ()> {
         Box::pin(async move {
-            Ok(self
-                .tables()
-                .addresses
-                .range((start, Bound::Unbounded))
-                .map(|(key, _)| *key)
-                .take(limit)
-                .collect())
+            if let Some(rows) = self.tables().rows.get_mut(partition) {
+                rows.retain(|_, row| row.version > version);
+            }
+            Ok(())
+        })
+    }
+
+    fn scan_partitions<'a>(&'a self, after: Option<&'a str>, limit: usize) -> StoreFuture<'a, Vec<String>> {
+        Box::pin(async move {
+            let (tables, start) = (self.tables(), after.map_or(Bound::Unbounded, Bound::Excluded));
+            let partitions =
+                tables.rows.range::<str, _>((start, Bound::Unbounded)).filter(|(_, rows)| !rows.is_empty());
+            Ok(partitions.map(|(name, _)| name.clone()).take(limit).collect())
         })
     }
 }

@@ -31,7 +31,7 @@ mod fact_logs;
 mod fact_log;
 mod total_store;
 mod key_value;
-mod address_store;
+mod row_store;
 mod ownership;
 mod recovery;
 pub(crate) mod migrate;

@@ -6,8 +6,8 @@
 
 use crate::key_value::all_keys;
 use crate::{
-    ContactRow, CustomerKey, DecisionRow, DueRow, Fence, Page, PlanRow, RecordWrite, Save, ShardEvidence,
-    Store, StoreError, StoredCustomer, StoredDictionary, TotalLease, Ttl,
+    ContactRow, CustomerKey, DecisionRow, DueRow, Fence, Page, PlanRow, RecordWrite, RowRange, Save,
+    ShardEvidence, Store, StoreError, StoredCustomer, StoredDictionary, TotalLease, Ttl,
 };
 use futures_util::future::try_join_all;
 use std::sync::Arc;
@@ -16,7 +16,9 @@ use std::sync::Arc;
 const CUSTOMERS_AT_ONCE: usize = 256;
 /// Turns whose facts are read at once.
 const FACTS_AT_ONCE: usize = 500;
-/// Rows of a customer read at once.
+/// Partitions of plain rows copied at once.
+const PARTITIONS_AT_ONCE: usize = 64;
+/// Rows of a customer or a partition read at once.
 const ROWS_AT_ONCE: usize = 200;
 
 /// What was copied.
@@ -73,7 +75,7 @@ pub async fn copy(
     copy_playbooks(from, to, &mut copied).await?;
     copy_dictionary(from, to).await?;
     copy_records(from, to, now_ms).await?;
-    copy_addresses(from, to).await?;
+    copy_plain_rows(from, to, now_ms).await?;
     copy_evidence(from, to, &mut copied).await?;
     copy_totals(from, to, &mut copied).await?;
     let mut after = None;
@@ -222,15 +224,35 @@ async fn copy_records(from: &dyn Store, to: &dyn Store, now_ms: i64) -> Result<(
     Ok(())
 }
 
-async fn copy_addresses(from: &dyn Store, to: &dyn Store) -> Result<(), StoreError> {
+async fn copy_plain_rows(from: &dyn Store, to: &dyn Store, now_ms: i64) -> Result<(), StoreError> {
     let mut after = None;
     loop {
-        let keys = from.scan_addresses(after, CUSTOMERS_AT_ONCE).await?;
-        let Some(last) = keys.last() else { return Ok(()) };
-        after = Some(*last);
-        let found = keys.iter().zip(try_join_all(keys.iter().map(|key| from.address(*key))).await?);
-        let entries = found.flat_map(|(key, entries)| entries.into_iter().map(|entry| (*key, entry)));
-        to.write_addresses(entries.collect::<Vec<_>>()).await?;
+        let mut partitions = from.scan_partitions(after.as_deref(), PARTITIONS_AT_ONCE).await?;
+        let copies: Vec<_> =
+            partitions.iter().map(|partition| copy_partition(from, to, partition, now_ms)).collect();
+        try_join_all(copies).await?;
+        after = partitions.pop();
+        if after.is_none() {
+            return Ok(());
+        }
+    }
+}
+
+async fn copy_partition(
+    from: &dyn Store,
+    to: &dyn Store,
+    partition: &str,
+    now_ms: i64,
+) -> Result<(), StoreError> {
+    let mut start = String::new();
+    loop {
+        let rows = from
+            .rows(RowRange { from: &start, limit: ROWS_AT_ONCE, ..RowRange::all(partition) }, now_ms)
+            .await?;
+        let next = rows.get(ROWS_AT_ONCE - 1).map(|last| format!("{}\0", last.key));
+        to.write_rows(rows, now_ms).await?;
+        let Some(next) = next else { return Ok(()) };
+        start = next;
     }
 }
 
@@ -294,8 +316,14 @@ mod tests {
         TotalLease { name: name.into(), units, limit: 100 }
     }
 
-    fn listed() -> crate::AddressEntry {
-        crate::AddressEntry { name: "dnd".into(), version: 5, value: "listed".into() }
+    fn listed() -> crate::Row {
+        crate::Row {
+            partition: "p".into(),
+            key: "dnd".into(),
+            version: 5,
+            value: "listed".into(),
+            expires_at_ms: None,
+        }
     }
 
     async fn fill(store: &dyn Store) {
@@ -322,7 +350,7 @@ mod tests {
                 Ok(true)
             );
         }
-        store.write_addresses(vec![([7; 16], listed())]).await.unwrap();
+        store.write_rows(vec![listed()], 0).await.unwrap();
         store.give_back_total("phones", 3).await.unwrap();
         assert_eq!(store.lease_total(lease("quota 2026-11", 9)).await, Ok(9));
     }
@@ -338,7 +366,7 @@ mod tests {
             for key in ["/a/live", "holds"] {
                 assert_eq!(to.record(key).await, from.record(key).await);
             }
-            assert_eq!(to.address([7; 16]).await, Ok(vec![listed()]));
+            assert_eq!(to.rows(RowRange::all("p"), 0).await, Ok(vec![listed()]));
             let due = to.due(3, i64::MAX, 10).await.unwrap();
             let due: Vec<_> = due.iter().map(|row| (row.at_ms / 3_600_000, &*row.customer)).collect();
             assert_eq!(due, [(5, "cyd"), (7, "ann")]);

@@ -11,7 +11,7 @@ use crate::scenario::Breaks;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use storage::*;
-use storage::{AddressEntry, AddressKey, AddressStore};
+use storage::{Row, RowRange, RowStore};
 use tokio::sync::oneshot;
 
 /// A customer's number.
@@ -379,16 +379,20 @@ impl TotalStore for Client {
     }
 }
 
-impl AddressStore for Client {
-    fn address(&self, _: AddressKey) -> StoreFuture<'_, Vec<AddressEntry>> {
+impl RowStore for Client {
+    fn rows<'a>(&'a self, _: RowRange<'a>, _: i64) -> StoreFuture<'a, Vec<Row>> {
         none()
     }
 
-    fn write_addresses(&self, _: Vec<(AddressKey, AddressEntry)>) -> StoreFuture<'_, ()> {
+    fn write_rows(&self, _: Vec<Row>, _: i64) -> StoreFuture<'_, ()> {
         unused()
     }
 
-    fn scan_addresses(&self, _: Option<AddressKey>, _: usize) -> StoreFuture<'_, Vec<AddressKey>> {
+    fn delete_partition<'a>(&'a self, _: &'a str, _: i64) -> StoreFuture<'a, ()> {
+        unused()
+    }
+
+    fn scan_partitions<'a>(&'a self, _: Option<&'a str>, _: usize) -> StoreFuture<'a, Vec<String>> {
         none()
     }
 }

@@ -1,8 +1,8 @@
-//! Blocklists and the address index, in the store's table of addresses. The node keeps no address in memory.
+//! Blocklists and the address index, in plain rows. The node keeps no address in memory.
 //!
-//! An address is stored as a keyed hash, with these entries:
+//! An address has a partition, named by its keyed hash, with these entries:
 //!
-//! | name | value | |
+//! | key | value | |
 //! |---|---|---|
 //! | `recipient` | a customer's id | the customer last sent to |
 //! | `a/LIST`, `b/LIST` | `listed` | it was in a whole file; the version is the number of that load |
@@ -19,6 +19,8 @@ use actors::playbook::Playbook;
 use actors::playbook::addresses::SUPPRESSION;
 use actors::serving::address_book::{AddressBook, AddressRecord};
 use actors::serving::options::Clock;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use lists::{ListState, Lists};
 use node_outbound::signature::hmac_sha256;
 use node_runtime::store::secret_key::SecretKey;
@@ -28,8 +30,7 @@ use node_web::error::Problem;
 use serde_json::{Value as Json, json};
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
-use storage::{AddressEntry, AddressKey, Store, StoreError, StoreFuture};
+use storage::{Row, RowRange, Store, StoreError, StoreFuture, Versions};
 
 const RECIPIENT: &str = "recipient";
 const LISTED: &str = "listed";
@@ -56,13 +57,34 @@ impl Cause {
     }
 }
 
+/// One thing that is known of an address.
+#[derive(Clone)]
+struct AddressEntry {
+    name: String,
+    version: i64,
+    /// Empty to delete the entry.
+    value: String,
+}
+
+impl AddressEntry {
+    fn into_row(self, partition: String) -> Row {
+        Row {
+            partition,
+            key: self.name,
+            version: self.version,
+            value: self.value.into(),
+            expires_at_ms: None,
+        }
+    }
+}
+
 /// The blocklists and the address index of a store. Addresses are given in their normalized form.
 pub struct Addresses {
     store: Arc<dyn Store>,
     clock: Clock,
     key: SecretKey,
     pub(crate) lists: Lists,
-    last_version: AtomicI64,
+    versions: Versions,
 }
 
 impl Addresses {
@@ -72,7 +94,7 @@ impl Addresses {
             clock: Arc::clone(clock),
             key: SecretKey::new("addresses/key"),
             lists: Lists::new(Arc::clone(store)),
-            last_version: AtomicI64::new(0),
+            versions: Versions::default(),
         }
     }
 
@@ -144,42 +166,56 @@ impl Addresses {
         self.write_all(add, &AddressEntry { name, version: load, value: LISTED.into() }).await
     }
 
-    /// Microseconds by the wall clock, but above `known` and above every version that this node has given.
+    /// A version above `known` and above every version that this node has given.
     pub(crate) fn next_version(&self, known: i64) -> i64 {
-        let at_least = (self.clock)().ms().saturating_mul(1_000).max(known + 1);
-        self.last_version.fetch_max(at_least - 1, Ordering::Relaxed);
-        self.last_version.fetch_add(1, Ordering::Relaxed) + 1
+        self.versions.next((self.clock)().ms(), known)
+    }
+
+    async fn entries(&self, key: &str) -> Result<Vec<AddressEntry>, StoreError> {
+        let rows = self.store.rows(RowRange::all(key), (self.clock)().ms()).await?;
+        let entry = |row: Row| AddressEntry {
+            name: row.key,
+            version: row.version,
+            value: String::from_utf8_lossy(&row.value).into(),
+        };
+        Ok(rows.into_iter().map(entry).collect())
     }
 
     async fn write_all(&self, addresses: &[String], entry: &AddressEntry) -> Result<(), StoreError> {
         let secret = self.key.get(&*self.store).await?;
-        let entries = addresses.iter().map(|address| (hash(secret, address), entry.clone())).collect();
-        self.store.for_bulk().unwrap_or_else(|| Arc::clone(&self.store)).write_addresses(entries).await
+        let entries =
+            addresses.iter().map(|address| entry.clone().into_row(partition(secret, address))).collect();
+        self.store
+            .for_bulk()
+            .unwrap_or_else(|| Arc::clone(&self.store))
+            .write_rows(entries, (self.clock)().ms())
+            .await
     }
 
     async fn write(
         &self,
-        key: AddressKey,
+        key: String,
         name: String,
         value: &str,
         known_version: i64,
     ) -> Result<(), StoreError> {
         let entry = AddressEntry { name, version: self.next_version(known_version), value: value.into() };
-        self.store.write_addresses(vec![(key, entry)]).await
+        self.store.write_rows(vec![entry.into_row(key)], (self.clock)().ms()).await
     }
 
-    async fn key_of(&self, address: &str) -> Result<AddressKey, StoreError> {
-        Ok(hash(self.key.get(&*self.store).await?, address))
+    async fn key_of(&self, address: &str) -> Result<String, StoreError> {
+        Ok(partition(self.key.get(&*self.store).await?, address))
     }
 
-    async fn suppression_of(&self, address: &str) -> Result<(AddressKey, Option<AddressEntry>), StoreError> {
+    async fn suppression_of(&self, address: &str) -> Result<(String, Option<AddressEntry>), StoreError> {
         let (key, name) = (self.key_of(address).await?, change_name(SUPPRESSION));
-        Ok((key, self.store.address(key).await?.into_iter().find(|entry| entry.name == name)))
+        let entry = self.entries(&key).await?.into_iter().find(|entry| entry.name == name);
+        Ok((key, entry))
     }
 
     async fn read(&self, address: &str, playbook: &Playbook) -> Result<AddressRecord, StoreError> {
         let states = self.lists.cached().await?;
-        let entries = self.store.address(self.key_of(address).await?).await?;
+        let entries = self.entries(&self.key_of(address).await?).await?;
         let state = |list: &str| states.get(list).copied().unwrap_or_default();
         let suppressed = status(&entries, SUPPRESSION, &state(SUPPRESSION));
         let mut listing =
@@ -224,11 +260,11 @@ impl AddressBook for Addresses {
             let is_theirs = |entry: &AddressEntry| {
                 entry.name == RECIPIENT && ids.iter().any(|id| id.as_str() == entry.value)
             };
-            match self.store.address(key).await?.into_iter().find(is_theirs) {
+            match self.entries(&key).await?.into_iter().find(is_theirs) {
                 // The next version and no higher, so that another customer's entry written meanwhile stays.
                 Some(entry) => {
                     let deletion = AddressEntry { version: entry.version + 1, value: String::new(), ..entry };
-                    self.store.write_addresses(vec![(key, deletion)]).await
+                    self.store.write_rows(vec![deletion.into_row(key)], (self.clock)().ms()).await
                 }
                 None => Ok(()),
             }
@@ -258,8 +294,8 @@ fn side_name(list: &str, is_side_b: bool) -> String {
     format!("{}/{list}", if is_side_b { 'b' } else { 'a' })
 }
 
-fn hash(secret: &[u8], address: &str) -> AddressKey {
-    *hmac_sha256(secret, &[address.as_bytes()]).as_ref().first_chunk().expect("SHA-256 has 32 bytes")
+fn partition(secret: &[u8], address: &str) -> String {
+    format!("address/{}", URL_SAFE_NO_PAD.encode(&hmac_sha256(secret, &[address.as_bytes()]).as_ref()[..16]))
 }
 
 /// The addresses that a customer's messages went to, and its present ones.

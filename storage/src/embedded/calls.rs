@@ -14,12 +14,12 @@ use crate::{
     PlaybookStore, Record, RecordWrite, RowsBefore, Save, ShardEvidence, Store, StoreError, StoreFuture,
     StoredCustomer, StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage, WalkPlace, metrics,
 };
-use crate::{AddressEntry, AddressKey, AddressStore};
+use crate::{Row, RowRange, RowStore};
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
-/// Entries of addresses in one write. Each may dirty a page.
-const ADDRESSES_PER_WRITE: usize = 500;
+/// Partitions of plain rows in one write. Each may dirty a page.
+const PARTITIONS_PER_WRITE: usize = 500;
 
 impl Embedded {
     pub(super) async fn write(&self, write: Write) -> Result<WriteOutcome, StoreError> {
@@ -299,23 +299,32 @@ impl TotalStore for Embedded {
     }
 }
 
-impl AddressStore for Embedded {
-    fn address(&self, key: AddressKey) -> StoreFuture<'_, Vec<AddressEntry>> {
-        Box::pin(self.read(move |reader| reader.address(key)))
+impl RowStore for Embedded {
+    fn rows<'a>(&'a self, range: RowRange<'a>, now_ms: i64) -> StoreFuture<'a, Vec<Row>> {
+        let (partition, bounds) = (range.partition.to_owned(), range.bounds());
+        let RowRange { descending, limit, .. } = range;
+        Box::pin(self.read(move |reader| reader.plain_rows(&partition, &bounds, descending, limit, now_ms)))
     }
 
-    fn write_addresses(&self, mut entries: Vec<(AddressKey, AddressEntry)>) -> StoreFuture<'_, ()> {
+    fn write_rows(&self, mut rows: Vec<Row>, _: i64) -> StoreFuture<'_, ()> {
         Box::pin(async move {
-            // In key order, so that entries of one page are written together; in parts, so that turns are saved in between.
-            entries.sort_by_key(|(key, _)| *key);
-            for part in entries.chunks(ADDRESSES_PER_WRITE) {
-                self.write(Write::Addresses(part.to_vec())).await?;
+            // In partition order, so that the rows of one page are written together; in parts, so that turns are saved in between.
+            let groups: Vec<&[Row]> = crate::row_store::atomic_groups(&mut rows).collect();
+            for part in groups.chunks(PARTITIONS_PER_WRITE) {
+                self.write(Write::Rows(part.concat())).await?;
             }
             Ok(())
         })
     }
 
-    fn scan_addresses(&self, after: Option<AddressKey>, limit: usize) -> StoreFuture<'_, Vec<AddressKey>> {
-        Box::pin(self.read_as(Urgency::Bulk, move |reader| reader.addresses_after(after, limit)))
+    fn delete_partition<'a>(&'a self, partition: &'a str, version: i64) -> StoreFuture<'a, ()> {
+        Box::pin(async move {
+            self.write(Write::DeletePartition { partition: partition.into(), version }).await.map(drop)
+        })
+    }
+
+    fn scan_partitions<'a>(&'a self, after: Option<&'a str>, limit: usize) -> StoreFuture<'a, Vec<String>> {
+        let after = after.unwrap_or_default().to_owned();
+        Box::pin(self.read_as(Urgency::Bulk, move |reader| reader.partitions_after(&after, limit)))
     }
 }

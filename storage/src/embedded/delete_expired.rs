@@ -21,6 +21,7 @@ pub(super) struct Purge<'c> {
     plans: TablePurge<'c>,
     facts: FactPurge<'c>,
     records: Statement<'c>,
+    plain_rows: Statement<'c>,
 }
 
 struct TablePurge<'c> {
@@ -41,6 +42,10 @@ impl<'c> Purge<'c> {
             records: conn.prepare(&format!(
                 "delete from records where key in (select key from records where expires_at_ms <= ?1 limit {ROWS_MAX})"
             ))?,
+            plain_rows: conn.prepare(&format!(
+                "delete from plain_rows where (part, key) in (
+                     select part, key from plain_rows where expires_at_ms <= ?1 limit {ROWS_MAX})"
+            ))?,
         })
     }
 
@@ -58,8 +63,14 @@ impl<'c> Purge<'c> {
         let (plans, plans_left) = self.plans.step(before.plans_ms)?;
         let (facts, facts_left) = self.facts.step(before.facts_ms)?;
         let records_left = self.records.execute([before.records_ms])? == ROWS_MAX;
-        let has_more =
-            contacts_left || decisions_left || older_left || plans_left || facts_left || records_left;
+        let rows_left = self.plain_rows.execute([before.records_ms])? == ROWS_MAX;
+        let has_more = contacts_left
+            || decisions_left
+            || older_left
+            || plans_left
+            || facts_left
+            || records_left
+            || rows_left;
         Ok(Forgotten { contacts, decisions: decisions + older, plans, facts, has_more })
     }
 }

@@ -11,10 +11,12 @@ use crate::{
     Activation, ContactRow, CustomerKey, DecisionRow, DueRow, Fence, Page, PlanRow, PlaybookRow, Record,
     ShardEvidence, StoredCustomer, StoredDictionary, WalkPage, WalkPlace,
 };
-use crate::{AddressEntry, AddressKey};
 use rusqlite::{Connection, OptionalExtension, Result, Row, Statement, params};
 use std::sync::Arc;
 use tracing::error;
+
+const PLAIN_ROWS: &str = "select key, version, value, expires_at_ms from plain_rows
+    where part = ?1 and key >= ?2 and key < ?3 and (expires_at_ms is null or expires_at_ms > ?4) order by key";
 
 /// One call, with its answer's way back inside.
 pub(super) type QueuedRead = Box<dyn for<'c> FnOnce(&mut Reader<'c>) + Send>;
@@ -46,8 +48,9 @@ pub(super) struct Reader<'c> {
     playbooks: Statement<'c>,
     activations: Statement<'c>,
     dictionary: Statement<'c>,
-    address: Statement<'c>,
-    addresses_after: Statement<'c>,
+    /// Ascending and descending.
+    plain_rows: [Statement<'c>; 2],
+    partitions_after: Statement<'c>,
     granted_total: Statement<'c>,
     totals: Statement<'c>,
     evidence: Statement<'c>,
@@ -91,8 +94,8 @@ impl<'c> Reader<'c> {
             playbooks: conn.prepare("select id, stored_at_ms from playbooks order by stored_at_ms, id")?,
             activations: conn.prepare("select playbook_id, at_ms from activations order by number")?,
             dictionary: conn.prepare("select version, body from dictionary")?,
-            address: conn.prepare("select name, version, value from addresses where key = ?1 order by name")?,
-            addresses_after: conn.prepare("select distinct key from addresses where key > ?1 order by key limit ?2")?,
+            plain_rows: [conn.prepare(&format!("{PLAIN_ROWS} limit ?5"))?, conn.prepare(&format!("{PLAIN_ROWS} desc limit ?5"))?],
+            partitions_after: conn.prepare("select distinct part from plain_rows where part > ?1 order by part limit ?2")?,
             granted_total: conn.prepare("select granted from totals where name = ?1")?,
             totals: conn.prepare("select name, granted from totals order by name")?,
             evidence: conn
@@ -251,20 +254,32 @@ impl<'c> Reader<'c> {
         self.totals.query_map([], |row| Ok((row.get(0)?, row.get::<_, i64>(1)? as u64)))?.collect()
     }
 
-    pub(super) fn address(&mut self, key: AddressKey) -> Result<Vec<AddressEntry>> {
-        let entry =
-            |row: &Row<'_>| Ok(AddressEntry { name: row.get(0)?, version: row.get(1)?, value: row.get(2)? });
-        self.address.query_map([key], entry)?.collect()
+    pub(super) fn plain_rows(
+        &mut self,
+        partition: &str,
+        (start, end): &(String, String),
+        descending: bool,
+        limit: usize,
+        now_ms: i64,
+    ) -> Result<Vec<crate::Row>> {
+        let row = |row: &Row<'_>| {
+            Ok(crate::Row {
+                partition: partition.into(),
+                key: row.get(0)?,
+                version: row.get(1)?,
+                value: row.get(2)?,
+                expires_at_ms: row.get(3)?,
+            })
+        };
+        let limit = i64::try_from(limit).unwrap_or(i64::MAX);
+        self.plain_rows[usize::from(descending)]
+            .query_map(params![partition, start, end, now_ms, limit], row)?
+            .collect()
     }
 
-    pub(super) fn addresses_after(
-        &mut self,
-        after: Option<AddressKey>,
-        limit: usize,
-    ) -> Result<Vec<AddressKey>> {
-        let after = after.as_ref().map_or(&[][..], |key| &key[..]);
+    pub(super) fn partitions_after(&mut self, after: &str, limit: usize) -> Result<Vec<String>> {
         let limit = i64::try_from(limit).unwrap_or(i64::MAX);
-        self.addresses_after.query_map(params![after, limit], |row| row.get(0))?.collect()
+        self.partitions_after.query_map(params![after, limit], |row| row.get(0))?.collect()
     }
 
     pub(super) fn dictionary(&mut self) -> Result<Option<StoredDictionary>> {

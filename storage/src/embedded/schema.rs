@@ -38,7 +38,7 @@ const STEPS: [&str; 8] = [
     CHANGES,
     DECISIONS_AS_THEY_COME,
     RECORDS,
-    ADDRESSES,
+    PLAIN_ROWS,
 ];
 
 const CUSTOMERS_AND_PLAYBOOKS: &str = "
@@ -116,10 +116,11 @@ insert into records(key, value) select 'holds', hex(body) from holds;
 drop table holds;
 ";
 
-const ADDRESSES: &str = "
-create table addresses(
-    key blob not null, name text not null, version integer not null, value text not null,
-    primary key(key, name)) strict, without rowid;
+const PLAIN_ROWS: &str = "
+create table plain_rows(
+    part text not null, key text not null, version integer not null, value blob not null, expires_at_ms integer,
+    primary key(part, key)) strict, without rowid;
+create index plain_rows_by_expiry on plain_rows(expires_at_ms) where expires_at_ms is not null;
 ";
 
 /// Writes a page of the file as it is: the version of the layout again. A test compares the two numbers.

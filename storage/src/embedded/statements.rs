@@ -47,8 +47,9 @@ pub(super) struct WriterStatements<'c> {
     count_activations: Statement<'c>,
     find_dictionary: Statement<'c>,
     put_dictionary: Statement<'c>,
-    put_address: Statement<'c>,
-    delete_address: Statement<'c>,
+    put_plain_row: Statement<'c>,
+    delete_plain_row: Statement<'c>,
+    delete_partition: Statement<'c>,
     find_total: Statement<'c>,
     put_total: Statement<'c>,
     give_back_total: Statement<'c>,
@@ -125,12 +126,13 @@ impl<'c> WriterStatements<'c> {
             find_dictionary: conn.prepare("select version from dictionary")?,
             put_dictionary: conn
                 .prepare("insert or replace into dictionary(one, version, body) values(1,?1,?2)")?,
-            put_address: conn.prepare(
-                "insert into addresses(key, name, version, value) values(?1,?2,?3,?4)
-                 on conflict do update set version = ?3, value = ?4 where version <= ?3",
+            put_plain_row: conn.prepare(
+                "insert into plain_rows(part, key, version, value, expires_at_ms) values(?1,?2,?3,?4,?5)
+                 on conflict do update set version = ?3, value = ?4, expires_at_ms = ?5 where version <= ?3",
             )?,
-            delete_address: conn
-                .prepare("delete from addresses where key = ?1 and name = ?2 and version <= ?3")?,
+            delete_plain_row: conn
+                .prepare("delete from plain_rows where part = ?1 and key = ?2 and version <= ?3")?,
+            delete_partition: conn.prepare("delete from plain_rows where part = ?1 and version <= ?2")?,
             find_total: conn.prepare("select granted from totals where name = ?1")?,
             put_total: conn.prepare("insert or replace into totals(name, granted) values(?1,?2)")?,
             give_back_total: conn
@@ -160,15 +162,23 @@ impl<'c> WriterStatements<'c> {
             Write::PutPlaybook(row) => self.put_playbook(row),
             Write::Activate { activation, noted_count } => self.activate(activation, *noted_count),
             Write::PutDictionary(dictionary) => self.put_dictionary(dictionary),
-            Write::Addresses(entries) => {
-                for (key, entry) in entries {
-                    match entry.value.is_empty() {
-                        true => self.delete_address.execute(params![key, entry.name, entry.version])?,
-                        false => {
-                            self.put_address.execute(params![key, entry.name, entry.version, entry.value])?
-                        }
+            Write::Rows(rows) => {
+                for crate::Row { partition, key, version, value, expires_at_ms } in rows {
+                    match value.is_empty() {
+                        true => self.delete_plain_row.execute(params![partition, key, version])?,
+                        false => self.put_plain_row.execute(params![
+                            partition,
+                            key,
+                            version,
+                            value,
+                            expires_at_ms
+                        ])?,
                     };
                 }
+                Ok(Ok(WriteOutcome::Written))
+            }
+            Write::DeletePartition { partition, version } => {
+                self.delete_partition.execute(params![partition, version])?;
                 Ok(Ok(WriteOutcome::Written))
             }
             Write::LeaseTotal(lease) => self.lease_total(lease),

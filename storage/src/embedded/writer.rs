@@ -10,21 +10,21 @@ use super::erasure_marker::ErasureMarker;
 use super::queue::{AbandonAtEnd, Queue};
 use super::schema::{PAGE_BYTES, not_applied};
 use super::statements::WriterStatements;
+use crate::Row;
 use crate::key_value::HOLDS_KEY;
 use crate::metrics::{self, Stopwatch};
 use crate::{
     Activation, CustomerKey, DueRow, Erasure, Fence, Forgotten, PlaybookRow, Record, RowsBefore, Save,
     ShardEvidence, StoreError, StoredDictionary, StoredFacts, TotalLease,
 };
-use crate::{AddressEntry, AddressKey};
 use rusqlite::{Connection, ErrorCode, ffi};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tracing::error;
 
-/// Addresses in one write from which it counts as an import.
-const IMPORTED_ADDRESSES_MIN: usize = 100;
+/// Rows in one write from which it counts as an import.
+const IMPORTED_ROWS_MIN: usize = 100;
 /// Of fewer callers at once nobody waits for another.
 const GATHERED_MIN: usize = 4;
 /// So many writes make the share of each in a flush small enough.
@@ -64,7 +64,11 @@ pub(super) enum Write {
         expected: Option<String>,
         record: Option<Record>,
     },
-    Addresses(Vec<(AddressKey, AddressEntry)>),
+    Rows(Vec<Row>),
+    DeletePartition {
+        partition: String,
+        version: i64,
+    },
     PutDue(Vec<DueRow>),
     RemoveDue(Vec<DueRow>),
     PutEvidenceTable {
@@ -95,7 +99,8 @@ impl Write {
             | Write::PutEvidence(_)
             | Write::RestoreFacts(_)
             | Write::Record { .. }
-            | Write::Addresses(_)
+            | Write::Rows(_)
+            | Write::DeletePartition { .. }
             | Write::PutDue(_)
             | Write::RemoveDue(_)
             | Write::LeaseTotal(_)
@@ -110,8 +115,8 @@ impl Write {
     }
 
     /// Whether it is part of a list's import, which touches pages all over the file and none of them soon again.
-    fn is_address_import(&self) -> bool {
-        matches!(self, Write::Addresses(entries) if entries.len() >= IMPORTED_ADDRESSES_MIN)
+    fn is_row_import(&self) -> bool {
+        matches!(self, Write::Rows(rows) if rows.len() >= IMPORTED_ROWS_MIN)
     }
 
     /// Whether it may use the space that is kept free: what makes room in the file, and what an operator does.
@@ -119,12 +124,13 @@ impl Write {
         matches!(
             self,
             Write::Forget(_)
+                | Write::DeletePartition { .. }
                 | Write::Erase { .. }
                 | Write::PutPlaybook(_)
                 | Write::Activate { .. }
                 | Write::Record { record: None, .. }
         ) || matches!(self, Write::Record { key, .. } if key == HOLDS_KEY)
-            || matches!(self, Write::Addresses(entries) if entries.iter().all(|(_, entry)| entry.value.is_empty()))
+            || matches!(self, Write::Rows(rows) if rows.iter().all(|row| row.value.is_empty()))
     }
 }
 
@@ -269,7 +275,7 @@ fn commit(
     let answers = commit_group(conn, statements, &writes, disk);
     metrics::record_commit(writes.len(), watch.elapsed());
     drop(turn);
-    if writes.iter().any(|write| write.is_address_import())
+    if writes.iter().any(|write| write.is_row_import())
         && let Err(error) = conn.execute_batch("pragma shrink_memory")
     {
         error!(%error, "the page cache could not be emptied");

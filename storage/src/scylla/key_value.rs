@@ -71,9 +71,7 @@ impl KeyValueStore for Scylla {
                         .await
                 }
                 Some(value) => {
-                    // Servers count whole seconds: two more, so that they never remove a record before it has expired.
-                    let seconds = |ms: i64| i32::try_from(ms.max(0) / 1_000 + 2).unwrap_or(i32::MAX);
-                    let ttl_s = ttl.map_or(0, |ttl| self.clock.ttl_s(seconds(ttl.duration_ms)));
+                    let ttl_s = ttl.map_or(0, |ttl| self.clock.ttl_for_ms(ttl.duration_ms));
                     let values =
                         (ttl_s, value, ttl.map(|ttl| ttl.expires_at_ms()), partition(key), key, expected);
                     self.link.compare_and_set(&self.statements.put_record, values).await

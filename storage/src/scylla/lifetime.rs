@@ -35,6 +35,11 @@ impl ServerClock {
     pub fn ttl_s(&self, wanted_s: i32) -> i32 {
         ttl_s(wanted_s, self.now_s())
     }
+
+    /// The same from milliseconds. Servers count whole seconds: two more, so that they never remove a row before it has expired.
+    pub fn ttl_for_ms(&self, wanted_ms: i64) -> i32 {
+        self.ttl_s(i32::try_from(wanted_ms.max(0) / 1_000 + 2).unwrap_or(i32::MAX))
+    }
 }
 
 /// 0, for ever, once servers can note no end any more: a row too many is no harm, as reads leave out what is past.

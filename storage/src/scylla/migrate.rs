@@ -20,7 +20,7 @@ const FILES: [(&str, &str); 10] = [
     ("0007_signs", include_str!("schema/0007_signs.cql")),
     ("0008_facts", include_str!("schema/0008_facts.cql")),
     ("0009_records", include_str!("schema/0009_records.cql")),
-    ("0010_addresses", include_str!("schema/0010_addresses.cql")),
+    ("0010_rows", include_str!("schema/0010_rows.cql")),
 ];
 
 /// The version of the first release.

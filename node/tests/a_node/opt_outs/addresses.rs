@@ -3,7 +3,7 @@
 use super::site::{HOUR, MINUTE, Site, until};
 use crate::{Json, json};
 use storage::faulty::{Fault, Operation};
-use storage::{AddressStore, StoreError};
+use storage::{RowRange, RowStore, StoreError};
 
 const LIST: &str = "blocklists: [{id: dnd, kind: phone, country: DE, channels: [sms], purposes: [marketing], max_age: 7d}]\n";
 const ANN: &str = "+491701234567";
@@ -27,14 +27,16 @@ fn with_list() -> Site {
     site
 }
 
-/// All that the store's table of addresses holds.
+/// All that the store holds on addresses.
 fn stored(site: &Site) -> String {
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    let keys = runtime.block_on(site.store.scan_addresses(None, 100)).unwrap();
-    keys.iter()
-        .map(|key| format!("{:?}", runtime.block_on(site.store.address(*key)).unwrap()))
+    let partitions = runtime.block_on(site.store.scan_partitions(None, 1_000)).unwrap();
+    let of_addresses = partitions.iter().filter(|partition| partition.starts_with("address/"));
+    let rows = of_addresses
+        .flat_map(|partition| runtime.block_on(site.store.rows(RowRange::all(partition), 0)).unwrap());
+    rows.map(|row| format!("{} {} {}\n", row.partition, row.key, String::from_utf8_lossy(&row.value)))
         .collect::<Vec<_>>()
-        .join("\n")
+        .concat()
 }
 
 #[test]
@@ -122,7 +124,7 @@ fn only_outbound_decisions_on_its_channels_read_a_list_and_they_replay_without_i
     let site = with_list();
     site.call("POST", "/v1/blocklists/dnd", &json!({"add": [ANN]}));
     let decide = |channel: &str, direction: &str| {
-        let reads = || site.store.calls(Operation::Address);
+        let reads = || site.store.calls(Operation::Rows);
         let (before, question) = (reads(), json!({"channel": channel, "direction": direction}));
         let decision = site.call_for("ann", "POST", "/decisions", &question);
         ((decision["items"].as_array().unwrap().len(), reads() - before), decision)
@@ -157,7 +159,7 @@ fn marketing_waits_while_a_lookup_fails_or_the_list_is_too_old() {
         assert!(decision["withheld"].as_array().unwrap().iter().any(|one| one["code"] == code), "{decision}");
         assert_eq!(site.view(customer)["outbox"]["deferred"].as_array().unwrap().len(), 1);
     };
-    site.store.queue(Operation::Address, Fault::FailBefore(StoreError::Unavailable("down".into())));
+    site.store.queue(Operation::Rows, Fault::FailBefore(StoreError::Unavailable("down".into())));
     waits("ann", "blocklist_unavailable");
     site.clock.advance(MINUTE);
     until("the deferred message leaves", || site.taken("ann").pop());
@@ -224,7 +226,7 @@ fn an_erasure_removes_the_customer_from_the_index_and_leaves_the_blocklist_entry
     let exported = site.client.get("/v1/customers/ann/export").json();
     assert_eq!(exported["adapters"]["addresses"][0], json!({"address": ANN, "blocklists": ["dnd"]}));
     assert!(
-        stored(&site).matches("\"ann\"").count() == 2 && !stored(&site).contains("1234567"),
+        stored(&site).matches(" ann\n").count() == 2 && !stored(&site).contains("1234567"),
         "{}",
         stored(&site)
     );

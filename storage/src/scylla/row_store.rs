@@ -1,0 +1,91 @@
+//! Plain rows over CQL: writes that the server orders by their timestamps, and one batch per partition.
+
+use super::{Scylla, key_value, outcome};
+use crate::row_store::atomic_groups;
+use crate::{Row, RowRange, RowStore, StoreError, StoreFuture};
+use futures_util::future::try_join_all;
+use scylla::statement::prepared::PreparedStatement;
+use scylla::value::CqlValue;
+
+/// Requests of one call in flight: enough to keep the servers busy, and few beside the turns.
+const WRITES_AT_ONCE: usize = 32;
+/// Rows that one request reads at most.
+const ROWS_PER_READ: usize = 2_000;
+
+impl Scylla {
+    fn row_change(&self, row: &Row, now_ms: i64) -> (&PreparedStatement, Vec<Option<CqlValue>>) {
+        let [partition, key] = [&row.partition, &row.key].map(|text| Some(CqlValue::Text(text.clone())));
+        let version = Some(CqlValue::BigInt(row.version));
+        if row.value.is_empty() {
+            return (&self.statements.delete_plain_row, vec![version, partition, key]);
+        }
+        let ttl_s = row.expires_at_ms.map_or(0, |at_ms| self.clock.ttl_for_ms(at_ms.saturating_sub(now_ms)));
+        let (value, expires_at) =
+            (CqlValue::Blob(row.value.clone()), row.expires_at_ms.map(CqlValue::BigInt));
+        let values = vec![version, Some(CqlValue::Int(ttl_s)), Some(value), expires_at, partition, key];
+        (&self.statements.put_plain_row, values)
+    }
+
+    async fn write_group(&self, rows: &[Row], now_ms: i64) -> Result<(), StoreError> {
+        let (statements, values): (Vec<_>, Vec<_>) =
+            rows.iter().map(|row| self.row_change(row, now_ms)).unzip();
+        let _permit = self.link.permit().await?;
+        self.link.write_all(&statements, &values).await
+    }
+}
+
+impl RowStore for Scylla {
+    fn rows<'a>(&'a self, range: RowRange<'a>, now_ms: i64) -> StoreFuture<'a, Vec<Row>> {
+        Box::pin(async move {
+            let statement = &self.statements.plain_rows[usize::from(range.descending)];
+            let ((mut start, mut end), mut found) = (range.bounds(), Vec::new());
+            while found.len() < range.limit && start < end {
+                let wanted = (range.limit - found.len()).min(ROWS_PER_READ);
+                let answer =
+                    self.link.read(statement, (range.partition, &start, &end, wanted as i32)).await?;
+                for columns in answer.rows().map_err(|error| outcome::of_shape(&error))? {
+                    let (key, version, value, expires_at_ms): (String, Option<i64>, Option<Vec<u8>>, _) =
+                        columns.map_err(|error| outcome::of_shape(&error))?;
+                    match range.descending {
+                        true => end.clone_from(&key),
+                        false => start = format!("{key}\0"),
+                    }
+                    let Some((version, value)) = version.zip(value) else { continue };
+                    let row = Row { partition: range.partition.into(), key, version, value, expires_at_ms };
+                    found.extend((!row.is_expired(now_ms)).then_some(row));
+                }
+                if answer.rows_num() < wanted {
+                    break;
+                }
+            }
+            Ok(found)
+        })
+    }
+
+    fn write_rows(&self, mut rows: Vec<Row>, now_ms: i64) -> StoreFuture<'_, ()> {
+        Box::pin(async move {
+            let groups: Vec<&[Row]> = atomic_groups(&mut rows).collect();
+            for part in groups.chunks(WRITES_AT_ONCE) {
+                let writes: Vec<_> = part.iter().map(|group| self.write_group(group, now_ms)).collect();
+                try_join_all(writes).await?;
+            }
+            Ok(())
+        })
+    }
+
+    fn delete_partition<'a>(&'a self, partition: &'a str, version: i64) -> StoreFuture<'a, ()> {
+        Box::pin(self.link.write(&self.statements.delete_partition, (version, partition)))
+    }
+
+    fn scan_partitions<'a>(&'a self, after: Option<&'a str>, limit: usize) -> StoreFuture<'a, Vec<String>> {
+        Box::pin(async move {
+            let limit = i32::try_from(limit).unwrap_or(i32::MAX);
+            key_value::keys(&match after {
+                None => self.link.read(&self.statements.first_partitions, (limit,)).await?,
+                Some(partition) => {
+                    self.link.read(&self.statements.next_partitions, (partition, limit)).await?
+                }
+            })
+        })
+    }
+}
