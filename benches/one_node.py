@@ -45,7 +45,7 @@ class Node:
         self.own.connection.request(method, path, None if body is None else json.dumps(body), {"content-type": "application/json"})
         answer = self.own.connection.getresponse()
         text = answer.read()
-        self.own.used = time.monotonic()
+        self.own.used, self.own.headers = time.monotonic(), answer.headers
         return answer.status, text
 
     def call(self, method: str, path: str, body: object = None) -> Any:
