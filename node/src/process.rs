@@ -13,7 +13,6 @@ pub(crate) mod plaintext_peers;
 pub mod background;
 
 use crate::{FEATURES, ROUTES};
-use cluster::membership::Phase;
 use futures_util::future::OptionFuture;
 use metrics_exporter_prometheus::PrometheusHandle;
 use node_delivery::addresses::Addresses;
@@ -149,6 +148,7 @@ impl Node {
         if !resume_playbook(&core, member.as_ref(), &wait).await? {
             warn!("no playbook is in force: this node is not ready until one is posted to /v1/playbooks");
         }
+        node_store.note_started();
         core.node.note_started();
         info!(
             node = %ownership.node(), %address, shards = ownership.shard_count().get(),
@@ -290,15 +290,7 @@ fn start_own_jobs(core: &Arc<Core>) {
 fn wake_jobs_on_changes(core: &Arc<Core>) {
     let weak = Arc::downgrade(core);
     core.store.on_record_change(Box::new(move |key| {
-        let Some(core) = weak.upgrade().filter(|core| core.jobs.record_changed(key)) else {
-            return;
-        };
-        let (Some(peers), ownership) = (core.router.peers(), core.node.ownership()) else { return };
-        for (node, member) in ownership.view().state.members.iter() {
-            if node != ownership.node() && member.phase != Phase::Left {
-                peers.send_record_change(&member.address, key);
-            }
-        }
+        weak.upgrade().inspect(|core| core.announce_change(key));
     }));
 }
 

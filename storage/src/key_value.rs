@@ -68,6 +68,11 @@ pub trait KeyValueStore: Send + Sync {
     /// The record under a key. Linearizable: it also settles a write whose outcome was unknown.
     fn record<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<Record>>;
 
+    /// The same without consensus, for polling. It shows every acknowledged write, and may miss one whose outcome was unknown.
+    fn peek_record<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<Record>> {
+        self.record(key)
+    }
+
     /// Applies a write if the expected value is stored, and returns whether it did. Of concurrent writers one succeeds.
     fn write_record<'a>(&'a self, write: RecordWrite<'a>) -> StoreFuture<'a, bool>;
 

@@ -1,4 +1,4 @@
-//! What the embedded store counts, and the one clock it looks at: to measure, never to decide.
+//! What the stores count, and the one clock it looks at: to measure, never to decide.
 //!
 //! Handles are looked up in the installed recorder once: it has to be there before the first store is opened.
 
@@ -18,9 +18,18 @@ const CHECKPOINT: &str = "storage_checkpoint_seconds";
 const WAL: &str = "storage_wal_bytes";
 const FREE: &str = "storage_free_bytes";
 const WITHOUT_ROOM: &str = "storage_writes_without_room_total";
+const CQL_REQUESTS: &str = "storage_cql_requests_total";
+const CQL_ROWS: &str = "storage_cql_rows_read_total";
+const CQL_BYTES: &str = "storage_cql_read_bytes_total";
 
 /// Says to the installed recorder what each metric means. Call once, after installing it.
 pub fn describe() {
+    describe_counter!(
+        CQL_REQUESTS,
+        "requests to the CQL servers; the kinds `lwt` and `serial_read` take a round of Paxos, `read` and `write` do not"
+    );
+    describe_counter!(CQL_ROWS, "rows read from the CQL servers");
+    describe_counter!(CQL_BYTES, Unit::Bytes, "the size of those rows");
     describe_counter!(COMMITS, "commits of the embedded store, each one flush to disk");
     describe_histogram!(GROUP, "writes that shared a commit");
     describe_histogram!(COMMIT, Unit::Seconds, "how long a commit takes until it is on disk");
@@ -41,6 +50,15 @@ pub fn describe() {
         WITHOUT_ROOM,
         "writes refused, nothing applied, because too little was free on the disk"
     );
+}
+
+pub(crate) fn count_cql_request(table: &str, kind: &'static str) {
+    counter!(CQL_REQUESTS, "table" => table.to_owned(), "kind" => kind).increment(1);
+}
+
+pub(crate) fn count_cql_rows(table: &str, rows: usize, bytes: usize) {
+    counter!(CQL_ROWS, "table" => table.to_owned()).increment(rows as u64);
+    counter!(CQL_BYTES, "table" => table.to_owned()).increment(bytes as u64);
 }
 
 pub(crate) fn record_commit(group: usize, took: Duration) {

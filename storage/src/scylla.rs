@@ -120,6 +120,13 @@ impl Scylla {
         }
     }
 
+    /// Repeats each read and plain write that fails for a transient reason, for `limit` at most. For a start or a transfer, where no
+    /// caller waits; zero, the default, ends it.
+    pub fn retry_for(&self, limit: Duration) {
+        let limit_ms = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
+        self.link.retry_for_ms.store(limit_ms, std::sync::atomic::Ordering::Relaxed);
+    }
+
     /// The wall clock of one of the servers, milliseconds since 1970 in UTC. Nothing that is written or read here depends on it but when
     /// rows with a time to live end; told, so that somebody can notice a clock that is wrong.
     ///

@@ -4,10 +4,10 @@
 //! over. Every step can be repeated: what is there already, and the same, is left alone; what is there and different is
 //! an error. Leaves out how the two stores are opened and who makes sure that nobody serves.
 
-use crate::key_value::all_keys;
+use crate::key_value::{Change, all_keys, update};
 use crate::{
-    ContactRow, CustomerKey, DecisionRow, DueRow, Fence, Page, PlanRow, RecordWrite, RowRange, Save,
-    ShardEvidence, Store, StoreError, StoredCustomer, StoredDictionary, TotalLease, Ttl,
+    ContactRow, CustomerKey, DecisionRow, DueRow, Fence, Page, PlanRow, RowRange, Save, ShardEvidence, Store,
+    StoreError, StoredCustomer, StoredDictionary, TotalLease, Ttl,
 };
 use futures_util::future::try_join_all;
 use std::sync::Arc;
@@ -216,10 +216,12 @@ async fn copy_records(from: &dyn Store, to: &dyn Store, now_ms: i64) -> Result<(
             continue;
         };
         let ttl = record.expires_at_ms.map(|at_ms| Ttl { now_ms, duration_ms: at_ms.saturating_sub(now_ms) });
-        let write = RecordWrite { key, expected: None, value: Some(&record.value), ttl };
-        if !to.write_record(write).await? && to.value(key).await? != Some(record.value) {
-            return Err(StoreError::Conflict { stored: 1, expected: 0 });
-        }
+        let mut copy = |stored: Option<&str>| match stored {
+            None => Ok(Change::Set(record.value.clone())),
+            Some(stored) if stored == record.value => Ok(Change::Keep),
+            Some(_) => Err(StoreError::Conflict { stored: 1, expected: 0 }),
+        };
+        update(to, key, ttl, &mut copy).await?;
     }
     Ok(())
 }
@@ -291,6 +293,7 @@ async fn copy_totals(from: &dyn Store, to: &dyn Store, copied: &mut Copied) -> R
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::RecordWrite;
     use crate::{Embedded, EmbeddedOptions, Memory};
 
     /// Customers whose first byte is the hour at which they are due.

@@ -171,6 +171,32 @@ fn readiness_goes_when_the_server_goes_and_comes_back_by_itself() {
     assert_eq!(client.hear(&event("e1", "ann", 1)).duplicate, 1);
 }
 
+#[test]
+#[ignore = "needs cql"]
+fn a_starting_node_waits_out_requests_that_time_out() {
+    let (server, keyspace) = keyspace();
+    let killed = home(&server, &keyspace);
+    let node = killed.start();
+    node.client().grant("ann");
+    node.kill();
+
+    // The next node watches the dead one's lease for ten seconds. For half of them, no answer arrives within the request timeout.
+    let wire = Wire::to(&server);
+    let next = home(&wire.address, &keyspace);
+    let node = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            for (after_s, delay_ms) in [(3, 1_100), (5, 0)] {
+                std::thread::sleep(std::time::Duration::from_secs(after_s));
+                wire.slow(delay_ms);
+            }
+        });
+        next.start()
+    });
+    until("the customer to be served", || {
+        (node.client().get("/v1/customers/ann").status == 200).then_some(())
+    });
+}
+
 /// A pilot on the embedded store moves to a cluster, and back: everybody is the same in both, and goes on.
 #[test]
 #[ignore = "needs cql"]

@@ -72,7 +72,11 @@ pub async fn begin(
             .map_err(|error| FieldError::new("bad_cursor", format!("after: {}", error.detail)))?;
         run.cursor = Some(place.as_str().to_owned());
     }
-    let begun = if query.dry_run { run } else { book(&core).begin(run, &pace).await? };
+    let begun = if query.dry_run {
+        run
+    } else {
+        book(&core).begin(run, &pace).await.inspect(|_| core.announce_change(crate::registry::LIST))?
+    };
     let warnings = warnings(&begun, has_control_group, &active.playbook);
     Ok(reply::json(&CampaignAnswer { warnings, ..answer(&core, &active, begun) }))
 }
@@ -139,6 +143,7 @@ pub async fn change(request: HttpRequest, core: web::Data<Core>) -> Result<HttpR
         }
     };
     let changed = book(&core).change(&name, edit).await?;
+    core.announce_change(crate::registry::LIST);
     Ok(reply::json(&answer(&core, &active, changed)))
 }
 

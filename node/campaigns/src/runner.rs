@@ -80,7 +80,15 @@ impl CampaignRunner {
         loop {
             match self.take_step(run, &limiter, began).await {
                 Ok(Progress::Moved) => {}
-                Ok(Progress::Waits) => job.idle().await,
+                Ok(Progress::Waits(known)) => {
+                    let waits = |active: Active| {
+                        matches!(known.next_step((self.clock)(), &active.playbook), RunStep::Wait(_))
+                    };
+                    job.idle().await;
+                    while !job.record_may_have_changed() && self.router.node().playbook().is_some_and(waits) {
+                        job.idle().await;
+                    }
+                }
                 Ok(Progress::Over) => {
                     info!(run, "a campaign run is over");
                     return Ok(());
@@ -112,7 +120,7 @@ impl CampaignRunner {
                 book.change(run, |_| Ok(())).await.map_err(told)?;
                 return Ok(Progress::Over);
             }
-            RunStep::Wait(_) => return Ok(Progress::Waits),
+            RunStep::Wait(_) => return Ok(Progress::Waits(known)),
             RunStep::End(why) => {
                 let end = |known: &mut CampaignRun| {
                     known.end(why);
@@ -199,7 +207,7 @@ pub(crate) fn job_key(run: &str) -> String {
 /// How a run has come on.
 enum Progress {
     Moved,
-    Waits,
+    Waits(Arc<CampaignRun>),
     Over,
 }
 

@@ -9,6 +9,7 @@ use actors::base::hold::{Hold, HoldScope};
 use actors::decision::holds::keys_of_id;
 use node_delivery::gateway::holds::HeldPart;
 use node_delivery::gateway::holds::HoldRegistry;
+use node_delivery::gateway::holds::POLL_HOLDS_EVERY;
 use node_tables::words::bare_id;
 use node_web::Core;
 use node_web::error::Problem;
@@ -22,7 +23,7 @@ const IN_FLIGHT_MAX: Duration = Duration::from_secs(60);
 /// How often it is looked whether they are through.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// How long the nodes of a cluster may take to hear of a hold.
-const HEARD_EVERYWHERE: Duration = Duration::from_secs(1);
+const HEARD_EVERYWHERE: Duration = POLL_HOLDS_EVERY.saturating_add(Duration::from_millis(500));
 
 /// Holds what needs a consent until a long import is through, and waits for what left before. The same import holds it once.
 ///

@@ -19,7 +19,7 @@ use tracing::warn;
 
 const KEY: &str = "activation preflight";
 /// Covers a lost notification.
-const CHECK_EVERY: Duration = Duration::from_secs(10);
+const CHECK_EVERY: Duration = Duration::from_secs(60);
 /// The sample of `rapport playbook apply`: five seconds.
 const PACE: ScanPace = ScanPace { per_second: CUSTOMERS_PER_SECOND, customers_max: Some(10_000) };
 /// Findings, offers and calendar conflicts in the record, each: it is one value of the store.

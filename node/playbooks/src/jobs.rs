@@ -20,11 +20,18 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 pub(crate) fn start(core: &Arc<Core>) {
     let job = Job::periodic(schedule::JOB, SCHEDULE_EVERY).watching(schedule::KEY);
-    core.on_every_node(job, async |core, _| {
-        while let Some(id) = core.state::<Playbooks>().activate_due(&core.node).await? {
-            activation_preflight::request(core, &id).await;
+    core.on_every_node(job, async |core, job| {
+        let (playbooks, mut scheduled) = (core.state::<Playbooks>(), Vec::new());
+        loop {
+            if job.record_may_have_changed() {
+                scheduled = playbooks.scheduled().await?;
+            }
+            while let Some(id) = playbooks.activate_due(&scheduled, &core.node).await? {
+                activation_preflight::request(core, &id).await;
+                scheduled = playbooks.scheduled().await?;
+            }
+            job.idle().await;
         }
-        Ok(())
     });
     core.singleton(activation_preflight::job(), async |core, _| {
         activation_preflight::run_requested(core).await

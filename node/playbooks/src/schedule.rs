@@ -121,16 +121,21 @@ impl Playbooks {
     ///
     /// # Errors
     /// Those of the store.
-    pub async fn activate_due(&self, node: &NodeState) -> Result<Option<String>, PlaybookError> {
+    pub async fn activate_due(
+        &self,
+        scheduled: &[ScheduledPlaybook],
+        node: &NodeState,
+    ) -> Result<Option<String>, PlaybookError> {
         let now = (self.clock)();
         let soon = now.plus_ms(PREPARED_MS);
-        for due in self.scheduled().await?.into_iter().filter(|one| one.at <= soon && one.error.is_none()) {
+        for due in scheduled.iter().filter(|one| one.at <= soon && one.error.is_none()).cloned() {
             if due.at > now {
                 // Whether it can be compiled is told when it is due.
                 let _kept = self.with_catalogue(&due.id).await;
                 continue;
             }
-            if !jobs::is_owner(JOB, node.ownership()) {
+            // The list may be a minute old.
+            if !jobs::is_owner(JOB, node.ownership()) || !self.scheduled().await?.contains(&due) {
                 continue;
             }
             match self.activate_scheduled(&due, node).await {

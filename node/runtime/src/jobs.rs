@@ -89,7 +89,8 @@ impl Job {
         Job { name, interval: None, retry, record: None, phase, drains: false }
     }
 
-    /// Starts a pass as soon as any node changes the key-value record with this key. The interval covers lost notifications.
+    /// Starts a pass as soon as any node changes the key-value record with this key. A job with a short interval reads the record
+    /// only when [`JobContext::record_may_have_changed`].
     #[must_use]
     pub fn watching(self, record: &'static str) -> Job {
         Job { record: Some(record), ..self }
@@ -125,6 +126,13 @@ impl JobContext {
     /// Reports that the job has caught up, and waits for a change or for its interval.
     pub async fn idle(&self) {
         self.instance.idle().await;
+    }
+
+    /// Whether the [watched](Job::watching) record is to be read again: at the start, after a notification or a failure, and once a
+    /// minute, in case a notification was lost. Says so once for each reason.
+    #[must_use]
+    pub fn record_may_have_changed(&self) -> bool {
+        self.instance.take_change()
     }
 
     /// Whether a caller of [`Jobs::catch_up`] waits for this pass. A job that defers writes does them now.
@@ -172,6 +180,7 @@ impl Jobs {
 
     /// Runs one singleton for each key that `list` returns, with that key's settings. An instance is cancelled when its key is gone,
     /// and restarted when its settings change or when it returns while its key is still listed. A failing `list` cancels none.
+    /// If the job watches a record, `list` is called only when that may have changed.
     pub fn per_key<T: Clone + PartialEq + 'static>(
         &self,
         job: Job,
@@ -181,8 +190,12 @@ impl Jobs {
     ) {
         let (jobs, node, run) = (self.clone(), Arc::clone(node), Rc::new(run));
         let running = RefCell::new(BTreeMap::<String, (T, Arc<Instance>)>::new());
-        self.on_every_node(job, async move |_| {
-            let wanted = list().await?;
+        let listed = RefCell::new(BTreeMap::new());
+        self.on_every_node(job, async move |context| {
+            if job.record.is_none() || context.record_may_have_changed() {
+                listed.replace(list().await?);
+            }
+            let wanted = listed.borrow().clone();
             let mut running = running.borrow_mut();
             running.retain(|key, (settings, instance)| {
                 let stays = wanted.get(key) == Some(settings) && !instance.is_finished();
@@ -208,6 +221,14 @@ impl Jobs {
         let instances = self.instances();
         let watching = instances.iter().filter(|instance| instance.job.record == Some(key));
         watching.map(|instance| instance.wake()).count() > 0
+    }
+
+    /// Wakes all jobs that watch a record, because notifications may have been lost.
+    pub fn any_record_changed(&self) {
+        self.instances()
+            .iter()
+            .filter(|instance| instance.job.record.is_some())
+            .for_each(|instance| instance.wake());
     }
 
     /// Wakes every periodic job, and waits until each has completed a pass that began after this call. Work that one job hands to

@@ -54,8 +54,8 @@ pub trait PeerHandler: Send + Sync {
     fn serve_calls(&self, calls: Vec<RoutedCall>, deadline: Instant) -> BoxFuture<'static, Vec<CallOutcome>>;
     /// Takes a message of the cluster. Must not block.
     fn receive_cluster_message(&self, message: Vec<u8>);
-    /// Another node has changed the key-value record with this key. Must not block.
-    fn record_changed(&self, key: &str);
+    /// Another node has changed the key-value record with this key; `None`: it may have changed any. Must not block.
+    fn record_changed(&self, key: Option<&str>);
 }
 
 /// Why another node gave no answer.

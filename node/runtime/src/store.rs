@@ -56,7 +56,8 @@ pub enum NodeStore {
 }
 
 impl NodeStore {
-    /// Opens the store of the options. Waits for the servers of a shared one.
+    /// Opens the store of the options. Waits for the servers of a shared one, and repeats its failed requests until
+    /// [`NodeStore::note_started`].
     pub async fn open(options: &NodeOptions, wait: &StartWait) -> Result<NodeStore, NodeError> {
         match options.store {
             StoreKind::Embedded => {
@@ -79,10 +80,16 @@ impl NodeStore {
                 };
                 let store = Scylla::connect_when_there(options.scylla_options(), patience, tell);
                 let store = store.await.map_err(NodeError::Scylla)?;
+                store.retry_for(patience);
                 compare_clocks(&store).await;
                 Ok(NodeStore::Scylla { store: Arc::new(store), directory })
             }
         }
+    }
+
+    /// From now on callers wait for the store's answers, so a request that fails is not repeated.
+    pub fn note_started(&self) {
+        self.over_cql().inspect(|store| store.retry_for(Duration::ZERO));
     }
 
     /// The embedded store, if it is one.

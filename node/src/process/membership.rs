@@ -60,7 +60,7 @@ const POLL_EVERY: Duration = Duration::from_millis(50);
 /// How often the playbook in force is compared with the agreed one, besides after every change of the view.
 const COMPARE_PLAYBOOK_EVERY: Duration = Duration::from_secs(5);
 /// How often the store is asked for a write.
-const CHECK_STORE_EVERY: Duration = Duration::from_secs(1);
+const CHECK_STORE_EVERY: Duration = Duration::from_secs(2);
 
 /// A node in its cluster.
 pub(crate) struct Membership {
@@ -374,7 +374,7 @@ async fn watch_store(store: &storage::Scylla, state: &NodeState) -> JobResult {
             }
             store.takes_writes(&node).await
         };
-        let answers = match timeout(CHECK_STORE_EVERY * 2, notes).await {
+        let answers = match timeout(CHECK_STORE_EVERY, notes).await {
             Ok(Ok(())) => {
                 noted = epoch;
                 true

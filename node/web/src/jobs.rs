@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 
 /// The longest time for which a node that is cut off from its peers accepts a revoked token.
-const TOKENS_EVERY: Duration = Duration::from_secs(1);
+const TOKENS_EVERY: Duration = Duration::from_secs(3);
 /// How often expired entries of the audit are deleted.
 const AUDIT_PURGE_EVERY: Duration = Duration::from_secs(3_600);
 

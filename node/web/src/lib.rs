@@ -203,6 +203,13 @@ impl Core {
         self.jobs.on_every_node(job, async move |job| run(&core, job).await);
     }
 
+    /// Wakes the jobs that watch a key, on all nodes. A write of the record with that key does this by itself.
+    pub fn announce_change(&self, key: &str) {
+        if self.jobs.record_changed(key) {
+            self.router.notify_peers(key);
+        }
+    }
+
     /// Runs a job on one node of the cluster, with this core.
     pub fn singleton(
         self: &Arc<Self>,

@@ -8,6 +8,7 @@ use crate::key_value::{collection, scan_start};
 use crate::{KeyValueStore, Record, RecordWrite, StoreError, StoreFuture};
 use futures_util::future::try_join_all;
 use scylla::response::query_result::QueryRowsResult;
+use scylla::statement::prepared::PreparedStatement;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Partitions of a collection: transactions on one partition contend, and a scan reads all of them. Part of the stored format.
@@ -28,6 +29,17 @@ pub(super) fn keys(answer: &QueryRowsResult) -> Result<Vec<String>, StoreError> 
 }
 
 impl Scylla {
+    async fn read_record(
+        &self,
+        statement: &PreparedStatement,
+        key: &str,
+    ) -> Result<Option<Record>, StoreError> {
+        let answer = self.link.read(statement, (partition(key), key)).await?;
+        let row =
+            answer.maybe_first_row::<(String, Option<i64>)>().map_err(|error| outcome::of_shape(&error))?;
+        Ok(row.map(|(value, expires_at_ms)| Record { value, expires_at_ms }))
+    }
+
     async fn keys_from(&self, partition: String, start: &str, limit: i32) -> Result<Vec<String>, StoreError> {
         keys(&self.link.read(&self.statements.record_keys, (partition, start, limit)).await?)
     }
@@ -52,13 +64,11 @@ impl Scylla {
 
 impl KeyValueStore for Scylla {
     fn record<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<Record>> {
-        Box::pin(async move {
-            let answer = self.link.read(&self.statements.record, (partition(key), key)).await?;
-            let row = answer
-                .maybe_first_row::<(String, Option<i64>)>()
-                .map_err(|error| outcome::of_shape(&error))?;
-            Ok(row.map(|(value, expires_at_ms)| Record { value, expires_at_ms }))
-        })
+        Box::pin(self.read_record(&self.statements.record, key))
+    }
+
+    fn peek_record<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<Record>> {
+        Box::pin(self.read_record(&self.statements.peek_record, key))
     }
 
     fn write_record<'a>(&'a self, write: RecordWrite<'a>) -> StoreFuture<'a, bool> {

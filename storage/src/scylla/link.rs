@@ -18,15 +18,18 @@ use scylla::statement::batch::{Batch, BatchType};
 use scylla::statement::prepared::PreparedStatement;
 use scylla::statement::{Consistency, SerialConsistency, Statement};
 use scylla::value::{CqlValue, Row};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::runtime::Runtime;
 use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::{Instant, sleep};
 
 /// Threads that speak with the servers. One: reading and writing sockets is little work, and two wake each other.
 const THREADS: usize = 1;
 /// How long a statement of an operator's command may take: servers agree on a schema among themselves before they answer.
 const PLAIN_TIMEOUT: Duration = Duration::from_secs(60);
+/// The pause before a failed request is repeated.
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// A session and its bounds.
 pub(super) struct Link {
@@ -39,6 +42,8 @@ pub(super) struct Link {
     permits: Semaphore,
     waiting: AtomicUsize,
     waiting_max: usize,
+    /// For how long a failed read or plain write is repeated.
+    pub retry_for_ms: AtomicU64,
     _threads: DriverThreads,
 }
 
@@ -87,6 +92,7 @@ impl Link {
             permits: Semaphore::new(options.in_flight_max),
             waiting: AtomicUsize::new(0),
             waiting_max: options.waiting_max,
+            retry_for_ms: AtomicU64::new(0),
             _threads: threads,
         })
     }
@@ -141,9 +147,18 @@ impl Link {
         values: impl SerializeRow,
     ) -> Result<QueryRowsResult, StoreError> {
         let _permit = self.permit().await?;
-        let result = self.session.execute_unpaged(statement, values).await;
-        let result = result.map_err(|error| outcome::of_read(&error))?;
-        result.into_rows_result().map_err(|error| outcome::of_shape(&error))
+        let is_serial = statement.get_consistency() == Some(Consistency::LocalSerial);
+        let mut failing_since = None;
+        let result = loop {
+            count(statement, if is_serial { "serial_read" } else { "read" });
+            match self.session.execute_unpaged(statement, &values).await {
+                Ok(result) => break result,
+                Err(error) => self.pause_or_fail(outcome::of_read(&error), &mut failing_since).await?,
+            }
+        };
+        let rows = result.into_rows_result().map_err(|error| outcome::of_shape(&error))?;
+        metrics::count_cql_rows(table(statement), rows.rows_num(), rows.rows_bytes_size());
+        Ok(rows)
     }
 
     /// Writes; for what does not matter who wrote it (bodies named by what they hold).
@@ -153,8 +168,7 @@ impl Link {
         values: impl SerializeRow,
     ) -> Result<(), StoreError> {
         let _permit = self.permit().await?;
-        let result = self.session.execute_unpaged(statement, values).await;
-        result.map(drop).map_err(|error| outcome::of_write(&error))
+        self.write_all(&[statement], &[values]).await
     }
 
     /// Writes one partition at once: all of the statements or none. One alone goes without a batch around it, which costs the
@@ -164,18 +178,41 @@ impl Link {
         statements: &[&PreparedStatement],
         values: &[R],
     ) -> Result<(), StoreError> {
-        // Boxed: the driver's kilobytes would be copied with every future that leads here, and wait with it for a permit.
-        let result = match (statements, values) {
-            ([statement], [values]) => Box::pin(self.session.execute_unpaged(statement, values)).await,
-            _ => {
-                let mut batch = Batch::new(BatchType::Unlogged);
-                for statement in statements {
-                    batch.append_statement((*statement).clone());
+        let mut failing_since = None;
+        loop {
+            statements.iter().take(1).for_each(|first| count(first, "write"));
+            // Boxed: the driver's kilobytes would be copied with every future that leads here, and wait with it for a permit.
+            let result = match (statements, values) {
+                ([statement], [values]) => Box::pin(self.session.execute_unpaged(statement, values)).await,
+                _ => {
+                    let mut batch = Batch::new(BatchType::Unlogged);
+                    for statement in statements {
+                        batch.append_statement((*statement).clone());
+                    }
+                    Box::pin(self.session.batch(&batch, values)).await
                 }
-                Box::pin(self.session.batch(&batch, values)).await
-            }
-        };
-        result.map(drop).map_err(|error| outcome::of_write(&error))
+            };
+            let Err(error) = result else { return Ok(()) };
+            self.pause_or_fail(outcome::of_write(&error), &mut failing_since).await?;
+        }
+    }
+
+    /// Pauses before a repetition, if the error may pass and [`Link::retry_for_ms`] allows one. Otherwise returns the error.
+    pub async fn pause_or_fail(
+        &self,
+        error: StoreError,
+        failing_since: &mut Option<Instant>,
+    ) -> Result<(), StoreError> {
+        let (is_first, limit) =
+            (failing_since.is_none(), Duration::from_millis(self.retry_for_ms.load(Ordering::Relaxed)));
+        if !outcome::may_pass(&error) || failing_since.get_or_insert_with(Instant::now).elapsed() >= limit {
+            return Err(error);
+        }
+        if is_first {
+            tracing::warn!(%error, "a request to the store failed and will be repeated");
+        }
+        sleep(RETRY_PAUSE).await;
+        Ok(())
     }
 
     /// Compare-and-set: whether it was applied.
@@ -185,6 +222,7 @@ impl Link {
         values: impl SerializeRow,
     ) -> Result<bool, StoreError> {
         let _permit = self.permit().await?;
+        count(statement, "lwt");
         let result = self.session.execute_unpaged(statement, values).await;
         let rows = result.map_err(|error| outcome::of_write(&error))?.into_rows_result();
         let rows = rows.map_err(|error| outcome::of_shape(&error))?;
@@ -204,6 +242,14 @@ impl Link {
         let closed = |_| StoreError::Unavailable("the store is closed".into());
         self.permits.acquire().await.map_err(closed)
     }
+}
+
+fn table(statement: &PreparedStatement) -> &str {
+    statement.get_table_name().unwrap_or("other")
+}
+
+fn count(statement: &PreparedStatement, kind: &'static str) {
+    metrics::count_cql_request(table(statement), kind);
 }
 
 /// Counts a caller while it waits.

@@ -75,10 +75,14 @@ const START_SERVERS: &str = "check that the server runs and that --scylla names 
 /// What an operator does about a quorum that is not there.
 const START_REPLICAS: &str = "start the missing replicas";
 
-/// Whether servers that are being started would mend it.
+/// The driver's and the servers' words for a request that took too long, was shed, or lost its connection.
+const TRANSIENT: [&str; 4] =
+    ["exceeded a client timeout", "Not enough nodes responded", "overloaded", "Connection broken"];
+
+/// Whether time may mend it: servers are starting, or are slow.
 pub(super) fn may_pass(error: &StoreError) -> bool {
     let (StoreError::Unavailable(text) | StoreError::MaybeApplied(text)) = error else { return false };
-    [START_SERVERS, START_REPLICAS].iter().any(|advice| text.contains(advice))
+    [START_SERVERS, START_REPLICAS].iter().chain(&TRANSIENT).any(|advice| text.contains(advice))
 }
 
 fn advice(text: &str) -> Option<&'static str> {

@@ -92,7 +92,21 @@ impl Scylla {
         }
         let (epoch, statements) = (held.epoch + 1, &self.statements);
         let values = (epoch, &*claimant.holder, &*claimant.node, held.epoch, held.beat);
-        if !self.link.compare_and_set(&statements.claim, values).await? {
+        let mut failing_since = None;
+        let is_claimed = loop {
+            match self.link.compare_and_set(&statements.claim, values).await {
+                Ok(is_applied) if is_applied || failing_since.is_none() => break is_applied,
+                // An earlier attempt may have been applied, and its answer lost.
+                Ok(_) => {
+                    let is_ours = |now: OwnershipRow| {
+                        now.epoch == epoch && now.holder.as_ref() == Some(&claimant.holder)
+                    };
+                    break self.holder().await?.is_some_and(is_ours);
+                }
+                Err(error) => self.link.pause_or_fail(error, &mut failing_since).await?,
+            }
+        };
+        if !is_claimed {
             return Err(StoreError::Unavailable(
                 "another node has just claimed the shards: stop one of the two".into(),
             ));
@@ -158,7 +172,12 @@ impl Scylla {
             return Ok(held);
         }
         let shard_count = i32::try_from(claimant.shard_count).unwrap_or(i32::MAX);
-        self.link.compare_and_set(&self.statements.put_first_ownership, (shard_count,)).await?;
+        let mut failing_since = None;
+        while let Err(error) =
+            self.link.compare_and_set(&self.statements.put_first_ownership, (shard_count,)).await
+        {
+            self.link.pause_or_fail(error, &mut failing_since).await?;
+        }
         let missing = || StoreError::Unavailable("the row of ownership can't be read back; try again".into());
         self.holder().await?.ok_or_else(missing)
     }

@@ -18,7 +18,7 @@ const EPOCHS: &str = "epochs";
 /// The note of epochs is behind by the seconds in which a store took no writes; nobody agrees on so many owners of one shard in
 /// that time.
 const EPOCHS_UNNOTED_MAX: u64 = 10_000;
-/// Who gives no sign of life for so many seconds is not there. Members give one a second; one that waits for a slow store may miss several.
+/// Who gives no sign of life for so many seconds is not there. Members give one every two seconds; one that waits for a slow store may miss several.
 pub(super) const SILENCE_S: u32 = 12;
 
 /// The members that ever gave a sign of life, and when by the servers' clock, in seconds since 1970 in UTC. One that lives has given another
@@ -48,7 +48,7 @@ pub struct Stranded {
 }
 
 impl Scylla {
-    /// Whether a quorum takes a write of this process: overwrites the node's sign of life. To be asked every second or so by members of a
+    /// Whether a quorum takes a write of this process: overwrites the node's sign of life. To be asked every two seconds by members of a
     /// cluster, which write nothing else regularly.
     ///
     /// Errors: no server, too few replicas, or a role that may only read.

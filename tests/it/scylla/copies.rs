@@ -38,11 +38,7 @@ fn no_node_starts_on_a_keyspace_while_it_is_copied() {
     until("the copy to hold the keyspace", || (cql.number(&epoch) > 1).then_some(()));
     // It is not through before the node has tried to start, however slow the machine.
     wire.slow(300);
-    // A start also ends when the server, which other tests share, does not answer in time.
-    let (code, said) = (0..3)
-        .map(|_| home(&server, &keyspace).start_in_vain())
-        .find(|(_, said)| !said.contains("exceeded a client timeout"))
-        .expect("the server answers in one of three starts");
+    let (code, said) = home(&server, &keyspace).start_in_vain();
     assert!(code == Some(1) && said.contains("rapport store import holds the shards and lives"), "{said}");
     wire.slow(0);
     let copied = copying.wait_with_output().unwrap();

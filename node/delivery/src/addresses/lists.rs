@@ -19,7 +19,7 @@ use tracing::{info, warn};
 
 const RECORD: &str = "blocklists";
 /// Changes are pushed. The record is read this often all the same, in case a notification is lost.
-const REFRESH_EVERY: Duration = Duration::from_secs(10);
+const REFRESH_EVERY: Duration = Duration::from_secs(20);
 /// An older copy is not relied on: a lookup reads the record itself, or fails.
 const CACHED_FOR: Duration = Duration::from_secs(30);
 
@@ -79,7 +79,7 @@ impl Lists {
     /// The states as stored.
     pub async fn read(&self) -> Result<Arc<States>, StoreError> {
         let began = Instant::now();
-        let states = Arc::new(Document::<States>::new(&*self.store, RECORD).get_or_default().await?);
+        let states = Arc::new(Document::<States>::new(&*self.store, RECORD).peek_or_default().await?);
         let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
         if cache.as_ref().is_none_or(|(at, _)| *at <= began) {
             *cache = Some((began, Arc::clone(&states)));

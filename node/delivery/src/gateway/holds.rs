@@ -17,8 +17,8 @@ use storage::key_value::HOLDS_KEY;
 use storage::{Store, StoreError};
 use tracing::info;
 
-/// How often a node of a cluster looks whether another has changed the holds: sending stops everywhere within a second.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// Changes are pushed. A node that is cut off from its peers finds them by reading the record this often.
+pub const POLL_HOLDS_EVERY: Duration = Duration::from_secs(2);
 /// Customers whom a hold can name: 16 million take 128 MB.
 const HELD_CUSTOMERS_MAX: usize = 16_000_000;
 
@@ -76,7 +76,8 @@ const FORMAT: Format<StoredHolds> = Format {
 /// Applies the holds that other nodes set and release. A node that is alone knows them all.
 pub(crate) fn start_job(core: &Arc<Core>) {
     if core.router.peers().is_some() {
-        let job = Job::periodic("holds", LOOK_EVERY).watching(HOLDS_KEY).stops(StopPhase::AfterRequests);
+        let job =
+            Job::periodic("holds", POLL_HOLDS_EVERY).watching(HOLDS_KEY).stops(StopPhase::AfterRequests);
         core.on_every_node(job, async |core, _| {
             core.state::<HoldRegistry>().look(&core.node).await?;
             Ok(())
@@ -139,7 +140,7 @@ impl HoldRegistry {
     /// # Errors
     /// [`HoldError::Store`].
     pub async fn look(&self, node: &NodeState) -> Result<Arc<Holds>, HoldError> {
-        Ok(self.go_by(self.document().get_or_default().await?, node))
+        Ok(self.go_by(self.document().peek_or_default().await?, node))
     }
 
     /// Stops some sending. What is held already stays as it was: the first who held it is told.

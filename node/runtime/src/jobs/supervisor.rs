@@ -19,6 +19,8 @@ use tracing::{error, info, warn};
 const PLACEMENT_EVERY: Duration = Duration::from_millis(250);
 /// A restarted job that has run this long counts as healthy, even if it has not completed a pass.
 const RECOVERED_AFTER: Duration = Duration::from_secs(30);
+/// How often a watched record is read without a notification.
+const REREAD_EVERY: Duration = Duration::from_secs(60);
 
 /// Ties an instance to the owner of a key.
 pub(super) struct Placement {
@@ -56,6 +58,8 @@ struct Progress {
     round_completed: u64,
     /// When the job began the work that it has not completed yet.
     behind_since: Option<Instant>,
+    /// When the job last read its record; `None` if there is a reason to read it again.
+    record_read_at: Option<Instant>,
     is_failing: bool,
     failure_count: u64,
     last_error: Option<String>,
@@ -74,6 +78,7 @@ impl Instance {
             round_begun: 0,
             round_completed: 0,
             behind_since: None,
+            record_read_at: None,
             is_failing: false,
             failure_count: 0,
             last_error: None,
@@ -110,6 +115,7 @@ impl Instance {
     async fn run_with_restarts(self: &Arc<Self>, run: &JobFn, epoch: u64) {
         self.progress().state = JobState::Running;
         self.begin_pass();
+        self.progress().record_read_at = None;
         while !*self.is_stopping.borrow() {
             let pass = AssertUnwindSafe(run(JobContext { instance: Arc::clone(self), epoch })).catch_unwind();
             tokio::pin!(pass);
@@ -174,6 +180,7 @@ impl Instance {
         if !std::mem::replace(&mut progress.is_failing, true) {
             warn!(job = self.job.name, key = self.key(), error, "a job failed and will be restarted");
         }
+        progress.record_read_at = None;
         progress.failure_count += 1;
         progress.last_error = Some(error);
     }
@@ -185,7 +192,18 @@ impl Instance {
     }
 
     pub fn wake(&self) {
+        self.progress().record_read_at = None;
         self.wake.notify_one();
+    }
+
+    pub fn take_change(&self) -> bool {
+        let is_awaited = self.is_awaited();
+        let mut progress = self.progress();
+        let is_due = is_awaited || progress.record_read_at.is_none_or(|at| at.elapsed() >= REREAD_EVERY);
+        if is_due {
+            progress.record_read_at = Some(Instant::now());
+        }
+        is_due
     }
 
     pub fn is_awaited(&self) -> bool {

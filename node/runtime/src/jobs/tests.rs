@@ -71,6 +71,27 @@ async fn a_job_is_woken_by_its_record_and_otherwise_by_its_interval() {
 }
 
 #[actix_web::test]
+async fn a_watched_record_is_read_after_a_notification_or_a_failure_and_otherwise_once_a_minute() {
+    tokio::time::pause();
+    let (jobs, reads, second) = (Jobs::default(), Rc::new(Cell::new(0)), Duration::from_secs(1));
+    let counted = Rc::clone(&reads);
+    jobs.on_every_node(Job::periodic("follow", second).watching("schedule"), async move |job| {
+        let fails = job.record_may_have_changed() && counted.replace(counted.get() + 1) == 2;
+        if fails { Err("the store is down".into()) } else { Ok(()) }
+    });
+    let reads_after = async |time: Duration| {
+        sleep(time).await;
+        reads.get()
+    };
+    assert_eq!(reads_after(second * 30).await, 1);
+    jobs.record_changed("schedule");
+    assert_eq!(reads_after(POLL_EVERY).await, 2);
+    jobs.any_record_changed();
+    assert_eq!(reads_after(second * 30).await, 4, "the third read failed");
+    assert_eq!(reads_after(second * 60).await, 5);
+}
+
+#[actix_web::test]
 async fn catching_up_waits_for_a_pass_that_began_after_the_call_and_has_a_deadline() {
     tokio::time::pause();
     let (jobs, input, output) = (Jobs::default(), Rc::new(Cell::new(1)), Rc::new(Cell::new(0)));

@@ -180,6 +180,8 @@ async fn read_frames(
     answers: &mpsc::Sender<Bytes>,
 ) -> Result<(), String> {
     let in_hand = Arc::new(Semaphore::new(context.bounds.in_flight_max.max(1)));
+    // Notifications were lost while the other node had no connection.
+    context.handler.get().inspect(|handler| handler.record_changed(None));
     loop {
         let bytes = match timeout(SILENCE_MAX, incoming.next()).await {
             Err(_) => return Err("the node was silent for too long".to_owned()),
@@ -216,7 +218,7 @@ async fn read_frames(
             }
             Frame::RecordChanged(key) => {
                 if let Some(handler) = context.handler.get() {
-                    handler.record_changed(&key);
+                    handler.record_changed(Some(&key));
                 }
             }
             Frame::Ping => {

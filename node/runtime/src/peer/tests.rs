@@ -166,7 +166,7 @@ pub(super) struct Echo {
 }
 
 impl PeerHandler for Echo {
-    fn record_changed(&self, _: &str) {}
+    fn record_changed(&self, _: Option<&str>) {}
 
     fn serve_calls(&self, calls: Vec<RoutedCall>, _: Instant) -> BoxFuture<'static, Vec<CallOutcome>> {
         self.count.fetch_add(calls.len(), Ordering::AcqRel);

@@ -53,12 +53,25 @@ impl PeerHandler for PeerCalls {
         (self.receive_cluster_message)(message);
     }
 
-    fn record_changed(&self, key: &str) {
-        self.jobs.record_changed(key);
+    fn record_changed(&self, key: Option<&str>) {
+        match key {
+            Some(key) => _ = self.jobs.record_changed(key),
+            None => self.jobs.any_record_changed(),
+        }
     }
 }
 
 impl Router {
+    /// Notifies the other members that a key-value record has changed.
+    pub fn notify_peers(&self, key: &str) {
+        let (Some(peers), ownership) = (self.peers(), self.node().ownership()) else { return };
+        for (node, member) in ownership.view().state.members.iter() {
+            if node != ownership.node() && member.phase != cluster::membership::Phase::Left {
+                peers.send_record_change(&member.address, key);
+            }
+        }
+    }
+
     /// Serves calls of another node. Outcomes come in the order of the calls.
     async fn serve_peer_calls(&self, calls: Vec<RoutedCall>, deadline: Instant) -> Vec<CallOutcome> {
         let keys: Vec<u64> = calls.iter().map(|routed| routed.call.customer.hash64()).collect();

@@ -28,7 +28,7 @@ pub const LEASE_MS: u64 = 10_000;
 /// Clocks run at different speeds: the owner stops this much earlier, milliseconds.
 pub const DRIFT_MARGIN_MS: u64 = 500;
 /// How often the claim is renewed. Each time shows whether the store answers.
-pub const RENEW_EVERY: Duration = Duration::from_secs(1);
+pub const RENEW_EVERY: Duration = Duration::from_secs(2);
 
 /// How often a node that waits for the founder of its cluster looks again.
 const LOOK_EVERY: Duration = Duration::from_millis(500);

@@ -147,6 +147,12 @@ impl<T: Default + PartialEq> Document<'_, T> {
         Ok(self.read().await?.0.unwrap_or_default())
     }
 
+    /// The same without consensus, for polling a record that has no TTL. It shows every acknowledged write.
+    pub async fn peek_or_default(self) -> Result<T, StoreError> {
+        let record = self.record.store.peek_record(&self.record.key).await?;
+        record.map_or_else(|| Ok(T::default()), |record| self.decode(&record.value))
+    }
+
     /// As [`Document::update_option`].
     pub async fn try_update<R: Send, E: From<StoreError> + Send>(
         self,

@@ -21,6 +21,10 @@ use tracing::warn;
 const EXPORT: &str = "rapport store export";
 /// The holder of a keyspace while customers are copied out of it.
 const IMPORT: &str = "rapport store import";
+/// For how long a command tries to connect: an operator waits, and may have named a wrong server.
+const CONNECT_FOR: Duration = Duration::from_secs(8);
+/// For how long it repeats a request that timed out.
+const RETRY_FOR: Duration = Duration::from_secs(20);
 
 /// What a migration of the schema did.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,7 +67,7 @@ pub fn export_store(
 ) -> Result<Copied, String> {
     block_on(async {
         let from = open_existing(data_dir)?;
-        let to = Scylla::connect(options.scylla_options()).await?;
+        let to = connect(options).await?;
         let history = to.ownership_history().await?;
         if let Some((epoch, node, _)) = history.iter().find(|(_, node, _)| node != EXPORT) {
             return Err(StoreError::Unavailable(format!(
@@ -97,7 +101,7 @@ pub fn import_store(
                 data_dir.display()
             )));
         }
-        let from = Scylla::connect(options.scylla_options()).await?;
+        let from = connect(options).await?;
         let copying = async {
             let to = Embedded::open(data_dir, EmbeddedOptions::default())?;
             let copied = copy_customers(&from, &to, options.shard_count, progress).await;
@@ -213,7 +217,7 @@ pub struct Recovery {
 /// Why not, and what to do: a member runs, or the keyspace is no cluster's.
 pub fn recover_cluster(options: &NodeOptions, sure: Sure) -> Result<Recovery, String> {
     block_on(async {
-        let store = Scylla::connect(options.scylla_options()).await?;
+        let store = connect(options).await?;
         let stranded = store.stranded().await?;
         if sure == Sure::Yes {
             store.give_up(&stranded, (crate::clock::wall())().ms()).await?;
@@ -268,6 +272,13 @@ impl Customers for CustomerKeys {
         let shard = self.shard_count.shard_of(id.hash64());
         due_row(&id, snapshot, shard.0).map_err(|error| StoreError::Corrupt(error.to_string()))
     }
+}
+
+/// Connects, and lets later requests outlast a slow server.
+async fn connect(options: &NodeOptions) -> Result<Scylla, StoreError> {
+    let store = Scylla::connect_when_there(options.scylla_options(), CONNECT_FOR, |_| {}).await?;
+    store.retry_for(RETRY_FOR);
+    Ok(store)
 }
 
 /// A store that is there; a wrong path must not become a new one.

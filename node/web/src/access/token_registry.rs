@@ -140,7 +140,7 @@ impl TokenRegistry {
 
     /// Reads the tokens and goes by them.
     pub(crate) async fn look(&self) -> Result<(), AccessError> {
-        self.go_by(self.document().get_or_default().await?);
+        self.go_by(self.document().peek_or_default().await?);
         self.end_those_over();
         Ok(())
     }
