@@ -124,3 +124,29 @@ fn a_singleton_runs_on_one_of_three_nodes_and_moves_when_that_node_is_cut_off() 
     wait_until("the node is back", || clients[first].get("/readyz").status == 200);
     cluster.stop().unwrap();
 }
+
+#[test]
+fn a_hold_and_a_revocation_reach_a_node_that_is_cut_off_from_its_peers() {
+    let Setup { cluster, clients, _dir, .. } = start(3);
+    let made = clients[0].json("POST", "/v1/access/tokens", &json!({"name": "ops", "role": "admin"})).json();
+    let with_token = || {
+        super::access::ask(&clients[2], made["token"].as_str().unwrap(), "GET", "/v1/jobs", &Json::Null)
+            .status
+    };
+    wait_until("the token is known", || with_token() == 200);
+
+    cluster.network.isolate(&TestCluster::peer_address(2));
+    assert_eq!(
+        clients[0].json("POST", "/v1/holds", &json!({"scope": "all", "reason": "a test"})).status,
+        200
+    );
+    let revoke = format!("/v1/access/tokens/{}", made["id"].as_str().unwrap());
+    assert_eq!(clients[0].send("DELETE", &revoke, &[], b"").status, 200);
+    wait_until("the hold is known", || {
+        clients[2].get("/v1/cluster").json()["holds"][0]["reason"] == "a test"
+    });
+    wait_until("the token is refused", || with_token() == 401);
+    cluster.network.reconnect(&TestCluster::peer_address(2));
+    wait_until("the node is back", || clients[2].get("/readyz").status == 200);
+    cluster.stop().unwrap();
+}
