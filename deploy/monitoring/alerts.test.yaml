@@ -16,6 +16,8 @@ tests:
       - {series: 'node_http_request_seconds_bucket{job="rapport",route="/v1/customers/{id}/decisions",le="+Inf"}', values: '0+100x200'}
       - {series: 'node_calls_refused_total{job="rapport"}', values: '0+5x200'}
       - {series: 'storage_free_bytes{job="rapport"}', values: '2e9x200'}
+      - {series: 'node_data_dir_free_bytes{job="rapport"}', values: '9e8x200'}
+      - {series: 'node_cluster_members{job="rapport",instance="n1"}', values: '2x200'}
       - {series: 'node_gateway_up{job="rapport",channel="sms"}', values: '1x60 0x8 1x140'}
       - {series: 'node_blocklist_stale{job="rapport",list="dnd"}', values: '0x60 1x8 0x140'}
       - {series: 'node_source_up{job="rapport",source="orders"}', values: '1x200'}
@@ -50,6 +52,44 @@ tests:
         eval_time: 2m
         exp_samples: [{labels: 'ALERTS{alertname="RapportDown",alertstate="firing",job="rapport",severity="page"}', value: 1}]
 
+  - name: a vanished pod, one failing route, a cluster node's disk and a growing backlog are noticed, a shrinking one is not
+    interval: 1m
+    input_series:
+      - {series: 'up{job="rapport",instance="n1"}', values: '1x60'}
+      - {series: 'up{job="rapport",instance="n2"}', values: '1x5 stale'}
+      - {series: 'node_ready{job="rapport",instance="n1"}', values: '1x60'}
+      - {series: 'node_cluster_members{job="rapport",instance="n1"}', values: '2x60'}
+      - {series: 'node_data_dir_free_bytes{job="rapport",instance="n1"}', values: '1e8x60'}
+      - {series: 'node_http_requests_total{job="rapport",route="/v1/events",status="2xx"}', values: '0+9000x60'}
+      - {series: 'node_http_requests_total{job="rapport",route="/console",status="5xx"}', values: '0+2x60'}
+      - {series: 'node_source_lag_records{job="rapport",source="usage"}', values: '20000+100x60'}
+      - {series: 'node_source_lag_records{job="rapport",source="orders"}', values: '90000-100x60'}
+    promql_expr_test:
+      - expr: count by (alertname, route, source) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples:
+          - {labels: '{alertname="RapportNodeMissing"}', value: 1}
+          - {labels: '{alertname="RapportDataDirNearlyFull"}', value: 1}
+          - {labels: '{alertname="RapportRouteFails",route="/console"}', value: 1}
+          - {labels: '{alertname="RapportSourceBehind",source="usage"}', value: 1}
+
+  - name: a counter's first value fires for an hour
+    interval: 1m
+    input_series:
+      - {series: 'up{job="rapport",instance="n1"}', values: '1x100'}
+      - {series: 'node_ready{job="rapport",instance="n1"}', values: '1x100'}
+      - {series: 'node_source_records_total{job="rapport",source="orders",outcome="dead_letter"}', values: '_x10 500x90'}
+      - {series: 'node_source_records_total{job="rapport",source="usage",outcome="lost"}', values: '_x10 70x90'}
+      - {series: 'node_source_recreated_total{job="rapport",source="crm"}', values: '_x10 1x90'}
+    promql_expr_test:
+      - expr: count by (alertname, source) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="RapportEventsUnusable",source="orders"}', value: 1}
+          - {labels: '{alertname="RapportEventsLost",source="usage"}', value: 1}
+          - {labels: '{alertname="RapportEventsLost",source="crm"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 80m}
+
   - name: each fault fires its own alert
     interval: 1m
     input_series:
@@ -83,6 +123,7 @@ tests:
           - {labels: '{alertname="RapportNodeAway",instance="n3",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportJobFailing",instance="n1",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportCallsFail",severity="page"}', value: 1}
+          - {labels: '{alertname="RapportRouteFails",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportDecisionsSlow",severity="page"}', value: 1}
           - {labels: '{alertname="RapportCallsRefused",severity="page"}', value: 1}
           - {labels: '{alertname="RapportDiskNearlyFull",severity="page"}', value: 1}

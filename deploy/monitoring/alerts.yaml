@@ -39,10 +39,20 @@ groups:
             `rapport cluster status` at a node that runs says what to do.
           runbook_url: docs/runbook/run-a-cluster.md#when-something-is-wrong
 
+      - alert: RapportNodeMissing
+        expr: max by (namespace) (node_cluster_members{job="rapport"}) - count by (namespace) (up{job="rapport"}) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} of the cluster's nodes are not among the scrape targets"
+          description: >-
+            A pod can't be scheduled, or a node was shut down without `rapport node remove`. `rapport node list` names it.
+          runbook_url: docs/runbook/run-a-cluster.md#when-something-is-wrong
+
       - alert: RapportCallsFail
         expr: |
-          sum by (namespace) (rate(node_http_requests_total{job="rapport",route=~"/v1/.*",status="5xx"}[5m]))
-            / sum by (namespace) (rate(node_http_requests_total{job="rapport",route=~"/v1/.*"}[5m])) > 0.05
+          sum by (namespace) (rate(node_http_requests_total{job="rapport",route!~"/readyz|/healthz|/metrics",status="5xx"}[5m]))
+            / sum by (namespace) (rate(node_http_requests_total{job="rapport",route!~"/readyz|/healthz|/metrics"}[5m])) > 0.05
         for: 5m
         labels: {severity: page}
         annotations:
@@ -50,6 +60,18 @@ groups:
           description: >-
             Nodes run but can't do what they are asked, most often because the store does not answer. The outcomes of
             actors_turns_total name the errors.
+          runbook_url: docs/runbook/slow-or-failing-calls.md#calls-fail
+
+      - alert: RapportRouteFails
+        expr: |
+          sum by (namespace, route) (rate(node_http_requests_total{job="rapport",route!~"/readyz|/healthz",status="5xx"}[15m]))
+            / sum by (namespace, route) (rate(node_http_requests_total{job="rapport"}[15m])) > 0.05
+        for: 20m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the calls to {{ $labels.route }} fail"
+          description: >-
+            One route fails, however small its share of all calls is. Its error responses name the cause.
           runbook_url: docs/runbook/slow-or-failing-calls.md#calls-fail
 
       - alert: RapportDecisionsSlow
@@ -85,6 +107,16 @@ groups:
             Below free_disk_bytes_min (64 MiB) the node refuses all writes. Make room: it goes on by itself.
           runbook_url: docs/runbook/run-a-node.md#disk
 
+      - alert: RapportDataDirNearlyFull
+        expr: node_data_dir_free_bytes{job="rapport"} < 2e8
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value | humanize1024 }}B are left in the data directory of {{ $labels.instance }}"
+          description: >-
+            A cluster node needs this disk for its Raft log, and for channels and feeds of kind `file`. Free space or enlarge the volume.
+          runbook_url: docs/runbook/run-a-node.md#disk
+
       - alert: RapportGatewayDown
         expr: min by (namespace, channel) (node_gateway_up{job="rapport"}) == 0
         for: 10m
@@ -116,9 +148,40 @@ groups:
             Nothing is lost, but decisions don't know the latest events. `rapport cluster status` says why the source stands still.
           runbook_url: docs/runbook/read-from-kafka.md#nothing-is-lost-nothing-counts-twice
 
+      - alert: RapportSourceBehind
+        expr: |
+          sum by (namespace, source) (node_source_lag_records{job="rapport"}) > 10000
+            and sum by (namespace, source) (deriv(node_source_lag_records{job="rapport"}[15m])) >= 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value | humanize }} records of the source {{ $labels.source }} wait, and the backlog does not shrink"
+          description: >-
+            Decisions don't know the latest events. Add partitions and nodes before the topic's retention deletes unread records.
+          runbook_url: docs/runbook/read-from-kafka.md#nothing-is-lost-nothing-counts-twice
+
+      # In this alert and the next, `unless` catches a counter's first value, which increase() does not see.
+      - alert: RapportEventsLost
+        expr: |
+          sum by (namespace, source) (
+            increase(node_source_records_total{job="rapport",outcome="lost"}[1h]) > 0
+            or increase(node_source_recreated_total{job="rapport"}[1h]) > 0
+            or (node_source_records_total{job="rapport",outcome="lost"} unless node_source_records_total offset 1h)
+            or (node_source_recreated_total{job="rapport"} unless node_source_recreated_total offset 1h)
+          ) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "Kafka deleted records of the source {{ $labels.source }} before they were read"
+          description: >-
+            The topic's retention expired, or the topic was recreated. Opt-outs may be among them: have the sender repeat them.
+          runbook_url: docs/runbook/read-from-kafka.md#lost-records
+
       - alert: RapportEventsUnusable
         expr: |
-          sum by (namespace, source) (increase(node_source_records_total{job="rapport",outcome=~"dead_letter|refused"}[1h])) > 0
+          sum by (namespace, source) (
+            increase(node_source_records_total{job="rapport",outcome=~"dead_letter|refused"}[1h]) > 0
+            or (node_source_records_total{job="rapport",outcome=~"dead_letter|refused"} unless node_source_records_total offset 1h)
+          ) > 0
         labels: {severity: ticket}
         annotations:
           summary: "Records of the source {{ $labels.source }} are no events"

@@ -42,6 +42,9 @@ pub async fn readyz(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
 pub async fn metrics(core: web::Data<Core>) -> HttpResponse {
     let node = &core.node;
     metrics::set_node_gauges(node.residency(), core.router.calls_in_hand(), node.check_ready().is_ok());
+    if core.router.peers().is_some() {
+        metrics::set_member_gauges(node.ownership(), &core.options.data_dir);
+    }
     Gateway::update_metrics(&core);
     core.jobs.update_metrics();
     node_web::metrics::set_access_open(core.access.door() == AuthMode::Open);

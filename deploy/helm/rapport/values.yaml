@@ -9,6 +9,11 @@ image:
 replicas: 3
 # `preferred` puts nodes on different machines while there are enough; `required` leaves a pod waiting instead.
 antiAffinity: preferred
+# The same choice for zones (topology.kubernetes.io/zone).
+zoneSpread: preferred
+# Of the nodes and of the migration job, as in a pod's spec.
+nodeSelector: {}
+tolerations: []
 
 scylla:
   servers: scylla:9042          # host:port, separated by commas
@@ -29,6 +34,8 @@ secrets:
 
 # The playbook that the cluster begins with, a folder of the image. `rapport playbook apply` changes it later, an upgrade does not.
 playbook: /usr/share/rapport/playbooks/telco
+# Or a volume with your own files, mounted at /playbook, such as {configMap: {name: my-playbook}}.
+playbookVolume: {}
 # More options of a node, as in docs/rapport.sample.yaml, for example {thread_count: 4, resident_bytes_max: 2147483648}.
 options: {}
 

@@ -7,6 +7,7 @@ const EVENTS: &str = "node_events_total";
 const SEGMENT_CALLS: &str = "node_segment_calls_total";
 const SOURCE_RECORDS: &str = "node_source_records_total";
 const SOURCE_RESETS: &str = "node_source_resets_total";
+const SOURCE_RECREATED: &str = "node_source_recreated_total";
 const SOURCE_UP: &str = "node_source_up";
 const SOURCE_PARTITIONS: &str = "node_source_partitions";
 const SOURCE_LAG: &str = "node_source_lag_records";
@@ -20,11 +21,15 @@ pub(crate) fn describe() {
     );
     describe_counter!(
         SOURCE_RECORDS,
-        "records read from a source of the playbook, by outcome: accepted, duplicate, dead_letter, refused or skipped"
+        "records read from a source of the playbook, by outcome: accepted, duplicate, dead_letter, refused, skipped or lost (deleted by Kafka before they were read)"
     );
     describe_counter!(
         SOURCE_RESETS,
         "partitions that began before what the source's group had read: somebody set the group back, or its offsets were lost"
+    );
+    describe_counter!(
+        SOURCE_RECREATED,
+        "partitions whose topic was deleted and created again; records that had not been read are lost"
     );
     describe_gauge!(
         SOURCE_UP,
@@ -61,6 +66,12 @@ pub(crate) fn count_source_records(source: &str, outcome: &'static str, count: u
 #[cfg(feature = "kafka")]
 pub(crate) fn count_source_reset(source: &str) {
     counter!(SOURCE_RESETS, "source" => source.to_owned()).increment(1);
+}
+
+/// A partition turned out to belong to a new topic of the same name.
+#[cfg(feature = "kafka")]
+pub(crate) fn count_recreated_partition(source: &str) {
+    counter!(SOURCE_RECREATED, "source" => source.to_owned()).increment(1);
 }
 
 /// The state of a source at this moment.

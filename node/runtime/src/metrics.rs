@@ -21,6 +21,8 @@ const CUSTOMERS: &str = "node_resident_customers";
 const BYTES: &str = "node_resident_bytes";
 const CALLS: &str = "node_calls_in_hand";
 const READY: &str = "node_ready";
+const MEMBERS: &str = "node_cluster_members";
+const DATA_DIR_FREE: &str = "node_data_dir_free_bytes";
 const CERTIFICATE: &str = "node_certificate_days_left";
 const JOB_FAILURES: &str = "node_job_failures_total";
 const JOB_FAILING: &str = "node_job_failing";
@@ -46,6 +48,12 @@ pub fn describe() {
     describe_gauge!(BYTES, Unit::Bytes, "size of the customers in memory, as they are stored");
     describe_gauge!(CALLS, "calls admitted and not yet answered");
     describe_gauge!(READY, "1 while the node serves customers, else 0");
+    describe_gauge!(MEMBERS, "nodes that belong to the cluster, running or not");
+    describe_gauge!(
+        DATA_DIR_FREE,
+        Unit::Bytes,
+        "free space on the disk of a cluster node's data directory, which holds its Raft log"
+    );
     describe_gauge!(
         CERTIFICATE,
         "days until this node's certificate for other nodes expires (peer_tls_certificate); below 0 when it has"
@@ -113,6 +121,17 @@ pub fn set_node_gauges(residency: Residency, in_hand: usize, ready: bool) {
     gauge!(BYTES).set(residency.bytes as f64);
     gauge!(CALLS).set(in_hand as f64);
     gauge!(READY).set(f64::from(u8::from(ready)));
+}
+
+/// The state of a cluster's member at this moment.
+pub fn set_member_gauges(ownership: &cluster::Handle, data_dir: &std::path::Path) {
+    let view = ownership.view();
+    let members =
+        view.state.members.iter().filter(|(_, member)| member.phase != cluster::membership::Phase::Left);
+    gauge!(MEMBERS).set(members.count() as f64);
+    if let Ok(disk) = rustix::fs::statvfs(data_dir) {
+        gauge!(DATA_DIR_FREE).set(disk.f_bavail.saturating_mul(disk.f_frsize) as f64);
+    }
 }
 
 /// A job returned an error, or panicked.

@@ -56,6 +56,20 @@ fn values_reach_the_nodes_and_lint_finds_nothing() {
     check(&["--set", "secrets.peers=,secrets.scylla="], &[], &["PEER_TLS", "SCYLLA_USER"]);
     check(&["--set", "antiAffinity=required"], &["requiredDuring"], &["preferredDuring"]);
     check(
+        &[
+            "--set",
+            "zoneSpread=required,nodeSelector.pool=crm,tolerations[0].key=crm,playbookVolume.configMap.name=mine",
+        ],
+        &[
+            "DoNotSchedule",
+            r#"nodeSelector: {"pool":"crm"}"#,
+            r#"[{"key":"crm"}]"#,
+            "--playbook=/playbook",
+            r#"{"name":"mine"}"#,
+        ],
+        &["ScheduleAnyway"],
+    );
+    check(
         &["--set", "options.resident_bytes_max=2147483648,options.log=debug"],
         &["RAPPORT_RESIDENT_BYTES_MAX, value: \"2147483648\"", "RAPPORT_LOG, value: \"debug\""],
         &[],

@@ -75,6 +75,22 @@ impl Broker {
         });
     }
 
+    /// Deletes all records of a topic, as its retention would.
+    pub fn delete_records(&self, topic: &str, partition_count: usize) {
+        let partition = |number| serde_json::json!({"topic": topic, "partition": number, "offset": -1});
+        let (partitions, file) =
+            ((0..partition_count).map(partition).collect::<Vec<_>>(), self.work.join("deleted.json"));
+        std::fs::write(&file, serde_json::json!({"version": 1, "partitions": partitions}).to_string())
+            .unwrap();
+        let deleted = self
+            .tool("DeleteRecordsCommand")
+            .arg("--offset-json-file")
+            .arg(file)
+            .output()
+            .expect("the tool runs");
+        assert!(deleted.status.success(), "{topic}: {}", String::from_utf8_lossy(&deleted.stderr));
+    }
+
     /// Reads a topic from its beginning on.
     pub fn read(&self, topic: &str) -> Reader {
         let file = self.work.join(format!("{topic}.records"));

@@ -78,6 +78,14 @@ fn every_event_of_a_topic_counts_once_though_readers_and_brokers_die() {
     let last = 1_u64 << (4 * digits);
     let expected: Vec<u64> = before.iter().map(|ledger| ledger + last).collect();
     until("only the new records to count", || (ledgers(&node) == expected).then_some(()));
+
+    let lost = |node: &Node| metric(node, "node_source_records_total{outcome=\"lost\",source=\"plain\"}");
+    assert!(lost(&node) == 0.0 && node.terminate().success());
+    broker.write("plain", &plain_records(0));
+    broker.delete_records("plain", 4);
+    broker.write("plain", &plain_records(0));
+    node = home.start();
+    until("the deleted records to be counted", || (lost(&node) >= CUSTOMERS as f64).then_some(()));
 }
 
 /// The tests' playbook with two sources: CloudEvents without a password, and plain JSON with one.

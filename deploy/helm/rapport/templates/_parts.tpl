@@ -18,3 +18,8 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 - {name: RAPPORT_SCYLLA_PASSWORD, valueFrom: {secretKeyRef: {name: {{ . }}, key: password}}}
 {{- end }}
 {{- end }}
+
+{{- define "rapport.scheduling" -}}
+nodeSelector: {{ toJson .Values.nodeSelector }}
+tolerations: {{ toJson .Values.tolerations }}
+{{- end }}

@@ -22,7 +22,14 @@ spec:
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
+      {{- include "rapport.scheduling" . | nindent 6 }}
       securityContext: {runAsNonRoot: true, runAsUser: 999, fsGroup: 999, seccompProfile: {type: RuntimeDefault}}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: {{ eq .Values.zoneSpread "required" | ternary "DoNotSchedule" "ScheduleAnyway" }}
+          labelSelector:
+            matchLabels: {{- include "rapport.labels" . | nindent 14 }}
       affinity:
         podAntiAffinity:
           {{- if eq .Values.antiAffinity "required" }}
@@ -48,7 +55,7 @@ spec:
             - --scylla={{ .Values.scylla.servers }}
             - --keyspace={{ .Values.scylla.keyspace }}
             - --join={{ $name }}-0.{{ $domain }}:7080,{{ $name }}-1.{{ $domain }}:7080,{{ $name }}-2.{{ $domain }}:7080
-            - --playbook={{ .Values.playbook }}
+            - --playbook={{ empty .Values.playbookVolume | ternary .Values.playbook "/playbook" }}
           env:
             - {name: RAPPORT_NODE_ID, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: RAPPORT_ZONE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
@@ -85,6 +92,9 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/rapport}
             - {name: admin, mountPath: /admin, readOnly: true}
+            {{- if .Values.playbookVolume }}
+            - {name: playbook, mountPath: /playbook, readOnly: true}
+            {{- end }}
             {{- range $what := list "peers" "http" "channels" }}
             {{- if get $.Values.secrets $what }}
             - {name: {{ $what }}, mountPath: /{{ $what }}, readOnly: true}
@@ -92,6 +102,9 @@ spec:
             {{- end }}
       volumes:
         - {name: admin, secret: {secretName: {{ required "secrets.admin names no secret" .Values.secrets.admin }}}}
+        {{- with .Values.playbookVolume }}
+        - {{ merge (dict "name" "playbook") . | toJson }}
+        {{- end }}
         {{- range $what := list "peers" "http" "channels" }}
         {{- with get $.Values.secrets $what }}
         - {name: {{ $what }}, secret: {secretName: {{ . }}}}

@@ -3,6 +3,7 @@
 //! Plain data; a record is anything that has a place. Leaves out who reads, applies and commits.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 /// A record that claims to be newer than now by more than this says nothing about its age: a day.
 const FUTURE_MS_MAX: i64 = 86_400_000;
@@ -72,6 +73,17 @@ impl<R: Placed> PartitionProgress<R> {
         arrived
     }
 
+    /// The offsets that these records leave out, behind those that were read. Nothing is left out before a partition's first record.
+    #[must_use]
+    pub fn gaps(&self, records: &[R]) -> Vec<Range<i64>> {
+        let mut next = self.mark.next;
+        let gap = |record: &R| {
+            let expected = std::mem::replace(&mut next, record.offset() + 1).max(self.mark.next);
+            (expected > 0 && expected < record.offset()).then(|| expected..record.offset())
+        };
+        records.iter().filter_map(gap).collect()
+    }
+
     /// The records that are not settled, in their order.
     #[must_use]
     pub fn waiting(&self) -> &VecDeque<R> {
@@ -114,6 +126,16 @@ mod tests {
     }
 
     const NOW: i64 = 1_000_000;
+
+    #[test]
+    fn gaps_are_the_unread_offsets_that_records_leave_out() {
+        let gaps = |next: i64, offsets: &[i64]| {
+            let records: Vec<Record> = offsets.iter().map(|offset| Record(*offset, None)).collect();
+            PartitionProgress::new(ReadMark { next, newest_ms: 0 }).gaps(&records)
+        };
+        assert_eq!(gaps(10, &[15, 16, 20]), [10..15, 17..20]);
+        assert!(gaps(10, &[3, 7, 10, 11]).is_empty() && gaps(0, &[40, 41]).is_empty());
+    }
 
     #[test]
     fn what_was_read_before_is_skipped_unless_the_topic_is_another_one() {

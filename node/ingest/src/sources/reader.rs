@@ -338,9 +338,23 @@ impl<'a> GroupMember<'a> {
             }
         };
         let read_until = progress.committable().next;
+        // Transaction markers and compaction leave gaps too. Only offsets before the partition's start were deleted.
+        let gaps = progress.gaps(&own.arrived);
+        if gaps.iter().any(|gap| is_first || gap.end - gap.start > 1) {
+            let (start, _) = self
+                .consumer
+                .fetch_watermarks(&source.topic, partition, PATIENCE)
+                .map_err(|error| error.to_string())?;
+            let lost: i64 = gaps.iter().map(|gap| (gap.end.min(start) - gap.start).max(0)).sum();
+            if lost > 0 {
+                metrics::count_source_records(&source.id, "lost", lost as u64);
+                warn!(source = %source.id, topic = %source.topic, partition, lost, "Kafka deleted records before they were read; raise the topic's retention");
+            }
+        }
         let arrived = progress.arrive(own.arrived.drain(..), (self.context.clock)().ms());
         if arrived.is_new_topic {
             own.has_old_mark = true;
+            metrics::count_recreated_partition(&source.id);
             warn!(source = %source.id, topic = %source.topic, partition, "the topic was made anew and is read from its beginning");
         }
         if own.has_old_mark {
