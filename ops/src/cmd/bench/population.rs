@@ -42,6 +42,8 @@ const CONNECTIONS: usize = 8;
 /// Tags that travel in one call, about a megabyte, of at most so many customers.
 const BLOCK_TAGS: u32 = 30_000;
 const BLOCK_CUSTOMERS_MAX: u32 = 1_000;
+/// How often a block is sent while rows of it fail, as they do on an overloaded store.
+const ATTEMPTS_MAX: u32 = 3;
 /// Streams of chance: one for who somebody is; what is sent draws from others.
 const WHO: u64 = 1 << 40;
 
@@ -111,8 +113,15 @@ impl Population {
             for number in from..to {
                 let _ = writeln!(lines, "{}", self.tag_line(number.into(), &as_of));
             }
-            let answer = client.post_lines::<ImportAnswer>("/v1/imports/tags", lines.as_bytes())?;
-            Ok(answer.applied + answer.unchanged)
+            let mut tagged = 0;
+            for _ in 0..ATTEMPTS_MAX {
+                let answer = client.post_lines::<ImportAnswer>("/v1/imports/tags", lines.as_bytes())?;
+                tagged = answer.applied + answer.unchanged;
+                if tagged == u64::from(to - from) {
+                    break;
+                }
+            }
+            Ok(tagged)
         };
         let (tagged, tagging) = for_each_block(from..self.customers, block, "tags", interrupt, &tag)?;
         let consent = |from: u32, to: u32| {
@@ -216,7 +225,7 @@ impl FillReport {
         match u64::from(self.customers).saturating_sub(self.tagged) {
             0 => Ok(()),
             without => Err(Failure::Failed(format!(
-                "{} customers have no tags: the playbook in force does not know them; apply one of `rapport bench world`",
+                "{} customers have no tags: apply a playbook of `rapport bench world`, or fill again if the node was overloaded",
                 format_count(without)
             ))),
         }
