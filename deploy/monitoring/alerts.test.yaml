@@ -23,6 +23,8 @@ tests:
       - {series: 'node_source_up{job="rapport",source="orders"}', values: '1x200'}
       - {series: 'node_source_records_total{job="rapport",source="orders",outcome="accepted"}', values: '0+100x200'}
       - {series: 'node_feed_behind_seconds{job="rapport",feed="warehouse"}', values: '30x200'}
+      - {series: 'node_consumer_lag_seconds{job="rapport",name="results"}', values: '1x60 20 150 200 1x137'}
+      - {series: 'node_consumer_lag_seconds{job="rapport",name="hubs"}', values: '0+60x200'}
       - {series: 'node_certificate_days_left{job="rapport"}', values: '300x200'}
       - {series: 'node_http_certificate_days_left{job="rapport"}', values: '60x200'}
       - {series: 'node_store_traces_left{job="rapport"}', values: '1x60 0x140'}
@@ -90,6 +92,19 @@ tests:
           - {labels: '{alertname="RapportEventsLost",source="crm"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 80m}
 
+  - name: a consumer of facts that stands still on one node is reported within ten minutes
+    interval: 1m
+    input_series:
+      - {series: 'up{job="rapport",instance="n1"}', values: '1x30'}
+      - {series: 'node_ready{job="rapport",instance="n1"}', values: '1x30'}
+      - {series: 'node_consumer_lag_seconds{job="rapport",instance="n1",name="results"}', values: '0+60x30'}
+      - {series: 'node_consumer_lag_seconds{job="rapport",instance="n2",name="results"}', values: '0x30'}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 10m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="RapportConsumerBehind",alertstate="firing",name="results",severity="ticket"}', value: 1}
+
   - name: each fault fires its own alert
     interval: 1m
     input_series:
@@ -112,6 +127,7 @@ tests:
       - {series: 'node_source_up{job="rapport",source="orders"}', values: '0x200'}
       - {series: 'node_source_records_total{job="rapport",source="orders",outcome="dead_letter"}', values: '0+1x200'}
       - {series: 'node_feed_behind_seconds{job="rapport",feed="warehouse"}', values: '0+60x200'}
+      - {series: 'node_consumer_lag_seconds{job="rapport",name="results"}', values: '0+60x200'}
       - {series: 'node_certificate_days_left{job="rapport"}', values: '20x200'}
       - {series: 'node_http_certificate_days_left{job="rapport"}', values: '-1x200'}
       - {series: 'node_store_traces_left{job="rapport"}', values: '1x200'}
@@ -132,6 +148,7 @@ tests:
           - {labels: '{alertname="RapportSourceStopped",source="orders",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportEventsUnusable",source="orders",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportFeedBehind",feed="warehouse",severity="ticket"}', value: 1}
+          - {labels: '{alertname="RapportConsumerBehind",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportCertificateEnds",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportHttpCertificateEnds",severity="ticket"}', value: 1}
           - {labels: '{alertname="RapportErasureUnfinished",severity="ticket"}', value: 1}

@@ -199,6 +199,18 @@ groups:
             Its receiver takes no facts, or too few. They wait for facts_days (400). `rapport feed list` says why.
           runbook_url: docs/runbook/send-facts-on.md#a-feed-that-has-stopped
 
+      # Feeds have the alert above, and a hub's receiver is its client's to repair.
+      - alert: RapportConsumerBehind
+        expr: max by (namespace, name) (node_consumer_lag_seconds{job="rapport",name!~"feeds|parallel_feeds|hubs"}) > 120
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The consumer of facts {{ $labels.name }} is {{ $value | humanizeDuration }} behind"
+          description: >-
+            Reports or learning are that old. Nothing is lost. `rapport cluster status` names the node and the log, and
+            `rapport job list` at that node shows the error.
+          runbook_url: docs/runbook/background-jobs.md#a-consumer-is-behind
+
       - alert: RapportCertificateEnds
         expr: node_certificate_days_left{job="rapport"} < 21
         labels: {severity: ticket}

@@ -16,6 +16,7 @@ use node_delivery::gateway::health::GatewayStatus;
 use node_ingest::sources::health::SourceHealth;
 use node_ingest::sources::health::SourceStatus;
 use node_playbooks::editions::written_id;
+use node_runtime::consumer::lag;
 use node_runtime::metrics;
 use node_runtime::peer::Peers;
 use node_runtime::peer::renewal::{days_until, words_for};
@@ -83,6 +84,7 @@ pub async fn openapi(core: web::Data<Core>) -> HttpResponse {
 
 /// `GET /v1/cluster`: the cluster as this node sees it.
 pub async fn cluster(core: web::Data<Core>) -> HttpResponse {
+    let consumers = lag::consumers(&core.jobs, &*core.store, &core.router, (core.clock)()).await;
     let node = &core.node;
     let (ownership, residency) = (node.ownership(), node.residency());
     let count = ownership.shard_count();
@@ -111,6 +113,7 @@ pub async fn cluster(core: web::Data<Core>) -> HttpResponse {
         holds: HoldsAnswer::of(&node.holds()).holds,
         gateways,
         sources: core.state::<Arc<SourceHealth>>().statuses().into_iter().map(source_answer).collect(),
+        consumers,
         ready: readiness.is_ok(),
         not_ready: readiness.err().map(|why| why.to_string()),
         token_warnings: core.access.exposure_warnings(),

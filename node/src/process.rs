@@ -215,8 +215,8 @@ impl Node {
         self.server.stop(requests == 0).await;
         self.core.audit.flush(patience).await;
         jobs.stop(StopPhase::AfterRequests, Instant::now() + patience).await;
-        if self.store.over_cql().is_some()
-            && let Err(error) = self.core.store.end_fact_log().await
+        if let Some(log) = self.core.store.shared_log()
+            && let Err(error) = log.release().await
         {
             info!(%error, "other nodes will look through this node's last facts");
         }

@@ -27,6 +27,8 @@ mod message_tests;
 mod schedules;
 #[path = "a_node/jobs.rs"]
 mod jobs;
+#[path = "a_node/consumers.rs"]
+mod consumers;
 #[path = "a_node/activations.rs"]
 mod activations;
 #[path = "a_node/access.rs"]

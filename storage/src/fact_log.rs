@@ -4,11 +4,11 @@
 //! neither is. A reader goes on from a place. No store shows a place while facts before it may still turn up, and a customer's
 //! facts keep their order whoever owns the customer. Leaves out what a fact says.
 //!
-//! A store that can't write both at once (Scylla) writes the facts first. Whose turn was cut short is in doubt then, and stops
-//! all readers. So somebody has to call [`keep_fact_log`](FactLog::keep_fact_log) twice a second, and to
-//! make the customers certain that [`doubtful_facts`](FactLog::doubtful_facts) names.
+//! A store has one or more logs. A store that can't write a turn and its facts at once (Scylla) gives a log to each node, and needs
+//! the upkeep of [`SharedLog`].
 
 use crate::StoreFuture;
+use crate::shared_log::{LogCluster, SharedLog};
 use std::fmt;
 use std::sync::Arc;
 
@@ -63,6 +63,14 @@ pub struct FactPlace {
     pub log: u32,
 }
 
+impl FactPlace {
+    /// Up to where a reader of all logs who has come to this place has read one log.
+    #[must_use]
+    pub fn position_in(self, log: u32) -> i64 {
+        self.at_us.saturating_sub(i64::from(log > self.log))
+    }
+}
+
 /// The facts of one turn, as read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredFacts {
@@ -85,15 +93,36 @@ pub struct FactPage {
     pub next: FactPlace,
     /// Facts after the place asked for have expired: the reader has missed some.
     pub has_gap: bool,
+    /// The time from which facts are not readable yet, in microseconds; `None`: all that were written are.
+    pub watermark_us: Option<i64>,
 }
 
-/// Facts of which only their customer can tell whether they happened.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DoubtfulFacts {
-    /// Whose.
-    pub customer: Arc<str>,
-    /// Where they stand.
-    pub place: FactPlace,
+/// One log. Logs do not end: one that a node has left is taken by the next node that needs one.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct LogInfo {
+    /// Its number.
+    pub log: u32,
+    /// The node that writes or recovers it.
+    pub writer: Option<String>,
+    /// A consumer at this place has read all that the log has so far.
+    pub last_us: i64,
+    /// As in a [`FactPage`].
+    pub watermark_us: Option<i64>,
+}
+
+impl LogInfo {
+    /// The key by which work on a log is placed on a node.
+    #[must_use]
+    pub fn key(log: u32) -> String {
+        format!("log:{log}")
+    }
+
+    /// The node that consumes the log: its writer while that owns shards, and else a successor.
+    #[must_use]
+    pub fn consumer(&self, cluster: &dyn LogCluster) -> String {
+        let writer = self.writer.clone().filter(|node| cluster.is_serving(node));
+        writer.unwrap_or_else(|| cluster.owner(&LogInfo::key(self.log)))
+    }
 }
 
 /// Remembers what happened.
@@ -102,29 +131,17 @@ pub trait FactLog: Send + Sync {
     /// by now.
     fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> StoreFuture<'_, FactPage>;
 
-    /// Puts facts where another store had them. Repeating it changes nothing. For stores that nobody serves from.
+    /// The same in one log. What lies up to a place of a log never changes, but for erasure and expiry.
+    fn facts_of_log(&self, log: u32, after_us: Option<i64>, turns_max: usize) -> StoreFuture<'_, FactPage>;
+
+    /// All logs, by number. What other nodes have done shows within seconds.
+    fn fact_logs(&self) -> StoreFuture<'_, Vec<LogInfo>>;
+
+    /// Puts facts where another store had them, in the same logs. Repeating it changes nothing. For stores that nobody serves from.
     fn restore_facts(&self, turns: Vec<StoredFacts>) -> StoreFuture<'_, ()>;
 
-    /// Tells readers how far this store's own facts can be read. To be called twice a second under the name of the node.
-    fn keep_fact_log<'a>(&'a self, node: &'a str) -> StoreFuture<'a, ()> {
-        let _needs_nobody = node;
-        Box::pin(async { Ok(()) })
-    }
-
-    /// Ends this store's own log: no more turns are saved by it. Readers need not wait for it any more.
-    fn end_fact_log(&self) -> StoreFuture<'_, ()> {
-        Box::pin(async { Ok(()) })
-    }
-
-    /// Facts whose turns were cut short, here or in nodes that have ended: some of them, oldest first.
-    fn doubtful_facts(&self) -> StoreFuture<'_, Vec<DoubtfulFacts>> {
-        Box::pin(async { Ok(Vec::new()) })
-    }
-
-    /// Keeps those that happened and removes the others. Each customer was woken since its facts were named as doubtful, and is certain
-    /// ([`make_certain`](crate::CustomerStore::make_certain)). Those of one log come in the order of their places, none left out.
-    fn settle_facts(&self, doubtful: Vec<DoubtfulFacts>) -> StoreFuture<'_, ()> {
-        let _never_in_doubt = doubtful;
-        Box::pin(async { Ok(()) })
+    /// The upkeep of the logs; `None`: this store needs none.
+    fn shared_log(&self) -> Option<SharedLog<'_>> {
+        None
     }
 }

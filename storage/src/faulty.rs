@@ -6,11 +6,10 @@
 
 use crate::key_value::ChangeListener;
 use crate::{
-    Activation, ContactRow, CustomerKey, CustomerStore, DecisionLog, DecisionRow, DoubtfulFacts, DueIndex,
-    DueRow, Erasure, EvidenceStore, FactLog, FactPage, FactPlace, Fence, Forgotten, KeyValueStore, Page,
-    PlanRow, PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, ShardEvidence, Store,
-    StoreError, StoreFuture, StoredCustomer, StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage,
-    WalkPlace,
+    Activation, ContactRow, CustomerKey, CustomerStore, DecisionLog, DecisionRow, DueIndex, DueRow, Erasure,
+    EvidenceStore, FactLog, FactPage, FactPlace, Fence, Forgotten, KeyValueStore, Page, PlanRow, PlaybookRow,
+    PlaybookStore, Record, RecordWrite, RowsBefore, Save, ShardEvidence, Store, StoreError, StoreFuture,
+    StoredCustomer, StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage, WalkPlace,
 };
 use crate::{Row, RowRange, RowStore};
 use std::collections::{BTreeMap, VecDeque};
@@ -63,10 +62,6 @@ pub enum Operation {
     WriteRows,
     DeletePartition,
     ScanPartitions,
-    KeepFactLog,
-    EndFactLog,
-    DoubtfulFacts,
-    SettleFacts,
 }
 
 /// One call, as the closure of [`Faulty::decide_by`] sees it.
@@ -387,20 +382,17 @@ impl FactLog for Faulty {
         self.suffer(of_all(Operation::RestoreFacts), self.inner.restore_facts(turns))
     }
 
-    fn keep_fact_log<'a>(&'a self, node: &'a str) -> StoreFuture<'a, ()> {
-        self.suffer(of_all(Operation::KeepFactLog), self.inner.keep_fact_log(node))
+    fn facts_of_log(&self, log: u32, after_us: Option<i64>, turns_max: usize) -> StoreFuture<'_, FactPage> {
+        self.suffer(of_all(Operation::Facts), self.inner.facts_of_log(log, after_us, turns_max))
     }
 
-    fn end_fact_log(&self) -> StoreFuture<'_, ()> {
-        self.suffer(of_all(Operation::EndFactLog), self.inner.end_fact_log())
+    /// Never fails: a shared store answers it from memory.
+    fn fact_logs(&self) -> StoreFuture<'_, Vec<crate::LogInfo>> {
+        self.inner.fact_logs()
     }
 
-    fn doubtful_facts(&self) -> StoreFuture<'_, Vec<DoubtfulFacts>> {
-        self.suffer(of_all(Operation::DoubtfulFacts), self.inner.doubtful_facts())
-    }
-
-    fn settle_facts(&self, doubtful: Vec<DoubtfulFacts>) -> StoreFuture<'_, ()> {
-        self.suffer(of_all(Operation::SettleFacts), self.inner.settle_facts(doubtful))
+    fn shared_log(&self) -> Option<crate::shared_log::SharedLog<'_>> {
+        self.inner.shared_log()
     }
 }
 

@@ -9,8 +9,8 @@ use crate::key_value::{ChangeListener, scan_start};
 use crate::retention::Horizon;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerStore, DecisionLog, DecisionRow, DueIndex, DueRow, Erasure,
-    EvidenceStore, FactLog, FactPage, FactPlace, FactRow, Fence, Forgotten, KeyValueStore, Page, PlanRow,
-    PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, ShardEvidence, StoreError,
+    EvidenceStore, FactLog, FactPage, FactPlace, FactRow, Fence, Forgotten, KeyValueStore, LogInfo, Page,
+    PlanRow, PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, ShardEvidence, StoreError,
     StoreFuture, StoredCustomer, StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage, WalkPlace,
     grantable,
 };
@@ -39,7 +39,9 @@ struct Tables {
     evidence: BTreeMap<u32, ShardEvidence>,
     evidence_tables: BTreeMap<String, Arc<[u8]>>,
     due: BTreeSet<DueRow>,
-    facts: BTreeMap<i64, StoredFacts>,
+    facts: BTreeMap<FactPlace, StoredFacts>,
+    /// The last place in each log that has had facts.
+    fact_logs: BTreeMap<u32, i64>,
     /// The last place given to facts, and the last that has expired.
     last_fact: i64,
     last_expired_fact: i64,
@@ -93,25 +95,46 @@ impl Tables {
         let at_us = facts.at_ms.saturating_mul(1000).max(self.last_fact + 1);
         let FactRow { personal, body, .. } = facts.clone();
         let place = FactPlace { at_us, log: 0 };
-        self.last_fact = at_us;
-        self.facts.insert(at_us, StoredFacts { place, customer: Some(Arc::clone(customer)), personal, body });
+        self.put_facts(StoredFacts { place, customer: Some(Arc::clone(customer)), personal, body });
     }
 
-    fn facts(&self, after: Option<FactPlace>, before_ms: i64, turns_max: usize) -> FactPage {
-        let horizon = before_ms.saturating_mul(1000);
-        let from = after.map_or(Bound::Unbounded, |place| Bound::Excluded(place.at_us));
-        let hidden = self.facts.range(..horizon).next_back().map_or(0, |(at_us, _)| *at_us);
-        let expired = self.last_expired_fact.max(hidden);
-        let kept = self.facts.range((from, Bound::Unbounded)).filter(|(at_us, _)| **at_us >= horizon);
+    fn put_facts(&mut self, turn: StoredFacts) {
+        let last_us = self.fact_logs.entry(turn.place.log).or_default();
+        (*last_us, self.last_fact) = (turn.place.at_us.max(*last_us), turn.place.at_us.max(self.last_fact));
+        self.facts.entry(turn.place).or_insert(turn);
+    }
+
+    /// Of one log, or of all.
+    fn facts(
+        &self,
+        log: Option<u32>,
+        after: Option<FactPlace>,
+        before_ms: i64,
+        turns_max: usize,
+    ) -> FactPage {
+        let horizon = FactPlace { at_us: before_ms.saturating_mul(1000), log: 0 };
+        let from = after.map_or(Bound::Unbounded, Bound::Excluded);
+        let hidden = self.facts.range(..horizon).next_back().map_or(0, |(place, _)| place.at_us);
+        let last_us = log.map_or(self.last_fact, |log| self.fact_logs.get(&log).copied().unwrap_or(0));
+        let expired = self.last_expired_fact.max(hidden).min(last_us);
+        let later =
+            self.facts.range((from, Bound::Unbounded)).take_while(|(place, _)| place.at_us <= last_us);
+        let kept = later.filter(|(place, _)| **place >= horizon && log.is_none_or(|log| log == place.log));
         let turns: Vec<_> = kept.take(turns_max).map(|(_, turn)| turn.clone()).collect();
         let next = turns.last().map(|last| last.place).or(after).unwrap_or_default();
-        FactPage { turns, next, has_gap: after.is_some_and(|after| after.at_us < expired) }
+        FactPage {
+            turns,
+            next,
+            has_gap: after.is_some_and(|after| after.at_us < expired),
+            watermark_us: None,
+        }
     }
 
     fn remove_facts(&mut self, before_ms: i64) -> u64 {
-        let kept = self.facts.split_off(&before_ms.saturating_mul(1000));
+        let kept = self.facts.split_off(&FactPlace { at_us: before_ms.saturating_mul(1000), log: 0 });
         let removed = std::mem::replace(&mut self.facts, kept);
-        self.last_expired_fact = removed.keys().next_back().copied().unwrap_or(self.last_expired_fact);
+        self.last_expired_fact =
+            removed.keys().next_back().map_or(self.last_expired_fact, |place| place.at_us);
         removed.len() as u64
     }
 
@@ -392,15 +415,28 @@ impl EvidenceStore for Memory {
 
 impl FactLog for Memory {
     fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> StoreFuture<'_, FactPage> {
-        Box::pin(async move { Ok(self.tables().facts(after, self.horizon.now().facts_ms, turns_max)) })
+        Box::pin(async move { Ok(self.tables().facts(None, after, self.horizon.now().facts_ms, turns_max)) })
+    }
+
+    fn facts_of_log(&self, log: u32, after_us: Option<i64>, turns_max: usize) -> StoreFuture<'_, FactPage> {
+        let after = after_us.map(|at_us| FactPlace { at_us, log });
+        Box::pin(
+            async move { Ok(self.tables().facts(Some(log), after, self.horizon.now().facts_ms, turns_max)) },
+        )
+    }
+
+    fn fact_logs(&self) -> StoreFuture<'_, Vec<LogInfo>> {
+        let mut logs = self.tables().fact_logs.clone();
+        logs.entry(0).or_default();
+        let logs = logs.into_iter().map(|(log, last_us)| LogInfo { log, last_us, ..LogInfo::default() });
+        Box::pin(async { Ok(logs.collect()) })
     }
 
     fn restore_facts(&self, turns: Vec<StoredFacts>) -> StoreFuture<'_, ()> {
         Box::pin(async {
             let mut tables = self.tables();
             for turn in turns {
-                tables.last_fact = tables.last_fact.max(turn.place.at_us);
-                tables.facts.entry(turn.place.at_us).or_insert(turn);
+                tables.put_facts(turn);
             }
             Ok(())
         })

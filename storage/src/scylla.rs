@@ -8,7 +8,7 @@
 //! Leaves out TLS (use a private network), materialized views and everything else that only one of the two servers has.
 //!
 //! Reading order: the order of writes (`write_timestamp`), what is written (`cell`) and for how long (`lifetime`), how (`datacenter`, `copies`, `link`,
-//! `statements`, `outcome`), customers (`customer_store`, `decision_log`, `walk`), what happened to all of them (`fact_places`, `fact_writer`, `fact_logs`, `fact_log`), what all share (`playbook_store`, `key_value`, `ownership`, `recovery`), and
+//! `statements`, `outcome`), customers (`customer_store`, `decision_log`, `walk`), what happened to all of them (`fact_log`), what all share (`playbook_store`, `key_value`, `ownership`, `recovery`), and
 //! how the tables come about (`migrate`).
 
 mod write_timestamp;
@@ -25,9 +25,6 @@ mod walk;
 mod playbook_store;
 mod evidence_store;
 mod due_index;
-mod fact_places;
-mod fact_writer;
-mod fact_logs;
 mod fact_log;
 mod total_store;
 mod key_value;
@@ -39,9 +36,9 @@ mod migrate_records;
 
 use crate::key_value::ChangeListener;
 use crate::retention::Horizon;
+use crate::shared_log::LogState;
 use crate::{ScyllaOptions, StoreError};
 use due_index::HourLocks;
-use fact_writer::FactWriter;
 use lifetime::ServerClock;
 use link::Link;
 use scylla::value::CqlTimestamp;
@@ -66,7 +63,7 @@ pub struct Scylla {
     statements: Box<Statements>,
     write_clock: WriteClock,
     hour_locks: HourLocks,
-    facts: FactWriter,
+    facts: LogState,
     horizon: Horizon,
     listener: ChangeListener,
     clock: ServerClock,
@@ -89,7 +86,7 @@ impl Scylla {
             statements,
             write_clock: WriteClock::new(),
             hour_locks: HourLocks::new(),
-            facts: FactWriter::default(),
+            facts: LogState::default(),
             horizon: Horizon::default(),
             listener: ChangeListener::default(),
             clock,

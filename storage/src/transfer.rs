@@ -103,14 +103,19 @@ pub async fn copy(
 
 /// After the customers, whose erasure finds their facts by them. Readers go on from the places that they had.
 async fn copy_facts(from: &dyn Store, to: &dyn Store, copied: &mut Copied) -> Result<(), StoreError> {
-    let mut after = None;
+    let (mut after, mut last_us) = (None, i64::MIN);
     loop {
-        let page = from.facts(after, FACTS_AT_ONCE).await?;
+        let mut page = from.facts(after, FACTS_AT_ONCE).await?;
         if page.turns.is_empty() {
             return Ok(());
         }
         copied.facts += page.turns.len() as u64;
         after = Some(page.next);
+        // Two logs may have used the same microsecond, which the embedded store holds once.
+        for turn in &mut page.turns {
+            last_us = turn.place.at_us.max(last_us + 1);
+            turn.place.at_us = last_us;
+        }
         to.restore_facts(page.turns).await?;
     }
 }

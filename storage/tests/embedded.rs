@@ -470,6 +470,7 @@ async fn decisions_from_before_an_upgrade_are_read_replaced_forgotten_and_erased
         pragma secure_delete = on;
         insert into older_decisions select * from decisions;
         drop view all_decisions; drop table decisions; alter table older_decisions rename to decisions;
+        drop index facts_by_log; alter table facts drop column log;
         drop table plain_rows; drop table records; create table notes(name text primary key, text text not null) strict, without rowid;
         pragma user_version = 5;";
     rusqlite::Connection::open(dir.path().join("store.db")).unwrap().execute_batch(layout_5).unwrap();

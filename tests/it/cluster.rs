@@ -23,6 +23,7 @@ mod recovery;
 mod playbooks;
 mod holds;
 mod feeds;
+mod consumers;
 mod campaigns;
 
 pub use fleet::DEADLINE_MS;

@@ -8,6 +8,7 @@
 //! lost (I2), turns of a customer follow each other (I3), no contact is one too many (I4), an arm never flips (I8), an id has one
 //! effect (I9), an answer shows all that was acknowledged before it was asked for (I10), a message that left for a customer is
 //! remembered; and at the end, when everything heals, that everything is served again.
+//! The fact log has a simulation of its own (`fact_log`).
 //! Deliberately absent: consents, refusals and what stands (I5 to I7), which belong to one customer's turn and are tested there; timers,
 //! evidence, totals; how `storage::scylla` writes a customer down ([ADR 21](../../docs/adr/0021-the-simulator-runs-the-real-actors.md)).
 
@@ -22,6 +23,7 @@ mod store;
 mod callers;
 mod history;
 mod late_write;
+mod fact_log;
 
 use scenario::{Breaks, Scenario};
 use std::hash::{BuildHasher, Hasher, RandomState};

@@ -319,6 +319,14 @@ impl FactLog for Client {
         none()
     }
 
+    fn facts_of_log(&self, _: u32, _: Option<i64>, _: usize) -> StoreFuture<'_, FactPage> {
+        none()
+    }
+
+    fn fact_logs(&self) -> StoreFuture<'_, Vec<LogInfo>> {
+        none()
+    }
+
     fn restore_facts(&self, _: Vec<StoredFacts>) -> StoreFuture<'_, ()> {
         taken()
     }

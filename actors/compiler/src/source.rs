@@ -386,7 +386,10 @@ sections! {
         source: Option<Text>, data: Option<Located<Value>>,
     }
     /// One of `feeds`; `way` has the keys that it shares with a channel
-    Feed { id: Text, types: Vec<Text>, way: Channel, }
+    Feed { id: Text, types: Vec<Text>, way: Channel,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        parallel: Option<Located<bool>>,
+    }
     /// `web`
     Web { events: Vec<Text>, tags: Vec<Text>, }
     /// `off_limits`

@@ -34,4 +34,6 @@ pub struct Feed {
     pub retry_first_ms: i64,
     /// Between two attempts, at most.
     pub retry_most_ms: i64,
+    /// Whether every node sends its own log, instead of one node all of them in order.
+    pub is_parallel: bool,
 }

@@ -59,6 +59,9 @@ pub struct FactAnswer {
     pub time: Time,
     /// Where a reader goes on who has read up to here: its next `after`.
     pub position: String,
+    /// In a parallel feed: the revision of the customer that the turn made. A customer's facts are in order by it, and then by `id`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revision: Option<u64>,
     /// What happened.
     pub data: serde_json::Map<String, Json>,
 }
@@ -122,6 +125,12 @@ impl WantedFacts {
         let known = FactKind::ALL.iter().map(|kind| kind.word());
         let chosen = known.filter(|word| kinds.iter().any(|kind| **kind == **word)).collect();
         WantedFacts((!kinds.is_empty()).then_some(chosen))
+    }
+
+    /// Whether no kind is left out.
+    #[must_use]
+    pub fn is_all(&self) -> bool {
+        self.0.is_none()
     }
 
     fn includes(&self, kind: &str) -> bool {
@@ -205,6 +214,7 @@ pub fn lines_of(
             subject: turn.customer.as_deref().map(str::to_owned),
             time: Time(fact.at),
             position: FactPosition { place: turn.place, read }.text(),
+            revision: None,
             data,
         }
     };

@@ -31,7 +31,7 @@ pub struct FeedAnswer {
     pub last_error: Option<String>,
     /// Since when attempts fail.
     pub failing_since: Option<Time>,
-    /// The node that sends.
+    /// The node that sends; for a parallel feed all of them, separated by commas.
     pub node: String,
 }
 

@@ -17,7 +17,7 @@ pub struct JobsAnswer {
 pub struct JobAnswer {
     /// The job's name.
     pub name: String,
-    /// The feed or campaign run that this instance works on; null unless the scope is `per_key`.
+    /// The feed, campaign run or fact log that this instance works on; null unless the scope is `per_key`.
     pub key: Option<String>,
     /// Where the job runs.
     pub scope: JobScope,
@@ -27,10 +27,26 @@ pub struct JobAnswer {
     pub state: JobState,
     /// For how long it has worked without catching up; null for a job that serves a queue.
     pub lag_ms: Option<u64>,
+    /// For a consumer of facts: the age of the oldest fact that it may not have processed. Null for other jobs.
+    #[serde(default)]
+    pub consumer_lag_ms: Option<u64>,
     /// Errors and panics on this node.
     pub failure_count: u64,
     /// The last of them, also after the job has recovered.
     pub last_error: Option<String>,
+}
+
+/// How far a consumer of facts is behind the clock.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ConsumerAnswer {
+    /// The node that runs it.
+    pub node: String,
+    /// Its job.
+    pub name: String,
+    /// The feed or log that it works on.
+    pub key: Option<String>,
+    /// The age of the oldest fact that it may not have processed.
+    pub lag_ms: u64,
 }
 
 /// Where a job runs: on every node, on one node, or on one node for each key.

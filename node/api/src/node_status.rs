@@ -34,6 +34,9 @@ pub struct ClusterAnswer {
     pub gateways: Vec<GatewayAnswer>,
     /// The playbook's sources of events, as this node reads them.
     pub sources: Vec<SourceAnswer>,
+    /// The consumers of facts on this node, and those on other nodes that are ten seconds or more behind.
+    #[serde(default)]
+    pub consumers: Vec<crate::job::ConsumerAnswer>,
     /// Its rules that name what there is not, and so may protect nobody. Only older playbooks have any: by now such
     /// rules are refused.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -18,6 +18,7 @@ use node_outbound::transport::Transport;
 use node_runtime::jobs::JobContext;
 use node_runtime::store::kv::{Document, Revision};
 use std::convert::Infallible;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use storage::{Store, StoreError};
@@ -46,6 +47,10 @@ pub type WaitingSince = Arc<Mutex<Option<Timestamp>>>;
 pub struct FeedSender {
     /// To whom, and how patiently.
     pub feed: Arc<Feed>,
+    /// The log that this sender reads, if the feed is parallel.
+    pub log: Option<u32>,
+    /// The count of all replays, as this node has last read it.
+    pub replays: Arc<AtomicU64>,
     /// Whose feed it is, if a client has asked for it: then facts are told as notifications.
     pub hub: Option<Hub>,
     /// The job that sends it, with the epoch of the feed's owner: this node.
@@ -96,16 +101,17 @@ impl FeedSender {
     }
 
     async fn send_from_stored(&self, pause: &mut GrowingPause) -> Result<Infallible, Interruption> {
-        let (state, revision) = self.document().read().await?;
+        let replays = self.replays.load(Ordering::Acquire);
+        let (state, revision) = feed_state::read(&*self.store, &self.feed.id, self.log).await?;
         let mut run = FeedRun {
             sender: self,
             reader: self.reader(None),
-            known: KnownState { revision, state: state.unwrap_or_default() },
+            known: KnownState { revision, state },
             batch: Vec::new(),
             facts_max: FACTS_MAX,
             attempts: 0,
             is_at_end: false,
-            looked_at: Instant::now(),
+            replays,
             kept_at: Instant::now(),
         };
         match run.send_on(pause).await {
@@ -115,11 +121,13 @@ impl FeedSender {
     }
 
     fn document(&self) -> Document<'_, FeedState> {
-        feed_state::document(&*self.store, &self.feed.id)
+        feed_state::document(&*self.store, &self.feed.id, self.log)
     }
 
     fn reader(&self, position: Option<FactPosition>) -> FactReader {
         FactReader::new(Arc::clone(&self.store), position, WantedFacts::of(&self.feed.types))
+            .of_log(self.log)
+            .reporting_to(&self.job, &self.clock)
     }
 
     /// One attempt. Marks the facts that the receiver accepted.
@@ -154,7 +162,8 @@ struct FeedRun<'a> {
     attempts: u32,
     /// Whether there was nothing more to read.
     is_at_end: bool,
-    looked_at: Instant,
+    /// The count of replays when the state was last read.
+    replays: u64,
     kept_at: Instant,
 }
 
@@ -208,13 +217,12 @@ impl FeedRun<'_> {
 
     /// Reads the next facts that fit into a batch.
     async fn read_on(&mut self) -> Result<(), Interruption> {
-        let before = self.reader.position();
         let facts = self.reader.read_on(TURNS_AT_ONCE, FACTS_MAX).await.map_err(|error| match error {
             FactReadError::Store(error) => error.into(),
             FactReadError::Expired => Interruption::Stopped(format!("{error}; replay with --from-start")),
             FactReadError::Damaged(error) => Interruption::Stopped(error.to_string()),
         })?;
-        self.is_at_end = self.reader.position() == before;
+        self.is_at_end = self.reader.is_at_end();
         self.attempts = 0;
         let mut bytes = 0;
         for fact in &facts {
@@ -236,10 +244,7 @@ impl FeedRun<'_> {
             self.kept_at = Instant::now();
             self.keep(FeedState::after(self.reader.position())).await?;
         }
-        if self.looked_at.elapsed() >= STATE_EVERY || self.sender.job.is_awaited() {
-            self.looked_at = Instant::now();
-            self.check_unmoved().await?;
-        }
+        self.check_unmoved().await?;
         if self.is_at_end {
             self.sender.job.idle().await;
         }
@@ -267,6 +272,7 @@ impl FeedRun<'_> {
 
     /// Keeps a state. Tries until the store answers: to send the facts once more would help nobody.
     async fn keep(&mut self, state: FeedState) -> Result<(), Interruption> {
+        let state = FeedState { origin: self.known.state.origin.clone(), ..state };
         let mut pause = self.sender.pause();
         loop {
             match self.sender.document().replace(&mut self.known.revision, &state).await {
@@ -309,7 +315,7 @@ impl FeedRun<'_> {
     }
 
     /// Waits, unless somebody moves the feed.
-    async fn wait(&self, pause: Duration) -> Result<(), Interruption> {
+    async fn wait(&mut self, pause: Duration) -> Result<(), Interruption> {
         let until = Instant::now() + pause;
         while Instant::now() < until {
             sleep(until.saturating_duration_since(Instant::now()).min(STATE_EVERY)).await;
@@ -326,13 +332,24 @@ impl FeedRun<'_> {
         }
     }
 
-    async fn check_unmoved(&self) -> Result<(), Interruption> {
-        let (_, now) = self.sender.document().read().await?;
-        if now == self.known.revision { Ok(()) } else { Err(Interruption::Moved) }
+    /// Reads the state only after a replay. Another sender is noticed when a position is stored.
+    async fn check_unmoved(&mut self) -> Result<(), Interruption> {
+        let FeedSender { store, feed, log, replays, job, .. } = self.sender;
+        let replays = replays.load(Ordering::Acquire);
+        if std::mem::replace(&mut self.replays, replays) == replays && !job.is_awaited() {
+            return Ok(());
+        }
+        let (state, revision) = feed_state::read(&**store, &feed.id, *log).await?;
+        let is_same = revision == self.known.revision && state.origin == self.known.state.origin;
+        if is_same { Ok(()) } else { Err(Interruption::Moved) }
     }
 
     fn note_waiting(&self) {
-        let since = self.batch.first().map(|fact| fact.at);
+        let since = self
+            .batch
+            .first()
+            .map(|fact| fact.at)
+            .or_else(|| self.reader.stalled_since((self.sender.clock)()));
         *self.sender.waiting_since.lock().unwrap_or_else(PoisonError::into_inner) = since;
     }
 }

@@ -2,13 +2,19 @@
 //!
 //! Both stand in one text, which is changed by compare-and-set. So every node can tell how a feed is, whoever sends it back is noticed
 //! by the node that sends, and of two nodes that send at once only one moves the position.
+//!
+//! A parallel feed has such a state for each log. The feed's own state then only says from where all logs begin, so a replay, or a
+//! switch to `parallel`, is one write.
 
 use actors::base::timestamp::Timestamp;
 use node_api::fact::FactPosition;
-use node_runtime::store::kv::Document;
+use node_runtime::store::kv::{Document, Revision};
 use serde::{Deserialize, Serialize};
 use storage::key_value::UPDATE_ATTEMPTS_MAX;
 use storage::{Store, StoreError};
+
+/// The record that counts replays. Senders read their state again when it has changed, instead of polling it.
+pub const REPLAYS_KEY: &str = "feed-replays";
 
 /// What is known of a feed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +29,9 @@ pub struct FeedState {
     /// Replays since the sender wrote last. By it the sender notices one to the position that is stored, too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replays: Option<u64>,
+    /// In the state of a log: the feed's own position and replays, from which it began.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub origin: Option<(Option<String>, Option<u64>)>,
 }
 
 /// Why a feed does not go on.
@@ -62,16 +71,41 @@ impl FeedState {
     }
 }
 
-/// The stored state of a feed.
+/// The state from which a feed goes on, in one log if it is parallel, and the revision of its [`document`].
+///
+/// # Errors
+/// Those of the store.
+pub async fn read(
+    store: &dyn Store,
+    feed: &str,
+    log: Option<u32>,
+) -> Result<(FeedState, Revision), StoreError> {
+    let (state, revision) = document(store, feed, log).read().await?;
+    if log.is_none() {
+        return Ok((state.unwrap_or_default(), revision));
+    }
+    let FeedState { after, replays, .. } = document(store, feed, None).get_or_default().await?;
+    let origin = Some((after.clone(), replays));
+    let state = state.filter(|state| state.origin == origin);
+    Ok((state.unwrap_or(FeedState { after, origin, ..FeedState::default() }), revision))
+}
+
+/// The stored state of a feed, or of one of its logs.
 #[must_use]
-pub fn document<'a>(store: &'a dyn Store, feed: &str) -> Document<'a, FeedState> {
-    Document::new(store, &reader_name(feed))
+pub fn document<'a>(store: &'a dyn Store, feed: &str, log: Option<u32>) -> Document<'a, FeedState> {
+    Document::new(store, &log.map_or_else(|| reader_name(feed), |log| log_reader_name(feed, log)))
 }
 
 /// Under which name the store keeps a feed's state.
 #[must_use]
 pub fn reader_name(feed: &str) -> String {
     format!("feed:{feed}")
+}
+
+/// The same for one log of a parallel feed.
+#[must_use]
+pub fn log_reader_name(feed: &str, log: u32) -> String {
+    format!("feed:{feed}:log:{log}")
 }
 
 /// Has a feed go on from another position. Whether it does: a feed that moves without a pause may be missed every time.
@@ -91,10 +125,11 @@ pub async fn replay(
             ..FeedState::after(position)
         };
     };
-    match document(store, feed).update(replay).await {
-        Err(StoreError::Unavailable(_)) if attempts == UPDATE_ATTEMPTS_MAX => Ok(false),
-        replayed => replayed.map(|()| true),
+    match document(store, feed, None).update(replay).await {
+        Err(StoreError::Unavailable(_)) if attempts == UPDATE_ATTEMPTS_MAX => return Ok(false),
+        replayed => replayed?,
     }
+    Document::new(store, REPLAYS_KEY).update(|count: &mut u64| *count += 1).await.map(|()| true)
 }
 
 #[cfg(test)]
@@ -107,9 +142,9 @@ mod tests {
         let store = Memory::default();
         let stopped = r#"{"trouble":{"error":"no","since_ms":7,"is_stopped":true}}"#;
         store.compare_and_set("feed:dwh", None, stopped).await.unwrap();
-        assert!(document(&store, "dwh").get_or_default().await.unwrap().trouble.unwrap().is_stopped);
+        assert!(document(&store, "dwh", None).get_or_default().await.unwrap().trouble.unwrap().is_stopped);
         assert_eq!(replay(&store, "dwh", Some(FactPosition::default())).await, Ok(true));
-        let now = document(&store, "dwh").get_or_default().await.unwrap();
+        let now = document(&store, "dwh", None).get_or_default().await.unwrap();
         assert_eq!((now.position(), now.trouble), (Ok(Some(FactPosition::default())), None));
 
         store.compare_and_set("feed:crm", None, "17").await.unwrap();
@@ -121,10 +156,10 @@ mod tests {
     async fn a_sender_can_not_keep_its_position_over_a_replay_to_the_stored_one() {
         let store = Memory::default();
         for _ in 0..3 {
-            let (_, mut known) = document(&store, "dwh").read().await.unwrap();
+            let (_, mut known) = document(&store, "dwh", None).read().await.unwrap();
             assert_eq!(replay(&store, "dwh", None).await, Ok(true));
             let next = FeedState::after(Some(FactPosition::default()));
-            assert_eq!(document(&store, "dwh").replace(&mut known, &next).await, Ok(false));
+            assert_eq!(document(&store, "dwh", None).replace(&mut known, &next).await, Ok(false));
         }
     }
 }

@@ -135,6 +135,7 @@ impl Hub {
             timeout_ms: TIMEOUT_MS,
             retry_first_ms: RETRY_FIRST_MS,
             retry_most_ms: RETRY_MOST_MS,
+            is_parallel: false,
         }
     }
 

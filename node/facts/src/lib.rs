@@ -1,6 +1,7 @@
 //! Facts on their way out: read from the log ([`node_runtime::consumer`]) by whoever asks ([`reader`]), and sent on to the playbook's feeds.
 //!
-//! Each feed is sent by one node, the owner of the shard that the feed's name falls into. When that changes, the next one goes on from the
+//! Each feed is sent by one node, the owner of the shard that the feed's name falls into; of a parallel feed each node sends the logs
+//! that it consumes. When that changes, the next one goes on from the
 //! stored position ([`feed_state`]); for a moment two may send, and then some facts come twice. A feed has a reader, a thread and a
 //! connection of its own ([`feed_sender`], [`delivery`]), so that a receiver that hangs holds up neither another feed nor a decision.
 //! Leaves out who writes facts, and how the store keeps them.
@@ -23,6 +24,10 @@ use node_web::{Core, customer};
 /// The fact log's routes, feeds and hubs.
 pub const FEATURE: Feature = Feature {
     routes: http::ROUTES,
+    init: |setup| {
+        setup.states.insert(jobs::Senders::default());
+        Ok(())
+    },
     start_jobs: jobs::start,
     describe_metrics: metrics::describe,
     erase: Some(|core, ids| Box::pin(erase(core, ids))),
@@ -39,8 +44,11 @@ async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
     }
     let Some(active) = core.node.playbook() else { return Ok(()) };
     let _writing = feed_sender::WRITING_FILES.lock().await;
-    customer::erase_from_files(core, active.playbook.feeds.iter().map(|feed| &feed.reach).collect(), ids)
-        .await
+    // Both kinds of file: a feed may have been of the other kind before.
+    let feeds = active.playbook.feeds.iter();
+    let files: Vec<_> =
+        feeds.flat_map(|feed| [feed.reach.clone(), jobs::own_destination(core, feed)]).collect();
+    customer::erase_from_files(core, files.iter().collect(), ids).await
 }
 
 #[cfg(test)]

@@ -1,16 +1,62 @@
 //! The one way to read the fact log: pages from a checkpoint on, with one treatment of facts that retention has removed.
 //!
+//! A consumer reads one log, on the node that is [responsible](per_log) for it, or all logs in order.
+//!
 //! Leaves out where a checkpoint is stored: a consumer keeps it in the same record as the results that it stands for.
 
+pub mod lag;
+
+use crate::jobs::{Job, JobContext, JobResult, Jobs};
+use crate::routing::{NodeState, Router};
+use crate::store::fact_log::ClusterView;
+use actors::serving::options::Clock;
 use node_api::fact::FactPosition;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use storage::{FactPlace, Store, StoreError, StoredFacts};
+use std::sync::Arc;
+use std::time::Duration;
+use storage::{FactPlace, LogInfo, Store, StoreError, StoredFacts};
 use tracing::warn;
+
+/// Runs an instance of a job for each log that this node consumes, with the log's number.
+pub fn per_log(
+    jobs: &Jobs,
+    job: Job,
+    store: &Arc<dyn Store>,
+    router: &Arc<Router>,
+    node: &Arc<NodeState>,
+    run: impl AsyncFn(&JobContext, &u32) -> JobResult + 'static,
+) {
+    let (store, listing) = (Arc::clone(store), Arc::clone(router));
+    let list = async move || {
+        Ok(own_logs(&*store, &listing).await?.into_iter().map(|log| (LogInfo::key(log), log)).collect())
+    };
+    jobs.per_key(job.local(), node, list, run);
+}
+
+/// The logs that this node consumes: the one that it writes, and its share of those without a writer. Two nodes may both name a log
+/// for a moment.
+///
+/// # Errors
+/// The store's.
+pub async fn own_logs(store: &dyn Store, router: &Router) -> Result<Vec<u32>, StoreError> {
+    let node = router.node().ownership().node().as_str();
+    let logs = log_consumers(store, router).await?;
+    Ok(logs.into_iter().filter(|(_, consumer)| consumer == node).map(|(log, _)| log).collect())
+}
+
+/// All logs, each with the node that consumes it.
+///
+/// # Errors
+/// The store's.
+pub async fn log_consumers(store: &dyn Store, router: &Router) -> Result<Vec<(u32, String)>, StoreError> {
+    let (logs, cluster) = (store.fact_logs().await?, ClusterView::of(router));
+    Ok(logs.iter().map(|log| (log.log, log.consumer(&cluster))).collect())
+}
 
 /// How far each log has been consumed. The default is before the first fact.
 ///
-/// Every start of a cluster's node adds a log, so one position covers all logs, and only those that are ahead of it have an entry.
+/// One position covers all logs, and only those that are ahead of it have an entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "StoredCheckpoint", into = "StoredCheckpoint")]
 pub struct Checkpoint {
@@ -29,6 +75,12 @@ impl Checkpoint {
     #[must_use]
     pub fn place(&self) -> Option<FactPlace> {
         self.all_logs
+    }
+
+    /// Up to where one log is consumed.
+    #[must_use]
+    pub fn position_in(&self, log: u32) -> Option<i64> {
+        self.all_logs.max(self.ahead.get(&log).copied()).map(|place| place.position_in(log))
     }
 
     /// Whether the turn at this place has been consumed.
@@ -84,18 +136,48 @@ impl TryFrom<StoredCheckpoint> for Checkpoint {
 pub struct Consumer {
     /// For the log.
     name: &'static str,
+    /// `None`: all logs.
+    log: Option<u32>,
     checkpoint: Checkpoint,
     has_gap: bool,
+    /// From when facts could not be read yet at the last poll.
+    watermark_us: Option<i64>,
+    reporting: Option<(JobContext, Clock)>,
 }
 
 impl Consumer {
     /// A consumer that resumes after a checkpoint.
     #[must_use]
     pub fn new(name: &'static str, checkpoint: Checkpoint) -> Self {
-        Consumer { name, checkpoint, has_gap: false }
+        Consumer { name, log: None, checkpoint, has_gap: false, watermark_us: None, reporting: None }
     }
 
-    /// Covers all turns returned so far. It also advances while no facts are written.
+    /// A consumer of one log that resumes after a position in it; `None`: from the first fact that is kept.
+    #[must_use]
+    pub fn of_log(name: &'static str, log: u32, after_us: Option<i64>) -> Self {
+        let ahead = after_us.map(|at_us| (log, FactPlace { at_us, log })).into_iter().collect();
+        Consumer { log: Some(log), ..Consumer::new(name, Checkpoint { all_logs: None, ahead }) }
+    }
+
+    /// Has each poll report the job's lag, which grows with the clock in between.
+    #[must_use]
+    pub fn reporting_to(self, job: &JobContext, clock: &Clock) -> Self {
+        Consumer { reporting: Some((job.clone(), Arc::clone(clock))), ..self }
+    }
+
+    /// For a consumer [of one log](Consumer::of_log): its checkpoint. It stands still while no facts are written.
+    #[must_use]
+    pub fn position_us(&self) -> Option<i64> {
+        self.checkpoint.position_in(self.log?)
+    }
+
+    /// The time from which facts could not be read yet at the last poll, in microseconds; `None`: all could.
+    #[must_use]
+    pub fn watermark_us(&self) -> Option<i64> {
+        self.watermark_us
+    }
+
+    /// Covers all turns returned so far.
     #[must_use]
     pub fn checkpoint(&self) -> &Checkpoint {
         &self.checkpoint
@@ -138,13 +220,23 @@ impl Consumer {
 
     async fn read(&mut self, store: &dyn Store, turns_max: usize) -> Result<Vec<StoredFacts>, StoreError> {
         loop {
-            let mut page = store.facts(self.checkpoint.place(), turns_max).await?;
+            let mut page = match self.log {
+                Some(log) => store.facts_of_log(log, self.position_us(), turns_max).await?,
+                None => store.facts(self.checkpoint.place(), turns_max).await?,
+            };
             let is_at_end = page.turns.is_empty();
+            if let Some((job, clock)) = &self.reporting {
+                let oldest_us = page.turns.first().map(|turn| turn.place.at_us).or(page.watermark_us);
+                let lag_ms = oldest_us.map_or(0, |oldest_us| clock().ms() - oldest_us / 1_000);
+                job.report_lag(Duration::from_millis(u64::try_from(lag_ms).unwrap_or(0)));
+            }
             page.turns.retain(|turn| !self.checkpoint.covers(turn.place));
-            self.has_gap |= page.has_gap;
-            // An empty log has no place to name.
-            if page.next > FactPlace::default() {
-                self.checkpoint.advance_all(page.next);
+            (self.has_gap, self.watermark_us) = (self.has_gap || page.has_gap, page.watermark_us);
+            match self.log {
+                // An empty log has no place to name.
+                _ if page.next.at_us <= 0 => {}
+                Some(_) => self.checkpoint.advance_log(page.next),
+                None => self.checkpoint.advance_all(page.next),
             }
             if is_at_end || !page.turns.is_empty() {
                 return Ok(page.turns);
@@ -202,6 +294,24 @@ mod tests {
             assert_eq!(times(&consumer.poll(&store, 2).await.unwrap()), expected);
         }
         assert_eq!(consumer.checkpoint(), &Checkpoint::at(Some(place(5, 0))));
+    }
+
+    #[tokio::test]
+    async fn a_consumer_of_one_log_resumes_from_a_checkpoint_of_all_logs() {
+        let store = store().await;
+        let first = store.facts(None, 9).await.unwrap().turns;
+        let other =
+            first.into_iter().map(|turn| StoredFacts { place: FactPlace { log: 2, ..turn.place }, ..turn });
+        store.restore_facts(other.collect()).await.unwrap();
+        let checkpoint = Checkpoint::at(Some(place(3, 1)));
+        for (log, expected) in [(0, &[4, 5][..]), (2, &[3, 4, 5])] {
+            let mut consumer = Consumer::of_log("test", log, checkpoint.position_in(log));
+            assert_eq!(times(&consumer.poll(&store, 9).await.unwrap()), expected);
+            assert_eq!(
+                (consumer.poll(&store, 9).await.unwrap().len(), consumer.position_us()),
+                (0, Some(5_000))
+            );
+        }
     }
 
     #[tokio::test]

@@ -70,6 +70,7 @@ pub struct Job {
     record: Option<&'static str>,
     phase: StopPhase,
     drains: bool,
+    is_local: bool,
 }
 
 impl Job {
@@ -86,7 +87,7 @@ impl Job {
     #[must_use]
     pub fn continuous(name: &'static str) -> Job {
         let (retry, phase) = (RETRY_RANGE.0, StopPhase::AfterHandover);
-        Job { name, interval: None, retry, record: None, phase, drains: false }
+        Job { name, interval: None, retry, record: None, phase, drains: false, is_local: false }
     }
 
     /// Starts a pass as soon as any node changes the key-value record with this key. A job with a short interval reads the record
@@ -106,6 +107,12 @@ impl Job {
     #[must_use]
     pub fn stops(self, phase: StopPhase) -> Job {
         Job { phase, ..self }
+    }
+
+    /// For [`Jobs::per_key`]: an instance runs on each ready node that lists its key, whoever owns that.
+    #[must_use]
+    pub fn local(self) -> Job {
+        Job { is_local: true, ..self }
     }
 
     /// The shutdown waits for the job to return, instead of cancelling it. The job watches [`JobContext::stopping`].
@@ -144,6 +151,11 @@ impl JobContext {
     /// Resolves when a [draining](Job::draining) job is to finish its work and return.
     pub async fn stopping(&self) {
         self.instance.stopping().await;
+    }
+
+    /// Reports how far this consumer of facts is behind. Its lag grows with the clock until the next report.
+    pub fn report_lag(&self, lag: Duration) {
+        self.instance.report_lag(lag);
     }
 
     /// The epoch under which this node owns the job's key; 0 for a job that runs on every node.
@@ -278,6 +290,8 @@ impl Jobs {
             let failing = instances.iter().filter(|job| job.state == JobState::Failing).count();
             let lag_ms = instances.iter().filter_map(|job| job.lag_ms).max().unwrap_or(0);
             metrics::set_job_gauges(&instances[0].name, failing, lag_ms);
+            let consumer_lag_ms = instances.iter().filter_map(|job| job.consumer_lag_ms).max();
+            metrics::set_consumer_lag(&instances[0].name, consumer_lag_ms.unwrap_or(0));
         }
     }
 

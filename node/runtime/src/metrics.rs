@@ -27,6 +27,7 @@ const CERTIFICATE: &str = "node_certificate_days_left";
 const JOB_FAILURES: &str = "node_job_failures_total";
 const JOB_FAILING: &str = "node_job_failing";
 const JOB_LAG: &str = "node_job_lag_seconds";
+const CONSUMER_LAG: &str = "node_consumer_lag_seconds";
 const BUILD: &str = "node_build_info";
 
 /// Says to the installed recorder what each metric means. Call once, after installing it.
@@ -61,6 +62,11 @@ pub fn describe() {
     describe_counter!(JOB_FAILURES, "failures of a background job, by kind: error or panic");
     describe_gauge!(JOB_FAILING, "instances of a background job that have failed and not yet recovered");
     describe_gauge!(JOB_LAG, Unit::Seconds, "how long a background job has worked without catching up");
+    describe_gauge!(
+        CONSUMER_LAG,
+        Unit::Seconds,
+        "age of the oldest fact that a job on this node may not have processed; 0 for a job that consumes none here"
+    );
     describe_gauge!(BUILD, "always 1; the label says which version runs");
     gauge!(BUILD, "version" => env!("CARGO_PKG_VERSION")).set(1.0);
 }
@@ -137,6 +143,11 @@ pub fn set_member_gauges(ownership: &cluster::Handle, data_dir: &std::path::Path
 /// A job returned an error, or panicked.
 pub(crate) fn count_job_failure(job: &'static str, kind: &'static str) {
     counter!(JOB_FAILURES, "name" => job, "kind" => kind).increment(1);
+}
+
+/// The largest lag among a job's consumers of facts.
+pub(crate) fn set_consumer_lag(job: &str, lag_ms: u64) {
+    gauge!(CONSUMER_LAG, "name" => job.to_owned()).set(lag_ms as f64 / 1_000.0);
 }
 
 /// The state of a job's instances at this moment.

@@ -121,9 +121,8 @@ impl NodeStore {
     /// log readable.
     pub fn start_jobs(&self, jobs: &Jobs, router: &Arc<Router>, options: &NodeOptions, clock: &Clock) {
         retention::start_job(jobs, self, options.clone(), Arc::clone(clock));
-        if self.over_cql().is_some() {
-            fact_log::start_job(jobs, self.shared(), Arc::clone(router), Arc::clone(clock));
-        }
+        fact_log::start_jobs(jobs, &self.shared(), router, clock);
+        crate::consumer::lag::start_job(jobs, self.shared(), Arc::clone(router), Arc::clone(clock));
         let (Some(store), router) = (self.embedded(), Arc::clone(router)) else { return };
         // Also while nobody writes: a node that is not ready gets no calls by which it could find out.
         let job = Job::periodic("disk_check", CHECK_DISK_EVERY).stops(StopPhase::AfterRequests);

@@ -16,7 +16,7 @@ pub struct Setup {
     pub clients: Vec<Client>,
     pub clock: TestClock,
     store: Arc<dyn Store>,
-    _dir: tempfile::TempDir,
+    pub _dir: tempfile::TempDir,
 }
 
 /// Ready nodes, at noon of 10 March 2031.

@@ -220,6 +220,17 @@ impl Core {
         self.jobs.singleton(job, &self.node, async move |job| run(&core, job).await);
     }
 
+    /// Runs a job for each fact log that this node consumes, with this core and the log's number.
+    pub fn per_log(
+        self: &Arc<Self>,
+        job: Job,
+        run: impl AsyncFn(&Core, &JobContext, u32) -> JobResult + 'static,
+    ) {
+        let core = Arc::clone(self);
+        let run = async move |job: &JobContext, log: &u32| run(&core, job, *log).await;
+        node_runtime::consumer::per_log(&self.jobs, job, &self.store, &self.router, &self.node, run);
+    }
+
     /// Runs a job for each key that `list` returns, with this core.
     pub fn per_key<T: Clone + PartialEq + 'static>(
         self: &Arc<Self>,

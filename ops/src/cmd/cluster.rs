@@ -11,6 +11,7 @@ use node::{NodeOptions, Recovery, Sure};
 use node_api::cluster::{
     AgreedAnswer, ClusterChangeAnswer, ClusterChangeQuery, MemberAnswer, MovePlanAnswer,
 };
+use node_api::job::ConsumerAnswer;
 use node_api::node_status::{CertificateAnswer, ClusterAnswer, GatewayAnswer, SourceAnswer};
 use serde_json::json;
 
@@ -166,6 +167,22 @@ pub fn whose_view(node: &str, state_version: u64, server: &str) -> String {
     format!("as seen by {node} at {server}, state version {state_version}")
 }
 
+/// The slowest instance of each job on each node.
+fn consumers_table(consumers: &[ConsumerAnswer]) -> Option<String> {
+    let mut table = Table::new(&["consumer of facts", "key", "on", "lag>"]);
+    for instances in consumers.chunk_by(|one, other| (&one.node, &one.name) == (&other.node, &other.name)) {
+        let ConsumerAnswer { node, name, key, lag_ms } =
+            instances.iter().max_by_key(|consumer| consumer.lag_ms)?;
+        table.push(&[
+            name,
+            &key.as_deref().unwrap_or(""),
+            node,
+            &format!("{:.1} s", *lag_ms as f64 / 1_000.0),
+        ]);
+    }
+    (!consumers.is_empty()).then(|| table.to_string())
+}
+
 fn render(cluster: &ClusterAnswer, server: &str) -> String {
     let ClusterAnswer { node, version, agreed, .. } = cluster;
     let mut table =
@@ -194,6 +211,7 @@ fn render(cluster: &ClusterAnswer, server: &str) -> String {
     paragraphs.push(Vec::from_iter(cluster.holds.iter().map(hold_line)).join("\n"));
     paragraphs.push(Vec::from_iter(cluster.gateways.iter().filter_map(gateway_down)).join("\n"));
     paragraphs.push(Vec::from_iter(cluster.sources.iter().map(source_told)).join("\n"));
+    paragraphs.extend(consumers_table(&cluster.consumers));
     paragraphs.extend(cluster.token_warnings.iter().cloned());
     if let Some(CertificateAnswer { expires_at, warning: Some(why) }) = &cluster.certificate {
         paragraphs.push(format!("{why} ({})", expires_at.0));

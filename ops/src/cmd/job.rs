@@ -29,7 +29,10 @@ fn render(jobs: &[JobAnswer]) -> String {
     let mut table = Table::new(&["job", "key", "owner", "state", "lag>", "failures>", "last error"]);
     for job in jobs {
         let (key, owner) = (job.key.as_deref().unwrap_or(""), job.owner.as_deref().unwrap_or("every node"));
-        let lag = job.lag_ms.map_or_else(String::new, |ms| format!("{:.1} s", ms as f64 / 1_000.0));
+        let lag = job
+            .consumer_lag_ms
+            .or(job.lag_ms)
+            .map_or_else(String::new, |ms| format!("{:.1} s", ms as f64 / 1_000.0));
         let error = job.last_error.as_deref().unwrap_or("");
         table.push(&[&job.name, &key, &owner, &word_of(job.state), &lag, &job.failure_count, &error]);
     }

@@ -78,24 +78,35 @@ pub(super) async fn facts_of_an_erased_customer_name_nobody(store: SharedStore) 
 }
 
 pub(super) async fn restored_facts_stand_where_they_stood(store: SharedStore) {
-    let turns = [(5_000_000, Some("a")), (5_000_001, None), (7_000_000, Some("b"))].map(|(at_us, whose)| {
-        StoredFacts {
-            place: FactPlace { at_us, log: 0 },
-            customer: whose.map(Into::into),
-            personal: bytes(whose.unwrap_or_default()),
-            body: bytes("happened"),
-        }
+    let turns =
+        [(5_000_000, 0, Some("a")), (5_000_001, 2, None), (7_000_000, 0, Some("b")), (8_000_000, 2, None)];
+    let turns = turns.map(|(at_us, log, whose)| StoredFacts {
+        place: FactPlace { at_us, log },
+        customer: whose.map(Into::into),
+        personal: bytes(whose.unwrap_or_default()),
+        body: bytes("happened"),
     });
-    for _twice in 0..2 {
-        store.restore_facts(turns.to_vec()).await.unwrap_or_else(|e| panic!("{e}"));
+    for part in [&turns[..2], &turns[..], &turns[..]] {
+        store.restore_facts(part.to_vec()).await.unwrap_or_else(|e| panic!("{e}"));
     }
-    let plain = |turns: &[StoredFacts]| -> Vec<StoredFacts> {
-        let place = |turn: &StoredFacts| FactPlace { log: 0, ..turn.place };
-        turns.iter().map(|turn| StoredFacts { place: place(turn), ..turn.clone() }).collect()
-    };
-    assert_eq!(plain(&all_facts(&*store, None, 2).await), turns);
+    assert_eq!(all_facts(&*store, None, 2).await, turns);
+    let before_second = FactPlace { at_us: 5_000_001, log: 1 };
+    assert_eq!(all_facts(&*store, Some(before_second), 9).await, turns[1..]);
     store.save(turn(&customer(1), 1, 1, 1)).await.unwrap_or_else(|e| panic!("{e}"));
-    assert_eq!(all_facts(&*store, None, 2).await.len(), 4);
+    let all = all_facts(&*store, None, 2).await;
+    assert_eq!(all.len(), 5);
+
+    let logs = store.fact_logs().await.unwrap_or_else(|e| panic!("{e}"));
+    assert_eq!(logs.iter().map(|info| info.log).collect::<Vec<_>>(), [0, 2]);
+    for info in logs {
+        let mut after_us = None;
+        for expected in all.iter().filter(|turn| turn.place.log == info.log).map(Some).chain([None]) {
+            let page = store.facts_of_log(info.log, after_us, 1).await.unwrap_or_else(|e| panic!("{e}"));
+            assert_eq!((page.turns.first(), page.has_gap), (expected, false));
+            after_us = Some(page.next.at_us);
+        }
+        assert!(after_us >= Some(info.last_us), "{info:?}");
+    }
 }
 
 /// Of stores that know the time only from their callers.

@@ -10,9 +10,10 @@ use super::writer::{QueuedWrite, Write, WriteOutcome};
 use crate::key_value::scan_start;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerStore, DecisionLog, DecisionRow, DueIndex, DueRow, Erasure,
-    EvidenceStore, FactLog, FactPage, FactPlace, Fence, Forgotten, KeyValueStore, Page, PlanRow, PlaybookRow,
-    PlaybookStore, Record, RecordWrite, RowsBefore, Save, ShardEvidence, Store, StoreError, StoreFuture,
-    StoredCustomer, StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage, WalkPlace, metrics,
+    EvidenceStore, FactLog, FactPage, FactPlace, Fence, Forgotten, KeyValueStore, LogInfo, Page, PlanRow,
+    PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, ShardEvidence, Store, StoreError,
+    StoreFuture, StoredCustomer, StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage, WalkPlace,
+    metrics,
 };
 use crate::{Row, RowRange, RowStore};
 use std::sync::Arc;
@@ -217,6 +218,17 @@ impl FactLog for Embedded {
             let before_ms = self.horizon.now().facts_ms;
             self.read_as(Urgency::Bulk, move |reader| reader.facts.page(after, before_ms, turns_max)).await
         })
+    }
+
+    fn facts_of_log(&self, log: u32, after_us: Option<i64>, turns_max: usize) -> StoreFuture<'_, FactPage> {
+        let before_ms = self.horizon.now().facts_ms;
+        Box::pin(self.read_as(Urgency::Bulk, move |reader| {
+            reader.facts.page_of_log(log, after_us, before_ms, turns_max)
+        }))
+    }
+
+    fn fact_logs(&self) -> StoreFuture<'_, Vec<LogInfo>> {
+        Box::pin(self.read_as(Urgency::Bulk, |reader| reader.facts.logs()))
     }
 
     fn restore_facts(&self, turns: Vec<StoredFacts>) -> StoreFuture<'_, ()> {

@@ -1,8 +1,9 @@
 //! Facts in the order of their places: added with the turn, read from a place, without their person once it is erased.
 //!
-//! One thread writes, and what it commits is read at once, so no fact turns up before one that was read.
+//! One thread writes, and what it commits is read at once, so no fact turns up before one that was read. It writes log 0; other logs
+//! come from a store that was imported.
 
-use crate::{FactPage, FactPlace, FactRow, StoredFacts};
+use crate::{FactPage, FactPlace, FactRow, LogInfo, StoredFacts};
 use rusqlite::{Connection, OptionalExtension, Result, Row, Statement, params};
 use std::sync::Arc;
 
@@ -22,7 +23,7 @@ impl<'c> FactStatements<'c> {
         let last = "select max(coalesce((select max(place) from facts), 0), coalesce((select last from facts_expired), 0))";
         Ok(FactStatements {
             put: conn.prepare(
-                "insert or ignore into facts(place, customer, personal, body) values(?1,?2,?3,?4)",
+                "insert or ignore into facts(place, customer, personal, body, log) values(?1,?2,?3,?4,?5)",
             )?,
             make_anonymous: conn
                 .prepare("update facts set customer = null, personal = null where customer = ?1")?,
@@ -33,14 +34,20 @@ impl<'c> FactStatements<'c> {
     /// Adds the facts of a turn behind all others.
     pub fn add(&mut self, customer: &str, facts: &FactRow) -> Result<()> {
         self.last = facts.at_ms.saturating_mul(1000).max(self.last + 1);
-        self.put.execute(params![self.last, customer, &facts.personal[..], &facts.body[..]]).map(drop)
+        self.put.execute(params![self.last, customer, &facts.personal[..], &facts.body[..], 0]).map(drop)
     }
 
     pub fn restore(&mut self, turns: &[StoredFacts]) -> Result<()> {
         for turn in turns {
             let (customer, personal) = (turn.customer.as_deref(), &turn.personal[..]);
             let personal = customer.map(|_| personal);
-            self.put.execute(params![turn.place.at_us, customer, personal, &turn.body[..]])?;
+            self.put.execute(params![
+                turn.place.at_us,
+                customer,
+                personal,
+                &turn.body[..],
+                turn.place.log
+            ])?;
             self.last = self.last.max(turn.place.at_us);
         }
         Ok(())
@@ -55,15 +62,30 @@ impl<'c> FactStatements<'c> {
 /// A reader's statements about facts.
 pub(super) struct FactReader<'c> {
     page: Statement<'c>,
+    /// Of log 0, and of another.
+    own_page: Statement<'c>,
+    imported_page: Statement<'c>,
+    next_log: Statement<'c>,
+    last_of_log: Statement<'c>,
+    last: Statement<'c>,
     expired: Statement<'c>,
 }
 
 impl<'c> FactReader<'c> {
     pub fn prepare(conn: &'c Connection) -> Result<FactReader<'c>> {
+        let page = |condition: &str| {
+            let columns = "place, customer, personal, body, log";
+            conn.prepare(&format!("select {columns} from facts where {condition} order by place limit ?3"))
+        };
         Ok(FactReader {
-            page: conn.prepare(
-                "select place, customer, personal, body from facts where place > ?1 order by place limit ?2",
-            )?,
+            page: page("place >= ?1 and (place > ?1 or log > ?2)")?,
+            own_page: page("place > ?1 and log = ?2")?,
+            // `log > 0` lets SQLite use the partial index.
+            imported_page: page("place > ?1 and log = ?2 and log > 0")?,
+            next_log: conn.prepare("select min(log) from facts where log > ?1 and log > 0")?,
+            last_of_log: conn
+                .prepare("select coalesce(max(place), 0) from facts where log = ?1 and log > 0")?,
+            last: conn.prepare("select coalesce(max(place), 0) from facts")?,
             expired: conn.prepare(
                 "select max(coalesce((select last from facts_expired), 0),
                             coalesce((select max(place) from facts where place < ?1), 0))",
@@ -74,14 +96,56 @@ impl<'c> FactReader<'c> {
     /// What follows a place, without what has expired by `before_ms`.
     pub fn page(&mut self, after: Option<FactPlace>, before_ms: i64, turns_max: usize) -> Result<FactPage> {
         let horizon = before_ms.saturating_mul(1000);
-        let asked = after.map_or(i64::MIN, |place| place.at_us);
-        let from = asked.max(horizon.saturating_sub(1));
+        let first = FactPlace { at_us: horizon.saturating_sub(1), log: u32::MAX };
+        let from = after.map_or(first, |after| after.max(first));
         let limit = i64::try_from(turns_max).unwrap_or(i64::MAX);
-        let turns = self.page.query_map([from, limit], stored)?.collect::<Result<Vec<_>>>()?;
-        // Last: what expires in between is told to be missing, and not passed over.
-        let expired: i64 = self.expired.query_row([horizon], |row| row.get(0))?;
+        let turns =
+            self.page.query_map(params![from.at_us, from.log, limit], stored)?.collect::<Result<Vec<_>>>()?;
+        let has_gap = self.has_gap(after.map(|place| place.at_us), horizon)?;
         let next = turns.last().map(|last| last.place).or(after).unwrap_or_default();
-        Ok(FactPage { turns, next, has_gap: after.is_some() && asked < expired })
+        Ok(FactPage { turns, next, has_gap, watermark_us: None })
+    }
+
+    /// The same in one log.
+    pub fn page_of_log(
+        &mut self,
+        log: u32,
+        after_us: Option<i64>,
+        before_ms: i64,
+        turns_max: usize,
+    ) -> Result<FactPage> {
+        let (horizon, last_us) = (before_ms.saturating_mul(1000), self.last_us(log)?);
+        let from_us = after_us.unwrap_or(0).max(horizon.saturating_sub(1));
+        let page = if log == 0 { &mut self.own_page } else { &mut self.imported_page };
+        let limit = i64::try_from(turns_max).unwrap_or(i64::MAX);
+        let turns = page.query_map(params![from_us, log, limit], stored)?.collect::<Result<Vec<_>>>()?;
+        let has_gap = (log == 0 || after_us < Some(last_us)) && self.has_gap(after_us, horizon)?;
+        let read_us = turns.last().map(|last| last.place.at_us).or(after_us).unwrap_or(0);
+        let at_us = if turns.len() < turns_max { read_us.max(last_us) } else { read_us };
+        Ok(FactPage { turns, next: FactPlace { at_us, log }, has_gap, watermark_us: None })
+    }
+
+    pub fn logs(&mut self) -> Result<Vec<LogInfo>> {
+        let (mut logs, mut next) = (Vec::new(), Some(0));
+        while let Some(log) = next {
+            logs.push(LogInfo { log, last_us: self.last_us(log)?, ..LogInfo::default() });
+            next = self.next_log.query_row([log], |row| row.get(0))?;
+        }
+        Ok(logs)
+    }
+
+    /// For log 0 the last place of all logs: its next fact comes after that.
+    fn last_us(&mut self, log: u32) -> Result<i64> {
+        match log {
+            0 => self.last.query_row([], |row| row.get(0)),
+            _ => self.last_of_log.query_row([log], |row| row.get(0)),
+        }
+    }
+
+    /// Asked after the page was read: what expires in between is reported as missing, and not passed over.
+    fn has_gap(&mut self, after_us: Option<i64>, horizon: i64) -> Result<bool> {
+        let expired: i64 = self.expired.query_row([horizon], |row| row.get(0))?;
+        Ok(after_us.is_some_and(|after_us| after_us < expired))
     }
 }
 
@@ -89,7 +153,7 @@ fn stored(row: &Row<'_>) -> Result<StoredFacts> {
     let customer: Option<String> = row.get(1)?;
     let personal: Option<Vec<u8>> = row.get(2)?;
     Ok(StoredFacts {
-        place: FactPlace { at_us: row.get(0)?, log: 0 },
+        place: FactPlace { at_us: row.get(0)?, log: row.get(4)? },
         customer: customer.map(Arc::from),
         personal: personal.unwrap_or_default().into(),
         body: Arc::from(row.get_ref(3)?.as_blob()?),

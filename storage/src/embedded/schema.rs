@@ -30,7 +30,7 @@ pub(super) const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 const READER_PATIENCE: Duration = Duration::from_millis(20);
 
 /// From nothing to layout 1, from 1 to 2, and so on. A step is never changed once files have taken it.
-const STEPS: [&str; 8] = [
+const STEPS: [&str; 9] = [
     CUSTOMERS_AND_PLAYBOOKS,
     EVIDENCE_TOTALS_AND_TIMERS,
     PLANS,
@@ -39,6 +39,7 @@ const STEPS: [&str; 8] = [
     DECISIONS_AS_THEY_COME,
     RECORDS,
     PLAIN_ROWS,
+    LOGS_OF_FACTS,
 ];
 
 const CUSTOMERS_AND_PLAYBOOKS: &str = "
@@ -123,8 +124,14 @@ create table plain_rows(
 create index plain_rows_by_expiry on plain_rows(expires_at_ms) where expires_at_ms is not null;
 ";
 
+/// Imported facts keep their log, because consumers store their positions by log.
+const LOGS_OF_FACTS: &str = "
+alter table facts add column log integer not null default 0;
+create index facts_by_log on facts(log, place) where log > 0;
+";
+
 /// Writes a page of the file as it is: the version of the layout again. A test compares the two numbers.
-pub(super) const PROBE: &str = "pragma user_version = 8";
+pub(super) const PROBE: &str = "pragma user_version = 9";
 
 /// How many customers can share a hash (all but its low three bits). Even two are not expected in a lifetime.
 const SLOTS: i64 = 8;

@@ -9,6 +9,7 @@ use super::cell;
 use super::statements::SLOTS;
 use super::write_timestamp::{WriteAttempt, WriteTimestamp};
 use super::{Scylla, outcome};
+use crate::shared_log::Segment;
 use crate::{
     CustomerKey, CustomerStore, Erasure, FactPlace, Fence, Save, StoreError, StoreFuture, StoredCustomer,
     WalkPage, WalkPlace,
@@ -25,7 +26,7 @@ pub(super) enum RowKind {
     Decision = 2,
     Contact = 3,
     Plan = 4,
-    /// Where facts of a turn stand: the place as time, the log as key. Nothing in it.
+    /// Where facts of a turn stand: the place as time, the log as key, the segment as body.
     Facts = 5,
 }
 
@@ -103,14 +104,8 @@ impl Scylla {
         };
         let Some(row) = &save.facts else { return self.write_turn(save, base, None).await };
         let facts = Box::pin(self.announce(save, row)).await?;
-        let place = FactPlace { at_us: facts.at_us, log: facts.log };
-        let written = self.write_turn(save, base, Some(place)).await;
-        match &written {
-            Ok(()) if row.owner.holds() => facts.settle(true),
-            // Only the customer's next turn will tell.
-            Ok(()) | Err(StoreError::MaybeApplied(_)) => drop(facts),
-            Err(_) => facts.settle(false),
-        }
+        let written = self.write_turn(save, base, Some((facts.place, facts.segment))).await;
+        facts.finish(&written, row);
         written
     }
 
@@ -118,7 +113,7 @@ impl Scylla {
         &self,
         save: &Save,
         base: WriteBase,
-        facts: Option<FactPlace>,
+        facts: Option<(FactPlace, Segment)>,
     ) -> Result<(), StoreError> {
         let attempt = self.write_clock.attempt(key_of(&save.customer), save.fence)?;
         let (id, timestamp) = (&*save.customer.id, attempt.timestamp);
@@ -147,13 +142,13 @@ impl Scylla {
         &'a self,
         writes: &mut Writes<'a>,
         id: &'a str,
-        place: FactPlace,
+        (place, segment): (FactPlace, Segment),
         timestamp: WriteTimestamp,
     ) {
         let values: Vec<BoundValue<'a>> = vec![
             Box::new(timestamp.micros()),
             Box::new(self.clock.ttl_s(self.options.fact_row_ttl_s)),
-            Box::new(Vec::<u8>::new()),
+            Box::new(segment.0.to_le_bytes().to_vec()),
             Box::new(id),
             Box::new(RowKind::Facts.code()),
             Box::new(place.at_us),
@@ -167,7 +162,7 @@ impl Scylla {
         &self,
         customer: &CustomerKey,
         fence: Fence,
-        place: FactPlace,
+        place: (FactPlace, Segment),
     ) -> Result<(), StoreError> {
         let attempt = self.write_clock.attempt(key_of(customer), fence)?;
         let mut writes = Writes::default();

@@ -17,7 +17,7 @@ const ROWS_AT_ONCE: usize = 100;
 pub(super) struct StoredRow {
     pub at_ms: i64,
     pub key: String,
-    body: Arc<[u8]>,
+    pub body: Arc<[u8]>,
     timestamp: WriteTimestamp,
 }
 

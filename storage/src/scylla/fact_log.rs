@@ -1,267 +1,299 @@
-//! Facts over CQL: announced in the log first, then saved with their turn, then shown to readers.
+//! The tables of the [shared fact log](crate::shared_log) over CQL, and its link to customers.
 //!
-//! A customer and the log are two partitions, which no request writes at once. So the facts of a turn get a place in the log of this
-//! process before the turn is saved, and the turn writes that place into the customer's partition. Who wants to know later
-//! whether the turn happened finds it there, or does not.
-//!
-//! Each log says up to where it can be read (`fact_writer`); readers of all logs go up to the least of these. A log that has not been
-//! signed for a while was left (`fact_logs`): whoever notices closes it, asks the customers of its last turns, and ends it. Its
-//! node can't write there any more: it signs before it writes, and finds the log closed.
+//! A turn writes the place of its facts into the customer's partition. That mark tells later whether the turn happened, and finds the
+//! facts when the customer is erased.
 
-use super::customer_store::{RowKind, Writes};
-use super::fact_logs::{COPIED, ENDED, LEFT, READS_AT_ONCE, WRITTEN};
-use super::fact_writer::HOUR_US;
+use super::customer_store::RowKind;
+use super::link::Link;
+use super::statements::Statements;
 use super::{Scylla, outcome};
+use crate::shared_log::{CHANGED_KEY, Head, LogStore, PendingFacts, Segment, SharedLog, Stage};
 use crate::{
-    CustomerKey, DoubtfulFacts, FactLog, FactPage, FactPlace, Fence, StoreError, StoreFuture, StoredFacts,
+    CustomerKey, FactLog, FactPage, FactPlace, FactRow, Fence, LogInfo, Save, StoreError, StoreFuture,
+    StoredFacts,
 };
 use futures_util::future::try_join_all;
-use std::collections::BTreeSet;
+use scylla::response::query_result::QueryRowsResult;
+use scylla::value::CqlValue;
 use std::sync::Arc;
 
-/// Hours listed at once.
-const HOURS_AT_ONCE: i32 = 400;
-/// Turns in doubt that are named at once.
-const DOUBTS_AT_ONCE: usize = 100;
-/// Facts of a customer found at once.
-const FOUND_AT_ONCE: usize = 100;
+/// Marks of a customer that are read at once, and requests that are sent side by side.
+const MARKS_AT_ONCE: usize = 100;
+const REQUESTS_AT_ONCE: usize = 16;
+
+type HeadRow = (i32, i32, i32, i8, String, i64, i64, i64, i64, i64, i32, i64);
 
 impl Scylla {
-    pub(super) async fn remove_fact(&self, place: FactPlace) -> Result<(), StoreError> {
-        let hour = place.at_us.div_euclid(HOUR_US);
-        let values = (place.at_us + 1, place.log as i32, hour, place.at_us);
-        self.link.write(&self.statements.remove_fact, values).await
+    fn log(&self) -> SharedLog<'_> {
+        SharedLog::new(&self.facts, self)
     }
 
-    async fn read_facts(&self, after: Option<FactPlace>, turns_max: usize) -> Result<FactPage, StoreError> {
-        self.sign_for_readers().await;
-        let logs = self.look_at_logs().await?;
-        let written = logs.values().filter(|log| log.stage != ENDED);
-        let readable_us = written.map(|log| log.readable_us).min().unwrap_or(i64::MAX);
-        let from = after.unwrap_or(FactPlace { at_us: i64::MIN, log: 0 });
-        let horizon_us = self.horizon.now().facts_ms.saturating_mul(1000);
-        let mut turns: Vec<StoredFacts> = Vec::new();
-        // A page that a log has filled says nothing of what lies behind it.
-        let (mut until, mut has_gap) = (FactPlace { at_us: readable_us, log: u32::MAX }, false);
-        let logs: Vec<(u32, i64)> = logs
-            .iter()
-            .map(|(number, log)| (*number, if log.stage == ENDED { log.readable_us } else { readable_us }))
-            .filter(|(_, last_us)| *last_us >= from.at_us)
-            .collect();
-        for logs in logs.chunks(READS_AT_ONCE) {
-            let pages = logs.iter().map(async |(number, last_us)| {
-                let after_us = if *number > from.log { from.at_us.saturating_sub(1) } else { from.at_us };
-                let span = (after_us.max(horizon_us.saturating_sub(1)), (*last_us).min(readable_us));
-                let is_late =
-                    after.is_some() && self.has_hours_between(*number, after_us, horizon_us).await?;
-                Ok::<_, StoreError>((self.facts_of_log(*number, span, turns_max).await?, is_late))
-            });
-            for (page, is_late) in try_join_all(pages).await? {
-                if page.len() == turns_max {
-                    until = until.min(page.last().map_or(until, |last| last.place));
-                }
-                turns.extend(page);
-                has_gap |= is_late;
-            }
+    /// Writes the facts of a turn that is about to be saved.
+    pub(super) async fn announce(&self, save: &Save, facts: &FactRow) -> Result<PendingFacts, StoreError> {
+        let is_first_of_owner = save.before.as_ref().is_none_or(|before| before.fence < save.fence);
+        let mut after_us = 0;
+        // A former owner's clock may have been ahead.
+        if is_first_of_owner && save.revision > 1 {
+            let end = (i64::MAX, String::new());
+            let last = self.rows_below(&save.customer, RowKind::Facts, i64::MIN, &end, 1).await?;
+            after_us = last.first().map_or(0, |mark| mark.at_ms);
         }
-        turns.retain(|turn| turn.place <= until);
-        turns.sort_by_key(|turn| turn.place);
-        let is_full = turns.len() >= turns_max;
-        turns.truncate(turns_max);
-        let last = turns.last().map(|last| last.place);
-        let next = match is_full || until.at_us == i64::MAX {
-            true => last.unwrap_or(from),
-            false => until,
-        };
-        Ok(FactPage { turns, next: next.max(from).max(FactPlace::default()), has_gap })
+        self.log().append(Arc::clone(&save.customer.id), after_us, facts.clone()).await
     }
 
-    /// The first turns in a span of a log, its begin excluded.
-    async fn facts_of_log(
-        &self,
-        log: u32,
-        (after_us, last_us): (i64, i64),
-        turns_max: usize,
-    ) -> Result<Vec<StoredFacts>, StoreError> {
-        let (mut turns, mut next) = (Vec::new(), after_us.div_euclid(HOUR_US));
-        loop {
-            let hours = self.hours(log, next).await?;
-            for hour in &hours {
-                let rows_left = turns_max - turns.len();
-                if rows_left == 0 || *hour > last_us.div_euclid(HOUR_US) {
-                    return Ok(turns);
-                }
-                let limit = i32::try_from(rows_left).unwrap_or(i32::MAX);
-                let values = (log as i32, *hour, after_us, last_us, limit);
-                let answer = self.link.read(&self.statements.facts, values).await?;
-                let rows = answer.rows::<(i64, Option<String>, Option<Vec<u8>>, Option<Vec<u8>>)>();
-                for row in rows.map_err(|error| outcome::of_shape(&error))? {
-                    let (at_us, customer, personal, body) = row.map_err(|error| outcome::of_shape(&error))?;
-                    // What was made anonymous after it had expired has no body.
-                    let Some(body) = body else { continue };
-                    turns.push(StoredFacts {
-                        place: FactPlace { at_us, log },
-                        personal: personal.filter(|_| customer.is_some()).unwrap_or_default().into(),
-                        customer: customer.map(Arc::from),
-                        body: body.into(),
-                    });
-                }
-                next = hour + 1;
-            }
-            if hours.len() < HOURS_AT_ONCE as usize {
-                return Ok(turns);
-            }
-        }
-    }
-
-    async fn hours(&self, log: u32, from: i64) -> Result<Vec<i64>, StoreError> {
-        let answer = self.link.read(&self.statements.fact_hours, (log as i32, from, HOURS_AT_ONCE)).await?;
-        let hours = answer.rows::<(i64,)>().map_err(|error| outcome::of_shape(&error))?;
-        let hours = hours.map(|hour| hour.map(|(hour,)| hour).map_err(|error| outcome::of_shape(&error)));
-        hours.collect()
-    }
-
-    /// Whether the log had facts in whole hours after a place and before another.
-    async fn has_hours_between(&self, log: u32, after_us: i64, before_us: i64) -> Result<bool, StoreError> {
-        if after_us >= before_us {
-            return Ok(false);
-        }
-        let first = self.hours(log, after_us.div_euclid(HOUR_US) + 1).await?.into_iter().next();
-        Ok(first.is_some_and(|hour| hour < before_us.div_euclid(HOUR_US)))
-    }
-
-    async fn find_doubtful(&self) -> Result<Vec<DoubtfulFacts>, StoreError> {
-        self.look_at_logs().await?;
-        self.close_logs_left().await?;
-        let own = self.facts.places.doubtful(DOUBTS_AT_ONCE).into_iter();
-        let mut doubtful: Vec<DoubtfulFacts> = own
-            .map(|(log, at_us, customer)| DoubtfulFacts { customer, place: FactPlace { at_us, log } })
-            .collect();
-        let logs = self.look_at_logs().await?;
-        for (number, log) in logs.into_iter().filter(|(_, log)| log.stage == LEFT) {
-            let rows = self.facts_of_log(number, (log.readable_us, i64::MAX), DOUBTS_AT_ONCE).await?;
-            let Some(last) = rows.last().map(|row| row.place) else {
-                self.move_log(number, log.readable_us, LEFT, ENDED).await?;
-                continue;
-            };
-            let named = rows.into_iter().filter_map(|row| Some((row.customer?, row.place)));
-            let named: Vec<_> = named.map(|(customer, place)| DoubtfulFacts { customer, place }).collect();
-            if named.is_empty() {
-                // All of them were erased since.
-                self.move_log(number, last.at_us, LEFT, LEFT).await?;
-            }
-            doubtful.extend(named);
-        }
-        Ok(doubtful)
-    }
-
-    async fn settle(&self, doubtful: &DoubtfulFacts) -> Result<(), StoreError> {
-        let DoubtfulFacts { customer, place } = doubtful;
-        let key = CustomerKey { hash: 0, id: Arc::clone(customer) };
-        let mark = self.row(&key, RowKind::Facts, place.at_us, &place.log.to_string()).await?;
-        let has_happened = match mark {
-            Some((_, written)) => !self.dead(&key).await?.covers(written),
-            None => false,
-        };
-        if self.facts.places.log().is_some_and(|own| own.number == place.log) {
-            self.facts.places.settle(place.log, place.at_us, has_happened);
-            return Ok(());
-        }
-        if !has_happened {
-            self.remove_fact(*place).await?;
-        }
-        self.move_log(place.log, place.at_us, LEFT, LEFT).await.map(drop)
-    }
-
-    /// Takes the person out of a customer's facts; called before the places in the customer's partition are gone.
+    /// Removes the personal data from a customer's facts. To be called while its marks are still there.
     pub(super) async fn make_facts_anonymous(&self, customer: &CustomerKey) -> Result<(), StoreError> {
         let mut below = (i64::MAX, String::new());
         loop {
-            let rows = self.rows_below(customer, RowKind::Facts, i64::MIN, &below, FOUND_AT_ONCE).await?;
-            let Some(last) = rows.last() else { return Ok(()) };
+            let marks = self.rows_below(customer, RowKind::Facts, i64::MIN, &below, MARKS_AT_ONCE).await?;
+            let Some(last) = marks.last() else { return Ok(()) };
             below = (last.at_ms, last.key.clone());
-            for rows in rows.chunks(READS_AT_ONCE) {
-                let anonymous = rows.iter().filter_map(|row| {
-                    let (at_us, log) = (row.at_ms, row.key.parse::<i32>().ok()?);
-                    let values = (at_us + 1, log, at_us.div_euclid(HOUR_US), at_us);
-                    Some(self.link.write(&self.statements.make_fact_anonymous, values))
+            for marks in marks.chunks(REQUESTS_AT_ONCE) {
+                let anonymous = marks.iter().filter_map(|mark| {
+                    let (at_us, log) = (mark.at_ms, mark.key.parse::<i32>().ok()?);
+                    // The marks of the first releases are empty.
+                    let segment = <[u8; 8]>::try_from(&mark.body[..])
+                        .map_or(Segment::hour_of(at_us).0, i64::from_le_bytes);
+                    Some(
+                        self.link
+                            .write(&self.statements.make_fact_anonymous, (at_us + 1, log, segment, at_us)),
+                    )
                 });
                 try_join_all(anonymous).await?;
             }
         }
     }
 
-    /// Copied facts stand in a log of their own, which nobody writes.
-    async fn put_back_facts(&self, turns: Vec<StoredFacts>) -> Result<(), StoreError> {
-        let Some(last_us) = turns.iter().map(|turn| turn.place.at_us).max() else { return Ok(()) };
-        let values = (COPIED as i32, "", 0_i64, ENDED);
-        self.link.compare_and_set(&self.statements.put_fact_log, values).await?;
-        let hours: BTreeSet<i64> = turns.iter().map(|turn| turn.place.at_us.div_euclid(HOUR_US)).collect();
-        for hour in hours {
-            self.link.write(&self.statements.put_fact_hour, (COPIED as i32, hour)).await?;
+    async fn restore_turns(&self, turns: &[StoredFacts]) -> Result<(), StoreError> {
+        let segments = self.log().restore(turns).await?;
+        for turns in turns.chunks(REQUESTS_AT_ONCE) {
+            try_join_all(turns.iter().map(|turn| self.restore_mark(turn, segments[&turn.place]))).await?;
         }
-        for turns in turns.chunks(READS_AT_ONCE) {
-            try_join_all(turns.iter().map(|turn| self.put_back_turn(turn))).await?;
-        }
-        let stored_us = self.read_log(COPIED).await?.map_or(0, |(_, log)| log.readable_us);
-        self.move_log(COPIED, last_us.max(stored_us), ENDED, ENDED).await.map(drop)
+        Ok(())
     }
 
-    async fn put_back_turn(&self, turn: &StoredFacts) -> Result<(), StoreError> {
-        let facts = StoredFacts { place: FactPlace { log: COPIED, ..turn.place }, ..turn.clone() };
-        if let Some(id) = &turn.customer {
-            let customer = CustomerKey { hash: 0, id: Arc::clone(id) };
-            self.mark_facts(&customer, Fence(0), facts.place).await?;
-        }
-        let mut writes = Writes::default();
-        self.put_fact_row(&mut writes, facts);
-        let _permit = self.link.permit().await?;
-        self.link.write_all(&writes.statements, &writes.values).await
+    async fn restore_mark(&self, turn: &StoredFacts, segment: Segment) -> Result<(), StoreError> {
+        let Some(id) = &turn.customer else { return Ok(()) };
+        self.mark_facts(&CustomerKey { hash: 0, id: Arc::clone(id) }, Fence(0), (turn.place, segment)).await
     }
 }
 
 impl FactLog for Scylla {
     fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> StoreFuture<'_, FactPage> {
-        Box::pin(self.read_facts(after, turns_max))
+        Box::pin(self.log().read_all(after, turns_max))
+    }
+
+    fn facts_of_log(&self, log: u32, after_us: Option<i64>, turns_max: usize) -> StoreFuture<'_, FactPage> {
+        Box::pin(self.log().read_log(log, after_us, turns_max))
+    }
+
+    fn fact_logs(&self) -> StoreFuture<'_, Vec<LogInfo>> {
+        Box::pin(self.log().logs())
     }
 
     fn restore_facts(&self, turns: Vec<StoredFacts>) -> StoreFuture<'_, ()> {
-        Box::pin(self.put_back_facts(turns))
+        Box::pin(async move { self.restore_turns(&turns).await })
     }
 
-    fn keep_fact_log<'a>(&'a self, node: &'a str) -> StoreFuture<'a, ()> {
+    fn shared_log(&self) -> Option<SharedLog<'_>> {
+        Some(self.log())
+    }
+}
+
+impl LogStore for Scylla {
+    fn now_us(&self) -> i64 {
+        self.clock.now_us()
+    }
+
+    fn expired_before_us(&self) -> i64 {
+        self.horizon.now().facts_ms.saturating_mul(1000)
+    }
+
+    fn notify_peers(&self) {
+        drop(self.listener.notify(CHANGED_KEY, Ok(true)));
+    }
+
+    fn claim(&self, log: u32, term: u32) -> StoreFuture<'_, bool> {
+        Box::pin(self.link.compare_and_set(&self.statements.claim_fact_log, (log as i32, term as i32)))
+    }
+
+    fn put_head<'a>(&'a self, head: &'a Head) -> StoreFuture<'a, ()> {
+        Box::pin(put_head(&self.link, &self.statements, head))
+    }
+
+    fn heads(&self, log: Option<u32>) -> StoreFuture<'_, (Vec<Head>, i64)> {
         Box::pin(async move {
-            self.facts.name(node);
-            let _sending = self.facts.sending.lock().await;
-            self.sign_own_log().await
-        })
-    }
-
-    fn end_fact_log(&self) -> StoreFuture<'_, ()> {
-        Box::pin(async {
-            if self.facts.places.log().is_none() {
-                return Ok(());
+            let span = log.map_or((0, i32::MAX), |log| (log as i32, log as i32));
+            let answer = self.link.read(&self.statements.fact_heads, span).await?;
+            let (mut heads, mut highest_us) = (Vec::new(), 0);
+            for row in answer.rows::<HeadRow>().map_err(|error| outcome::of_shape(&error))? {
+                let row = row.map_err(|error| outcome::of_shape(&error))?;
+                let stages = [Stage::Open, Stage::Idle, Stage::Recovering, Stage::Free];
+                let stage = stages.into_iter().find(|stage| *stage as i8 == row.3);
+                highest_us = row.11;
+                heads.push(Head {
+                    log: row.0 as u32,
+                    term: row.1 as u32,
+                    sequence: row.2 as u32,
+                    stage: stage.ok_or_else(|| {
+                        StoreError::Corrupt(format!("fact log {} has stage {}", row.0, row.3))
+                    })?,
+                    writer: row.4,
+                    first_us: row.5,
+                    last_us: row.6,
+                    watermark_us: row.7,
+                    idle_until_us: row.8,
+                    segment: Segment(row.9),
+                    segment_count: row.10,
+                });
             }
-            let _sending = self.facts.sending.lock().await;
-            self.sign_own_log().await?;
-            let Some(log) = self.facts.places.log() else { return Ok(()) };
-            self.facts.places.leave();
-            // With a turn in doubt another node looks through it first.
-            let next = if log.readable_us < log.last_us { LEFT } else { ENDED };
-            self.move_log(log.number, log.readable_us, WRITTEN, next).await.map(drop)
+            Ok((heads, highest_us))
         })
     }
 
-    fn doubtful_facts(&self) -> StoreFuture<'_, Vec<DoubtfulFacts>> {
-        Box::pin(self.find_doubtful())
+    fn put_segment(&self, log: u32, term: u32, segment: Segment) -> StoreFuture<'_, ()> {
+        Box::pin(self.link.write(&self.statements.put_fact_segment, (log as i32, segment.0, i64::from(term))))
     }
 
-    fn settle_facts(&self, doubtful: Vec<DoubtfulFacts>) -> StoreFuture<'_, ()> {
+    fn segments(&self, log: u32, from: Segment, limit: usize) -> StoreFuture<'_, Vec<Segment>> {
+        let values = (log as i32, from.0, rows_max(limit));
+        Box::pin(async move { segments(&self.link.read(&self.statements.fact_segments, values).await?) })
+    }
+
+    fn last_segment(&self, log: u32, up_to: Segment) -> StoreFuture<'_, Option<Segment>> {
+        let values = (log as i32, up_to.0);
         Box::pin(async move {
-            for one in &doubtful {
-                self.settle(one).await?;
-            }
-            Ok(())
+            Ok(segments(&self.link.read(&self.statements.last_fact_segment, values).await?)?.pop())
         })
     }
+
+    fn put_turns(&self, term: u32, segment: Segment, turns: Vec<StoredFacts>) -> StoreFuture<'_, ()> {
+        Box::pin(async move {
+            let ttl_s = self.clock.ttl_s(self.options.fact_row_ttl_s);
+            let mut rows = Vec::with_capacity(turns.len());
+            for StoredFacts { place, customer, personal, body } in &turns {
+                let (customer, personal) = (customer.as_deref(), customer.as_ref().map(|_| &personal[..]));
+                rows.push((
+                    place.log as i32,
+                    segment.0,
+                    place.at_us,
+                    customer,
+                    personal,
+                    &body[..],
+                    i64::from(term),
+                    ttl_s,
+                ));
+            }
+            let _permit = self.link.permit().await?;
+            self.link.write_all(&vec![&self.statements.put_fact; rows.len()], &rows).await
+        })
+    }
+
+    fn turns(
+        &self,
+        log: u32,
+        segment: Segment,
+        span_us: (i64, i64),
+        limit: usize,
+    ) -> StoreFuture<'_, Vec<StoredFacts>> {
+        Box::pin(async move {
+            let values = (log as i32, segment.0, span_us.0, span_us.1, rows_max(limit));
+            let answer = self.link.read(&self.statements.facts, values).await?;
+            let rows = answer.rows::<(i64, Option<&str>, Option<&[u8]>, &[u8])>();
+            let turns = rows.map_err(|error| outcome::of_shape(&error))?.map(|row| {
+                let (at_us, customer, personal, body) = row.map_err(|error| outcome::of_shape(&error))?;
+                Ok(StoredFacts {
+                    place: FactPlace { at_us, log },
+                    personal: personal.filter(|_| customer.is_some()).unwrap_or_default().into(),
+                    customer: customer.map(Arc::from),
+                    body: body.into(),
+                })
+            });
+            turns.collect()
+        })
+    }
+
+    fn remove_turns(&self, log: u32, segment: Segment, places_us: Vec<i64>) -> StoreFuture<'_, ()> {
+        Box::pin(async move {
+            let rows: Vec<_> =
+                places_us.into_iter().map(|at_us| (at_us + 1, log as i32, segment.0, at_us)).collect();
+            let _permit = self.link.permit().await?;
+            self.link.write_all(&vec![&self.statements.remove_fact; rows.len()], &rows).await
+        })
+    }
+
+    fn truncate_segment(&self, log: u32, term: u32, segment: Segment, after_us: i64) -> StoreFuture<'_, ()> {
+        Box::pin(
+            self.link
+                .write(&self.statements.truncate_facts, (i64::from(term), log as i32, segment.0, after_us)),
+        )
+    }
+
+    fn truncate_log(&self, log: u32, term: u32, after: Segment) -> StoreFuture<'_, ()> {
+        Box::pin(
+            self.link.write(&self.statements.truncate_fact_segments, (i64::from(term), log as i32, after.0)),
+        )
+    }
+
+    fn has_happened<'a>(&'a self, customer: &'a Arc<str>, place: FactPlace) -> StoreFuture<'a, bool> {
+        Box::pin(async move {
+            let key = CustomerKey { hash: 0, id: Arc::clone(customer) };
+            match self.row(&key, RowKind::Facts, place.at_us, &place.log.to_string()).await? {
+                Some((_, written)) => Ok(!self.dead(&key).await?.covers(written)),
+                None => Ok(false),
+            }
+        })
+    }
+}
+
+/// The data migration of schema 11: gives a head to each log of the first releases. Repeating it undoes no later write.
+pub(super) async fn migrate_logs(link: &Link, statements: &Statements) -> Result<(), StoreError> {
+    const ENDED: i32 = 2;
+    let logs = link.prepare_read("SELECT log, readable, state FROM ks.fact_logs").await?;
+    let last =
+        "SELECT place FROM ks.facts WHERE log = ? AND hour = ? AND place <= ? ORDER BY place DESC LIMIT 1";
+    let (answer, last) = (link.read(&logs, ()).await?, link.prepare_read(last).await?);
+    let rows = answer.rows::<(i32, i64, i32)>().map_err(|error| outcome::of_shape(&error))?;
+    for (log, watermark_us, state) in
+        rows.collect::<Result<Vec<_>, _>>().map_err(|error| outcome::of_shape(&error))?
+    {
+        let hours = segments(&link.read(&statements.fact_segments, (log, 0_i64, i32::MAX)).await?)?;
+        let segment = hours.last().copied().unwrap_or_default();
+        let found = link.read(&last, (log, segment.0, watermark_us)).await?;
+        let found = found.maybe_first_row::<(i64,)>().map_err(|error| outcome::of_shape(&error))?;
+        let head = Head {
+            log: log as u32,
+            stage: if state == ENDED { Stage::Free } else { Stage::Recovering },
+            first_us: hours.first().map_or(0, |hour| hour.start_us()),
+            last_us: found.map_or(segment.start_us().min(watermark_us), |(at_us,)| at_us),
+            watermark_us,
+            segment,
+            segment_count: rows_max(hours.len()),
+            ..Head::default()
+        };
+        put_head(link, statements, &head).await?;
+    }
+    Ok(())
+}
+
+async fn put_head(link: &Link, statements: &Statements, head: &Head) -> Result<(), StoreError> {
+    let mut row = [head.log, head.term, head.sequence].map(|number| CqlValue::Int(number as i32)).to_vec();
+    row.extend([CqlValue::TinyInt(head.stage as i8), CqlValue::Text(head.writer.clone())]);
+    row.extend(
+        [head.first_us, head.last_us, head.watermark_us, head.idle_until_us, head.segment.0]
+            .map(CqlValue::BigInt),
+    );
+    row.extend([CqlValue::Int(head.segment_count), CqlValue::BigInt(head.version())]);
+    let highest = vec![CqlValue::BigInt(head.watermark_us); 2];
+    let _permit = link.permit().await?;
+    link.write_all(&[&statements.put_fact_head, &statements.raise_fact_watermark], &[row, highest]).await
+}
+
+fn segments(answer: &QueryRowsResult) -> Result<Vec<Segment>, StoreError> {
+    let rows = answer.rows::<(i64,)>().map_err(|error| outcome::of_shape(&error))?;
+    rows.map(|row| row.map(|(number,)| Segment(number)).map_err(|error| outcome::of_shape(&error))).collect()
+}
+
+fn rows_max(limit: usize) -> i32 {
+    i32::try_from(limit).unwrap_or(i32::MAX)
 }

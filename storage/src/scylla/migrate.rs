@@ -1,16 +1,16 @@
 //! The schema: files applied in order, each noted once it is whole, none ever taken back.
 //!
-//! Every statement can be repeated, so a migration that was cut short is simply run again. Only version 9 moves
-//! data (`migrate_records`).
+//! Every statement can be repeated, so a migration that was cut short is simply run again. Versions 9 and 11 move
+//! data (`migrate_records`, `fact_log`).
 
 use super::link::Link;
 use super::migrate_records::{self, Phase};
 use super::statements::Statements;
-use super::{copies, outcome};
+use super::{copies, fact_log, outcome};
 use crate::{ScyllaOptions, StoreError};
 
 /// The files, in the order of their versions: the first one makes version 1.
-const FILES: [(&str, &str); 10] = [
+const FILES: [(&str, &str); 11] = [
     ("0001_customers", include_str!("schema/0001_customers.cql")),
     ("0002_ownership", include_str!("schema/0002_ownership.cql")),
     ("0003_evidence", include_str!("schema/0003_evidence.cql")),
@@ -21,12 +21,15 @@ const FILES: [(&str, &str); 10] = [
     ("0008_facts", include_str!("schema/0008_facts.cql")),
     ("0009_records", include_str!("schema/0009_records.cql")),
     ("0010_rows", include_str!("schema/0010_rows.cql")),
+    ("0011_fact_heads", include_str!("schema/0011_fact_heads.cql")),
 ];
 
 /// The version of the first release.
 const FIRST_RELEASED: u32 = 7;
 /// The version that moves data into `records`.
 const RECORDS: u32 = 9;
+/// The version that gives heads to the fact logs.
+const FACT_HEADS: u32 = 11;
 
 const VERSIONS: &str = "CREATE TABLE IF NOT EXISTS ks.schema_versions (one text, version int, name text, \
     PRIMARY KEY ((one), version))";
@@ -74,6 +77,12 @@ pub async fn migrate(options: &ScyllaOptions, replicas: u32) -> Result<Migrated,
         if number == RECORDS && moves_records {
             Box::pin(migrate_records::move_notes(&link, Phase::Copy)).await?;
             Box::pin(migrate_records::copy_holds(&link)).await?;
+        }
+        if number == FACT_HEADS {
+            compress_facts(&link).await?;
+            let prepared = Box::pin(Statements::prepare(&link)).await;
+            let prepared = prepared.map_err(|error| other_tables(&link, &error))?;
+            Box::pin(fact_log::migrate_logs(&link, &prepared)).await?;
         }
         run(&link, &insert_version(number, name)).await?;
         applied.push(name);
@@ -174,6 +183,20 @@ fn create_keyspace(keyspace: &str, replicas: u32, knows_tablets: bool) -> String
     )
 }
 
+/// Neighbouring facts repeat the names of their fields, and are read in sequence, so large chunks pay. Cassandra and ScyllaDB each
+/// refuse the other's name for the algorithm.
+async fn compress_facts(link: &Link) -> Result<(), StoreError> {
+    let statement = |key: &str| {
+        format!(
+            "ALTER TABLE ks.facts WITH compression = {{'{key}': 'ZstdCompressor', 'chunk_length_in_kb': '64'}}"
+        )
+    };
+    match run(link, &statement("class")).await {
+        Err(_) => run(link, &statement("sstable_compression")).await,
+        done => done,
+    }
+}
+
 /// Whether the server has the column in which ScyllaDB notes the tablets of keyspaces.
 async fn knows_tablets(link: &Link) -> Result<bool, StoreError> {
     match link.plain("SELECT initial_tablets FROM system_schema.scylla_keyspaces LIMIT 1").await {
@@ -209,7 +232,9 @@ fn statements(text: &str) -> Vec<String> {
 }
 
 fn with_keyspace(statement: &str) -> String {
-    statement.replace("CREATE TABLE IF NOT EXISTS ", "CREATE TABLE IF NOT EXISTS ks.")
+    statement
+        .replace("CREATE TABLE IF NOT EXISTS ", "CREATE TABLE IF NOT EXISTS ks.")
+        .replace("ALTER TABLE ", "ALTER TABLE ks.")
 }
 
 /// The columns that name a partition, by table.
@@ -235,7 +260,11 @@ mod tests {
             let statements = statements(text);
             assert!(!statements.is_empty(), "{name}");
             for statement in statements {
-                assert!(statement.starts_with("CREATE TABLE IF NOT EXISTS "), "{name}: {statement}");
+                let sets_options = statement.starts_with("ALTER TABLE ") && statement.contains(" WITH ");
+                assert!(
+                    sets_options || statement.starts_with("CREATE TABLE IF NOT EXISTS "),
+                    "{name}: {statement}"
+                );
                 assert!(with_keyspace(&statement).contains(" ks."), "{name}: {statement}");
             }
         }

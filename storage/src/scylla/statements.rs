@@ -66,12 +66,15 @@ pub(super) struct Statements {
     pub remove_fact: PreparedStatement,
     pub make_fact_anonymous: PreparedStatement,
     pub facts: PreparedStatement,
-    pub put_fact_hour: PreparedStatement,
-    pub fact_hours: PreparedStatement,
-    pub put_fact_log: PreparedStatement,
-    pub move_fact_log: PreparedStatement,
-    pub close_fact_log: PreparedStatement,
-    pub fact_log: PreparedStatement,
+    pub truncate_facts: PreparedStatement,
+    pub put_fact_segment: PreparedStatement,
+    pub fact_segments: PreparedStatement,
+    pub last_fact_segment: PreparedStatement,
+    pub truncate_fact_segments: PreparedStatement,
+    pub claim_fact_log: PreparedStatement,
+    pub put_fact_head: PreparedStatement,
+    pub raise_fact_watermark: PreparedStatement,
+    pub fact_heads: PreparedStatement,
     pub put_record: PreparedStatement,
     pub delete_record: PreparedStatement,
     pub record: PreparedStatement,
@@ -247,15 +250,24 @@ impl Statements {
                  AND place <= ? LIMIT ?",
             )
             .await?,
-            put_fact_hour: write("INSERT INTO ks.fact_hours (log, hour) VALUES (?, ?)").await?,
-            fact_hours: read("SELECT hour FROM ks.fact_hours WHERE log = ? AND hour >= ? LIMIT ?").await?,
-            put_fact_log: write(
-                "INSERT INTO ks.fact_logs (log, node, readable, state) VALUES (?, ?, ?, ?) IF NOT EXISTS",
+            truncate_facts: write("DELETE FROM ks.facts USING TIMESTAMP ? WHERE log = ? AND hour = ? AND place > ?").await?,
+            put_fact_segment: write("INSERT INTO ks.fact_hours (log, hour) VALUES (?, ?) USING TIMESTAMP ?").await?,
+            fact_segments: read("SELECT hour FROM ks.fact_hours WHERE log = ? AND hour >= ? LIMIT ?").await?,
+            last_fact_segment: read("SELECT hour FROM ks.fact_hours WHERE log = ? AND hour <= ? ORDER BY hour DESC LIMIT 1")
+                .await?,
+            truncate_fact_segments: write("DELETE FROM ks.fact_hours USING TIMESTAMP ? WHERE log = ? AND hour > ?").await?,
+            claim_fact_log: write("INSERT INTO ks.fact_claims (log, term) VALUES (?, ?) IF NOT EXISTS").await?,
+            put_fact_head: write(
+                "INSERT INTO ks.fact_heads (one, log, term, sequence, stage, writer, first_place, last_place, watermark, \
+                 idle_until, segment, segment_count) VALUES ('all', ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) USING TIMESTAMP ?",
             )
             .await?,
-            move_fact_log: write("UPDATE ks.fact_logs SET readable = ?, state = ? WHERE log = ? IF state = ?").await?,
-            close_fact_log: write("UPDATE ks.fact_logs SET state = ? WHERE log = ? IF state = ? AND readable = ?")
-                .await?,
+            raise_fact_watermark: write("UPDATE ks.fact_heads USING TIMESTAMP ? SET highest = ? WHERE one = 'all'").await?,
+            fact_heads: read(
+                "SELECT log, term, sequence, stage, writer, first_place, last_place, watermark, idle_until, segment, \
+                 segment_count, highest FROM ks.fact_heads WHERE one = 'all' AND log >= ? AND log <= ?",
+            )
+            .await?,
             // Never an INSERT: its row marker would outlive the TTL of a later value.
             put_record: write(
                 "UPDATE ks.records USING TTL ? SET value = ?, expires_at = ? WHERE part = ? AND key = ? IF value = ?",
@@ -267,7 +279,6 @@ impl Statements {
             record_keys: read("SELECT key FROM ks.records WHERE part = ? AND key >= ? LIMIT ?").await?,
             first_record_keys: read("SELECT key FROM ks.records LIMIT ?").await?,
             next_record_keys: read("SELECT key FROM ks.records WHERE token(part) > token(?) LIMIT ?").await?,
-            fact_log: serial(read("SELECT node, readable, state FROM ks.fact_logs WHERE log = ?").await?),
             put_datacenter,
             datacenter,
             datacenter_everywhere,

@@ -1,10 +1,13 @@
 //! Turns that were cut short between their facts and their save, or after it: they are told if they happened, and only then.
 
-use crate::server::{connect, drop_keyspace, keyspace, server};
+use crate::server::{connect, drop_keyspace, keyspace, server, session};
+use std::cell::Cell;
 use std::collections::BTreeSet;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::contract::{all_facts, customer, save};
+use storage::shared_log::{LogCluster, SharedLog};
 use storage::{CustomerKey, CustomerStore, FactLog, FactRow, Fence, OwnerCheck, Save, Scylla};
 use tokio::time::timeout;
 
@@ -16,24 +19,48 @@ fn turn(customer: &CustomerKey, fence: u64, revision: u64) -> Save {
     Save { facts: Some(facts), ..save(customer, fence, revision) }
 }
 
-/// What a node does for customers that were named as doubtful: it takes them over, and has the store look again.
-async fn settle_all(store: &Scylla) -> usize {
-    let mut count = 0;
-    loop {
-        let doubtful = store.doubtful_facts().await.unwrap();
-        if doubtful.is_empty() {
-            return count;
-        }
-        for one in &doubtful {
-            let key = CustomerKey { hash: 0, id: Arc::clone(&one.customer) };
-            match store.load(&key).await.unwrap() {
-                Some(stored) => store.take_over(&key, Fence(2), &stored).await.unwrap(),
-                None => store.make_certain(&key, Fence(2), None).await.unwrap(),
-            }
-        }
-        count += doubtful.len();
-        store.settle_facts(doubtful).await.unwrap();
+/// A node that owns all shards under fence 2, and counts the customers that it has made certain.
+struct Node<'a> {
+    name: &'a str,
+    store: &'a Scylla,
+    certain_count: Cell<usize>,
+}
+
+impl<'a> Node<'a> {
+    fn new(name: &'a str, store: &'a Scylla) -> Node<'a> {
+        log(store).set_node(name);
+        Node { name, store, certain_count: Cell::new(0) }
     }
+}
+
+impl LogCluster for Node<'_> {
+    fn node(&self) -> &str {
+        self.name
+    }
+
+    fn is_serving(&self, node: &str) -> bool {
+        node == self.name
+    }
+
+    fn owner(&self, _: &str) -> String {
+        self.name.to_owned()
+    }
+
+    fn make_certain<'a>(&'a self, customer: &'a str) -> Pin<Box<dyn Future<Output = bool> + 'a>> {
+        Box::pin(async move {
+            let key = CustomerKey { hash: 0, id: customer.into() };
+            match self.store.load(&key).await.unwrap() {
+                Some(stored) => self.store.take_over(&key, Fence(2), &stored).await.unwrap(),
+                None => self.store.make_certain(&key, Fence(2), None).await.unwrap(),
+            }
+            self.certain_count.set(self.certain_count.get() + 1);
+            true
+        })
+    }
+}
+
+fn log(store: &Scylla) -> SharedLog<'_> {
+    store.shared_log().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -42,7 +69,8 @@ async fn a_turn_that_was_cut_short_is_told_if_it_happened() {
     let server = server();
     let options = keyspace(&server).await;
     let first = connect(&options).await;
-    first.keep_fact_log("n1").await.unwrap();
+    log(&first).set_node("n1");
+    first.save(turn(&customer(CUSTOMERS), 1, 1)).await.unwrap();
     let mut answered = BTreeSet::new();
     for n in 0..CUSTOMERS {
         // Some end before anything was sent, some after everything was.
@@ -55,11 +83,12 @@ async fn a_turn_that_was_cut_short_is_told_if_it_happened() {
     // Its process ends, and begins anew under the same name.
     drop(first);
     let second = connect(&options).await;
-    second.keep_fact_log("n1").await.unwrap();
-    let doubtful = settle_all(&second).await;
+    let node = Node::new("n1", &second);
+    log(&second).recover(&node).await.unwrap();
+    let doubtful = node.certain_count.get();
 
     let mut there = BTreeSet::new();
-    for n in 0..CUSTOMERS {
+    for n in 0..=CUSTOMERS {
         if second.load(&customer(n)).await.unwrap().is_some() {
             there.insert(customer(n).id);
         }
@@ -78,8 +107,10 @@ async fn a_turn_that_was_cut_short_is_told_if_it_happened() {
         let before = second.load(&key).await.unwrap();
         second.save(Save { before, ..turn(&key, 3, 2) }).await.unwrap();
     }
+    log(&second).release().await.unwrap();
     let later = all_facts(&connect(&options).await, facts.last().map(|last| last.place), 2).await;
-    assert!(later.len() <= 3 && later.iter().all(|turn| *turn.body == *b"3 2"), "{later:?}");
+    assert_eq!(second.fact_logs().await.unwrap().len(), 1, "the recovered log was used again");
+    assert!(later.len() == there.len().min(3) && later.iter().all(|turn| *turn.body == *b"3 2"), "{later:?}");
     drop_keyspace(&options).await;
 }
 
@@ -89,8 +120,8 @@ async fn a_turn_that_arrives_after_the_next_owner_read_the_customer_is_not_told(
     let server = server();
     let options = keyspace(&server).await;
     let (first, second) = (connect(&options).await, connect(&options).await);
-    first.keep_fact_log("n1").await.unwrap();
-    second.keep_fact_log("n2").await.unwrap();
+    let node = Node::new("n1", &first);
+    log(&second).set_node("n2");
     let whose = customer(1);
     first.save(turn(&whose, 1, 1)).await.unwrap();
     let before = first.load(&whose).await.unwrap();
@@ -101,14 +132,72 @@ async fn a_turn_that_arrives_after_the_next_owner_read_the_customer_is_not_told(
     late.facts.as_mut().unwrap().owner = OwnerCheck::new(|| false);
     first.save(late).await.unwrap();
     let told = async || {
-        first.keep_fact_log("n1").await.unwrap();
-        second.keep_fact_log("n2").await.unwrap();
+        log(&second).release().await.unwrap();
+        log(&first).publish(true).await.unwrap();
+        log(&second).invalidate();
         let facts = all_facts(&second, None, 7).await;
         facts.iter().map(|turn| String::from_utf8_lossy(&turn.body).into_owned()).collect::<Vec<_>>()
     };
     assert_eq!(told().await, ["1 1"]);
     second.save(Save { before: read, ..turn(&whose, 2, 2) }).await.unwrap();
-    assert_eq!(settle_all(&first).await, 1);
+    log(&first).settle_own(&node).await.unwrap();
+    assert_eq!(node.certain_count.get(), 1);
+    log(&first).release().await.unwrap();
     assert_eq!(told().await, ["1 1", "2 2"]);
+    drop_keyspace(&options).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
+async fn logs_of_the_first_releases_are_read_recovered_erased_and_written_on() {
+    const HOUR_US: i64 = 3_600_000_000;
+    let options = keyspace(&server()).await;
+    let (cql, ks) = (session(&options).await, &options.keyspace);
+    let mut statements =
+        vec![format!("DELETE FROM {ks}.schema_versions WHERE one = 'all' AND version >= 11")];
+    // Log 1 has ended. The node of log 2 was killed after the turn of "bob", and before that of "cat".
+    for (log, readable_us, state) in [(1, 9 * HOUR_US, 2), (2, 6 * HOUR_US, 0)] {
+        statements.push(format!("INSERT INTO {ks}.fact_logs (log, node, readable, state) VALUES ({log}, 'n', {readable_us}, {state})"));
+    }
+    for (log, hour, id) in [(1, 3, "ann"), (2, 4, "dan"), (1, 5, "ann"), (2, 7, "bob"), (2, 8, "cat")] {
+        let place = hour * HOUR_US + 17;
+        statements.push(format!("INSERT INTO {ks}.fact_hours (log, hour) VALUES ({log}, {hour})"));
+        statements.push(format!(
+            "INSERT INTO {ks}.facts (log, hour, place, customer, personal, body) VALUES ({log}, {hour}, {place}, '{id}', 0x01, 0x02) \
+             USING TIMESTAMP {place}"
+        ));
+        if id != "cat" {
+            statements.push(format!(
+                "INSERT INTO {ks}.customers (id, kind, at, key, body) VALUES ('{id}', 5, {place}, '{log}', 0x) USING TIMESTAMP 1"
+            ));
+        }
+    }
+    let key = |id: &str| CustomerKey { hash: 0, id: id.into() };
+    let first = connect(&options).await;
+    first.restore(save(&key("bob"), 1, 1)).await.unwrap();
+    for statement in statements {
+        cql.query_unpaged(statement, ()).await.unwrap();
+    }
+    storage::scylla::migrate(&options, 1).await.unwrap();
+
+    let store = connect(&options).await;
+    let whose = async |after| {
+        let facts = all_facts(&store, after, 2).await;
+        facts.iter().map(|turn| turn.customer.as_deref().unwrap_or("nobody").to_owned()).collect::<Vec<_>>()
+    };
+    assert_eq!(whose(None).await, ["ann", "dan", "ann"]);
+    let node = Node::new("n1", &store);
+    let recovered = async {
+        while store.fact_logs().await.unwrap().iter().any(|log| log.watermark_us.is_some()) {
+            log(&store).recover(&node).await.unwrap();
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+    };
+    timeout(Duration::from_secs(120), recovered).await.unwrap();
+    store.erase(&key("ann"), Fence(3), 0).await.unwrap();
+    store.save(turn(&key("eve"), 3, 1)).await.unwrap();
+    assert_eq!(whose(None).await, ["nobody", "dan", "nobody", "bob", "eve"]);
+    let released_position = storage::FactPlace { at_us: 4 * HOUR_US + 17, log: 2 };
+    assert_eq!(whose(Some(released_position)).await, ["nobody", "bob", "eve"]);
     drop_keyspace(&options).await;
 }

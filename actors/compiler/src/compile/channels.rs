@@ -143,6 +143,7 @@ fn feed(written: &WrittenFeed, look_up: &mut LookUp<'_>) -> Option<Feed> {
         timeout_ms,
         retry_first_ms,
         retry_most_ms,
+        is_parallel: written.parallel.as_ref().is_some_and(|flag| flag.value),
     })
 }
 

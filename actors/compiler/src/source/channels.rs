@@ -73,7 +73,8 @@ pub(super) fn channel(mut fields: Fields<'_>) -> Option<Channel> {
 pub(super) fn feed(fields: &mut Fields<'_>) -> Option<Feed> {
     let id = fields.id("id", "feed");
     let (types, way) = (fields.texts("types"), way(fields));
-    Some(Feed { id: id?, types, way: way? })
+    let parallel = fields.flag("parallel");
+    Some(Feed { id: id?, types, way: way?, parallel })
 }
 
 /// Where something goes and how patiently, without what only messages have.

@@ -1057,6 +1057,8 @@ keys! {
         "retry_first": Text, title("duration") => "1s";
         /// Longest time between two attempts, 1h at most.
         "retry_most": Text, title("duration") => "1m";
+        /// Every node sends the facts that it writes, in no common order, and facts carry the customer's `revision`.
+        "parallel": Flag => false;
     }
 
     /// An order.

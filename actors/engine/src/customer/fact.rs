@@ -244,6 +244,18 @@ pub fn encode(facts: &[Fact]) -> (Vec<u8>, Vec<u8>) {
     (msgpack::to_vec(&bodies), msgpack::to_vec(&personal))
 }
 
+/// Adds the revision that the turn made to its personal part. [`decode`] passes over it.
+pub fn append_revision(personal: &mut Vec<u8>, revision: u64) {
+    msgpack::write(personal, &revision);
+}
+
+/// What [`append_revision`] added; `None` for an erased customer, and for a turn of the first releases.
+#[must_use]
+pub fn revision(personal: &[u8]) -> Option<u64> {
+    let mut reader = msgpack::Reader::new(personal);
+    reader.read::<serde::de::IgnoredAny>().and_then(|_| reader.read()).ok()
+}
+
 /// A fact as read: `Fields` is whatever the reader takes maps for.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ToldFact<Fields> {

@@ -236,7 +236,7 @@ impl Shard {
             contacts: contact_rows(outcome),
             decisions: decision_rows(outcome),
             plans: plan_rows(outcome),
-            facts: self.fact_row(outcome),
+            facts: self.fact_row(outcome, revision),
         };
         let saved = patiently(call.deadline, self.shared.store_for(call.urgency).save(save)).await;
         let error = match saved {
@@ -307,11 +307,12 @@ impl Shard {
         if self.shared.holds(self.id, self.epoch) { Ok(()) } else { Err(()) }
     }
 
-    fn fact_row(&self, outcome: &Outcome) -> Option<FactRow> {
+    fn fact_row(&self, outcome: &Outcome, revision: u64) -> Option<FactRow> {
         if outcome.facts.is_empty() {
             return None;
         }
-        let (body, personal) = fact::encode(&outcome.facts);
+        let (body, mut personal) = fact::encode(&outcome.facts);
+        fact::append_revision(&mut personal, revision);
         let at_ms = (self.shared.clock)().ms();
         Some(FactRow { at_ms, body: body.into(), personal: personal.into(), owner: self.owner.clone() })
     }

@@ -21,7 +21,7 @@ use tokio::time::{Instant, sleep};
 /// How far the answer has come: where to go on, when none of the last facts was wanted.
 const POSITION: HeaderName = HeaderName::from_static("x-rapport-position");
 /// Turns read from the store at once.
-const TURNS_AT_ONCE: usize = 500;
+const TURNS_AT_ONCE: usize = 1_000;
 /// A page ends after this time, wherever it is, so that a reader of rare facts hears how far it has come.
 const PAGE_MAX: Duration = Duration::from_secs(2);
 /// How often a follower looks for news.
@@ -70,9 +70,8 @@ impl FactLines {
     async fn page(&mut self, mut lines_left: u64) -> Result<Vec<u8>, Problem> {
         let (began, mut lines) = (Instant::now(), Vec::new());
         while lines_left > 0 && began.elapsed() < PAGE_MAX {
-            let before = self.reader.position();
             lines.extend(self.some(&mut lines_left).await?);
-            if self.reader.position() == before {
+            if self.reader.is_at_end() {
                 break;
             }
         }
@@ -82,7 +81,7 @@ impl FactLines {
     /// The next lines, as many as one look into the store gives.
     async fn some(&mut self, lines_left: &mut u64) -> Result<Vec<u8>, Problem> {
         let room = usize::try_from(*lines_left).unwrap_or(usize::MAX);
-        let facts = self.reader.read_on(TURNS_AT_ONCE, room).await;
+        let facts = self.reader.read_on(self.reader.turns_for(room).min(TURNS_AT_ONCE), room).await;
         let facts = facts.map_err(|error| read_problem(error, self.core.options.facts_days))?;
         *lines_left -= facts.len() as u64;
         let mut lines = Vec::new();
@@ -125,9 +124,8 @@ impl Following {
             if self.lines_left == 0 || self.lines.core.node.check_ready().is_err() {
                 return Ok(None);
             }
-            let before = self.lines.reader.position();
             self.next = self.lines.some(&mut self.lines_left).await?;
-            if self.next.is_empty() && self.lines.reader.position() == before {
+            if self.lines.reader.is_at_end() {
                 sleep(FOLLOW_EVERY).await;
             }
         }

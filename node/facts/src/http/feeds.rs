@@ -16,9 +16,11 @@ use node_api::fact::{FactPosition, WantedFacts};
 use node_api::feed::{FeedAnswer, FeedKind, FeedsAnswer, ReplayBody};
 use node_api::time::Time;
 use node_outbound::allowlist::address;
+use node_runtime::consumer::log_consumers;
 use node_runtime::jobs;
 use node_web::error::Problem;
 use node_web::{Core, reply, request};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::StoreError;
 
@@ -55,7 +57,7 @@ pub async fn replay_from(
     let playbook = core.node.require_playbook()?.playbook;
     let feed = find(&id, &playbook)?;
     // Whether facts after the position are gone is said now, and not by a feed that has stopped.
-    first_waiting(feed, position, &core).await?;
+    first_waiting(feed, None, position, &core).await?;
     if !replay(&*core.store, &feed.id, position).await? {
         let detail = format!("feed {id} moved on each time; send the call again");
         return Err(Problem::new(StatusCode::CONFLICT, "feed_moves", detail));
@@ -71,22 +73,28 @@ fn find<'a>(id: &str, playbook: &'a Playbook) -> Result<&'a Feed, Problem> {
 }
 
 async fn answer(feed: &Feed, core: &Core) -> Result<FeedAnswer, Problem> {
-    let state = match feed_state::document(&*core.store, &feed.id).get_or_default().await {
-        // One damaged feed must not hide the others.
-        Err(StoreError::Corrupt(error)) => FeedState {
-            trouble: Some(FeedFailure { error, since_ms: 0, is_stopped: true }),
-            ..FeedState::default()
-        },
-        state => state?,
+    let senders: Vec<(Option<u32>, String)> = match feed.is_parallel {
+        true => log_consumers(&*core.store, &core.router)
+            .await?
+            .into_iter()
+            .map(|(log, node)| (Some(log), node))
+            .collect(),
+        false => vec![(None, jobs::owner(&reader_name(&feed.id), core.node.ownership()).node.to_string())],
     };
-    let waiting_since = match state.position() {
-        Ok(position) => match first_waiting(feed, position, core).await {
-            // Its trouble says so.
-            Err(problem) if problem.code() == "position_expired" => position.map(FactPosition::at),
-            waiting => waiting?,
-        },
-        Err(_) => None,
-    };
+    let mut streams = Vec::new();
+    for (log, _) in &senders {
+        streams.push(progress(feed, *log, core).await?);
+    }
+    let waiting_since = streams.iter().filter_map(|(_, since)| *since).min();
+    let troubles = streams.iter().filter_map(|(state, _)| state.trouble.clone());
+    let trouble = troubles.min_by_key(|trouble| (!trouble.is_stopped, trouble.since_ms));
+    // All logs have been sent up to here, so a replay from it misses nothing.
+    let place = |(state, _): &&(FeedState, _)| state.position().ok().flatten().map(FactPosition::after);
+    let slowest = streams.iter().filter(|(_, since)| since.is_some()).min_by_key(place);
+    let after =
+        slowest.or_else(|| streams.iter().max_by_key(place)).and_then(|(state, _)| state.after.clone());
+    let state = FeedState { after, trouble, ..FeedState::default() };
+    let nodes: BTreeSet<String> = senders.into_iter().map(|(_, node)| node).collect();
     let behind_ms = waiting_since.map_or(0, |since| (core.clock)().since_ms(since).max(0));
     Ok(FeedAnswer {
         id: feed.id.to_string(),
@@ -101,26 +109,52 @@ async fn answer(feed: &Feed, core: &Core) -> Result<FeedAnswer, Problem> {
         stopped: state.trouble.as_ref().is_some_and(|trouble| trouble.is_stopped),
         failing_since: state.trouble.as_ref().map(|trouble| Time(trouble.since())),
         last_error: state.trouble.map(|trouble| trouble.error),
-        node: jobs::owner(&reader_name(&feed.id), core.node.ownership()).node.to_string(),
+        node: Vec::from_iter(nodes).join(","),
     })
 }
 
-/// When the first fact was written that a feed at this position still has to send.
+/// The state of a feed, or of one of its logs, and since when facts wait there.
+async fn progress(
+    feed: &Feed,
+    log: Option<u32>,
+    core: &Core,
+) -> Result<(FeedState, Option<Timestamp>), Problem> {
+    let state = match feed_state::read(&*core.store, &feed.id, log).await {
+        // One damaged feed must not hide the others.
+        Err(StoreError::Corrupt(error)) => FeedState {
+            trouble: Some(FeedFailure { error, since_ms: 0, is_stopped: true }),
+            ..FeedState::default()
+        },
+        state => state?.0,
+    };
+    let waiting_since = match state.position() {
+        Ok(position) => match first_waiting(feed, log, position, core).await {
+            // Its trouble says so.
+            Err(problem) if problem.code() == "position_expired" => position.map(FactPosition::at),
+            waiting => waiting?,
+        },
+        Err(_) => None,
+    };
+    Ok((state, waiting_since))
+}
+
+/// When the first fact was written that a feed at this position still has to send, or since when facts cannot be read.
 async fn first_waiting(
     feed: &Feed,
+    log: Option<u32>,
     position: Option<FactPosition>,
     core: &Core,
 ) -> Result<Option<Timestamp>, Problem> {
-    let mut reader = FactReader::new(Arc::clone(&core.store), position, WantedFacts::of(&feed.types));
+    let mut reader =
+        FactReader::new(Arc::clone(&core.store), position, WantedFacts::of(&feed.types)).of_log(log);
     for _ in 0..LOOKS_MAX {
-        let before = reader.position();
         let facts = reader.read_on(TURNS_AT_ONCE, 1).await;
         let facts = facts.map_err(|error| read_problem(error, core.options.facts_days))?;
         if let Some(fact) = facts.first() {
             return Ok(Some(FactPosition::read_text(&fact.position)?.at()));
         }
-        if reader.position() == before {
-            return Ok(None);
+        if reader.is_at_end() {
+            return Ok(reader.stalled_since((core.clock)()));
         }
     }
     Ok(reader.position().map(FactPosition::at))

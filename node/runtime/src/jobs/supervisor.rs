@@ -30,10 +30,12 @@ pub(super) struct Placement {
 
 impl Placement {
     /// The epoch under which this node is to run the instance; `None`: it is not.
-    fn epoch(&self) -> Option<u64> {
+    fn epoch(&self, job: &Job) -> Option<u64> {
         let ownership = self.node.ownership();
         let owner = owner(&self.key, ownership);
-        (owner.node == *ownership.node() && self.node.check_ready().is_ok()).then_some(owner.epoch.0)
+        let epoch =
+            if job.is_local { Some(0) } else { (owner.node == *ownership.node()).then_some(owner.epoch.0) };
+        epoch.filter(|_| self.node.check_ready().is_ok())
     }
 }
 
@@ -60,6 +62,8 @@ struct Progress {
     behind_since: Option<Instant>,
     /// When the job last read its record; `None` if there is a reason to read it again.
     record_read_at: Option<Instant>,
+    /// A consumer's last report of its lag, and when it was made.
+    consumer_lag: Option<(Duration, Instant)>,
     is_failing: bool,
     failure_count: u64,
     last_error: Option<String>,
@@ -79,6 +83,7 @@ impl Instance {
             round_completed: 0,
             behind_since: None,
             record_read_at: None,
+            consumer_lag: None,
             is_failing: false,
             failure_count: 0,
             last_error: None,
@@ -94,13 +99,14 @@ impl Instance {
         let Some(placement) = &self.placement else { return self.run_with_restarts(&run, 0).await };
         loop {
             self.begin_pass();
-            let Some(epoch) = placement.epoch() else {
+            let Some(epoch) = placement.epoch(&self.job) else {
                 self.progress().is_failing = false;
+                self.progress().consumer_lag = None;
                 self.wait(JobState::Standby, PLACEMENT_EVERY).await;
                 continue;
             };
             let moved = async {
-                while placement.epoch() == Some(epoch) {
+                while placement.epoch(&self.job) == Some(epoch) {
                     sleep(PLACEMENT_EVERY).await;
                 }
             };
@@ -206,6 +212,10 @@ impl Instance {
         is_due
     }
 
+    pub fn report_lag(&self, lag: Duration) {
+        self.progress().consumer_lag = Some((lag, Instant::now()));
+    }
+
     pub fn is_awaited(&self) -> bool {
         !self.has_completed(self.round.load(Ordering::Acquire))
     }
@@ -235,7 +245,11 @@ impl Instance {
     }
 
     pub fn status(&self) -> JobAnswer {
-        let owner = |it: &Placement| owner(&it.key, it.node.ownership()).node.to_string();
+        let owner = |it: &Placement| match self.job.is_local {
+            true => it.node.ownership().node().to_string(),
+            false => owner(&it.key, it.node.ownership()).node.to_string(),
+        };
+        let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let progress = self.progress();
         let lag = progress.behind_since.map_or(Duration::ZERO, |since| since.elapsed());
         JobAnswer {
@@ -244,7 +258,8 @@ impl Instance {
             scope: self.scope,
             owner: self.placement.as_ref().map(owner),
             state: if progress.is_failing { JobState::Failing } else { progress.state },
-            lag_ms: self.job.interval.map(|_| u64::try_from(lag.as_millis()).unwrap_or(u64::MAX)),
+            lag_ms: self.job.interval.map(|_| millis(lag)),
+            consumer_lag_ms: progress.consumer_lag.map(|(lag, at)| millis(lag + at.elapsed())),
             failure_count: progress.failure_count,
             last_error: progress.last_error.clone(),
         }

@@ -1,60 +1,87 @@
-//! Keeps the log of facts readable where several nodes write to it.
+//! The upkeep of a [shared fact log](storage::shared_log).
 //!
-//! Tells the store twice a second that this node goes on, and finds out what became of turns that were cut short: their
-//! customers are woken, which makes what is stored certain, and the store looks again. Leaves out how the store knows
-//! ([`storage::FactLog`]).
+//! Publishing, settling the own turns and recovering other nodes' logs are separate jobs, so that none waits for another.
 
-use crate::jobs::{Job, Jobs, StopPhase};
+use crate::jobs::{self, Job, Jobs, StopPhase};
 use crate::metrics;
 use crate::routing::{Priority, Router};
 use actors::base::customer_id::CustomerId;
 use actors::command::Command;
 use actors::serving::options::Clock;
-use std::cell::Cell;
-use std::collections::BTreeSet;
+use futures_util::future::LocalBoxFuture;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::{DoubtfulFacts, Store, StoreError};
-use tokio::time::Instant;
+use storage::shared_log::{CHANGED_KEY, LogCluster, PUBLISH_EVERY, SETTLE_EVERY, SharedLog};
+use storage::{Store, StoreError};
 
-/// How often the log is signed: readers are behind by as much.
-const SIGN_EVERY: Duration = Duration::from_millis(500);
-/// How often turns in doubt are settled.
-const SETTLE_EVERY: Duration = Duration::from_secs(2);
+/// The log reads its heads by itself often enough to bear lost notifications.
+const INVALIDATE_EVERY: Duration = Duration::from_secs(3_600);
 
-/// Keeps the log until the node stops.
-pub(super) fn start_job(jobs: &Jobs, store: Arc<dyn Store>, router: Arc<Router>, clock: Clock) {
-    let settled_at = Cell::new(Instant::now());
-    jobs.on_every_node(
-        Job::periodic("fact_log", SIGN_EVERY).stops(StopPhase::AfterRequests),
-        async move |_| {
-            store.keep_fact_log(router.node().ownership().node().as_str()).await?;
-            if settled_at.get().elapsed() >= SETTLE_EVERY {
-                settled_at.set(Instant::now());
-                settle_doubtful(&*store, &router, &clock).await?;
-            }
-            Ok(())
-        },
-    );
+type Upkeep = for<'a> fn(SharedLog<'a>, &'a ClusterView<'a>) -> LocalBoxFuture<'a, Result<(), StoreError>>;
+
+/// Starts the jobs, if the store needs them.
+pub(super) fn start_jobs(jobs: &Jobs, store: &Arc<dyn Store>, router: &Arc<Router>, clock: &Clock) {
+    let Some(log) = store.shared_log() else { return };
+    log.set_node(router.node().ownership().node().as_str());
+    let start = |job: Job, upkeep: Upkeep| {
+        let (store, router, clock) = (Arc::clone(store), Arc::clone(router), Arc::clone(clock));
+        jobs.on_every_node(job.stops(StopPhase::AfterRequests), async move |_| {
+            let Some(log) = store.shared_log() else { return Ok(()) };
+            let cluster = ClusterView { clock: Some(&clock), ..ClusterView::of(&router) };
+            Ok(upkeep(log, &cluster).await?)
+        });
+    };
+    start(Job::periodic("fact_log", PUBLISH_EVERY), |log, cluster| {
+        metrics::set_doubtful_facts(log.count_in_doubt());
+        Box::pin(log.publish(cluster.is_serving(cluster.node())))
+    });
+    start(Job::periodic("fact_log_doubts", SETTLE_EVERY), |log, cluster| Box::pin(log.settle_own(cluster)));
+    start(Job::periodic("fact_log_recovery", SETTLE_EVERY), |log, cluster| Box::pin(log.recover(cluster)));
+    start(Job::periodic("fact_log_changes", INVALIDATE_EVERY).watching(CHANGED_KEY), |log, _| {
+        log.invalidate();
+        Box::pin(async { Ok(()) })
+    });
 }
 
-async fn settle_doubtful(store: &dyn Store, router: &Router, clock: &Clock) -> Result<(), StoreError> {
-    let doubtful = store.doubtful_facts().await?;
-    let (mut certain, mut stuck): (Vec<DoubtfulFacts>, BTreeSet<u32>) = Default::default();
-    metrics::set_doubtful_facts(doubtful.len());
-    for one in doubtful {
-        // Those of one log are settled in their order.
-        if stuck.contains(&one.place.log) {
-            continue;
-        }
-        match CustomerId::new(&one.customer) {
-            Some(customer)
-                if router.call(&customer, Command::Wake(clock()), Priority::Batch).await.is_err() =>
-            {
-                stuck.insert(one.place.log);
-            }
-            _ => certain.push(one),
-        }
+/// The cluster as the fact log needs it, for one pass of a job.
+pub(crate) struct ClusterView<'a> {
+    router: &'a Router,
+    /// `None`: it calls no customers.
+    clock: Option<&'a Clock>,
+    /// Each answer may take a look at all shards.
+    serving: RefCell<BTreeMap<String, bool>>,
+}
+
+impl<'a> ClusterView<'a> {
+    pub fn of(router: &'a Router) -> Self {
+        ClusterView { router, clock: None, serving: RefCell::default() }
     }
-    store.settle_facts(certain).await
+}
+
+impl LogCluster for ClusterView<'_> {
+    fn node(&self) -> &str {
+        self.router.node().ownership().node().as_str()
+    }
+
+    fn is_serving(&self, node: &str) -> bool {
+        let owns_shard = || {
+            self.router.node().ownership().placement().owners().any(|(_, owner, _)| owner.as_str() == node)
+        };
+        *self.serving.borrow_mut().entry(node.to_owned()).or_insert_with(owns_shard)
+    }
+
+    fn owner(&self, key: &str) -> String {
+        jobs::owner(key, self.router.node().ownership()).node.to_string()
+    }
+
+    fn make_certain<'a>(&'a self, customer: &'a str) -> LocalBoxFuture<'a, bool> {
+        Box::pin(async move {
+            let Some(clock) = self.clock else { return false };
+            let Some(customer) = CustomerId::new(customer) else { return true };
+            // Not as bulk work, which an overloaded node refuses first: readers wait for this.
+            self.router.call(&customer, Command::Wake(clock()), Priority::Event).await.is_ok()
+        })
+    }
 }

@@ -1,0 +1,225 @@
+//! Reads one log, or merges all of them by place.
+
+use super::directory::COPY_AGE_MAX;
+use super::{HOUR_US, Head, LogStore, Segment, SharedLog, lock};
+use crate::{FactPage, FactPlace, StoreError, StoredFacts};
+use futures_util::future::try_join_all;
+use std::collections::VecDeque;
+use std::time::Duration;
+
+/// Segments listed at once.
+const SEGMENTS_AT_ONCE: usize = 8;
+/// A merged page is read in about so many rounds. At most one and a half rounds' rows are read and not returned.
+const ROUNDS: usize = 12;
+
+impl SharedLog<'_> {
+    /// See [`FactLog::facts_of_log`](crate::FactLog::facts_of_log). The own log is read without waiting for its publication.
+    pub async fn read_log(
+        self,
+        log: u32,
+        after_us: Option<i64>,
+        turns_max: usize,
+    ) -> Result<FactPage, StoreError> {
+        let head = match self.own_head(log) {
+            Some(head) => head,
+            None => {
+                let known = self.known_head(log);
+                let is_at_watermark = known.is_active() && after_us >= Some(known.readable_us());
+                self.refresh_if_older(if is_at_watermark { Duration::ZERO } else { COPY_AGE_MAX }).await?;
+                self.known_head(log)
+            }
+        };
+        let mut cursor = self.cursor(&head, after_us, i64::MAX);
+        cursor.read(self.store, turns_max).await?;
+        let next_us = cursor.through_us.min(head.readable_us()).max(after_us.unwrap_or(0));
+        Ok(FactPage {
+            turns: cursor.rows.into_iter().map(|(_, turn)| turn).collect(),
+            next: FactPlace { at_us: next_us, log },
+            has_gap: self.has_gap(&head, after_us).await?,
+            watermark_us: head.delayed_from_us(),
+        })
+    }
+
+    /// See [`FactLog::facts`](crate::FactLog::facts).
+    pub async fn read_all(self, after: Option<FactPlace>, turns_max: usize) -> Result<FactPage, StoreError> {
+        let (heads, until_us) = self.readable_heads().await?;
+        let after_in = |head: &Head| after.map(|after| after.position_in(head.log));
+        let cursors = heads.iter().map(|head| self.cursor(head, after_in(head), until_us));
+        let mut cursors: Vec<Cursor> = cursors.filter(|cursor| !cursor.is_at_end()).collect();
+        let through_us = self.merge(&mut cursors, turns_max).await?.unwrap_or(until_us);
+        let rows = cursors.into_iter().flat_map(|cursor| cursor.rows).map(|(_, turn)| turn);
+        let mut turns: Vec<StoredFacts> = rows.filter(|turn| turn.place.at_us <= through_us).collect();
+        turns.sort_by_key(|turn| turn.place);
+        let is_cut = turns.len() > turns_max;
+        turns.truncate(turns_max);
+        let next = match turns.last() {
+            Some(last) if is_cut => last.place,
+            _ if through_us > 0 => FactPlace { at_us: through_us, log: u32::MAX },
+            _ => FactPlace::default(),
+        };
+        let mut has_gap = false;
+        for head in &heads {
+            has_gap = has_gap || self.has_gap(head, after_in(head)).await?;
+        }
+        let watermark_us = heads.iter().filter_map(Head::delayed_from_us).min();
+        Ok(FactPage { turns, next: next.max(after.unwrap_or_default()), has_gap, watermark_us })
+    }
+
+    /// All heads, and the place up to which no log will get another row.
+    async fn readable_heads(self) -> Result<(Vec<Head>, i64), StoreError> {
+        // So that a caller finds what it has just done on this node. If this fails, it finds that later.
+        if self.with_own(|own| own.has_unpublished()) == Some(true) {
+            let _later = self.publish(true).await;
+        }
+        let directory = || lock(&self.state.directory);
+        let is_active = directory().lowest_active_us().is_some();
+        self.refresh_if_older(if is_active { Duration::ZERO } else { COPY_AGE_MAX }).await?;
+        let is_unordered = {
+            let directory = directory();
+            directory.ordered_us < directory.lowest_active_us().unwrap_or(directory.highest_us)
+        };
+        if is_unordered {
+            self.refresh().await?;
+        }
+        let directory = directory();
+        let until_us = directory.lowest_active_us().unwrap_or(i64::MAX).min(directory.ordered_us);
+        Ok((directory.heads.values().map(|(head, _)| head.clone()).collect(), until_us))
+    }
+
+    /// Reads in small steps until nearly a page is known to be in order. Returns up to where; `None`: all cursors are at their end.
+    async fn merge(self, cursors: &mut [Cursor], turns_max: usize) -> Result<Option<i64>, StoreError> {
+        loop {
+            let unfinished = || cursors.iter().filter(|cursor| !cursor.is_at_end());
+            let Some(through_us) = unfinished().map(|cursor| cursor.through_us).min() else {
+                return Ok(None);
+            };
+            let ready: usize = cursors.iter().map(|cursor| cursor.count_up_to(through_us)).sum();
+            // A log that begins later is left alone until the others have come that far.
+            let is_reached = |cursor: &Cursor| cursor.through_us <= through_us + 1 || !cursor.rows.is_empty();
+            let step = match unfinished().filter(|cursor| is_reached(cursor)).count() {
+                1 if unfinished().count() == 1 => turns_max.saturating_sub(ready),
+                count => (turns_max / ROUNDS / count).max(1),
+            };
+            if ready >= turns_max - turns_max / ROUNDS {
+                return Ok(Some(through_us));
+            }
+            let is_low = |cursor: &&mut Cursor| {
+                is_reached(cursor) && cursor.rows.len() - cursor.count_up_to(through_us) <= step / 2
+            };
+            let reads: Vec<_> =
+                cursors.iter_mut().filter(is_low).map(|cursor| cursor.read(self.store, step)).collect();
+            try_join_all(reads).await?;
+        }
+    }
+
+    fn cursor(self, head: &Head, after_us: Option<i64>, until_us: i64) -> Cursor {
+        let first_us = head.first_us.max(self.store.expired_before_us());
+        let mut cursor =
+            Cursor::new(head.log, after_us.unwrap_or(0).max(first_us - 1), until_us.min(head.readable_us()));
+        if head.segment.start_us() <= cursor.through_us.saturating_add(1) {
+            (cursor.segments, cursor.listing) = ([head.segment].into(), Listing::Complete);
+        }
+        cursor
+    }
+
+    /// Whether facts after a position have expired. Misses those that share a segment with the position, unless the log ends there.
+    async fn has_gap(self, head: &Head, after_us: Option<i64>) -> Result<bool, StoreError> {
+        let expired_before_us = self.store.expired_before_us();
+        let Some(after_us) = after_us.filter(|after_us| *after_us < expired_before_us.min(head.last_us))
+        else {
+            return Ok(false);
+        };
+        if head.last_us < expired_before_us {
+            return Ok(true);
+        }
+        let first =
+            async |from| self.store.segments(head.log, from, 1).await.map(|found| found.first().copied());
+        Ok(match first(Segment::hour_of(after_us + HOUR_US)).await? {
+            Some(hour) if hour.is_hourly() => hour.start_us() + HOUR_US <= expired_before_us,
+            _ => first(Segment::starting_at(after_us + 1))
+                .await?
+                .is_some_and(|next| next.start_us() < expired_before_us),
+        })
+    }
+}
+
+/// Reads a span of one log, segment by segment.
+pub(super) struct Cursor {
+    log: u32,
+    /// All rows up to here have been read.
+    through_us: i64,
+    until_us: i64,
+    pub rows: Vec<(Segment, StoredFacts)>,
+    /// The segment being read, and some that follow.
+    segments: VecDeque<Segment>,
+    listing: Listing,
+    /// The segments that were read to their end.
+    pub finished: Vec<Segment>,
+}
+
+enum Listing {
+    NotBegun,
+    From(Segment),
+    Complete,
+}
+
+impl Cursor {
+    pub fn new(log: u32, through_us: i64, until_us: i64) -> Cursor {
+        let (rows, segments, finished) = Default::default();
+        Cursor { log, through_us, until_us, rows, segments, listing: Listing::NotBegun, finished }
+    }
+
+    /// Adds so many rows, or all that are left.
+    pub async fn read(&mut self, store: &dyn LogStore, mut count: usize) -> Result<(), StoreError> {
+        while count > 0 && !self.is_at_end() {
+            let Some(segment) = self.segment(store).await?.filter(|next| next.start_us() <= self.until_us)
+            else {
+                self.through_us = self.until_us;
+                break;
+            };
+            let turns = store.turns(self.log, segment, (self.through_us, self.until_us), count).await?;
+            self.through_us = turns.last().map_or(self.through_us, |last| last.place.at_us);
+            count -= turns.len();
+            self.rows.extend(turns.into_iter().map(|turn| (segment, turn)));
+            if count > 0 {
+                self.finished.extend(self.segments.pop_front());
+            }
+        }
+        Ok(())
+    }
+
+    async fn segment(&mut self, store: &dyn LogStore) -> Result<Option<Segment>, StoreError> {
+        while self.segments.is_empty() {
+            self.listing = match self.listing {
+                Listing::Complete => break,
+                Listing::NotBegun => match segment_with(store, self.log, self.through_us).await? {
+                    hour if hour.is_hourly() => Listing::From(hour),
+                    segment => {
+                        self.segments.push_back(segment);
+                        Listing::From(Segment(segment.0 + 1))
+                    }
+                },
+                Listing::From(from) => {
+                    self.segments = store.segments(self.log, from, SEGMENTS_AT_ONCE).await?.into();
+                    let last = self.segments.get(SEGMENTS_AT_ONCE - 1);
+                    last.map_or(Listing::Complete, |last| Listing::From(Segment(last.0 + 1)))
+                }
+            };
+        }
+        Ok(self.segments.front().copied())
+    }
+
+    fn is_at_end(&self) -> bool {
+        self.through_us >= self.until_us
+    }
+
+    fn count_up_to(&self, at_us: i64) -> usize {
+        self.rows.partition_point(|(_, turn)| turn.place.at_us <= at_us)
+    }
+}
+
+/// The segment in which a place lies. An hourly one may not exist.
+pub(super) async fn segment_with(store: &dyn LogStore, log: u32, at_us: i64) -> Result<Segment, StoreError> {
+    let last = store.last_segment(log, Segment::starting_at(at_us)).await?;
+    Ok(last.filter(|segment| !segment.is_hourly()).unwrap_or(Segment::hour_of(at_us)))
+}

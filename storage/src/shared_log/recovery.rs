@@ -1,0 +1,212 @@
+//! Settles turns whose outcome is unknown, in the own log and in abandoned ones, and restores copied facts.
+//!
+//! Only the customer can tell whether a turn happened: its owner makes certain what is stored, and then the customer has the turn's
+//! place or never will. Nothing here holds a lock that appending, publishing or reading needs.
+
+use super::directory::COPY_AGE_MAX;
+use super::reader::{Cursor, segment_with};
+use super::writer::Outcome;
+use super::{Head, LEASE, LogCluster, SETTLE_EVERY, Segment, SharedLog, Stage, lock};
+use crate::{FactPlace, LogInfo, StoreError, StoredFacts};
+use futures_util::future::{join_all, try_join_all};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::sleep;
+use tracing::info;
+
+/// A log is abandoned when its head has not changed for so long: if its writer owns shards, and if it does not.
+const SILENCE_MAX: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(2));
+/// After so long the next candidate takes an abandoned log over, in case the first cannot reach the store.
+const NEXT_CANDIDATE_AFTER: Duration = Duration::from_secs(10);
+/// Turns that are settled side by side, and rows that are restored in one request.
+const TURNS_AT_ONCE: usize = 64;
+
+impl SharedLog<'_> {
+    /// The turns of the own log that are in doubt.
+    #[must_use]
+    pub fn count_in_doubt(self) -> usize {
+        self.with_own(|own| own.in_doubt().count()).unwrap_or(0)
+    }
+
+    /// Settles them. Those whose customers cannot be reached are left for the next call.
+    pub async fn settle_own(self, cluster: &dyn LogCluster) -> Result<(), StoreError> {
+        let in_doubt = self.with_own(|own| (own.id(), own.in_doubt().collect::<Vec<_>>()));
+        let Some((id, in_doubt)) = in_doubt else { return Ok(()) };
+        let settle = async |(place, customer): &(FactPlace, Arc<str>)| {
+            let outcome = if self.has_happened(cluster, customer, *place).await? {
+                Outcome::Happened
+            } else {
+                Outcome::Failed
+            };
+            self.with_own(|own| (own.id() == id).then(|| own.settle(place.at_us, outcome)));
+            Ok::<(), StoreError>(())
+        };
+        let mut result = Ok(());
+        for turns in in_doubt.chunks(TURNS_AT_ONCE) {
+            result = join_all(turns.iter().map(&settle)).await.into_iter().fold(result, Result::and);
+        }
+        result
+    }
+
+    /// Recovers the abandoned logs that are this node's to recover.
+    pub async fn recover(self, cluster: &dyn LogCluster) -> Result<(), StoreError> {
+        let is_suspect =
+            |(head, _): &(Head, _)| head.stage != Stage::Free && !cluster.is_serving(&head.writer);
+        let has_suspects = lock(&self.state.directory).heads.values().any(is_suspect);
+        self.refresh_if_older(if has_suspects { SETTLE_EVERY / 2 } else { COPY_AGE_MAX }).await?;
+        let abandoned: Vec<Head> = {
+            let directory = lock(&self.state.directory);
+            let own_log = self.with_own(|own| own.id().0);
+            let silence =
+                |since| directory.read_at.map_or(Duration::ZERO, |at| at.saturating_duration_since(since));
+            let others = directory.heads.values().filter(|(head, _)| Some(head.log) != own_log);
+            let due = others.filter(|(head, since)| is_successor(cluster, head, silence(*since)));
+            due.map(|(head, _)| head.clone()).collect()
+        };
+        join_all(abandoned.into_iter().map(|head| self.recover_log(cluster, head)))
+            .await
+            .into_iter()
+            .collect()
+    }
+
+    async fn recover_log(self, cluster: &dyn LogCluster, mut head: Head) -> Result<(), StoreError> {
+        if head.stage != Stage::Recovering || head.writer != cluster.node() {
+            info!(log = head.log, writer = head.writer, "recovering an abandoned fact log");
+            if head.stage == Stage::Idle {
+                head.idle_until_us = self.store.now_us();
+            }
+            (head.term, head.stage) = ((head.term + 1) & !1, Stage::Recovering);
+            (head.sequence, head.writer) = (head.sequence + 1, cluster.node().to_owned());
+            self.put_head(&head).await?;
+        }
+        // The writer may be alive. After its lease it saves no turn without reading the head.
+        sleep(LEASE * 3 / 2).await;
+        let mut cursor = Cursor::new(head.log, head.watermark_us, i64::MAX);
+        loop {
+            cursor.read(self.store, TURNS_AT_ONCE).await?;
+            let rows = std::mem::take(&mut cursor.rows);
+            let Some((segment, last)) = rows.last() else { break };
+            join_all(rows.iter().map(|(segment, turn)| self.settle_row(cluster, *segment, turn)))
+                .await
+                .into_iter()
+                .collect::<Result<(), _>>()?;
+            head.segment_count += i32::from(*segment > head.segment);
+            (head.segment, head.last_us) = (head.segment.max(*segment), head.last_us.max(last.place.at_us));
+            (head.watermark_us, head.sequence) = (last.place.at_us, head.sequence + 1);
+            self.put_head(&head).await?;
+            self.refresh_if_older(COPY_AGE_MAX).await?;
+            let known = self.known_head(head.log);
+            // Another successor was faster.
+            if (known.term, known.stage) != (head.term, Stage::Recovering) {
+                return Ok(());
+            }
+        }
+        // The writer's last request may yet arrive.
+        for segment in cursor.finished {
+            self.store.truncate_segment(head.log, head.term, segment, head.watermark_us).await?;
+        }
+        self.store.truncate_log(head.log, head.term, Segment::starting_at(head.watermark_us)).await?;
+        let (watermark_us, sequence) = (head.watermark_us.max(head.last_us), u32::MAX / 2);
+        self.put_head(&Head { stage: Stage::Free, writer: String::new(), watermark_us, sequence, ..head })
+            .await?;
+        self.store.notify_peers();
+        Ok(())
+    }
+
+    async fn settle_row(
+        self,
+        cluster: &dyn LogCluster,
+        segment: Segment,
+        turn: &StoredFacts,
+    ) -> Result<(), StoreError> {
+        // An erasure found the row by its place in the customer, so that turn happened.
+        let Some(customer) = &turn.customer else { return Ok(()) };
+        if self.has_happened(cluster, customer, turn.place).await? {
+            return Ok(());
+        }
+        self.store.remove_turns(turn.place.log, segment, vec![turn.place.at_us]).await
+    }
+
+    async fn has_happened(
+        self,
+        cluster: &dyn LogCluster,
+        customer: &Arc<str>,
+        place: FactPlace,
+    ) -> Result<bool, StoreError> {
+        if !cluster.make_certain(customer).await {
+            let log = place.log;
+            return Err(StoreError::Unavailable(format!(
+                "fact log {log} waits for a customer whose owner does not answer"
+            )));
+        }
+        self.store.has_happened(customer, place).await
+    }
+
+    /// See [`FactLog::restore_facts`](crate::FactLog::restore_facts). Returns the segment of each turn.
+    pub async fn restore(self, turns: &[StoredFacts]) -> Result<BTreeMap<FactPlace, Segment>, StoreError> {
+        self.release().await?;
+        self.refresh().await?;
+        let mut logs = BTreeMap::<u32, BTreeMap<Segment, Vec<StoredFacts>>>::new();
+        let mut segments = BTreeMap::new();
+        let mut turns: Vec<&StoredFacts> = turns.iter().collect();
+        turns.sort_by_key(|turn| turn.place);
+        for turn in turns {
+            let (FactPlace { at_us, log }, last_us) = (turn.place, self.known_head(turn.place.log).last_us);
+            let of_log = logs.entry(log).or_default();
+            // What one call adds to the end of a log is one segment.
+            let segment = match of_log.keys().next_back().copied() {
+                _ if at_us <= last_us => segment_with(self.store, log, at_us).await?,
+                Some(segment) if segment.start_us() > last_us => segment,
+                _ => Segment::starting_at(at_us),
+            };
+            of_log.entry(segment).or_default().push(turn.clone());
+            segments.insert(turn.place, segment);
+        }
+        let logs: Vec<_> =
+            logs.into_iter().map(|(log, rows)| self.restore_log(self.known_head(log), rows)).collect();
+        try_join_all(logs).await?;
+        Ok(segments)
+    }
+
+    async fn restore_log(
+        self,
+        mut head: Head,
+        rows: BTreeMap<Segment, Vec<StoredFacts>>,
+    ) -> Result<(), StoreError> {
+        for (segment, turns) in rows {
+            // Under the next term, which no truncation has covered.
+            self.store.put_segment(head.log, head.term + 1, segment).await?;
+            for turns in turns.chunks(TURNS_AT_ONCE) {
+                self.store.put_turns(head.term + 1, segment, turns.to_vec()).await?;
+            }
+            head.first_us =
+                segment.start_us().min(if head.segment_count == 0 { i64::MAX } else { head.first_us });
+            head.last_us = turns.iter().map(|turn| turn.place.at_us).fold(head.last_us, i64::max);
+            head.segment_count += i32::from(segment > head.segment);
+            head.segment = head.segment.max(segment);
+        }
+        if !head.is_active() {
+            head.watermark_us = head.watermark_us.max(head.last_us);
+        }
+        self.put_head(&Head { sequence: head.sequence + 1, ..head }).await
+    }
+}
+
+/// Whether this node is to recover a log that is not its own, and whose head has been the same for so long.
+fn is_successor(cluster: &dyn LogCluster, head: &Head, silence: Duration) -> bool {
+    let silence_max = match head.stage {
+        Stage::Free => return false,
+        // From before a restart, or a recovery that was interrupted.
+        _ if head.writer == cluster.node() => return true,
+        _ if !cluster.is_serving(&head.writer) => SILENCE_MAX.1,
+        Stage::Idle => return false,
+        Stage::Open | Stage::Recovering => SILENCE_MAX.0,
+    };
+    let Some(overdue) = silence.checked_sub(silence_max) else { return false };
+    let key = match overdue.as_secs() / NEXT_CANDIDATE_AFTER.as_secs() {
+        0 => LogInfo::key(head.log),
+        candidate => format!("{}:{candidate}", LogInfo::key(head.log)),
+    };
+    cluster.owner(&key) == cluster.node()
+}

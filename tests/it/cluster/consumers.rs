@@ -1,0 +1,155 @@
+//! The fact log and its consumers in a cluster: through kills, and for an hour.
+
+use super::crowd::Crowd;
+use super::fleet::Fleet;
+use crate::durability::{all_facts, assert_facts_equal_views};
+use crate::feeds::{feed, playbook, webhook};
+use crate::harness::{Gateway, Node, rapport, until};
+use serde_json::Value as Json;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tests::chance::Chance;
+
+const THREE: [&str; 3] = ["n1", "n2", "n3"];
+
+fn with_parallel_feed(feed: &str) -> Fleet {
+    let fleet = Fleet::of(&THREE);
+    let dir = playbook(fleet.home(0).path(), &format!("{feed}, parallel: true"));
+    rapport(&[
+        "playbook",
+        "apply",
+        dir.to_str().unwrap(),
+        "--no-preflight",
+        "--server",
+        fleet.node(0).server(),
+    ])
+    .done();
+    fleet
+}
+
+fn setting(name: &str, default: u64) -> u64 {
+    std::env::var(name)
+        .map_or(default, |text| text.parse().unwrap_or_else(|_| panic!("{name} is a whole number")))
+}
+
+/// The largest lag among a node's consumers.
+fn lag_ms(node: &Node) -> u64 {
+    let jobs = node.client().get("/v1/jobs").ok();
+    jobs["jobs"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter_map(|job| job["consumer_lag_ms"].as_u64())
+        .max()
+        .unwrap_or(0)
+}
+
+/// Waits until the feed has delivered every fact, and checks that revisions give each customer's order.
+fn assert_all_arrive(gateway: &Gateway, node: &Node) {
+    let expected = all_facts(node.client());
+    let heard = until("every fact to arrive", || {
+        let facts = gateway.heard().into_iter().flat_map(|post| post.body.as_array().unwrap().clone());
+        let heard: BTreeMap<String, Json> = facts.map(|fact| (fact["id"].to_string(), fact)).collect();
+        expected.iter().all(|fact| heard.contains_key(&fact["id"].to_string())).then_some(heard)
+    });
+    let others = heard.values().filter(|fact| fact["subject"] != "the-last-one");
+    assert_eq!(others.count(), expected.len(), "the feed sent what did not happen");
+    let mut revisions = BTreeMap::new();
+    for fact in &expected {
+        let revision = heard[&fact["id"].to_string()]["revision"].as_u64().expect("a revision");
+        assert!(revisions.insert(fact["subject"].to_string(), revision) <= Some(revision), "{fact}");
+    }
+}
+
+#[test]
+#[ignore = "needs cql"]
+fn every_node_sends_its_share_of_a_parallel_feed_and_a_stopped_node_hands_it_over() {
+    let mut gateway = Gateway::new();
+    let mut fleet = with_parallel_feed(&webhook(&gateway));
+    (0..120).for_each(|number| fleet.node(0).client().grant(&format!("c{number}")));
+    let sent = |node: &Node| {
+        let metrics = String::from_utf8(node.client().get("/metrics").body).unwrap();
+        let line = metrics.lines().find_map(|line| line.strip_prefix("node_feed_facts_total{feed=\"dwh\"} "));
+        line.map_or(0, |count| count.parse::<u64>().unwrap())
+    };
+    let shares = until("two facts of each customer to be sent", || {
+        Some(fleet.running().map(sent).collect::<Vec<_>>()).filter(|shares| shares.iter().sum::<u64>() >= 240)
+    });
+    assert!(shares.iter().all(|share| *share <= 240 * 45 / 100), "{shares:?}");
+    assert_eq!(feed(fleet.node(1))["node"], "n1,n2,n3");
+
+    gateway.stop();
+    (120..150).for_each(|number| fleet.node(0).client().grant(&format!("c{number}")));
+    until("one node to show that all three are behind", || {
+        let cluster = fleet.node(0).client().get("/v1/cluster").ok();
+        let behind =
+            cluster["consumers"].as_array().unwrap().iter().filter(|it| it["name"] == "parallel_feeds");
+        (behind.map(|it| it["node"].to_string()).collect::<BTreeSet<_>>().len() == 3).then_some(())
+    });
+    assert_eq!(fleet.take(2).terminate().code(), Some(0));
+    gateway.start();
+    assert_all_arrive(&gateway, fleet.node(0));
+    assert!(
+        fleet.running().all(|node| !node.log().contains("abandoned fact log")),
+        "the log was handed over"
+    );
+}
+
+#[test]
+#[ignore = "needs cql, --long"]
+fn after_twenty_kills_facts_equal_the_customers_views_and_consumers_catch_up() {
+    let (gateway, mut dice) = (Gateway::new(), Chance::of_this_run("after_twenty_kills"));
+    let mut fleet = with_parallel_feed(&webhook(&gateway));
+    let crowd = Crowd::begin(fleet.running());
+    for _ in 0..setting("RAPPORT_TEST_KILLS", 20) {
+        crowd.answers(dice.within(20, 120));
+        let victim = dice.below(3) as usize;
+        crowd.avoids(victim);
+        fleet.take(victim).kill();
+        // Half of them are back before their shards have moved.
+        if dice.percent(50) {
+            crowd.answers(60);
+        }
+        crowd.asks(victim, fleet.start(victim));
+        fleet.settle();
+    }
+    let told = crowd.end();
+    assert_facts_equal_views(fleet.node(0).client(), told.customers());
+    assert_all_arrive(&gateway, fleet.node(1));
+    until("all consumers to catch up", || fleet.running().all(|node| lag_ms(node) < 5_000).then_some(()));
+    until("the feed to say so", || (feed(fleet.node(2))["behind_seconds"] == 0.0).then_some(()));
+}
+
+/// Compares the last quarter of the run with the second, by their medians: caches fill in the first.
+#[test]
+#[ignore = "needs cql, --long"]
+fn memory_and_lag_stay_flat_for_an_hour() {
+    const SAMPLES: u32 = 120;
+    let length = Duration::from_secs(setting("RAPPORT_TEST_SOAK_SECONDS", 3_600));
+    let fleet = with_parallel_feed("kind: file, path: facts.ndjson");
+    let resident_kb = |node: &Node| {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", node.pid())).unwrap();
+        let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).unwrap();
+        line.trim().trim_end_matches(" kB").parse::<u64>().unwrap()
+    };
+    let (crowd, mut samples) = (Crowd::begin(fleet.running()), Vec::new());
+    for _ in 0..SAMPLES {
+        crowd.answers(1);
+        std::thread::sleep(length / SAMPLES);
+        samples.push([
+            fleet.running().map(resident_kb).sum::<u64>(),
+            fleet.running().map(lag_ms).max().unwrap(),
+        ]);
+    }
+    let calls = crowd.end().calls();
+    let median = |quarter: usize, figure: usize| {
+        let samples = samples.chunks(SAMPLES as usize / 4).nth(quarter).unwrap();
+        let mut values: Vec<u64> = samples.iter().map(|sample| sample[figure]).collect();
+        values.sort_unstable();
+        values[values.len() / 2]
+    };
+    let [memory_kb, lag_ms] = [0, 1].map(|figure| (median(1, figure), median(3, figure)));
+    println!("{calls} calls in {length:?}; memory {memory_kb:?} kB, lag {lag_ms:?} ms");
+    assert!(memory_kb.1 <= memory_kb.0 * 11 / 10 + 16_000, "memory grew: {memory_kb:?} kB");
+    assert!(lag_ms.1 <= lag_ms.0 * 2 + 2_000, "lag grew: {lag_ms:?} ms");
+}
