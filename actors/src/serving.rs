@@ -19,5 +19,6 @@ pub(crate) mod bulk_turns;
 pub mod timers;
 pub mod rate_limiter;
 pub(crate) mod pace;
+pub(crate) mod leases;
 pub mod tables;
 pub mod evidence;

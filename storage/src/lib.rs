@@ -51,7 +51,7 @@ pub use playbook_store::{Activation, PlaybookRow, PlaybookStore, StoredDictionar
 pub use retention::{Forgotten, RowsBefore};
 pub use row_store::{Row, RowRange, RowStore, Versions, customer_partition};
 pub use scylla::Scylla;
-pub use total_store::{TotalLease, TotalStore, grantable};
+pub use total_store::{TOTAL_KEPT_MS, TotalLease, TotalStore, grantable};
 
 use std::pin::Pin;
 

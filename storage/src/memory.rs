@@ -318,6 +318,10 @@ impl DecisionLog for Memory {
                 rows.retain(|_, row| !row.is_expired(before.records_ms));
                 !rows.is_empty()
             });
+            let ended_by_ms = before.records_ms.saturating_sub(crate::TOTAL_KEPT_MS);
+            let is_kept =
+                |name: &str| crate::total_store::window_end_ms(name).is_none_or(|ms| ms > ended_by_ms);
+            tables.totals.retain(|name, _| is_kept(name));
             let mut forgotten =
                 Forgotten { facts: tables.remove_facts(before.facts_ms), ..Forgotten::default() };
             for customer in tables.customers.values_mut() {

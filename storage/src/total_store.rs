@@ -1,10 +1,15 @@
 //! The contract for totals: how much was granted of what there is only so much of.
 //!
-//! A total is one counter for all customers (a stock, a budget, a sender's quota). It is not asked for every contact: shards
-//! lease slices of it and use them up by themselves. What a shard loses with its slice is lost to everybody, so a total may
+//! A total is one counter for all customers (a stock, a budget, a sender's quota). It is not asked for every contact: nodes
+//! lease slices of it and use them up by themselves. What a node loses with its slice is lost to everybody, so a total may
 //! be undershot and is never overshot. Leaves out what a unit is, and when a total begins anew: that is another name.
+//!
+//! A total whose name ends in `@FROM-TO`, in milliseconds since 1970, counts in that window. It expires [`TOTAL_KEPT_MS`] after `TO`.
 
 use crate::StoreFuture;
+
+/// How long a total outlives its window, for late receipts and wrong clocks: 14 days.
+pub const TOTAL_KEPT_MS: i64 = 14 * 86_400_000;
 
 /// A slice that is asked for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,4 +48,9 @@ pub trait TotalStore: Send + Sync {
 #[must_use]
 pub fn grantable(granted: u64, lease: &TotalLease) -> u64 {
     lease.units.min(lease.limit.saturating_sub(granted))
+}
+
+/// When the window of a total ends; `None` if it has none.
+pub(crate) fn window_end_ms(name: &str) -> Option<i64> {
+    name.rsplit_once('@')?.1.rsplit_once('-')?.1.parse().ok()
 }

@@ -502,3 +502,18 @@ async fn decisions_from_before_an_upgrade_are_read_replaced_forgotten_and_erased
     assert_eq!(store.erase(&customer(117), Fence(1), 4).await.unwrap().decisions, 3);
     assert_eq!(files_with(dir.path(), "customer-117"), Vec::<String>::new());
 }
+
+#[tokio::test]
+async fn totals_are_purged_two_weeks_after_their_windows() {
+    use storage::{TOTAL_KEPT_MS, TotalLease, TotalStore};
+    let (_dir, store) = scratch(EmbeddedOptions::default()).unwrap();
+    let ended = (0..300).map(|home| format!("home/{home}@0-1000"));
+    let names: Vec<String> = ended.chain(["home/1@1000-2000".to_owned(), "stock-1@".to_owned()]).collect();
+    let leases =
+        names.iter().map(|name| store.lease_total(TotalLease { name: name.clone(), units: 1, limit: 1 }));
+    futures_util::future::try_join_all(leases).await.unwrap();
+    let records_ms = 1_000 + TOTAL_KEPT_MS;
+    let before = RowsBefore { contacts_ms: 0, decisions_ms: 0, plans_ms: 0, facts_ms: 0, records_ms };
+    while store.forget(before).await.unwrap().has_more {}
+    assert_eq!(store.totals().await.unwrap(), [(names[300].clone(), 1), (names[301].clone(), 1)]);
+}

@@ -101,7 +101,8 @@ impl Actors {
         let handle = Handle::with(view, lease, Policy::default(), Some(intake));
         let wall = Arc::clone(&clocks.wall);
         let store = Arc::new(Client::new(breaks, move || wall().ms() as u64));
-        let active = ActivePlaybook::new(Active::new(Arc::clone(&PLAYBOOK), Timestamp::from_ms(0)));
+        let playbook = crate::stock::playbook().unwrap_or_else(|| Arc::clone(&PLAYBOOK));
+        let active = ActivePlaybook::new(Active::new(playbook, Timestamp::from_ms(0)));
         let sent = Sent::default();
         let leaving = Arc::clone(&sent);
         let way_out = MessageSink::new(move |dispatch, _| {

@@ -10,7 +10,7 @@
 //! remembered; and at the end, when everything heals, that everything is served again.
 //! The fact log has a simulation of its own (`fact_log`).
 //! Deliberately absent: consents, refusals and what stands (I5 to I7), which belong to one customer's turn and are tested there; timers,
-//! evidence, totals; how `storage::scylla` writes a customer down ([ADR 21](../../docs/adr/0021-the-simulator-runs-the-real-actors.md)).
+//! evidence; how `storage::scylla` writes a customer down ([ADR 21](../../docs/adr/0021-the-simulator-runs-the-real-actors.md)).
 
 #![allow(clippy::unwrap_used, reason = "a test may stop at what it did not expect")]
 
@@ -21,6 +21,7 @@ mod disk;
 mod actors;
 mod store;
 mod callers;
+mod stock;
 mod history;
 mod late_write;
 mod fact_log;

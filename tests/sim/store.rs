@@ -5,7 +5,7 @@
 //! is never gone again for the next one.
 //!
 //! The same order of writes as `storage::scylla`: epoch, then a sequence that grows with every write of the process, saved or
-//! not. Rows beside the customer, evidence, facts, timers and totals are not in it: nothing of them decides what is told here.
+//! not. Rows beside the customer, evidence, facts and timers are not in it: nothing of them decides what is told here.
 
 use crate::scenario::Breaks;
 use std::collections::BTreeMap;
@@ -149,6 +149,11 @@ impl Client {
             // The process is dead: nothing ever happens in it again.
             Err(_) => std::future::pending().await,
         }
+    }
+
+    /// Whether a quorum answers in time.
+    pub async fn round_trip(&self) -> bool {
+        matches!(self.wish(Wish::Read(0)).await, Answer::Found(..))
     }
 
     async fn read(&self, key: Key) -> Result<Option<StoredCustomer>, StoreError> {
@@ -365,24 +370,6 @@ impl DueIndex for Client {
     }
 
     fn due(&self, _: u32, _: i64, _: usize) -> StoreFuture<'_, Vec<DueRow>> {
-        none()
-    }
-}
-
-impl TotalStore for Client {
-    fn lease_total(&self, _: TotalLease) -> StoreFuture<'_, u64> {
-        unused()
-    }
-
-    fn give_back_total<'a>(&'a self, _: &'a str, _: u64) -> StoreFuture<'a, ()> {
-        taken()
-    }
-
-    fn granted_total<'a>(&'a self, _: &'a str) -> StoreFuture<'a, u64> {
-        none()
-    }
-
-    fn totals(&self) -> StoreFuture<'_, Vec<(String, u64)>> {
         none()
     }
 }

@@ -12,6 +12,7 @@ pub mod look;
 mod channels;
 pub mod respond;
 mod repeats;
+mod stock;
 pub mod answer_time;
 mod telling;
 pub mod text_reply;

@@ -71,6 +71,8 @@ pub enum CountedContacts {
     Reserved,
     /// Those and offers shown when the customer came to us.
     Shown,
+    /// Acceptances, in whichever channel. Only for a total over all customers.
+    Accepted,
 }
 
 /// What a response suppresses.

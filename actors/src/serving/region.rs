@@ -14,6 +14,7 @@ pub(crate) use crate::serving::calls_in_hand::Ticket;
 use crate::serving::error::TurnError;
 use crate::serving::error::overloaded;
 pub use crate::serving::evidence::EvidenceLag;
+use crate::serving::leases::Leases;
 use crate::serving::options::{Clock, RegionOptions};
 use crate::serving::pace::Pace;
 use crate::serving::refused_values::RefusedValues;
@@ -23,7 +24,6 @@ use crate::serving::timers::Timers;
 use actix::{Actor, Addr, Arbiter, ArbiterHandle};
 use cluster::{Epoch, ShardId};
 use fallback::Fallbacks;
-use futures_util::future::join_all;
 use place::{RunningShard, ShardAccess, ShardPlace};
 use std::cell::Cell;
 use std::pin::pin;
@@ -90,6 +90,8 @@ impl Region {
         let places = (0..ownership.shard_count().get()).map(|_| ShardPlace::default()).collect();
         let pace = Pace::new(options.activations_per_second_max);
         let bulk_store = store.for_bulk().unwrap_or_else(|| Arc::clone(&store));
+        let leases = Leases::new(Arc::clone(&store), ownership.clone(), options.uptime.clone());
+        threads[0].spawn(Leases::upkeep(Arc::downgrade(&leases), Arc::clone(&clock)));
         let shared = Arc::new(SharedState {
             options,
             store,
@@ -104,6 +106,7 @@ impl Region {
             refused_values: RefusedValues::default(),
             bulk_turns: Arc::default(),
             timers,
+            leases,
             pace,
             placement_changed: Notify::new(),
         });
@@ -270,7 +273,10 @@ impl Region {
         while self.residency().calls > 0 && Instant::now() < until {
             tokio::time::sleep(Duration::from_millis(DRAIN_POLL_MS)).await;
         }
-        self.give_back(until).await;
+        let returned_by = until.max(Instant::now() + Duration::from_millis(LAST_WORD_MS));
+        if tokio::time::timeout_at(returned_by, self.shared.leases.return_all()).await.is_err() {
+            tracing::warn!("returning leased units of totals took too long");
+        }
         let kept = self.shared.evidence.keep_all(&*self.shared.store);
         let patience = until.max(Instant::now() + Duration::from_millis(LAST_WORD_MS));
         match tokio::time::timeout_at(patience, kept).await {
@@ -282,14 +288,6 @@ impl Region {
             arbiter.stop();
         }
         self.residency().calls
-    }
-
-    /// Lets every shard give its slices of totals back.
-    async fn give_back(&self, until: Instant) {
-        let served = self.places.iter().filter_map(ShardPlace::serving);
-        let given_back = served.map(|hosted| async move { hosted.shard.give_back(until).await });
-        // What was not given back by then is lost: undershot, never overshot.
-        let _ = tokio::time::timeout_at(until, join_all(given_back)).await;
     }
 }
 

@@ -5,7 +5,7 @@
 
 mod activation;
 mod due;
-pub(crate) mod totals;
+mod totals;
 mod addresses;
 pub mod passivation;
 pub(crate) mod turn;
@@ -27,7 +27,6 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use storage::{DueRow, OwnerCheck};
 use tokio::sync::oneshot;
-use totals::Slices;
 
 /// A call and who waits for its answer.
 pub(crate) struct QueuedCall {
@@ -89,7 +88,6 @@ pub(crate) struct Shard {
     pub owner: OwnerCheck,
     activations: Mutex<Activations>,
     resident: Mutex<Resident>,
-    slices: Mutex<Slices>,
 }
 
 /// Nothing panics half-way under these locks.
@@ -102,15 +100,7 @@ impl Shard {
         let activations = Mutex::new(Activations::new(shared.options.waiting_per_customer_max));
         let owners = Arc::clone(&shared);
         let owner = OwnerCheck::new(move || owners.holds(id, epoch));
-        Arc::new(Shard {
-            id,
-            epoch,
-            shared,
-            owner,
-            activations,
-            resident: Mutex::default(),
-            slices: Mutex::default(),
-        })
+        Arc::new(Shard { id, epoch, shared, owner, activations, resident: Mutex::default() })
     }
 
     pub(super) fn activations(&self) -> MutexGuard<'_, Activations> {
@@ -119,10 +109,6 @@ impl Shard {
 
     pub(super) fn resident(&self) -> MutexGuard<'_, Resident> {
         locked(&self.resident)
-    }
-
-    pub(super) fn slices(&self) -> MutexGuard<'_, Slices> {
-        locked(&self.slices)
     }
 
     /// A customer as it was saved last, if it is in memory here. A turn under way is not waited for.

@@ -4,6 +4,7 @@ use crate::learning::active::ActivePlaybook;
 use crate::serving::bulk_turns::BulkTurns;
 use crate::serving::call::Urgency;
 use crate::serving::evidence::Evidence;
+use crate::serving::leases::Leases;
 use crate::serving::options::{Clock, RegionOptions};
 use crate::serving::pace::Pace;
 use crate::serving::refused_values::RefusedValues;
@@ -29,6 +30,7 @@ pub(crate) struct SharedState {
     pub refused_values: RefusedValues,
     pub bulk_turns: Arc<BulkTurns>,
     pub timers: Timers,
+    pub leases: Arc<Leases>,
     pub pace: Pace,
     /// The region has followed the placement: who waits for a shard's fate looks again, in the order of arrival.
     pub placement_changed: Notify,

@@ -107,6 +107,7 @@ mod stages;
 mod tags;
 mod totals;
 mod totals_shards;
+mod leases;
 mod turns;
 mod journeys;
 mod journeys_keep_up;

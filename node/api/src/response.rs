@@ -188,7 +188,7 @@ pub struct ResponseAnswer {
     pub contact_state: Option<Word>,
     /// What is suppressed from now on, as `scope:id`.
     pub suppressed: Vec<String>,
-    /// Why it was not applied: repeated or expired.
+    /// Why it was not applied: repeated, expired or out_of_stock.
     #[schemars(with = "Option<NotAppliedWord>")]
     pub code: Option<Word>,
     /// The same, for people.

@@ -48,7 +48,7 @@ words! {
     /// What a text means.
     MeaningWord: "stop", "start", "yes", "no", "unknown";
     /// Why nothing was applied.
-    NotAppliedWord: "repeated", "expired", "no_offer", "unknown_contact", "wrong_offer", "wrong_decision",
+    NotAppliedWord: "repeated", "expired", "out_of_stock", "no_offer", "unknown_contact", "wrong_offer", "wrong_decision",
         "time_in_future", "time_too_old";
     /// Why a plan was not issued.
     NotIssuedWord: "too_late", "not_told", "too_many_plans", "billing_behind";

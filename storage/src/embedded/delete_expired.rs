@@ -22,6 +22,7 @@ pub(super) struct Purge<'c> {
     facts: FactPurge<'c>,
     records: Statement<'c>,
     plain_rows: Statement<'c>,
+    totals: TotalPurge<'c>,
 }
 
 struct TablePurge<'c> {
@@ -39,6 +40,7 @@ impl<'c> Purge<'c> {
             older_decisions: TablePurge::prepare(conn, "older_decisions")?,
             plans: TablePurge::prepare(conn, "plans")?,
             facts: FactPurge::prepare(conn)?,
+            totals: TotalPurge::prepare(conn)?,
             records: conn.prepare(&format!(
                 "delete from records where key in (select key from records where expires_at_ms <= ?1 limit {ROWS_MAX})"
             ))?,
@@ -52,7 +54,8 @@ impl<'c> Purge<'c> {
     /// One step; the one after the last begins at the first customer again.
     pub fn step(&mut self, before: RowsBefore) -> Result<Forgotten> {
         let tables = [&mut self.contacts, &mut self.decisions, &mut self.older_decisions, &mut self.plans];
-        if tables.iter().all(|table| table.from.is_none()) {
+        if tables.iter().all(|table| table.from.is_none()) && self.totals.after.is_none() {
+            self.totals.after = Some(String::new());
             for table in tables {
                 table.from = Some(i64::MIN);
             }
@@ -62,6 +65,7 @@ impl<'c> Purge<'c> {
         let (older, older_left) = self.older_decisions.step(before.decisions_ms)?;
         let (plans, plans_left) = self.plans.step(before.plans_ms)?;
         let (facts, facts_left) = self.facts.step(before.facts_ms)?;
+        let totals_left = self.totals.step(before.records_ms)?;
         let records_left = self.records.execute([before.records_ms])? == ROWS_MAX;
         let rows_left = self.plain_rows.execute([before.records_ms])? == ROWS_MAX;
         let has_more = contacts_left
@@ -70,8 +74,40 @@ impl<'c> Purge<'c> {
             || plans_left
             || facts_left
             || records_left
-            || rows_left;
+            || rows_left
+            || totals_left;
         Ok(Forgotten { contacts, decisions: decisions + older, plans, facts, has_more })
+    }
+}
+
+/// Goes through the totals by name, and deletes those that have expired.
+struct TotalPurge<'c> {
+    names: Statement<'c>,
+    remove: Statement<'c>,
+    /// The last name of the step before; `None` once the round has reached the end.
+    after: Option<String>,
+}
+
+impl<'c> TotalPurge<'c> {
+    fn prepare(conn: &'c Connection) -> Result<TotalPurge<'c>> {
+        let names = format!("select name from totals where name > ?1 order by name limit {ROWS_MAX}");
+        let remove = conn.prepare("delete from totals where name = ?1")?;
+        Ok(TotalPurge { names: conn.prepare(&names)?, remove, after: None })
+    }
+
+    /// Whether there are names left to look at.
+    fn step(&mut self, now_ms: i64) -> Result<bool> {
+        let Some(after) = self.after.take() else { return Ok(false) };
+        let mut names: Vec<String> =
+            self.names.query_map([after], |row| row.get(0))?.collect::<Result<_>>()?;
+        let ended_by_ms = now_ms.saturating_sub(crate::TOTAL_KEPT_MS);
+        for name in &names {
+            if crate::total_store::window_end_ms(name).is_some_and(|end_ms| end_ms <= ended_by_ms) {
+                self.remove.execute([name])?;
+            }
+        }
+        self.after = if names.len() == ROWS_MAX { names.pop() } else { None };
+        Ok(self.after.is_some())
     }
 }
 

@@ -58,6 +58,7 @@ pub(super) struct Statements {
     pub put_first_total: PreparedStatement,
     pub put_total: PreparedStatement,
     pub total: PreparedStatement,
+    pub committed_total: PreparedStatement,
     pub totals: PreparedStatement,
     pub put_datacenter: PreparedStatement,
     pub datacenter: PreparedStatement,
@@ -228,9 +229,10 @@ impl Statements {
                 "SELECT at, customer, key FROM ks.due WHERE shard = ? AND hour = ? AND at < ? LIMIT ?",
             )
             .await?,
-            put_first_total: write("INSERT INTO ks.totals (name, granted) VALUES (?, ?) IF NOT EXISTS").await?,
-            put_total: write("UPDATE ks.totals SET granted = ? WHERE name = ? IF granted = ?").await?,
+            put_first_total: write("INSERT INTO ks.totals (name, granted) VALUES (?, ?) IF NOT EXISTS USING TTL ?").await?,
+            put_total: write("UPDATE ks.totals USING TTL ? SET granted = ? WHERE name = ? IF granted = ?").await?,
             total: serial(read("SELECT granted FROM ks.totals WHERE name = ?").await?),
+            committed_total: read("SELECT granted FROM ks.totals WHERE name = ?").await?,
             totals: read("SELECT name FROM ks.totals").await?,
             put_fact: write(
                 "INSERT INTO ks.facts (log, hour, place, customer, personal, body) VALUES (?, ?, ?, ?, ?, ?) \

@@ -1,27 +1,33 @@
 //! Totals: read, and set if nobody came between (LWT). Asked for in slices, so far less often than customers are saved.
 //!
-//! A try whose answer is lost is not repeated here: what it may have granted is lost, which the contract allows.
+//! The read is a plain one, because the LWT checks it. A try whose answer is lost is not repeated here: what it may have granted is lost, which the contract allows.
 
 use super::{Scylla, outcome};
-use crate::{StoreError, StoreFuture, TotalLease, TotalStore, grantable};
+use crate::total_store::window_end_ms;
+use crate::{StoreError, StoreFuture, TOTAL_KEPT_MS, TotalLease, TotalStore, grantable};
+use scylla::statement::prepared::PreparedStatement;
 
 /// How often a total is read again because somebody else set it in between.
 const TRIES_MAX: usize = 16;
 
 impl Scylla {
     /// `None`: never granted.
-    async fn granted(&self, name: &str) -> Result<Option<u64>, StoreError> {
-        let answer = self.link.read(&self.statements.total, (name,)).await?;
+    async fn granted(&self, read: &PreparedStatement, name: &str) -> Result<Option<u64>, StoreError> {
+        let answer = self.link.read(read, (name,)).await?;
         let row = answer.maybe_first_row::<(i64,)>().map_err(|error| outcome::of_shape(&error))?;
         Ok(row.map(|(granted,)| granted as u64))
     }
 
     async fn set_granted(&self, name: &str, before: Option<u64>, granted: u64) -> Result<bool, StoreError> {
         let granted = i64::try_from(granted).map_err(|error| outcome::of_shape(&error))?;
+        let ttl_s = window_end_ms(name).map_or(0, |end_ms| {
+            let left_s = (end_ms / 1_000 - self.clock.now_s()).max(0) + TOTAL_KEPT_MS / 1_000;
+            self.clock.ttl_s(i32::try_from(left_s).unwrap_or(i32::MAX))
+        });
         match before {
-            None => self.link.compare_and_set(&self.statements.put_first_total, (name, granted)).await,
+            None => self.link.compare_and_set(&self.statements.put_first_total, (name, granted, ttl_s)).await,
             Some(before) => {
-                let values = (granted, name, before as i64);
+                let values = (ttl_s, granted, name, before as i64);
                 self.link.compare_and_set(&self.statements.put_total, values).await
             }
         }
@@ -29,7 +35,7 @@ impl Scylla {
 
     async fn lease_units(&self, lease: &TotalLease) -> Result<u64, StoreError> {
         for _ in 0..TRIES_MAX {
-            let before = self.granted(&lease.name).await?;
+            let before = self.granted(&self.statements.committed_total, &lease.name).await?;
             let units = grantable(before.unwrap_or(0), lease);
             if units == 0 || self.set_granted(&lease.name, before, before.unwrap_or(0) + units).await? {
                 return Ok(units);
@@ -40,7 +46,9 @@ impl Scylla {
 
     async fn give_units_back(&self, name: &str, units: u64) -> Result<(), StoreError> {
         for _ in 0..TRIES_MAX {
-            let Some(before) = self.granted(name).await? else { return Ok(()) };
+            let Some(before) = self.granted(&self.statements.committed_total, name).await? else {
+                return Ok(());
+            };
             if units == 0 || self.set_granted(name, Some(before), before.saturating_sub(units)).await? {
                 return Ok(());
             }
@@ -50,7 +58,7 @@ impl Scylla {
 }
 
 impl Scylla {
-    /// Reads a whole table, a small one: only a transfer asks for it. Each total is then read as a lease reads it, so that one
+    /// Reads a whole table, a small one: only a transfer asks for it. Each total is then read serially, so that one
     /// that was being set is told as it is.
     async fn all_granted(&self) -> Result<Vec<(String, u64)>, StoreError> {
         let answer = self.link.read(&self.statements.totals, ()).await?;
@@ -58,7 +66,7 @@ impl Scylla {
         let mut all = Vec::new();
         for name in names {
             let (name,) = name.map_err(|error| outcome::of_shape(&error))?;
-            if let Some(granted) = self.granted(&name).await? {
+            if let Some(granted) = self.granted(&self.statements.total, &name).await? {
                 all.push((name, granted));
             }
         }
@@ -77,7 +85,7 @@ impl TotalStore for Scylla {
     }
 
     fn granted_total<'a>(&'a self, name: &'a str) -> StoreFuture<'a, u64> {
-        Box::pin(async move { Ok(self.granted(name).await?.unwrap_or(0)) })
+        Box::pin(async move { Ok(self.granted(&self.statements.total, name).await?.unwrap_or(0)) })
     }
 
     fn totals(&self) -> StoreFuture<'_, Vec<(String, u64)>> {

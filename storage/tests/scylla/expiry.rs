@@ -125,3 +125,23 @@ async fn the_servers_remove_an_expired_record() {
     assert_eq!(store.compare_and_set("/a/k", None, "3").await, Ok(true));
     drop_keyspace(&options).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs cql"]
+async fn a_total_expires_two_weeks_after_its_window() {
+    use storage::{TOTAL_KEPT_MS, TotalLease, TotalStore};
+    let options = keyspace(&server()).await;
+    let store = connect(&options).await;
+    let windowed = format!("home/1@0-{}", store.server_clock_ms().await.unwrap() + 3_600_000);
+    let (session, expected_s) = (session(&options).await, (TOTAL_KEPT_MS / 1_000) as i32 + 3_600);
+    let text = format!("SELECT TTL(granted) FROM {}.totals WHERE name = ?", options.keyspace);
+    // The first lease inserts, and the second updates.
+    for name in [&*windowed, &*windowed, "stock@", "stock@"] {
+        assert_eq!(store.lease_total(TotalLease { name: name.into(), units: 1, limit: 2 }).await, Ok(1));
+        let rows = session.query_unpaged(&*text, (name,)).await.unwrap().into_rows_result().unwrap();
+        let ttl_s = rows.first_row::<(Option<i32>,)>().unwrap().0;
+        assert_eq!(ttl_s.is_some(), name == windowed);
+        assert!(ttl_s.is_none_or(|ttl_s| (expected_s - 600..=expected_s + 1).contains(&ttl_s)), "{ttl_s:?}");
+    }
+    drop_keyspace(&options).await;
+}

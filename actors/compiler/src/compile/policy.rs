@@ -201,11 +201,30 @@ fn cap(written: &WrittenCap, look_up: &mut LookUp<'_>) -> Option<Cap> {
         let what = format!("{about} is shared and rolls by {}", rolling.value);
         look_up.error(rolling.at, what, "give a day or more");
     }
-    let words = [("reserved", CountedContacts::Reserved), ("shown", CountedContacts::Shown)];
+    let words = [
+        ("reserved", CountedContacts::Reserved),
+        ("shown", CountedContacts::Shown),
+        ("accepted", CountedContacts::Accepted),
+    ];
     let counts = written
         .counts
         .as_ref()
         .map_or(Some(CountedContacts::Reserved), |text| look_up.word(text, &about, &words));
+    if let (Some(CountedContacts::Accepted), Some(text)) = (counts, &written.counts) {
+        let mut refuse = |what: &str, fix: &str| {
+            look_up.error(text.at, format!("{about} counts acceptances, and {what}"), fix.to_owned());
+        };
+        if subject.is_some() && !total {
+            refuse("is not over all customers", "add subject: offer_total");
+        }
+        if written.reserve.is_some() {
+            refuse("has a reserve", "remove reserve");
+        }
+        let mut paths = matches.iter().flat_map(|rule| rule.reads_context());
+        if let Some(path) = paths.find(|path| !playbook::fields::REMEMBERED.contains(&&***path)) {
+            refuse(&format!("an acceptance has no c.{path}"), "match by the offer, the channel or tags");
+        }
+    }
     let limit = u32::try_from(written.limit.value).ok();
     let reserve = written.reserve.as_ref();
     let reserve = reserve.and_then(|it| look_up.within(it, 0.0, 1e12, format_args!("{about}: reserve")));

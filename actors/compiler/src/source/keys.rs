@@ -583,8 +583,9 @@ keys! {
         "limit": Int, required;
         /// In which time. Only an `offer_total` may go without: it then counts for ever.
         "window": Object(&CAP_WINDOW);
-        /// `reserved` counts contacts that we begin. `shown` also counts offers shown when the customer came to us.
-        "counts": OneOf(&["reserved", "shown"]) => "reserved";
+        /// `reserved` counts contacts that we begin. `shown` also counts offers shown when the customer came to us. `accepted` counts
+        /// acceptances, and is for `offer_total` only.
+        "counts": OneOf(&["reserved", "shown", "accepted"]) => "reserved";
         /// Keeps the last contact for an offer whose priority is at least this.
         "reserve": Number;
     }

@@ -120,6 +120,8 @@ impl Customer {
             decided.contacts.iter().map(|contact| facts::of_contact(contact, "reserved", turn.now));
         let told = facts::of_decision(&decision, &request).counting(counts);
         let told = std::iter::once(told).chain(reserved).collect();
+        let required =
+            decision.items.iter().flat_map(|item| self.stock_of(&item.offer, &request, turn)).collect();
         let logged = LoggedDecision {
             decision: Arc::clone(&decision),
             request,
@@ -137,7 +139,7 @@ impl Customer {
             contacts: decided.contacts,
             decisions: vec![logged],
             evidence: evidence.into_iter().collect(),
-            units: UnitMoves { taken: decided.taken, ..UnitMoves::default() },
+            units: UnitMoves { taken: decided.taken, required, ..UnitMoves::default() },
             ..Outcome::changed(Reply::Decision(Arc::clone(&decision)))
         };
         if asked.question.delivery.leaves() {

@@ -19,10 +19,10 @@ impl Customer {
         let question = DecisionRequest { request_id: None, ..question.clone() };
         let mut decided = self.clone().on_decide(&question, turn);
         let Some(logged) = decided.decisions.pop() else { return Outcome::unchanged(decided.reply) };
-        let taken = decided.units.taken;
+        let UnitMoves { taken, required, .. } = decided.units;
         let given_back = taken.iter().map(|one| one.unit.clone()).collect();
         Outcome {
-            units: UnitMoves { taken, given_back, owed: Vec::new() },
+            units: UnitMoves { taken, required, given_back, owed: Vec::new() },
             ..Outcome::unchanged(Reply::Looked(Box::new(logged)))
         }
     }

@@ -8,6 +8,7 @@ use crate::command::orders::OrderReceipt;
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::repeats;
 use crate::command::results::REACHED;
+use crate::command::stock::OUT_OF_STOCK;
 use crate::command::tags::plausible_time;
 use crate::customer::Customer;
 use crate::customer::contact_history::{Contact, ReceiptEffect, Unit};
@@ -60,11 +61,19 @@ impl Customer {
                 ..ResponseOutcome::default()
             }));
         }
+        let flaw = self.answer_flaw(response, &target, at, playbook);
+        let stock = if flaw.is_none() { self.stock_taken_by(response, &target, turn) } else { Vec::new() };
+        // Its id is not recorded: a repetition must not be answered `repeated`, which would pass for a success.
+        if stock
+            .iter()
+            .any(|one| turn.left.iter().any(|told| told.units == 0 && told.name == one.unit.name()))
+        {
+            return self.on_void_yes(response, &target, at, OUT_OF_STOCK, turn);
+        }
         if let Some(hash) = by_id {
             self.recent.record_response(hash, turn.now);
             self.recent.record_contents(hash, said, turn.now);
         }
-        let flaw = self.answer_flaw(response, &target, at, playbook);
         if let Some(flaw) = flaw.filter(|_| response.kind == ResponseKind::Accepted) {
             return self.on_void_yes(response, &target, at, flaw, turn);
         }
@@ -93,6 +102,9 @@ impl Customer {
         let is_yes = response.kind == ResponseKind::Accepted && hearing == ReceiptEffect::First;
         // A plan that was not issued is not carried out either.
         let is_yes = is_yes && plan.as_ref().is_none_or(|plan| plan.issued);
+        if is_yes {
+            units.taken = stock;
+        }
         let decision_id = self.decision_answered(response, &target).filter(|_| is_yes).map(str::to_owned);
         let order = decision_id.as_deref().and_then(|id| self.order_accepted(&target, id, turn));
         let news = hearing != ReceiptEffect::HeardBefore;
@@ -159,7 +171,7 @@ impl Customer {
         outcome
     }
 
-    /// A yes that was said before, or comes too late, shows that the message arrived, and does nothing else.
+    /// A yes that was said before, comes too late or finds no stock, shows that the message arrived, and does nothing else.
     fn on_void_yes(
         &mut self,
         response: &Response,
@@ -190,7 +202,7 @@ impl Customer {
             outcome.tell(told);
             outcome.contacts = vec![late.clone()];
         }
-        let plan = self.accepted_before(response, target);
+        let plan = self.accepted_before(response, target).filter(|_| flaw != OUT_OF_STOCK);
         let plan = plan.map(|told| Acceptance { reason: (!told.issued).then_some("too_late"), ..told });
         outcome.changed |= response.response_id.is_some();
         outcome.reply = Reply::Response(ResponseOutcome {
@@ -379,6 +391,7 @@ fn identities(response: &Response, target: &ResponseTarget) -> (Option<IdHash>, 
 fn why_not(code: Word) -> String {
     let words = match code {
         EXPIRED => "the time to answer was over",
+        OUT_OF_STOCK => "the stock of the offer is used up",
         _ => "received before",
     };
     words.to_owned()
@@ -449,7 +462,7 @@ pub struct ResponseOutcome {
     pub suppressed: Vec<String>,
     /// For a word of acceptance: what became of the plan that was told with the offer.
     pub plan: Option<Acceptance>,
-    /// Why it was not applied: `expired` or `repeated`.
+    /// Why it was not applied: `expired`, `repeated` or `out_of_stock`.
     #[serde(default, deserialize_with = "playbook::base::word::known_if_any")]
     pub code: Option<Word>,
     /// The same, for people.

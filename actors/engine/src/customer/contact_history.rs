@@ -401,6 +401,12 @@ impl Unit {
         }
     }
 
+    /// Whether it is of a cap that a few customers share, whose id is followed by the hash of what they share.
+    #[must_use]
+    pub fn is_shared(&self) -> bool {
+        self.cap.rsplit_once('/').is_some_and(|(_, hash)| hash.len() == 32)
+    }
+
     /// Whether a contact sent in this stretch of time (first and last moment) counts in the window.
     #[must_use]
     pub fn reached_by(&self, (first, last): (Timestamp, Timestamp)) -> bool {

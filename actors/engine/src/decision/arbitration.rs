@@ -13,7 +13,7 @@ use playbook::arms::{drawn_any, tie_break};
 use playbook::base::limits::ITEMS_MAX;
 use playbook::base::question::Direction;
 use playbook::base::value::Name;
-use playbook::contact_rules::Cap;
+use playbook::contact_rules::{Cap, CountedContacts};
 use playbook::offer::{ContextWeight, Offer, OfferKind, OfferScope};
 use playbook::{Facts, Formula, Rule};
 use smallvec::SmallVec;
@@ -333,7 +333,10 @@ struct ImpressionCapacity<'a> {
 impl<'a> ImpressionCapacity<'a> {
     fn of(case: &Case<'a>) -> Self {
         let direction = case.facts.request.direction;
-        let matters = |cap: &Cap| direction == Direction::Inbound || cap.reserve.is_some();
+        let matters = |cap: &Cap| {
+            cap.counts != CountedContacts::Accepted
+                && (direction == Direction::Inbound || cap.reserve.is_some())
+        };
         let room = |(ix, (cap, used)): (usize, &(&'a Cap, CapUse))| {
             matters(cap).then_some((*cap, ix, used.limit.saturating_sub(used.used)))
         };

@@ -107,7 +107,7 @@ impl<'a> Case<'a> {
         let zone = customer.zone(playbook, now);
         let slot =
             RequestedSlot { sending, line: request.line.as_ref(), zone: &zone, words: &playbook.vocabulary };
-        let binding = |cap: &&Cap| outbound || cap.counts == CountedContacts::Shown;
+        let binding = |cap: &&Cap| outbound || cap.counts != CountedContacts::Reserved;
         let binding: Vec<&Cap> = playbook.caps.iter().filter(binding).collect();
         let totals = binding.iter().filter(|cap| is_total(cap));
         let units: Vec<(&Cap, Vec<Unit>)> =
@@ -443,7 +443,11 @@ impl<'a> Case<'a> {
     /// where a cap counts it.
     pub(crate) fn lacks_contact_capacity(&self, offer: &Offer) -> bool {
         let is_sent = self.facts.request.direction == Direction::Outbound;
-        !self.has_contact_room && (is_sent || self.caps_about(offer).next().is_some())
+        let facts = self.facts.with(offer);
+        let counts = |(cap, _): &(&Cap, CapUse)| {
+            cap.counts == CountedContacts::Shown && is_capped(&offer.purpose) && binds(&cap.matches, &facts)
+        };
+        !self.has_contact_room && (is_sent || self.caps.iter().any(counts))
     }
 
     /// The first moment at which every full cap about the offer has room again and no quiet time is on; `None`: not by itself.
@@ -526,7 +530,12 @@ impl<'a> Case<'a> {
             return Vec::new();
         }
         let facts = self.facts.with(offer);
-        let about = self.units.iter().filter(|(cap, _)| binds(&cap.matches, &facts));
+        // An offer passes a full total only if the customer holds a unit of it already.
+        let is_full =
+            |cap: &Cap| self.caps.iter().any(|(_, used)| used.id == cap.id && used.used >= used.limit);
+        let about = self.units.iter().filter(|(cap, _)| {
+            cap.counts != CountedContacts::Accepted && binds(&cap.matches, &facts) && !is_full(cap)
+        });
         let taking = |cap: &Cap, unit: &Unit| TakenUnit { unit: unit.clone(), limit: cap.limit };
         let channel = &self.facts.request.channel;
         let of_experiment = self

@@ -16,6 +16,7 @@ use crate::decision::relations;
 use crate::decision::totals::is_total;
 use crate::decision::voice::Voice;
 use playbook::base::question::Direction;
+use playbook::contact_rules::{Cap, CountedContacts};
 use playbook::layers::Layer;
 use playbook::offer::Offer;
 use playbook::use_cases::RolloutStage;
@@ -85,7 +86,8 @@ fn may_still_have<'a>(case: &Case<'a>, offer: &'a Offer) -> bool {
 
 /// Whether a cap has no room for it. Of the stock the customer may have a unit already.
 fn has_full_cap(case: &Case<'_>, offer: &Offer, holds_unit: bool) -> bool {
-    case.full_caps_against(offer).any(|ix| !(holds_unit && is_total(case.caps[ix].0)))
+    let is_held = |cap: &Cap| holds_unit && is_total(cap) && cap.counts != CountedContacts::Accepted;
+    case.full_caps_against(offer).any(|ix| !is_held(case.caps[ix].0))
 }
 
 /// Whether another message may go out with it: that is a contact like any other.

@@ -43,6 +43,8 @@ pub struct TakenUnit {
 pub struct UnitMoves {
     /// Taken by new contacts: the turn may be kept only if they were there to take.
     pub taken: Vec<TakenUnit>,
+    /// Not taken, but an acceptance of what was decided would take them: the turn may be kept only if their totals are not used up.
+    pub required: Vec<TakenUnit>,
     /// Given back by contacts that were not sent, or not in this window.
     pub given_back: Vec<Unit>,
     /// Taken again by contacts that were given up and arrived after all: owed, whether there are any or not.
@@ -53,6 +55,7 @@ impl UnitMoves {
     /// Adds what moved besides.
     pub fn absorb(&mut self, other: UnitMoves) {
         self.taken.extend(other.taken);
+        self.required.extend(other.required);
         self.given_back.extend(other.given_back);
         self.owed.extend(other.owed);
     }

@@ -91,7 +91,6 @@ impl Follower {
         if let ShardState::Leaving { since } = &before {
             metrics::handover("called_off", since.elapsed());
         }
-        abandon(before);
         tracing::debug!(%shard, %epoch, "took a shard over");
     }
 
@@ -134,10 +133,7 @@ impl Follower {
                     shared.ownership.released(shard, epoch);
                 });
             }
-            Some(before) => {
-                abandon(before.standing);
-                shared.ownership.released(shard, epoch);
-            }
+            Some(_) => shared.ownership.released(shard, epoch),
         }
     }
 
@@ -147,28 +143,17 @@ impl Follower {
         if let ShardState::Leaving { since } = &before {
             metrics::handover("moved", since.elapsed());
         }
-        abandon(before);
         self.shared.evidence.let_go(shard.0);
         tracing::debug!(%shard, "let a shard go");
     }
 }
 
-/// Finishes the turns in flight and gives back what was leased.
+/// Finishes the turns in flight.
 async fn finish(shared: &SharedState, shard: ShardId, hosted: &RunningShard) {
     hosted.calls.over().await;
     let deadline = Instant::now() + Duration::from_millis(LAST_WORD_MS);
-    // What can't be given back or kept in time is lost: undershot, never overshot.
-    let _ = tokio::time::timeout_at(deadline, hosted.shard.give_back(deadline)).await;
     let kept = shared.evidence.keep_one(&*shared.store, shard.0);
     if !matches!(tokio::time::timeout_at(deadline, kept).await, Ok(Ok(()))) {
         tracing::warn!(%shard, "the last evidence of a shard was not kept");
-    }
-}
-
-/// Another owns it, or owns it anew. Turns in flight notice when they look at their epoch.
-fn abandon(before: ShardState) {
-    if let ShardState::Serving(hosted) = before {
-        let deadline = Instant::now() + Duration::from_millis(LAST_WORD_MS);
-        tokio::task::spawn_local(async move { hosted.shard.give_back(deadline).await });
     }
 }

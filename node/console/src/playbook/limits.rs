@@ -44,6 +44,7 @@ fn limit(cap: &Cap) -> String {
     let count = match cap.counts {
         CountedContacts::Reserved => many(u64::from(cap.limit), "contact"),
         CountedContacts::Shown => format!("shown {}", many(u64::from(cap.limit), "time")),
+        CountedContacts::Accepted => many(u64::from(cap.limit), "acceptance"),
     };
     let span = match cap.window {
         CapWindow::Calendar(CalendarUnit::Day) => " a day".to_owned(),

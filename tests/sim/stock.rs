@@ -1,0 +1,101 @@
+//! A stock that all nodes lease from, through crashes, partitions and a slow store: never more contacts than units.
+//!
+//! The counter is one for the whole world. A request reaches it, and the answer the node, by a round trip to the replicas each, so
+//! both can be late or lost.
+
+use crate::scenario::{Breaks, Faults, Scenario};
+use crate::store::Client;
+use crate::world::{Report, in_paused_time, run};
+use actors::playbook::compile::compile;
+use actors::playbook::{Dictionary, Playbook};
+use std::cell::RefCell;
+use std::sync::Arc;
+use storage::{Memory, StoreError, StoreFuture, TotalLease, TotalStore};
+
+/// Large enough for nodes to hold spare units. Most of it is granted before a run.
+const LIMIT: u64 = 4_000;
+
+thread_local! {
+    /// The playbook and the counter of the run on this thread, if it has a stock.
+    static STOCK: RefCell<Option<(Arc<Playbook>, Arc<Memory>)>> = const { RefCell::new(None) };
+}
+
+/// The playbook of a run with a stock.
+pub fn playbook() -> Option<Arc<Playbook>> {
+    STOCK.with_borrow(|stock| Some(Arc::clone(&stock.as_ref()?.0)))
+}
+
+async fn request<T>(
+    client: &Client,
+    apply: impl AsyncFnOnce(Arc<Memory>) -> Result<T, StoreError>,
+) -> Result<T, StoreError> {
+    let counter = STOCK.with_borrow(|stock| Arc::clone(&stock.as_ref().expect("a run with a stock").1));
+    let unknown = || StoreError::MaybeApplied("no quorum".to_owned());
+    if !client.round_trip().await {
+        return Err(unknown());
+    }
+    let answer = apply(counter).await;
+    if client.round_trip().await { answer } else { Err(unknown()) }
+}
+
+impl TotalStore for Client {
+    fn lease_total(&self, lease: TotalLease) -> StoreFuture<'_, u64> {
+        Box::pin(request(self, async move |counter| counter.lease_total(lease).await))
+    }
+
+    fn give_back_total<'a>(&'a self, name: &'a str, units: u64) -> StoreFuture<'a, ()> {
+        Box::pin(request(self, async move |counter| counter.give_back_total(name, units).await))
+    }
+
+    fn granted_total<'a>(&'a self, name: &'a str) -> StoreFuture<'a, u64> {
+        Box::pin(request(self, async move |counter| counter.granted_total(name).await))
+    }
+
+    fn totals(&self) -> StoreFuture<'_, Vec<(String, u64)>> {
+        Box::pin(request(self, async move |counter| counter.totals().await))
+    }
+}
+
+/// Runs a scenario with so many units left. Also returns how many of them are still granted at the end.
+fn sell(scenario: &Scenario, units: u64) -> (Report, u64) {
+    let cap = format!("caps:\n  - {{id: stock, match: \"true\", subject: offer_total, limit: {LIMIT}}}");
+    let files = [("playbook.yaml".to_owned(), include_str!("playbook.yaml").replace("caps:", &cap))];
+    let playbook =
+        compile(&files, &Dictionary::default()).unwrap_or_else(|errors| panic!("{errors:?}")).playbook;
+    let counter = Arc::new(Memory::new());
+    let sold_before = TotalLease { name: "stock@".to_owned(), units: LIMIT - units, limit: LIMIT };
+    in_paused_time(counter.lease_total(sold_before)).unwrap();
+    STOCK.set(Some((Arc::new(playbook), Arc::clone(&counter))));
+    let report =
+        run(scenario, Breaks::default()).unwrap_or_else(|why| panic!("seed {}: {why}", scenario.seed));
+    STOCK.set(None);
+    let granted = in_paused_time(counter.granted_total("stock@")).unwrap() - (LIMIT - units);
+    println!("seed {}: {} contacts, {granted} of {units} units granted", scenario.seed, report.contacts);
+    assert!(report.contacts <= granted && granted <= units, "seed {} is oversold", scenario.seed);
+    (report, granted)
+}
+
+#[test]
+fn no_stock_is_oversold_whatever_fails() {
+    let sell = |seed| sell(&Scenario { caller_count: 8, key_count: 24, ..Scenario::of(seed) }, 16);
+    let runs: Vec<(Report, u64)> = (0..4).map(sell).collect();
+    let sold: u64 = runs.iter().map(|(report, _)| report.contacts).sum();
+    assert!(sold >= 24 && runs.iter().any(|(_, granted)| *granted == 16), "too little was sold to tell");
+}
+
+#[test]
+#[ignore = "needs --long"]
+fn fifty_nodes_oversell_no_stock_through_kills_partitions_and_a_slow_store() {
+    let scenario = Scenario {
+        faults: Faults::All,
+        faults_end_ms: 16_000,
+        fault_every_ms: 1_200,
+        caller_count: 32,
+        straggler_percent: 15,
+        straggler_max_ms: 1_500,
+        ..Scenario::fifty()
+    };
+    let (report, granted) = sell(&scenario, 40);
+    assert!(report.members_max == 50 && report.crashes > 0 && report.partitions > 0, "{report:?}");
+    assert!(report.contacts >= 20 && granted >= 35, "too little was sold to tell");
+}
