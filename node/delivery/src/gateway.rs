@@ -180,7 +180,7 @@ async fn deliver(core: &Core, job: &JobContext) -> JobResult {
         attempts: attempts.clone(),
         under_way: Arc::clone(&core.state::<HoldRegistry>().under_way),
         health: Arc::clone(&gateway.health),
-        vouchers: VoucherPools::new(Arc::clone(&core.store)),
+        vouchers: core.state::<VoucherPools>().clone(),
         links: Arc::clone(&gateway.links),
     });
     let drained = async {

@@ -5,7 +5,7 @@
 
 pub mod gateway;
 pub mod addresses;
-mod vouchers;
+pub mod vouchers;
 mod http;
 mod metrics;
 
@@ -21,6 +21,8 @@ pub const FEATURE: Feature = Feature {
     public_prefix: Some(gateway::links::PATH),
     init: |setup| {
         setup.states.insert(Gateway::new(setup));
+        let (store, clock) = (Arc::clone(setup.store), Arc::clone(setup.clock));
+        setup.states.insert(vouchers::VoucherPools::new(store, &setup.options.node_id, clock));
         setup.states.insert(HoldRegistry::new(Arc::clone(setup.store)));
         setup.states.insert(Arc::new(addresses::Addresses::new(setup.store, setup.clock)));
         Ok(())
@@ -29,7 +31,7 @@ pub const FEATURE: Feature = Feature {
         gateway::start_jobs(core);
         gateway::holds::start_job(core);
         addresses::lists::start_job(core);
-        vouchers::watch::start_job(core);
+        vouchers::jobs::start(core);
     },
     describe_metrics: metrics::describe,
     erase: Some(|core, ids| {

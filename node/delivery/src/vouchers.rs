@@ -1,36 +1,51 @@
-//! Pools of voucher codes: filled by operators, counted, and emptied one code a promise.
+//! Pools of voucher codes: each code is issued to one order.
 //!
-//! A pool stands in records that all nodes share: one that counts, and chunks of codes. A chunk holds its codes and the orders that
-//! got them, in the same order, and is replaced by compare-and-set: so no code has two orders, whichever nodes give at once and whenever
-//! one is killed. Codes are never changed or taken out. Leaves out what a customer does with a code (the crate `actors`) and who hears
-//! that a pool is nearly empty ([`watch`]).
+//! A code is issued by creating its *claim*, a record that names the order. That compare-and-set alone keeps a code from being issued
+//! twice. Nodes lease ranges of codes only so that they do not compete for the same claims, so any node may safely take over a lease
+//! that seems abandoned: it reads the claims, and returns the other codes to the pool.
+//!
+//! Leaves out how codes are stored and loaded (`pool`), and the background jobs.
 
-pub mod watch;
+pub(crate) mod jobs;
+mod numbers;
+mod pool;
+#[cfg(test)]
+mod tests;
 
 use actors::Timestamp;
-use actors::base::timestamp::HOUR_MS;
+use actors::base::timestamp::DAY_MS;
+use actors::serving::options::Clock;
 use futures_util::future::try_join_all;
-use node_runtime::store::kv::Document;
-use serde::{Deserialize, Serialize};
-use std::collections::HashSet;
-use std::sync::Arc;
-use storage::{Store, StoreError};
+use numbers::Numbers;
+pub use pool::{AddedCodes, FillError, POOL_CODES_MAX, PoolLevel};
+use pool::{Lease, PoolState, StoredPool};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex, PoisonError};
+use storage::{Row, RowRange, Store, StoreError};
+use tokio::time::{Duration, Instant};
 
-/// Codes of a chunk. It is written anew with each code that is given, so it stays small: some 10 KB.
-const CHUNK_CODES: usize = 200;
-/// Codes of a pool at most: a new code is compared with all of them.
-pub const POOL_CODES_MAX: u64 = 1_000_000;
-/// Chunks read at once.
-const READS_AT_ONCE: u64 = 32;
-/// Tries to change a chunk against other nodes that change it meanwhile.
-const TRIES_MAX: usize = 100;
-/// Clocks of two nodes differ by less than this.
-const CLOCKS_DIFFER_MS: i64 = HOUR_MS;
+/// How long a node issues codes of one lease.
+const LEASE_TERM: Duration = Duration::from_secs(3);
+/// A lease of this age is taken over. That is before an order is retried, which then finds the code that a dead node issued to it.
+const ABANDONED_AFTER_MS: i64 = 6_000;
+/// The bounds of a lease's size, which is twice what the node issued of its last lease.
+const LEASE_CODES: (u64, u64) = (16, 512);
+/// Codes that turn out to be claimed already, which one attempt skips at most.
+const SKIPS_MAX: usize = 512;
+/// Store requests at once.
+const AT_ONCE: usize = 32;
+/// How long an order's code can be looked up. Orders give up after a day.
+const ORDER_KEPT_MS: i64 = 7 * DAY_MS;
+/// Orders made within such a span share a partition: 40,000 rows at 4,000 codes a second.
+const ORDER_SPAN_MS: i64 = 10_000;
 
-/// The pools, as all nodes have them.
+/// The pools, and this node's leases of them.
 #[derive(Clone)]
 pub struct VoucherPools {
     store: Arc<dyn Store>,
+    node: String,
+    clock: Clock,
+    local: Arc<Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<LocalPool>>>>>,
 }
 
 /// Who gets a code.
@@ -44,293 +59,227 @@ pub struct CodeOrder<'a> {
     pub made_at: Timestamp,
 }
 
-/// How full a pool is.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct PoolLevel {
-    /// Codes that were ever put in.
-    pub codes: u64,
-    /// Those that were given.
-    pub given: u64,
+/// What this node knows of a pool.
+#[derive(Default)]
+struct LocalPool {
+    held: Option<HeldLease>,
+    /// As of this node's last lease or return.
+    level: Option<PoolLevel>,
 }
 
-impl PoolLevel {
-    /// Codes that can still be given.
-    #[must_use]
-    pub fn left(self) -> u64 {
-        self.codes.saturating_sub(self.given)
-    }
-}
-
-/// What became of codes that were put in.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct AddedCodes {
-    /// New ones.
-    pub added: u64,
-    /// Those that the pool had already, or that came twice.
-    pub known: u64,
-}
-
-/// Why codes were not put in.
-#[derive(Debug, PartialEq, Eq)]
-pub enum FillError {
-    /// The pool would hold more than [`POOL_CODES_MAX`]. Nothing was put in.
-    Full,
-    /// The store does not answer, or only after some of the codes: the same codes can be sent again.
-    Store(StoreError),
-}
-
-impl From<StoreError> for FillError {
-    fn from(error: StoreError) -> Self {
-        FillError::Store(error)
-    }
-}
-
-/// What is counted of a pool.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct PoolCount {
-    /// Chunks there are.
-    chunks: u64,
-    /// Their codes.
-    codes: u64,
-    /// The first chunk that may have a code left.
-    open: u64,
-    /// Codes of the chunks before it.
-    given: u64,
-}
-
-/// Some codes, and who got them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct CodeChunk {
-    codes: Vec<String>,
-    /// Keys of orders: the first got the first code.
-    given: Vec<String>,
-    /// When the first code was given, in milliseconds since 1970.
-    #[serde(default)]
-    since_ms: i64,
+struct HeldLease {
+    lease: Lease,
+    ends_at: Instant,
+    /// Numbers and codes.
+    unclaimed: VecDeque<(u64, String)>,
+    /// Claims and their codes.
+    claimed: Vec<(String, String)>,
 }
 
 impl VoucherPools {
-    /// Pools in this store.
+    /// The pools in this store, for the node with this name.
     #[must_use]
-    pub fn new(store: Arc<dyn Store>) -> Self {
-        VoucherPools { store }
+    pub fn new(store: Arc<dyn Store>, node: &str, clock: Clock) -> Self {
+        VoucherPools { store, node: node.to_owned(), clock, local: Arc::default() }
     }
 
-    /// Gives a code; `None`: the pool is empty.
+    /// Issues a code; `None`: the pool is empty.
     ///
     /// # Errors
-    /// Those of the store. The order then asks again.
-    pub async fn give(
-        &self,
-        pool: &str,
-        order: CodeOrder<'_>,
-        now: Timestamp,
-    ) -> Result<Option<String>, StoreError> {
-        if order.asks_again
-            && let Some(code) = self.given_before(pool, order).await?
-        {
-            return Ok(Some(code));
-        }
-        for _ in 0..TRIES_MAX {
-            let count = self.count(pool).get_or_default().await?;
-            if count.open >= count.chunks {
-                return Ok(None);
+    /// Those of the store, and [`StoreError::Unavailable`] while other nodes hold the last codes. The order then asks again.
+    pub async fn give(&self, pool: &str, order: CodeOrder<'_>) -> Result<Option<String>, StoreError> {
+        let (stored, local) = (self.stored(pool), self.local(pool));
+        let mut local = local.lock().await;
+        let claim = format!("{} {}", order.made_at.ms(), order.key);
+        for skips in 0..SKIPS_MAX {
+            if local.held.as_ref().is_none_or(|held| held.unclaimed.is_empty() || held.has_ended()) {
+                let issued = local.held.as_ref().map_or(0, |held| held.claimed.len() as u64);
+                self.renew(pool, &mut local, (2 * issued).clamp(LEASE_CODES.0, LEASE_CODES.1)).await?;
             }
-            let (chunk, mut revision) = self.chunk(pool, count.open).read().await?;
-            let mut chunk = chunk.unwrap_or_default();
-            let Some(code) = chunk.codes.get(chunk.given.len()).cloned() else {
-                let open_next = |now: &mut PoolCount| {
-                    if now.open == count.open {
-                        (now.open, now.given) = (now.open + 1, now.given + chunk.codes.len() as u64);
-                    }
-                };
-                self.count(pool).update(open_next).await?;
-                continue;
+            if skips == 0
+                && order.asks_again
+                && let Some(code) = self.issued_before(pool, &claim, local.held.as_ref()).await?
+            {
+                return Ok(Some(code));
+            }
+            let is_empty = local.level.is_some_and(|level| level.left() == 0);
+            let Some(held) = &mut local.held else {
+                let leased = || StoreError::Unavailable("other nodes have leased its last codes".to_owned());
+                return if is_empty { Ok(None) } else { Err(leased()) };
             };
-            if chunk.given.is_empty() {
-                chunk.since_ms = now.ms();
-            }
-            chunk.given.push(order.key.to_owned());
-            if self.chunk(pool, count.open).replace(&mut revision, &chunk).await? {
+            let Some((_, code)) = held.unclaimed.front().cloned() else { continue };
+            let key = stored.claim_key(&code);
+            let holder = match self.store.compare_and_set(&key, None, &claim).await {
+                Ok(true) => Some(claim.clone()),
+                Ok(false) | Err(StoreError::MaybeApplied(_)) => self.store.value(&key).await?,
+                Err(error) => return Err(error),
+            };
+            let Some(holder) = holder else {
+                return Err(StoreError::Unavailable("a claim was lost".to_owned()));
+            };
+            held.unclaimed.pop_front();
+            held.claimed.push((holder.clone(), code.clone()));
+            if holder == claim {
                 return Ok(Some(code));
             }
         }
-        Err(StoreError::Unavailable(format!("too many ask for codes of pool {pool} at once")))
+        Err(StoreError::Unavailable(format!("its next {SKIPS_MAX} codes were issued already")))
     }
 
-    /// The code that an order got by an earlier attempt. Looks back as far as the order is old.
-    async fn given_before(&self, pool: &str, order: CodeOrder<'_>) -> Result<Option<String>, StoreError> {
-        let count = self.count(pool).get_or_default().await?;
-        let last = count.open.min(count.chunks.saturating_sub(1));
-        for number in (0..=last).rev() {
-            let chunk = self.chunk(pool, number).get_or_default().await?;
-            if let Some(place) = chunk.given.iter().position(|key| *key == *order.key) {
-                return Ok(chunk.codes.get(place).cloned());
-            }
-            let is_older = chunk.since_ms + CLOCKS_DIFFER_MS < order.made_at.ms();
-            if !chunk.given.is_empty() && is_older {
-                return Ok(None);
-            }
-        }
-        Ok(None)
-    }
-
-    /// Puts codes in that the pool has not had yet.
+    /// Adds the codes that the pool has not had yet.
     ///
     /// # Errors
     /// See [`FillError`].
     pub async fn add(&self, pool: &str, codes: Vec<String>) -> Result<AddedCodes, FillError> {
-        let asked = codes.len() as u64;
-        let mut seen = HashSet::with_capacity(codes.len());
-        let mut new: Vec<String> = codes.into_iter().filter(|code| seen.insert(code.clone())).collect();
-        std::mem::drop(seen);
-        let mut added = AddedCodes::default();
-        // Chunks that were compared with. The next one is written only by whoever has compared with all before it.
-        let mut compared = 0;
-        loop {
-            compared = self.leave_known_out(pool, compared, &mut new).await?;
-            if new.is_empty() {
-                break;
-            }
-            let count = self.count(pool).get_or_default().await?;
-            if added.added == 0 && count.codes + new.len() as u64 > POOL_CODES_MAX {
-                return Err(FillError::Full);
-            }
-            let rest = new.split_off(new.len().min(CHUNK_CODES));
-            let chunk = CodeChunk { codes: new, ..CodeChunk::default() };
-            let create = |stored: &mut Option<CodeChunk>| {
-                let is_new = stored.is_none();
-                stored.get_or_insert_with(|| chunk.clone());
-                Ok::<_, StoreError>(is_new)
-            };
-            if self.chunk(pool, compared).update_option(create).await? {
-                added.added += chunk.codes.len() as u64;
-                new = rest;
-            } else {
-                // Somebody else adds codes too: compared with next.
-                new = chunk.codes;
-                new.extend(rest);
-            }
+        self.level(pool).await?;
+        self.stored(pool).add(codes).await
+    }
+
+    /// Marks codes as issued, such as those that a restored store has forgotten, even if the pool does not hold them yet. Returns how
+    /// many were not marked before.
+    ///
+    /// # Errors
+    /// Those of the store. The call is safe to repeat.
+    pub async fn mark_issued(&self, pool: &str, codes: &[String]) -> Result<u64, StoreError> {
+        self.level(pool).await?;
+        let (stored, mut marked) = (self.stored(pool), 0);
+        for part in codes.chunks(AT_ONCE) {
+            let keys: Vec<String> = part.iter().map(|code| stored.claim_key(code)).collect();
+            let created =
+                try_join_all(keys.iter().map(|key| self.store.compare_and_set(key, None, "marked")));
+            marked += created.await?.into_iter().map(u64::from).sum::<u64>();
         }
-        added.known = asked - added.added;
-        Ok(added)
+        let numbers = stored.numbers_of(codes).await?;
+        let remove =
+            |state: &mut PoolState| numbers.iter().flatten().for_each(|number| state.free.remove(*number));
+        stored.document().update(remove).await?;
+        Ok(marked)
     }
 
-    /// Compares with all chunks from this one on, and counts those that nobody has counted yet. Returns the number of chunks.
-    async fn leave_known_out(
-        &self,
-        pool: &str,
-        mut from: u64,
-        new: &mut Vec<String>,
-    ) -> Result<u64, StoreError> {
-        loop {
-            let numbers = from..from + READS_AT_ONCE;
-            for chunk in try_join_all(numbers.map(|number| self.chunk(pool, number).get())).await? {
-                let Some(chunk) = chunk else { return Ok(from) };
-                let known: HashSet<&str> = chunk.codes.iter().map(String::as_str).collect();
-                new.retain(|code| !known.contains(&**code));
-                self.count_in(pool, from, known.len() as u64).await?;
-                from += 1;
-            }
-        }
-    }
-
-    /// Counts a chunk, if it is not counted yet: whoever wrote it may have been killed before.
-    async fn count_in(&self, pool: &str, number: u64, codes: u64) -> Result<(), StoreError> {
-        let add = |count: &mut PoolCount| {
-            if count.chunks <= number {
-                (count.chunks, count.codes) = (number + 1, count.codes + codes);
-            }
-        };
-        self.count(pool).update(add).await
-    }
-
-    /// How full a pool is.
+    /// How full a pool is. Codes that other nodes have issued in the last seconds may still count as left.
     ///
     /// # Errors
     /// Those of the store.
     pub async fn level(&self, pool: &str) -> Result<PoolLevel, StoreError> {
-        let count = self.count(pool).get_or_default().await?;
-        let open = match count.open < count.chunks {
-            true => self.chunk(pool, count.open).get_or_default().await?.given.len() as u64,
-            false => 0,
+        let local = self.local(pool);
+        self.renew(pool, &mut *local.lock().await, 0).await
+    }
+
+    /// Returns this node's lease and those that are abandoned, and leases up to `size` codes. After an error the node's own lease counts
+    /// as abandoned.
+    async fn renew(&self, pool: &str, local: &mut LocalPool, size: u64) -> Result<PoolLevel, StoreError> {
+        let stored = self.stored(pool);
+        if local.level.is_none() {
+            stored.migrate().await?;
+        }
+        let mut ended: Vec<HeldLease> = local.held.take().into_iter().collect();
+        let mut may_adopt = true;
+        let (lease, level) = loop {
+            let now_ms = (self.clock)().ms();
+            let claimed = ended.iter().flat_map(|held| &held.claimed);
+            let rows: Vec<Row> = claimed.filter_map(|(claim, code)| order_row(pool, claim, code)).collect();
+            if !rows.is_empty() {
+                self.store.write_rows(rows, now_ms).await?;
+            }
+            let exchange = |state: &mut PoolState| {
+                for held in &ended {
+                    if let Some(at) = state.leases.iter().position(|lease| *lease == held.lease) {
+                        state.leases.remove(at);
+                        held.unclaimed.iter().for_each(|(number, _)| state.free.insert(*number..number + 1));
+                    }
+                }
+                let is_abandoned =
+                    |lease: &&Lease| lease.node == self.node || now_ms - lease.since_ms >= ABANDONED_AFTER_MS;
+                let abandoned: Vec<Lease> = state.leases.iter().filter(is_abandoned).cloned().collect();
+                if may_adopt && !abandoned.is_empty() {
+                    return Err(abandoned);
+                }
+                // The last codes are shared out in small leases.
+                let numbers = state.free.take(size.min(state.free.len().div_ceil(4)));
+                let lease = Some(Lease { node: self.node.clone(), since_ms: now_ms, numbers })
+                    .filter(|lease| lease.numbers != Numbers::default());
+                state.leases.extend(lease.clone());
+                Ok((lease, state.level()))
+            };
+            match stored.document().update(exchange).await? {
+                Ok(leased) => break leased,
+                Err(abandoned) => {
+                    may_adopt = false;
+                    ended.clear();
+                    for lease in abandoned {
+                        ended.push(self.adopt(&stored, lease).await?);
+                    }
+                }
+            }
         };
-        Ok(PoolLevel { codes: count.codes, given: count.given + open })
+        local.level = Some(level);
+        if let Some(lease) = lease {
+            let (ends_at, unclaimed) =
+                (Instant::now() + LEASE_TERM, stored.codes(&lease.numbers).await?.into());
+            local.held = Some(HeldLease { lease, ends_at, unclaimed, claimed: Vec::new() });
+        }
+        Ok(level)
     }
 
-    fn count(&self, pool: &str) -> Document<'_, PoolCount> {
-        Document::new(&*self.store, &format!("voucher-pool:{pool}"))
+    /// Finds out from the claims how far an abandoned lease was used.
+    async fn adopt(&self, stored: &StoredPool<'_>, lease: Lease) -> Result<HeldLease, StoreError> {
+        let codes = stored.codes(&lease.numbers).await?;
+        let mut held =
+            HeldLease { lease, ends_at: Instant::now(), unclaimed: VecDeque::new(), claimed: Vec::new() };
+        for part in codes.chunks(AT_ONCE) {
+            let keys: Vec<String> = part.iter().map(|(_, code)| stored.claim_key(code)).collect();
+            let claims = try_join_all(keys.iter().map(|key| self.store.value(key))).await?;
+            for ((number, code), claim) in part.iter().cloned().zip(claims) {
+                match claim {
+                    Some(claim) => held.claimed.push((claim, code)),
+                    None => held.unclaimed.push_back((number, code)),
+                }
+            }
+        }
+        Ok(held)
     }
 
-    /// The number comes first in the key: a pool's id may end like one.
-    fn chunk(&self, pool: &str, number: u64) -> Document<'_, CodeChunk> {
-        Document::new(&*self.store, &format!("voucher-codes:{number}:{pool}"))
+    /// The code that an earlier attempt of an order got.
+    async fn issued_before(
+        &self,
+        pool: &str,
+        claim: &str,
+        held: Option<&HeldLease>,
+    ) -> Result<Option<String>, StoreError> {
+        if let Some((_, code)) = held.and_then(|held| held.claimed.iter().find(|(holder, _)| holder == claim))
+        {
+            return Ok(Some(code.clone()));
+        }
+        let Some(Row { partition, key, .. }) = order_row(pool, claim, "") else { return Ok(None) };
+        let found = self.store.rows(RowRange::one(&partition, &key), (self.clock)().ms()).await?;
+        Ok(found.first().map(|row| String::from_utf8_lossy(&row.value).into_owned()))
+    }
+
+    fn stored<'a>(&'a self, pool: &'a str) -> StoredPool<'a> {
+        StoredPool { store: &*self.store, pool, clock: &self.clock }
+    }
+
+    fn local(&self, pool: &str) -> Arc<tokio::sync::Mutex<LocalPool>> {
+        let mut local = self.local.lock().unwrap_or_else(PoisonError::into_inner);
+        Arc::clone(local.entry(pool.to_owned()).or_default())
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use node_runtime::store::kv::Revision;
-    use storage::memory::Memory;
-
-    fn now() -> Timestamp {
-        Timestamp::from_ms(1_800_000_000_000)
+impl HeldLease {
+    fn has_ended(&self) -> bool {
+        Instant::now() >= self.ends_at
     }
+}
 
-    fn pools() -> VoucherPools {
-        VoucherPools::new(Arc::new(Memory::default()))
-    }
-
-    fn order(key: &str, asks_again: bool) -> CodeOrder<'_> {
-        CodeOrder { key, asks_again, made_at: now() }
-    }
-
-    fn codes(numbers: std::ops::Range<usize>) -> Vec<String> {
-        numbers.map(|number| format!("C{number}")).collect()
-    }
-
-    #[tokio::test]
-    async fn a_code_is_given_once_and_an_order_gets_one() {
-        let pools = pools();
-        assert_eq!(pools.give("p", order("o-0", false), now()).await, Ok(None), "an empty pool");
-        let added = pools.add("p", codes(0..450)).await;
-        assert_eq!(added, Ok(AddedCodes { added: 450, known: 0 }));
-        let again = pools.add("p", codes(400..460)).await;
-        assert_eq!(again, Ok(AddedCodes { added: 10, known: 50 }));
-        let mut given = HashSet::new();
-        for number in 0..460 {
-            let key = format!("o-{number}");
-            let code = pools.give("p", order(&key, false), now()).await.unwrap().expect("a code");
-            assert!(given.insert(code.clone()), "{code} was given twice");
-            assert_eq!(pools.give("p", order(&key, true), now()).await, Ok(Some(code)));
-        }
-        assert_eq!(pools.level("p").await, Ok(PoolLevel { codes: 460, given: 460 }));
-        assert_eq!(pools.give("p", order("late", true), now()).await, Ok(None));
-        assert_eq!(pools.add("p", codes(460..461)).await, Ok(AddedCodes { added: 1, known: 0 }));
-        assert_eq!(pools.give("p", order("late", true), now()).await, Ok(Some("C460".into())));
-        assert_eq!(pools.level("other").await, Ok(PoolLevel::default()));
-    }
-
-    #[tokio::test]
-    async fn many_who_add_and_ask_at_once_get_in_each_others_way_without_harm() {
-        let pools = pools();
-        let adding = (0..8).map(|part| pools.add("p", codes(part * 100..part * 100 + 300)));
-        let added = try_join_all(adding).await.unwrap();
-        assert_eq!(added.iter().map(|one| one.added).sum::<u64>(), 1_000);
-        assert_eq!(pools.level("p").await, Ok(PoolLevel { codes: 1_000, given: 0 }));
-        let keys: Vec<String> = (0..60).map(|number| format!("o-{number}")).collect();
-        let given =
-            try_join_all(keys.iter().map(|key| pools.give("p", order(key, false), now()))).await.unwrap();
-        assert_eq!(given.into_iter().flatten().collect::<HashSet<_>>().len(), 60);
-        assert_eq!(pools.level("p").await.map(PoolLevel::left), Ok(940));
-    }
-
-    #[tokio::test]
-    async fn a_pool_has_an_end() {
-        let pools = pools();
-        let count = PoolCount { chunks: 0, codes: POOL_CODES_MAX, open: 0, given: 0 };
-        assert!(pools.count("p").replace(&mut Revision::default(), &count).await.unwrap());
-        assert_eq!(pools.add("p", codes(0..1)).await, Err(FillError::Full));
-    }
+/// The row by which an order finds its code again; `None` for a claim that names no order.
+fn order_row(pool: &str, claim: &str, code: &str) -> Option<Row> {
+    let (made_at_ms, key) = claim.split_once(' ')?;
+    let made_at_ms: i64 = made_at_ms.parse().ok()?;
+    Some(Row {
+        partition: format!("vouchers/orders/{}/{pool}", made_at_ms / ORDER_SPAN_MS),
+        key: key.to_owned(),
+        version: 1,
+        value: code.into(),
+        expires_at_ms: Some(made_at_ms + ORDER_KEPT_MS),
+    })
 }

@@ -166,7 +166,7 @@ impl LaneSender {
             return self.report(queued, DispatchResult::NotSent { why, not_before }, now).await;
         }
         let (result, answer) = match (vouchers::pool_of(&queued.message.channel), &queued.message.order) {
-            (Some(pool), Some(order)) => self.give_code(pool, order, now).await,
+            (Some(pool), Some(order)) => self.give_code(pool, order).await,
             _ => self.hand_over(queued, &adapter, now).await,
         };
         self.context.health.note_attempt(&queued.message.channel, now, &result);
@@ -208,14 +208,14 @@ impl LaneSender {
     }
 
     /// Gives a code of a pool, in the words of a system that has carried out its order.
-    async fn give_code(&self, pool: &str, order: &Order, now: Timestamp) -> (DispatchResult, Vec<u8>) {
+    async fn give_code(&self, pool: &str, order: &Order) -> (DispatchResult, Vec<u8>) {
         let asks_again = order.attempts > 1;
         let asked = CodeOrder { key: &order.key, asks_again, made_at: order.made_at };
         let not_sent = |why| (DispatchResult::NotSent { why, not_before: None }, Vec::new());
-        match self.context.vouchers.give(pool, asked, now).await {
+        match self.context.vouchers.give(pool, asked).await {
             Ok(Some(code)) => (DispatchResult::Sent, OrderResult::gives(&code)),
             Ok(None) => not_sent(format!("pool {pool} has no code left: `rapport voucher add` adds some")),
-            Err(error) => not_sent(format!("pool {pool} can't be read: {error}")),
+            Err(error) => not_sent(format!("pool {pool} gave no code: {error}")),
         }
     }
 

@@ -8,7 +8,6 @@ use actors::playbook::text::or_nearest;
 use node_api::voucher::{AddedCodesAnswer, VoucherCodes, VoucherPoolAnswer, VoucherPoolsAnswer};
 use node_web::error::Problem;
 use node_web::{Core, reply, request};
-use std::sync::Arc;
 
 /// `GET /v1/vouchers`
 ///
@@ -16,7 +15,7 @@ use std::sync::Arc;
 /// Those of the store; 503 without a playbook.
 pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let playbook = core.node.require_playbook()?.playbook;
-    let stored = VoucherPools::new(Arc::clone(&core.store));
+    let stored = core.state::<VoucherPools>();
     let mut pools = Vec::with_capacity(playbook.vouchers.len());
     for (id, pool) in &playbook.vouchers {
         pools.push(answer(id, pool, stored.level(id).await?));
@@ -42,7 +41,7 @@ pub async fn add(
         let detail = format!("the playbook has no pool of vouchers {id}{meant}");
         return Err(Problem::missing("unknown_pool", detail));
     };
-    let stored = VoucherPools::new(Arc::clone(&core.store));
+    let stored = core.state::<VoucherPools>();
     let added = stored.add(&id, codes).await.map_err(|error| match error {
         FillError::Store(error) => Problem::from(error),
         FillError::Full => {
@@ -50,6 +49,7 @@ pub async fn add(
             Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "pool_full", detail)
         }
     })?;
+    stored.announce_load().await;
     let pool = answer(&id, pool, stored.level(&id).await?);
     Ok(reply::json(&AddedCodesAnswer { added: added.added, known: added.known, pool }))
 }
