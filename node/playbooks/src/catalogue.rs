@@ -1,7 +1,7 @@
 //! What a product catalogue has told us by TMF620: offerings, their prices, specifications and categories.
 //!
-//! It is a log of notes in the store. Note N holds what makes edition N of edition N-1, and is written once, by compare-and-set: so all
-//! nodes know the same editions, and each can be made again for a replay.
+//! It is a log of changes in the store (`log`), where change N makes edition N of edition N-1. So all nodes know the same editions, and
+//! each can be made again for a replay for as long as decisions are kept.
 //!
 //! Reading order: a resource ([`resource`]), all of them at one time ([`edition`]), what a client may change ([`change`]), many at once
 //! ([`import_file`]), an offering as an offer ([`offer`]). Leaves out how an edition comes into force ([`crate`]).
@@ -11,10 +11,14 @@ pub mod edition;
 pub mod change;
 pub mod import_file;
 pub(crate) mod offer;
+pub(crate) mod log;
+#[cfg(test)]
+mod tests;
 
+use actors::serving::options::Clock;
 use change::{CatalogueChange, ChangeOutcome, ChangeTerms};
 use edition::{CatalogueEntry, Edition};
-use futures_util::future::try_join_all;
+use log::{Batch, Log};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::{Store, StoreError};
@@ -22,8 +26,6 @@ use tokio::sync::{Mutex, MutexGuard};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-/// Notes that are read side by side.
-const NOTES_AT_ONCE: u64 = 32;
 /// How often a change is begun anew because another node has made the next edition.
 const TRIES_MAX: usize = 30;
 /// How long somebody waits for the others who read or change on this node.
@@ -31,7 +33,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The catalogue of a store.
 pub struct Catalogue {
-    store: Arc<dyn Store>,
+    log: Log,
     /// The last edition that this node has read.
     known: Mutex<Arc<Edition>>,
 }
@@ -39,8 +41,8 @@ pub struct Catalogue {
 impl Catalogue {
     /// Reads nothing yet.
     #[must_use]
-    pub fn new(store: Arc<dyn Store>) -> Self {
-        Catalogue { store, known: Mutex::default() }
+    pub fn new(store: Arc<dyn Store>, clock: Clock) -> Self {
+        Catalogue { log: Log { store, clock }, known: Mutex::default() }
     }
 
     /// The edition with all that any node has acknowledged.
@@ -49,7 +51,7 @@ impl Catalogue {
     /// Those of the store.
     pub async fn latest(&self) -> Result<Arc<Edition>, StoreError> {
         let mut known = self.lock().await?;
-        self.read_on(&mut known, u64::MAX).await?;
+        self.read_on(&mut known, &self.log.head().await?.0).await?;
         Ok(Arc::clone(&known))
     }
 
@@ -60,8 +62,13 @@ impl Catalogue {
     pub async fn selling_as(&self, number: u64) -> Result<Option<Arc<Edition>>, StoreError> {
         let mut edition = self.latest().await?;
         if number < edition.sale_number() {
+            if let Some(snapshot) = self.log.snapshot_selling_as(number).await? {
+                return Ok(Some(snapshot));
+            }
             edition = Arc::default();
-            self.read_on(&mut edition, number).await?;
+            if !self.log.read_to(&mut edition, number, &self.log.head().await?.0).await? {
+                return Ok(None);
+            }
         }
         Ok(Some(edition).filter(|edition| edition.sale_number() == number))
     }
@@ -78,17 +85,17 @@ impl Catalogue {
         let asked = Arc::new((changes, terms));
         let mut known = self.lock().await?;
         for _ in 0..TRIES_MAX {
-            self.read_on(&mut known, u64::MAX).await?;
+            let head = self.log.head().await?;
+            self.read_on(&mut known, &head.0).await?;
             let (asked, edition) = (Arc::clone(&asked), Arc::clone(&known));
             let weigh = move || asked.0.iter().map(|change| change.weigh(&edition, &asked.1)).collect();
             let outcomes: Vec<ChangeOutcome> = spawn_blocking(weigh).await.map_err(unreadable)?;
-            let entries: Vec<CatalogueEntry> =
-                outcomes.iter().flatten().filter_map(|made| made.entry.clone()).collect();
+            let entries: Vec<Arc<CatalogueEntry>> =
+                outcomes.iter().flatten().filter_map(|made| made.entry.clone()).map(Arc::new).collect();
             if entries.is_empty() {
                 return Ok(outcomes);
             }
-            let text = serde_json::to_string(&entries).map_err(unreadable)?;
-            if self.store.compare_and_set(&note_name(known.number() + 1), None, &text).await? {
+            if self.log.append(head, entries.clone()).await? {
                 Arc::make_mut(&mut known).advance(entries);
                 return Ok(outcomes);
             }
@@ -96,30 +103,24 @@ impl Catalogue {
         Err(crowded())
     }
 
+    /// Writes a snapshot if one is due, and deletes the changes that no decision of the last `kept_ms` can name.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub async fn compact(&self, kept_ms: i64) -> Result<(), StoreError> {
+        self.log.compact(&*self.latest().await?, kept_ms).await
+    }
+
     async fn lock(&self) -> Result<MutexGuard<'_, Arc<Edition>>, StoreError> {
         timeout(PATIENCE, self.known.lock()).await.map_err(|_| crowded())
     }
 
-    /// Up to the edition `last`, or to the end. Mostly there is nothing new, which costs one read.
-    async fn read_on(&self, edition: &mut Arc<Edition>, last: u64) -> Result<(), StoreError> {
-        let mut count = 1;
-        while edition.number() < last {
-            let numbers = edition.number() + 1..=last.min(edition.number() + count);
-            let names: Vec<String> = numbers.map(note_name).collect();
-            for note in try_join_all(names.iter().map(|name| self.store.value(name))).await? {
-                let Some(text) = note else { return Ok(()) };
-                let entries =
-                    spawn_blocking(move || serde_json::from_str(&text)).await.map_err(unreadable)?;
-                Arc::make_mut(edition).advance(entries.map_err(unreadable)?);
-            }
-            count = NOTES_AT_ONCE.min(count * 2);
+    async fn read_on(&self, edition: &mut Arc<Edition>, head: &Batch) -> Result<(), StoreError> {
+        match self.log.read_to(edition, head.number, head).await? {
+            true => Ok(()),
+            false => Err(unreadable(format!("the log lacks the change after {}", edition.number()))),
         }
-        Ok(())
     }
-}
-
-fn note_name(number: u64) -> String {
-    format!("catalogue/{number}")
 }
 
 fn crowded() -> StoreError {

@@ -1,7 +1,9 @@
 //! The background jobs of playbooks: scheduled activations, their preflight, the catalogue, and aliases for other spellings of ids.
 
+use crate::catalogue::log::HEAD_KEY;
 use crate::spelling_links::{self, SpellingLinks};
 use crate::{PlaybookError, Playbooks, activation_preflight, schedule};
+use actors::base::timestamp::DAY_MS;
 use node_runtime::jobs::Job;
 use node_web::Core;
 use std::sync::Arc;
@@ -11,12 +13,14 @@ use tokio::time::{Instant, sleep};
 
 /// How often a node checks for a scheduled playbook that is due.
 const SCHEDULE_EVERY: Duration = Duration::from_secs(1);
-/// How often a node checks for a new edition of the catalogue.
+/// How often a node checks whether it has to read the catalogue again. Changes are pushed.
 const CATALOGUE_EVERY: Duration = Duration::from_millis(500);
 /// A node pauses this many times as long as it has compiled, so that a catalogue that keeps changing leaves the CPUs to decisions.
 const PAUSE_FACTOR: u32 = 3;
 /// The longest such pause, and the pause after an edition that does not compile.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// How often the catalogue's log is compacted, if that is due.
+const COMPACT_EVERY: Duration = Duration::from_secs(3_600);
 
 pub(crate) fn start(core: &Arc<Core>) {
     let job = Job::periodic(schedule::JOB, SCHEDULE_EVERY).watching(schedule::KEY);
@@ -36,19 +40,28 @@ pub(crate) fn start(core: &Arc<Core>) {
     core.singleton(activation_preflight::job(), async |core, _| {
         activation_preflight::run_requested(core).await
     });
-    core.on_every_node(
-        Job::periodic("catalogue", CATALOGUE_EVERY).retry_after(PAUSE_MAX),
-        async |core, _| {
-            let began = Instant::now();
-            match core.state::<Playbooks>().apply_catalogue(&core.node).await {
-                // An outage of the store is reported by other jobs, and needs no long pause.
-                Err(PlaybookError::Store(error)) if !matches!(error, StoreError::Corrupt(_)) => {}
-                result => result?,
+    let job = Job::periodic("catalogue", CATALOGUE_EVERY).watching(HEAD_KEY).retry_after(PAUSE_MAX);
+    core.on_every_node(job, async |core, job| {
+        let active_id = || core.node.playbook().map(|active| active.playbook.id.clone());
+        // The active playbook at the start of the last pass that succeeded. One that was activated since may have an older edition.
+        let mut checked = None;
+        loop {
+            let (began, active) = (Instant::now(), active_id());
+            if job.record_may_have_changed() || checked.as_ref() != Some(&active) {
+                checked = match core.state::<Playbooks>().apply_catalogue(&core.node).await {
+                    // An outage of the store is reported by other jobs, and needs no long pause.
+                    Err(PlaybookError::Store(error)) if !matches!(error, StoreError::Corrupt(_)) => None,
+                    result => result.map(|()| Some(active))?,
+                };
+                sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX).saturating_sub(CATALOGUE_EVERY)).await;
             }
-            sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX).saturating_sub(CATALOGUE_EVERY)).await;
-            Ok(())
-        },
-    );
+            job.idle().await;
+        }
+    });
+    core.singleton(Job::periodic("catalogue_compaction", COMPACT_EVERY), async |core, _| {
+        let kept_ms = (i64::from(core.options.decision_rows_days) + 1) * DAY_MS;
+        Ok(core.state::<Playbooks>().catalogue().compact(kept_ms).await?)
+    });
     core.singleton(spelling_links::job(), async |core, _| {
         Ok(core.state::<SpellingLinks>().update(&core.router, &core.store).await?)
     });

@@ -186,7 +186,7 @@ impl Playbooks {
     #[must_use]
     pub fn new(store: Arc<dyn Store>, clock: Clock) -> Self {
         Playbooks {
-            catalogue: Catalogue::new(Arc::clone(&store)),
+            catalogue: Catalogue::new(Arc::clone(&store), Arc::clone(&clock)),
             policy: None,
             store,
             clock,

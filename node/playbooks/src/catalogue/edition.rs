@@ -75,12 +75,24 @@ impl Edition {
         self.entries[kind as usize].values().map(|entry| &**entry)
     }
 
+    /// All entries.
+    pub(super) fn all(&self) -> impl Iterator<Item = &Arc<CatalogueEntry>> {
+        self.entries.iter().flat_map(BTreeMap::values)
+    }
+
+    /// The edition of a snapshot.
+    pub(super) fn restore(number: u64, sale_number: u64, entries: Vec<Arc<CatalogueEntry>>) -> Edition {
+        let mut edition = Edition::default();
+        edition.advance(entries);
+        Edition { number, sale_number, ..edition }
+    }
+
     /// Becomes the next edition.
-    pub(super) fn advance(&mut self, entries: Vec<CatalogueEntry>) {
+    pub(super) fn advance(&mut self, entries: Vec<Arc<CatalogueEntry>>) {
         self.number += 1;
         for entry in entries {
             let (kind, is_on_sale) = (entry.kind, entry.is_on_sale);
-            let before = self.entries[kind as usize].insert(Name::clone(&entry.id), Arc::new(entry));
+            let before = self.entries[kind as usize].insert(Name::clone(&entry.id), entry);
             let was_on_sale = before.is_some_and(|before| before.is_on_sale);
             if is_on_sale || was_on_sale {
                 self.sale_number = self.number;

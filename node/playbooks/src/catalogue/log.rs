@@ -1,0 +1,284 @@
+//! How the catalogue is stored: a log of changes and snapshots in plain rows, and one record that names the last change.
+//!
+//! A change is written under a random name, and becomes edition N by a compare-and-set of that record, the *head*. Before that, its
+//! writer enters change N-1 into the log. Leaves out what a change means.
+
+use super::edition::{CatalogueEntry, Edition};
+use super::unreadable;
+use actors::serving::options::Clock;
+use futures_util::future::try_join_all;
+use node_runtime::random::random;
+use node_runtime::store::kv::{Document, Format, Revision};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+use storage::{Row, RowRange, Store, StoreError};
+use tokio::task::spawn_blocking;
+
+/// The key of the head.
+pub const HEAD_KEY: &str = "catalogue-head";
+/// The partition that lists the snapshots.
+const SNAPSHOTS: &str = "catalogue/snapshots";
+/// Changes that a partition of the log lists, and rows in a partition of entries. Part of the stored format.
+const LOG_ROWS: u64 = 10_000;
+const ENTRY_ROWS: u64 = 100;
+/// A row of entries ends once it has this size.
+const ROW_BYTES: usize = 32 << 10;
+/// Changes that are read at once.
+const AT_ONCE: u64 = 32;
+/// A snapshot is due after this many changes, or one for every [`ENTRIES_PER_CHANGE`] resources if that is more.
+const SNAPSHOT_AFTER: u64 = 64;
+const ENTRIES_PER_CHANGE: u64 = 16;
+
+/// Stored entries: those of a change, or all of an edition.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Batch {
+    /// The edition that it makes.
+    pub number: u64,
+    name: String,
+    rows: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Snapshot {
+    batch: Batch,
+    sale_number: u64,
+    at_ms: i64,
+}
+
+/// The catalogue in a store.
+pub(super) struct Log {
+    pub store: Arc<dyn Store>,
+    pub clock: Clock,
+}
+
+impl Log {
+    /// The last change.
+    pub async fn head(&self) -> Result<(Batch, Revision), StoreError> {
+        let (mut head, mut revision) = self.head_record().read().await?;
+        if head.is_none() {
+            self.migrate().await?;
+            (head, revision) = self.head_record().read().await?;
+        }
+        Ok((head.unwrap_or_default(), revision))
+    }
+
+    /// Makes the edition after `head`, unless another node was first.
+    pub async fn append(
+        &self,
+        (head, mut revision): (Batch, Revision),
+        entries: Vec<Arc<CatalogueEntry>>,
+    ) -> Result<bool, StoreError> {
+        let name = format!("{:032x}", u128::from_le_bytes(random().map_err(StoreError::Unavailable)?));
+        let batch = self.write(head.number + 1, name, entries).await?;
+        if head.number > 0 {
+            self.put(log_of(head.number), head.number, &head).await?;
+        }
+        let is_made = self.head_record().replace(&mut revision, &batch).await?;
+        if !is_made {
+            self.delete(&batch).await?;
+        }
+        Ok(is_made)
+    }
+
+    /// Advances an edition to number `last`, by way of a snapshot where that is shorter. Returns false if the log no longer has the changes.
+    pub async fn read_to(
+        &self,
+        edition: &mut Arc<Edition>,
+        last: u64,
+        head: &Batch,
+    ) -> Result<bool, StoreError> {
+        if last > edition.number() + 1 {
+            let (from, to) = (key_of(edition.number() + 2), key_of(last + 1));
+            let range =
+                RowRange { partition: SNAPSHOTS, from: &from, to: Some(&to), descending: true, limit: 1 };
+            if let Some(snapshot) = self.get::<Snapshot>(range).await?.pop() {
+                *edition = self.restore(&snapshot).await?;
+            }
+        }
+        while edition.number() < last {
+            let first = edition.number() + 1;
+            let end = (last + 1).min(first + AT_ONCE).min((first / LOG_ROWS + 1) * LOG_ROWS).min(head.number);
+            let changes =
+                if first == head.number { vec![head.clone()] } else { self.changes(first, end).await? };
+            if changes.is_empty()
+                || !changes.iter().zip(first..).all(|(change, number)| change.number == number)
+            {
+                return Ok(false);
+            }
+            for entries in try_join_all(changes.iter().map(|change| self.read(change))).await? {
+                Arc::make_mut(edition).advance(entries);
+            }
+        }
+        Ok(true)
+    }
+
+    /// The first snapshot from edition `number` on, if nothing has gone on or off sale in between.
+    pub async fn snapshot_selling_as(&self, number: u64) -> Result<Option<Arc<Edition>>, StoreError> {
+        let from = key_of(number);
+        match self
+            .get::<Snapshot>(RowRange { from: &from, limit: 1, ..RowRange::all(SNAPSHOTS) })
+            .await?
+            .pop()
+        {
+            Some(snapshot) if snapshot.sale_number == number => Ok(Some(self.restore(&snapshot).await?)),
+            _ => Ok(None),
+        }
+    }
+
+    /// Writes a snapshot of the latest edition if one is due, and deletes what precedes the last snapshot that is older than `kept_ms`.
+    pub async fn compact(&self, edition: &Edition, kept_ms: i64) -> Result<(), StoreError> {
+        let (now_ms, number) = ((self.clock)().ms(), edition.number());
+        let snapshots: Vec<Snapshot> = self.get(RowRange::all(SNAPSHOTS)).await?;
+        let due_after = SNAPSHOT_AFTER.max(edition.all().count() as u64 / ENTRIES_PER_CHANGE);
+        if number >= snapshots.last().map_or(0, |last| last.batch.number) + due_after {
+            let batch =
+                self.write(number, format!("snapshot-{number}"), edition.all().cloned().collect()).await?;
+            let snapshot = Snapshot { batch, sale_number: edition.sale_number(), at_ms: now_ms };
+            self.put(SNAPSHOTS.to_owned(), number, &snapshot).await?;
+        }
+        let Some(base) = snapshots.iter().rposition(|one| one.at_ms + kept_ms < now_ms) else {
+            return Ok(());
+        };
+        // The base's own change may be the head, so it stays.
+        let end = snapshots[base].batch.number;
+        for part in 0..=end / LOG_ROWS {
+            for change in self.changes(part * LOG_ROWS, end).await? {
+                self.delete(&change).await?;
+                self.remove(log_of(change.number), change.number).await?;
+            }
+        }
+        for old in &snapshots[..base] {
+            self.delete(&old.batch).await?;
+            self.remove(SNAPSHOTS.to_owned(), old.batch.number).await?;
+        }
+        Ok(())
+    }
+
+    /// Moves the numbered records of release 0.1 into rows. Several nodes may do so at once: whoever deletes records has written the head.
+    async fn migrate(&self) -> Result<(), StoreError> {
+        let record =
+            |number: u64| Document::with_format(&*self.store, &format!("catalogue/{number}"), Format::TEXT);
+        let mut head = Batch::default();
+        while let Some(text) = record(head.number + 1).get().await? {
+            let entries: Vec<CatalogueEntry> = serde_json::from_str(&text).map_err(unreadable)?;
+            let (number, entries) = (head.number + 1, entries.into_iter().map(Arc::new).collect());
+            head = self.write(number, format!("change-{number}"), entries).await?;
+            self.put(log_of(number), number, &head).await?;
+        }
+        if head.number > 0 && self.head_record().replace(&mut Revision::default(), &head).await? {
+            for number in 1..=head.number {
+                record(number).delete().await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn head_record(&self) -> Document<'_, Batch> {
+        Document::new(&*self.store, HEAD_KEY)
+    }
+
+    /// The changes from `first` and before `end` that are in the partition of `first`.
+    async fn changes(&self, first: u64, end: u64) -> Result<Vec<Batch>, StoreError> {
+        let (partition, from, to) = (log_of(first), key_of(first), key_of(end));
+        self.get(RowRange { from: &from, to: Some(&to), ..RowRange::all(&partition) }).await
+    }
+
+    async fn restore(&self, snapshot: &Snapshot) -> Result<Arc<Edition>, StoreError> {
+        let entries = self.read(&snapshot.batch).await?;
+        Ok(Arc::new(Edition::restore(snapshot.batch.number, snapshot.sale_number, entries)))
+    }
+
+    /// Stores entries as lines of JSON.
+    async fn write(
+        &self,
+        number: u64,
+        name: String,
+        entries: Vec<Arc<CatalogueEntry>>,
+    ) -> Result<Batch, StoreError> {
+        let encode = move || {
+            let mut values = vec![Vec::new()];
+            for entry in entries {
+                let mut value = values.pop_if(|last| last.len() < ROW_BYTES).unwrap_or_default();
+                serde_json::to_writer(&mut value, &*entry)?;
+                value.push(b'\n');
+                values.push(value);
+            }
+            values.retain(|value| !value.is_empty());
+            Ok::<_, serde_json::Error>(values)
+        };
+        let values = spawn_blocking(encode).await.map_err(unreadable)?.map_err(unreadable)?;
+        let batch = Batch { number, name, rows: values.len() as u64 };
+        let rows =
+            (0..).zip(values).map(|(at, value)| row(batch.partition(at / ENTRY_ROWS), at, WRITTEN, value));
+        self.store.write_rows(rows.collect(), (self.clock)().ms()).await?;
+        Ok(batch)
+    }
+
+    async fn read(&self, batch: &Batch) -> Result<Vec<Arc<CatalogueEntry>>, StoreError> {
+        let (mut entries, mut count) = (Vec::new(), 0);
+        for part in 0..batch.rows.div_ceil(ENTRY_ROWS) {
+            let rows = self.store.rows(RowRange::all(&batch.partition(part)), (self.clock)().ms()).await?;
+            count += rows.len() as u64;
+            let decode = move || {
+                let lines =
+                    rows.iter().flat_map(|row| serde_json::Deserializer::from_slice(&row.value).into_iter());
+                lines.map(|entry| entry.map(Arc::new)).collect::<Result<Vec<Arc<CatalogueEntry>>, _>>()
+            };
+            entries.extend(spawn_blocking(decode).await.map_err(unreadable)?.map_err(unreadable)?);
+        }
+        if count == batch.rows {
+            Ok(entries)
+        } else {
+            Err(unreadable(format!("{} lacks rows", batch.number)))
+        }
+    }
+
+    async fn delete(&self, batch: &Batch) -> Result<(), StoreError> {
+        for part in 0..batch.rows.div_ceil(ENTRY_ROWS) {
+            self.store.delete_partition(&batch.partition(part), DELETED).await?;
+        }
+        Ok(())
+    }
+
+    async fn get<T: DeserializeOwned>(&self, range: RowRange<'_>) -> Result<Vec<T>, StoreError> {
+        let rows = self.store.rows(range, (self.clock)().ms()).await?;
+        rows.iter().map(|row| serde_json::from_slice(&row.value).map_err(unreadable)).collect()
+    }
+
+    async fn put(
+        &self,
+        partition: String,
+        number: u64,
+        value: &(impl Serialize + Sync),
+    ) -> Result<(), StoreError> {
+        let value = serde_json::to_vec(value).map_err(unreadable)?;
+        self.store.write_rows(vec![row(partition, number, WRITTEN, value)], (self.clock)().ms()).await
+    }
+
+    async fn remove(&self, partition: String, number: u64) -> Result<(), StoreError> {
+        self.store.write_rows(vec![row(partition, number, DELETED, Vec::new())], (self.clock)().ms()).await
+    }
+}
+
+impl Batch {
+    fn partition(&self, part: u64) -> String {
+        format!("catalogue/entries/{}/{part}", self.name)
+    }
+}
+
+/// The two versions of a row, which is written with one value and then deleted.
+const WRITTEN: i64 = 1;
+const DELETED: i64 = 2;
+
+fn row(partition: String, number: u64, version: i64, value: Vec<u8>) -> Row {
+    Row { partition, key: key_of(number), version, value, expires_at_ms: None }
+}
+
+fn log_of(number: u64) -> String {
+    format!("catalogue/log/{}", number / LOG_ROWS)
+}
+
+fn key_of(number: u64) -> String {
+    format!("{number:020}")
+}
