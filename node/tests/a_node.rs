@@ -35,6 +35,8 @@ mod activations;
 mod access;
 #[path = "a_node/opt_outs.rs"]
 mod opt_outs;
+#[path = "a_node/shared_state.rs"]
+mod shared_state;
 #[path = "a_node/masking.rs"]
 mod masking;
 #[path = "a_node/destinations.rs"]

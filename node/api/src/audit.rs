@@ -32,7 +32,7 @@ pub struct AuditEntry {
     pub team: Option<Name>,
     /// What was done: the name of the route in `/openapi.json`, such as `activatePlaybook`.
     pub what: Name,
-    /// Whose data it was, as the pseudonym that logs use; null: nobody's.
+    /// Whose data it was, as a keyed pseudonym; null: nobody's.
     #[serde(default)]
     pub customer: Option<String>,
     /// What it was done to: a playbook, a hold, a node, a token; null: nothing with a name.

@@ -32,5 +32,6 @@ pub const FEATURE: Feature = Feature {
         sources::start_job(core);
     },
     describe_metrics: metrics::describe,
+    erase: Some(|core, ids| Box::pin(recent_events::erase(core, ids))),
     ..Feature::NONE
 };

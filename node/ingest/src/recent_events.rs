@@ -1,7 +1,11 @@
 //! The last events that nodes were sent, for whoever wants to know whether theirs arrive, and why not.
 //!
-//! A node remembers all that it refused lately and some of what it accepted, in memory and bounded. The nodes of a cluster leave this as
-//! expiring documents in the store that they share, so that each can tell of all. Customers are remembered by their pseudonyms alone.
+//! A node remembers all that it refused lately and some of what it accepted, in memory and bounded. A node of a cluster moves them into
+//! its own ring of expiring rows, all in one partition, so that any node lists or erases those of all nodes with one read. Rows and answers
+//! name customers by pseudonym.
+//!
+//! An erasure leaves a marker before it reads the rows, and a node reads the markers after it has written its rows. So one of the two
+//! deletes the events that were still in a node's memory.
 
 use actix_web::{HttpResponse, web};
 use actors::Timestamp;
@@ -9,38 +13,47 @@ use actors::base::customer_id::CustomerId;
 use node_api::recent_event::{RecentEvent, RecentEventsAnswer, RecentEventsQuery};
 use node_api::time::Time;
 use node_runtime::jobs::Job;
-use node_runtime::store::kv::Document;
+use node_runtime::store::kv::{Document, Format, unreadable};
 use node_web::error::Problem;
 use node_web::{Core, reply};
-use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, VecDeque};
+use serde::de::DeserializeOwned;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use storage::{StoreError, Ttl};
+use storage::{Row, RowRange, StoreError, Versions};
 
 /// Events of each kind that a node remembers.
 const KEPT_MAX: usize = 200;
-/// How long it remembers them.
+/// Events of each kind that all nodes together store.
+const STORED_MAX: usize = 2_000;
+/// How long they are kept.
 const KEPT_FOR_MS: i64 = 3_600_000;
 /// Of accepted events one is remembered in this time: thousands may come in a second, and nobody reads so fast.
 const ACCEPTED_EVERY_MS: i64 = 20;
-/// How often a node tells the others what is new.
+/// How often a node stores what is new.
 const SHARE_EVERY: Duration = Duration::from_secs(2);
-/// The collection with a document for each node.
-const COLLECTION: &str = "/recent-events/";
+/// The clocks of two nodes differ by less than this.
+const CLOCKS_DIFFER_MS: i64 = 10_000;
+/// The partitions of the events, of each node's counts of refusals, and of the markers of erasures.
+const EVENTS: &str = "recent-events/events";
+const COUNTS: &str = "recent-events/counts";
+const ERASED: &str = "recent-events/erased";
 
 /// What one node remembers of its events.
 pub struct RecentEvents {
     node: String,
     accepted_at_ms: AtomicI64,
     kept: Mutex<KeptEvents>,
+    versions: Versions,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default)]
 struct KeptEvents {
-    accepted: VecDeque<RecentEvent>,
-    refused: VecDeque<RecentEvent>,
+    /// Accepted and refused events that are not stored, each with its number among its kind. `customer` is the id.
+    events: [VecDeque<(usize, RecentEvent)>; 2],
+    /// The last number of each kind.
+    numbers: [usize; 2],
     /// How many were refused since the node started, by code.
     codes: BTreeMap<String, u64>,
 }
@@ -49,7 +62,12 @@ impl RecentEvents {
     /// Nothing yet.
     #[must_use]
     pub fn new(node: &str) -> Self {
-        RecentEvents { node: node.to_owned(), accepted_at_ms: AtomicI64::new(0), kept: Mutex::default() }
+        RecentEvents {
+            node: node.to_owned(),
+            accepted_at_ms: AtomicI64::new(0),
+            kept: Mutex::default(),
+            versions: Versions::default(),
+        }
     }
 
     /// An event was accepted.
@@ -59,8 +77,7 @@ impl RecentEvents {
             return;
         }
         self.accepted_at_ms.store(now.ms(), Ordering::Relaxed);
-        let event = RecentEvent { code: None, detail: None, ..self.event(now, customer, id, kind) };
-        push(&mut self.kept.lock().unwrap_or_else(PoisonError::into_inner).accepted, event);
+        self.keep(self.event(now, customer, id, kind));
     }
 
     /// An event was refused by its customer.
@@ -72,12 +89,12 @@ impl RecentEvents {
         why: (&str, &str),
     ) {
         let (code, detail) = (Some(why.0.to_owned()), Some(why.1.to_owned()));
-        self.keep_refused(RecentEvent { code, detail, ..self.event(now, customer, event.0, event.1) });
+        self.keep(RecentEvent { code, detail, ..self.event(now, customer, event.0, event.1) });
     }
 
     /// An event was refused that could not be read.
     pub fn note_unread(&self, now: Timestamp, id: Option<&str>, code: &str, detail: &str) {
-        self.keep_refused(RecentEvent::unread(Time(now), &self.node, id.map(str::to_owned), code, detail));
+        self.keep(RecentEvent::unread(Time(now), &self.node, id.map(str::to_owned), code, detail));
     }
 
     fn event(&self, now: Timestamp, customer: &CustomerId, id: &str, kind: &str) -> RecentEvent {
@@ -86,75 +103,156 @@ impl RecentEvents {
             node: self.node.clone(),
             id: Some(id.to_owned()),
             kind: Some(kind.to_owned()),
-            customer: Some(customer.pseudonym()),
+            customer: Some(customer.as_str().to_owned()),
             code: None,
             detail: None,
         }
     }
 
-    fn keep_refused(&self, event: RecentEvent) {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        *kept.codes.entry(event.code.clone().unwrap_or_default()).or_default() += 1;
-        push(&mut kept.refused, event);
+    fn keep(&self, event: RecentEvent) {
+        let (mut kept, kind) = (self.kept(), usize::from(event.code.is_some()));
+        if let Some(code) = &event.code {
+            *kept.codes.entry(code.clone()).or_default() += 1;
+        }
+        if kept.events[kind].len() >= KEPT_MAX {
+            kept.events[kind].pop_front();
+        }
+        kept.numbers[kind] += 1;
+        let number = kept.numbers[kind];
+        kept.events[kind].push_back((number, event));
+    }
+
+    fn kept(&self) -> MutexGuard<'_, KeptEvents> {
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// What is remembered now.
-    fn kept(&self, now: Timestamp) -> KeptEvents {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        kept.forget_old(now);
+    fn fresh(&self, now: Timestamp) -> KeptEvents {
+        let mut kept = self.kept();
+        kept.retain(|event| now.since_ms(event.at.0) < KEPT_FOR_MS);
         kept.clone()
     }
 }
 
 impl KeptEvents {
-    fn forget_old(&mut self, now: Timestamp) {
-        let is_fresh = |event: &RecentEvent| now.since_ms(event.at.0) < KEPT_FOR_MS;
-        self.accepted.retain(is_fresh);
-        self.refused.retain(is_fresh);
+    fn retain(&mut self, stays: impl Fn(&RecentEvent) -> bool) {
+        self.events.iter_mut().for_each(|events| events.retain(|(_, event)| stays(event)));
+    }
+
+    /// The events with pseudonyms, by their keys in the node's ring.
+    async fn by_key(&self, core: &Core) -> Result<BTreeMap<String, RecentEvent>, StoreError> {
+        let nodes =
+            core.node.ownership().view().state.members.iter().filter(|(_, one)| one.phase.is_up()).count();
+        let (ring, mut found) = ((STORED_MAX / nodes.max(1)).clamp(1, KEPT_MAX), BTreeMap::new());
+        let key = core.audit.pseudonyms.key().await?;
+        for (kind, events) in self.events.iter().enumerate() {
+            for (number, event) in events {
+                let customer = event.customer.as_deref().map(|id| key.of(id));
+                found.insert(
+                    format!("{}/{kind}/{:03}", event.node, number % ring),
+                    RecentEvent { customer, ..event.clone() },
+                );
+            }
+        }
+        Ok(found)
     }
 }
 
-fn push(events: &mut VecDeque<RecentEvent>, event: RecentEvent) {
-    if events.len() >= KEPT_MAX {
-        events.pop_front();
-    }
-    events.push_back(event);
-}
-
-/// Stores this node's recent events for the other nodes, if there are any.
+/// Stores this node's recent events for the other nodes, if there are any. Without new events that takes no store request.
 pub(crate) fn start_job(core: &Arc<Core>) {
     if core.router.peers().is_none() {
         return;
     }
     core.on_every_node(Job::periodic("recent_events", SHARE_EVERY), async |core, job| {
-        let recent = core.state::<RecentEvents>();
-        let (key, mut stored) = (format!("{COLLECTION}{}", recent.node), String::new());
+        // Release 0.1 kept them in a record that never expires.
+        let old = format!("recent-events/{}", core.options.node_id);
+        Document::with_format(&*core.store, &old, Format::TEXT).delete().await?;
         loop {
-            let now = (core.clock)();
-            let kept = recent.kept(now);
-            let text = serde_json::to_string(&kept)?;
-            if text != stored {
-                let ttl = Ttl { now_ms: now.ms(), duration_ms: KEPT_FOR_MS };
-                let replace = |old: &mut Option<KeptEvents>| Ok::<_, StoreError>(old.replace(kept.clone()));
-                Document::new(&*core.store, &key).with_ttl(ttl).update_option(replace).await?;
-                stored = text;
-            }
+            store_new(core).await?;
             job.idle().await;
         }
     });
 }
 
-/// What the other nodes have left.
-async fn of_others(core: &Core, now: Timestamp) -> Result<Vec<KeptEvents>, StoreError> {
-    let own = format!("{COLLECTION}{}", core.state::<RecentEvents>().node);
-    let mut found = Vec::new();
-    for (key, mut kept) in Document::<KeptEvents>::scan(&*core.store, COLLECTION, now.ms()).await? {
-        kept.forget_old(now);
-        if key != own && !(kept.accepted.is_empty() && kept.refused.is_empty()) {
-            found.push(kept);
+async fn store_new(core: &Core) -> Result<(), Box<dyn std::error::Error>> {
+    let (recent, now) = (core.state::<RecentEvents>(), (core.clock)());
+    let kept = recent.fresh(now);
+    if kept.events.iter().all(VecDeque::is_empty) {
+        return Ok(());
+    }
+    let (events, version) = (kept.by_key(core).await?, recent.versions.next(now.ms(), 0));
+    let mut rows = vec![row(COUNTS, &recent.node, version, serde_json::to_vec(&kept.codes)?, now)];
+    for (key, event) in &events {
+        rows.push(row(EVENTS, key, version, serde_json::to_vec(event)?, event.at.0));
+    }
+    core.store.write_rows(rows, now.ms()).await?;
+    let erased = erased_keys(core, &events).await?;
+    if !erased.is_empty() {
+        let version = recent.versions.next(now.ms(), version);
+        let deletions = erased.iter().map(|key| row(EVENTS, key, version, Vec::new(), now));
+        core.store.write_rows(deletions.collect(), now.ms()).await?;
+    }
+    for (events, stored) in recent.kept().events.iter_mut().zip(kept.numbers) {
+        events.retain(|(number, _)| *number > stored);
+    }
+    Ok(())
+}
+
+/// The keys of those of this node's events whose customers another node has erased since.
+async fn erased_keys(core: &Core, events: &BTreeMap<String, RecentEvent>) -> Result<Vec<String>, StoreError> {
+    let oldest_ms =
+        events.values().map(|event| event.at.0.ms()).min().filter(|_| core.router.peers().is_some());
+    let Some(from) = oldest_ms.map(|ms| format!("{:013}", ms - CLOCKS_DIFFER_MS)) else {
+        return Ok(Vec::new());
+    };
+    let markers =
+        core.store.rows(RowRange { from: &from, ..RowRange::all(ERASED) }, (core.clock)().ms()).await?;
+    let erased: BTreeSet<&str> = markers.iter().filter_map(|row| Some(row.key.split_once('/')?.1)).collect();
+    let is_erased = |event: &RecentEvent| event.customer.as_deref().is_some_and(|name| erased.contains(name));
+    Ok(events.iter().filter(|(_, event)| is_erased(event)).map(|(key, _)| key.clone()).collect())
+}
+
+/// Removes a customer's events on all nodes, in at most three store requests.
+pub(crate) async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
+    let (recent, now) = (core.state::<RecentEvents>(), (core.clock)());
+    // An event that could not be read has no customer, but its id or the error may name one.
+    let mentions = |event: &RecentEvent| {
+        let mut texts = event.id.iter().chain(&event.detail).filter(|_| event.customer.is_none());
+        texts.any(|text| ids.iter().any(|id| text.contains(id.as_str())))
+    };
+    let is_named = |event: &RecentEvent| ids.iter().any(|id| event.customer.as_deref() == Some(id.as_str()));
+    recent.kept().retain(|event| !is_named(event) && !mentions(event));
+    if core.router.peers().is_none() {
+        return Ok(());
+    }
+    let key = core.audit.pseudonyms.key().await?;
+    let names: Vec<String> = ids.iter().map(|id| key.of(id.as_str())).collect();
+    let markers = names.iter().map(|name| row(ERASED, &format!("{:013}/{name}", now.ms()), 1, vec![1], now));
+    core.store.write_rows(markers.collect(), now.ms()).await?;
+    let mut deletions = Vec::new();
+    for (stored, event) in read::<RecentEvent>(core, EVENTS).await? {
+        if mentions(&event) || event.customer.is_some_and(|name| names.contains(&name)) {
+            deletions.push(Row { version: stored.version + 1, value: Vec::new(), ..stored });
         }
     }
-    Ok(found)
+    if !deletions.is_empty() {
+        core.store.write_rows(deletions, now.ms()).await?;
+    }
+    Ok(())
+}
+
+fn row(partition: &str, key: &str, version: i64, value: Vec<u8>, at: Timestamp) -> Row {
+    let expires_at_ms = Some(at.ms() + KEPT_FOR_MS);
+    Row { partition: partition.to_owned(), key: key.to_owned(), version, value, expires_at_ms }
+}
+
+async fn read<T: DeserializeOwned>(core: &Core, partition: &str) -> Result<Vec<(Row, T)>, StoreError> {
+    let decode = |row: Row| {
+        let value =
+            serde_json::from_slice(&row.value).map_err(|error| unreadable(&row.key, &error.to_string()))?;
+        Ok((row, value))
+    };
+    core.store.rows(RowRange::all(partition), (core.clock)().ms()).await?.into_iter().map(decode).collect()
 }
 
 /// `GET /v1/events/recent`
@@ -166,23 +264,32 @@ pub async fn list(
     query: web::Query<RecentEventsQuery>,
 ) -> Result<HttpResponse, Problem> {
     let (limit, now) = (query.limit()?, (core.clock)());
-    let mut all = of_others(&core, now).await?;
-    all.push(core.state::<RecentEvents>().kept(now));
-    let customer = query.customer.as_deref().map(|id| CustomerId::new(id).map(|id| id.pseudonym()));
+    let recent = core.state::<RecentEvents>();
+    let kept = recent.fresh(now);
+    let own = kept.by_key(&core).await?;
+    let erased = erased_keys(&core, &own).await?;
+    let (mut all, mut refused) = (BTreeMap::new(), kept.codes);
+    if core.router.peers().is_some() {
+        all.extend(
+            read::<RecentEvent>(&core, EVENTS).await?.into_iter().map(|(row, event)| (row.key, event)),
+        );
+        let counts = read::<BTreeMap<String, u64>>(&core, COUNTS).await?;
+        for (code, count) in
+            counts.into_iter().filter(|(row, _)| row.key != recent.node).flat_map(|(_, codes)| codes)
+        {
+            *refused.entry(code).or_default() += count;
+        }
+    }
+    all.extend(own);
+    all.retain(|key, _| !erased.contains(key));
+    let key = core.audit.pseudonyms.key().await?;
+    let customer = query.customer.as_deref().map(|id| CustomerId::new(id).map(|id| key.of(id.as_str())));
     let is_asked = |event: &RecentEvent| {
         customer.as_ref().is_none_or(|customer| event.customer == *customer)
             && query.kind.as_ref().is_none_or(|kind| event.kind.as_ref() == Some(kind))
             && (query.refused != Some(true) || event.code.is_some())
     };
-    let mut refused: BTreeMap<String, u64> = BTreeMap::new();
-    for (code, count) in all.iter().flat_map(|kept| &kept.codes) {
-        *refused.entry(code.clone()).or_default() += count;
-    }
-    let mut events: Vec<RecentEvent> = all
-        .into_iter()
-        .flat_map(|kept| kept.accepted.into_iter().chain(kept.refused))
-        .filter(is_asked)
-        .collect();
+    let mut events: Vec<RecentEvent> = all.into_values().filter(is_asked).collect();
     events.sort_by_key(|event| std::cmp::Reverse(event.at.0));
     events.truncate(limit);
     Ok(reply::json(&RecentEventsAnswer { events, refused }))
@@ -201,11 +308,10 @@ mod tests {
             recent.note_refused(at(1_000 + place), &ann, (&format!("r{place}"), "usage"), ("bad_time", "no"));
         }
         recent.note_unread(at(2_000), None, "bad_json", "no JSON");
-        let kept = recent.kept(at(2_000));
-        assert_eq!((kept.accepted.len(), kept.refused.len()), (1, KEPT_MAX));
+        let kept = recent.fresh(at(2_000));
+        assert_eq!((kept.events[0].len(), kept.events[1].len()), (1, KEPT_MAX));
         assert_eq!((kept.codes["bad_time"], kept.codes["bad_json"]), (300, 1));
-        assert!(!serde_json::to_string(&kept).expect("JSON").contains("ann"), "nobody is named");
-        let later = recent.kept(at(2_000 + KEPT_FOR_MS));
-        assert_eq!((later.accepted.len(), later.refused.len(), later.codes["bad_time"]), (0, 0, 300));
+        let later = recent.fresh(at(2_000 + KEPT_FOR_MS));
+        assert_eq!((later.events[0].len(), later.events[1].len(), later.codes["bad_time"]), (0, 0, 300));
     }
 }

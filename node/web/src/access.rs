@@ -12,4 +12,5 @@ pub mod admin_token;
 pub mod sign_on;
 pub mod caller;
 pub(crate) mod audit;
+pub mod pseudonyms;
 pub mod write_key;

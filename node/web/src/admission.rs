@@ -387,7 +387,7 @@ fn begin_entry(core: &Core, caller: &Caller, route: &Route, request: &HttpReques
         role: token.map(|token| token.stored.role.as_str().into()),
         team: token.and_then(|token| token.stored.team.clone()),
         what: route.operation.into(),
-        customer: customer.map(|customer| customer.pseudonym()),
+        customer: customer.map(|customer| customer.as_str().to_owned()),
         about: Some(shortened(about.join(" "))).filter(|about| !about.is_empty()),
         before: None,
         after: None,

@@ -11,8 +11,6 @@ use tokio::sync::Mutex;
 
 /// The longest time for which a node that is cut off from its peers accepts a revoked token.
 const TOKENS_EVERY: Duration = Duration::from_secs(3);
-/// How often expired entries of the audit are deleted.
-const AUDIT_PURGE_EVERY: Duration = Duration::from_secs(3_600);
 
 /// Starts them.
 pub fn start(core: &Arc<Core>, audit_writer: AuditWriter) {
@@ -26,7 +24,7 @@ pub fn start(core: &Arc<Core>, audit_writer: AuditWriter) {
         audit_writer.lock().await.run().await;
         Ok(())
     });
-    core.singleton(Job::periodic("audit_purge", AUDIT_PURGE_EVERY), async |core, _| {
-        Ok(core.audit.purge((core.clock)(), core.options.audit_days).await?)
+    core.singleton(Job::continuous("audit_migration"), async |core, _| {
+        Ok(core.audit.migrate((core.clock)()).await?)
     });
 }

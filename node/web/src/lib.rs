@@ -78,8 +78,12 @@ static PAGE_METRICS: RouteMetrics = RouteMetrics::of(PAGES);
 pub const NODE: HeaderName = HeaderName::from_static("x-rapport-node");
 
 /// Authentication, the audit, and the operator's view of the cluster and of jobs.
-pub const FEATURE: Feature =
-    Feature { routes: http::ROUTES, describe_metrics: metrics::describe, ..Feature::NONE };
+pub const FEATURE: Feature = Feature {
+    routes: http::ROUTES,
+    describe_metrics: metrics::describe,
+    export: Some(("audit", |core, ids| Box::pin(http::audit::export(core, ids)))),
+    ..Feature::NONE
+};
 
 /// What the handlers and jobs of every feature work with.
 pub struct Core {
@@ -147,7 +151,7 @@ impl Core {
             authorities: Authorities::read(options.channel_authorities.as_deref())
                 .map_err(NodeError::Options)?,
         };
-        let (audit, audit_writer) = AuditLog::new(&store, &options.node_id);
+        let (audit, audit_writer) = AuditLog::new(&store, &options.node_id, options.audit_days);
         let core = Core {
             router: Arc::new(Router::new(Arc::clone(&node), bounds)),
             outbound: Arc::new(TransportSettings::new(outbound)),

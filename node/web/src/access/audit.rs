@@ -1,18 +1,19 @@
 //! What people did: written down by each node, read by all, kept for `audit_days`.
 //!
-//! Entries are lines in notes of the store that all nodes share: a node's notes of one day are numbered, and a new one begins when the
-//! last is full. One task writes them, many entries at a time, and tries again until the store has taken them. A customer is named
-//! by pseudonym alone, so that an erasure leaves the proof without the person. Leaves out which calls count.
+//! One task on each node writes entries as plain rows, many at a time, and tries again until the store has taken them. A customer is
+//! named by a keyed pseudonym alone, so that an erasure leaves the proof without the person. Leaves out which calls count.
 
-mod pages;
+mod migration;
+mod rows;
 mod writer;
 
+use crate::access::pseudonyms::Pseudonyms;
 use crate::metrics;
 use actors::Timestamp;
+use actors::base::customer_id::CustomerId;
 use actors::base::timestamp::DAY_MS;
 use node_api::audit::{AuditEntry, AuditPage};
-use pages::{AuditPages, day_of};
-use std::collections::BTreeSet;
+use rows::{AuditRows, place_of, time_of};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::{Store, StoreError};
@@ -27,6 +28,8 @@ const WAITING_MAX: usize = 4_096;
 const PATIENCE: Duration = Duration::from_secs(1);
 /// A page is answered after this time, however far it has come, so that who looks for something rare hears of it.
 const PAGE_TIME_MAX: Duration = Duration::from_secs(2);
+/// Slots that are read side by side.
+const SLOTS_AT_ONCE: usize = 16;
 
 /// An entry, and who waits until it is stored.
 struct WaitingEntry {
@@ -37,7 +40,9 @@ struct WaitingEntry {
 
 /// The audit of a store.
 pub struct AuditLog {
-    pages: AuditPages,
+    /// The pseudonyms of this store.
+    pub pseudonyms: Arc<Pseudonyms>,
+    rows: AuditRows,
     waiting: mpsc::Sender<WaitingEntry>,
 }
 
@@ -48,8 +53,8 @@ pub struct AuditFilter {
     pub between: (Option<Timestamp>, Option<Timestamp>),
     /// Whose deeds.
     pub who: Option<String>,
-    /// The pseudonyms of the customer they are about.
-    pub customer: Option<BTreeSet<String>>,
+    /// The ids of the customer they are about.
+    pub customer: Option<Vec<CustomerId>>,
     /// Only those before this place.
     pub before: Option<String>,
     /// How many.
@@ -57,29 +62,26 @@ pub struct AuditFilter {
 }
 
 impl AuditFilter {
-    fn wants(&self, entry: &AuditEntry) -> bool {
+    /// The first id that it may want, and the first after those.
+    fn ids(&self) -> (String, Option<String>) {
         let (from, to) = self.between;
-        self.before.as_ref().is_none_or(|before| entry.id < *before)
-            && from.is_none_or(|from| entry.at.0 >= from)
-            && to.is_none_or(|to| entry.at.0 < to)
-            && self.who.as_deref().is_none_or(|who| *entry.who == *who)
-            && self
-                .customer
-                .as_ref()
-                .is_none_or(|ids| entry.customer.as_ref().is_some_and(|id| ids.contains(id)))
+        let end = to.map(|to| place_of(to.ms())).into_iter().chain(self.before.clone()).min();
+        (place_of(from.map_or(0, Timestamp::ms)), end)
     }
 }
 
 impl AuditLog {
     /// The audit of this store, and who writes it down under the name of this node.
     #[must_use]
-    pub fn new(store: &Arc<dyn Store>, node: &str) -> (AuditLog, AuditWriter) {
-        let pages = AuditPages::of(Arc::clone(store));
+    pub fn new(store: &Arc<dyn Store>, node: &str, kept_days: u32) -> (AuditLog, AuditWriter) {
+        let rows = AuditRows { store: Arc::clone(store), kept_ms: i64::from(kept_days) * DAY_MS };
+        let pseudonyms = Arc::new(Pseudonyms::new(Arc::clone(store)));
         let (waiting, entries) = mpsc::channel(WAITING_MAX);
-        (AuditLog { pages: pages.clone(), waiting }, AuditWriter::new(pages, node, entries))
+        let writer = AuditWriter::new(rows.clone(), Arc::clone(&pseudonyms), node, entries);
+        (AuditLog { pseudonyms, rows, waiting }, writer)
     }
 
-    /// Keeps an entry. Returns when it is stored, or when the store takes too long; it is tried again then.
+    /// Keeps an entry, whose `customer` is an id that is stored as its pseudonym. Returns when it is stored, or when the store takes too long; it is tried again then.
     pub async fn keep(&self, entry: AuditEntry) {
         let (stored, is_stored) = oneshot::channel();
         let Ok(place) = self.waiting.try_reserve() else {
@@ -105,45 +107,54 @@ impl AuditLog {
     ///
     /// # Errors
     /// Those of the store.
-    pub async fn read(
-        &self,
-        wish: AuditFilter,
-        now: Timestamp,
-        kept_days: u32,
-    ) -> Result<AuditPage, StoreError> {
-        let begun = Instant::now();
-        let horizon = now.plus_ms(-i64::from(kept_days) * DAY_MS);
-        let first = day_of(wish.between.0.map_or(horizon, |from| from.max(horizon)).ms());
-        let before = wish.before.as_deref().and_then(pages::time_of);
-        let last_ms = [Some(now.ms()), wish.between.1.map(Timestamp::ms), before].into_iter().flatten().min();
-        let nodes = self.pages.nodes().await?;
-        let mut entries: Vec<AuditEntry> = Vec::new();
-        for day in (first..=day_of(last_ms.unwrap_or_default())).rev() {
-            let left = wish.entries_max - entries.len();
-            let mut of_day = Vec::new();
-            for node in &nodes {
-                of_day.extend(self.pages.newest(node, day, left, |entry| wish.wants(entry)).await?);
+    pub async fn read(&self, mut filter: AuditFilter, now: Timestamp) -> Result<AuditPage, StoreError> {
+        let horizon = now.plus_ms(-self.rows.kept_ms);
+        let from = filter.between.0.map_or(horizon, |from| from.max(horizon));
+        filter.between.0 = Some(from);
+        let (mut entries, mut next_cursor) = match &filter.customer {
+            Some(ids) => {
+                let key = self.pseudonyms.key().await?;
+                let mut partitions: Vec<String> =
+                    ids.iter().flat_map(|id| key.all_of(id)).map(|name| rows::of_customer(&name)).collect();
+                partitions.sort_unstable();
+                partitions.dedup();
+                (self.rows.newest(&partitions, &filter, filter.entries_max, now.ms()).await?, None)
             }
-            of_day.sort_by(|a, b| b.id.cmp(&a.id));
-            of_day.truncate(left);
-            entries.extend(of_day);
-            if entries.len() >= wish.entries_max {
-                let next_cursor = entries.last().map(|last| last.id.clone());
-                return Ok(AuditPage { entries, next_cursor });
-            }
-            if begun.elapsed() > PAGE_TIME_MAX && day > first {
-                return Ok(AuditPage { entries, next_cursor: Some(pages::place_of(day * DAY_MS)) });
-            }
+            None => self.read_slots(&filter, from.ms().max(0), now.ms()).await?,
+        };
+        entries.sort_by(|one, other| other.id.cmp(&one.id));
+        if entries.len() >= filter.entries_max {
+            entries.truncate(filter.entries_max);
+            next_cursor = entries.last().map(|last| last.id.clone());
         }
-        Ok(AuditPage { entries, next_cursor: None })
+        Ok(AuditPage { entries, next_cursor })
     }
 
-    /// Removes what is older than so many days. One node does it for all.
-    ///
-    /// # Errors
-    /// Those of the store.
-    pub async fn purge(&self, now: Timestamp, kept_days: u32) -> Result<(), StoreError> {
-        self.pages.purge(day_of(now.ms()) - i64::from(kept_days), day_of(now.ms())).await
+    /// Reads slots, the newest first, until they have enough entries. If time runs out before, returns a cursor as well.
+    async fn read_slots(
+        &self,
+        filter: &AuditFilter,
+        start_ms: i64,
+        now_ms: i64,
+    ) -> Result<(Vec<AuditEntry>, Option<String>), StoreError> {
+        let (begun, mut entries) = (Instant::now(), Vec::new());
+        // Another node's clock may be ahead.
+        let mut end_ms =
+            filter.ids().1.as_deref().and_then(time_of).unwrap_or(i64::MAX).min(now_ms + DAY_MS) + 1;
+        loop {
+            let slots = self.rows.slots((start_ms, end_ms), SLOTS_AT_ONCE, now_ms).await?;
+            let partitions: Vec<String> = slots.iter().copied().map(rows::of_slot).collect();
+            entries.extend(
+                self.rows.newest(&partitions, filter, filter.entries_max - entries.len(), now_ms).await?,
+            );
+            if slots.len() < SLOTS_AT_ONCE || entries.len() >= filter.entries_max {
+                return Ok((entries, None));
+            }
+            end_ms = slots[SLOTS_AT_ONCE - 1];
+            if begun.elapsed() > PAGE_TIME_MAX {
+                return Ok((entries, Some(place_of(end_ms))));
+            }
+        }
     }
 }
 

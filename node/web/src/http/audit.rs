@@ -7,7 +7,10 @@ use crate::{Core, reply};
 use actix_web::{HttpResponse, web};
 use actors::base::customer_id::CustomerId;
 use node_api::audit::AuditQuery;
-use std::collections::BTreeSet;
+use serde_json::{Value as Json, json};
+
+/// Entries that an export reads at once.
+const EXPORTED_AT_ONCE: usize = 1_000;
 
 /// `GET /v1/audit`
 ///
@@ -22,19 +25,37 @@ pub async fn list(core: web::Data<Core>, query: web::Query<AuditQuery>) -> Resul
         return Err(Problem::bad("bad_cursor", "cursor must be the next_cursor of the page before"));
     }
     let customer = match customer {
-        Some(id) => Some(pseudonyms(&core, &id).await?),
+        Some(id) => Some(all_ids(&core, &id).await?),
         None => None,
     };
     let between = (from.map(|at| at.0), to.map(|at| at.0));
     let wish = AuditFilter { between, who, customer, before: cursor, entries_max };
-    Ok(reply::json(&core.audit.read(wish, (core.clock)(), core.options.audit_days).await?))
+    Ok(reply::json(&core.audit.read(wish, (core.clock)()).await?))
 }
 
-/// Under which names a customer is written down: a request may have named any id.
-async fn pseudonyms(core: &Core, id: &str) -> Result<BTreeSet<String>, Problem> {
+/// Who has looked at a customer or changed them, the newest first. Leaves out tokens and addresses, which are the staff's own data.
+pub(crate) async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Problem> {
+    let (mut all, mut before) = (Vec::new(), None);
+    loop {
+        let customer = Some(ids.to_vec());
+        let filter =
+            AuditFilter { customer, before, entries_max: EXPORTED_AT_ONCE, ..AuditFilter::default() };
+        let page = core.audit.read(filter, (core.clock)()).await?;
+        all.extend(page.entries.iter().map(|it| {
+            json!({"at": it.at, "who": it.who, "role": it.role, "team": it.team, "what": it.what, "status": it.status})
+        }));
+        before = page.next_cursor;
+        if before.is_none() {
+            return Ok(Json::Array(all));
+        }
+    }
+}
+
+/// A request may have named any id of a customer.
+async fn all_ids(core: &Core, id: &str) -> Result<Vec<CustomerId>, Problem> {
     let detail = "customer must be 1 to 128 bytes without control characters";
     let asked = CustomerId::new(id).ok_or_else(|| Problem::bad("bad_customer_id", detail))?;
     let (_, view) = load_view(core, &asked).await?;
-    let others = view.links.iter().map(|link| link.alias.pseudonym());
-    Ok(others.chain([asked.pseudonym(), view.customer.pseudonym()]).collect())
+    let others = view.links.iter().map(|link| link.alias.clone());
+    Ok(others.chain([asked, view.customer.clone()]).collect())
 }

@@ -2,13 +2,17 @@
 
 use super::*;
 use node_api::time::Time;
-use storage::Memory;
 use storage::faulty::{Fault, Faulty, Operation};
+use storage::{Memory, RowRange};
 
 const NOON: &str = "2026-03-01T12:00:00Z";
 
 fn time(text: &str) -> Timestamp {
     Timestamp::parse(text).expect("a time")
+}
+
+fn id(text: &str) -> CustomerId {
+    CustomerId::new(text).expect("an id")
 }
 
 fn entry(who: &str, at: Timestamp, number: usize) -> AuditEntry {
@@ -34,7 +38,7 @@ fn entry(who: &str, at: Timestamp, number: usize) -> AuditEntry {
 async fn read_all(log: &AuditLog, wish: &AuditFilter, now: Timestamp) -> Vec<String> {
     let (mut all, mut before) = (Vec::new(), None);
     loop {
-        let page = log.read(AuditFilter { before, ..wish.clone() }, now, 30).await.expect("read");
+        let page = log.read(AuditFilter { before, ..wish.clone() }, now).await.expect("read");
         assert!(page.entries.len() <= wish.entries_max);
         all.extend(page.entries.iter().map(|entry| entry.about.clone().unwrap_or_default()));
         match page.next_cursor {
@@ -57,7 +61,7 @@ fn numbers(of: impl DoubleEndedIterator<Item = usize>) -> Vec<String> {
 #[tokio::test]
 async fn entries_of_all_nodes_are_one_list_without_gap_or_repeat() {
     let store: Arc<dyn Store> = Arc::new(Memory::default());
-    let nodes = ["n1", "n2"].map(|node| AuditLog::new(&store, node));
+    let nodes = ["n1", "n2"].map(|node| AuditLog::new(&store, node, 30));
     let [(first, mut writer), (second, mut other_writer)] = nodes;
     let writers = [
         tokio::spawn(async move { writer.run().await }),
@@ -75,7 +79,7 @@ async fn entries_of_all_nodes_are_one_list_without_gap_or_repeat() {
     assert_eq!(read_all(&first, &wish, now.plus_ms(DAY_MS)).await, numbers(0..300));
     let of_ann = AuditFilter { who: Some("ann".to_owned()), ..wish.clone() };
     assert_eq!(read_all(&second, &of_ann, now.plus_ms(DAY_MS)).await, numbers((0..300).step_by(3)));
-    let of_customer = AuditFilter { customer: Some(["c1".to_owned()].into()), ..wish.clone() };
+    let of_customer = AuditFilter { customer: Some(vec![id("c1")]), ..wish.clone() };
     assert_eq!(read_all(&second, &of_customer, now.plus_ms(DAY_MS)).await, numbers((1..300).step_by(2)));
     let some_hours = (Some(begin.plus_ms(600_000 * 10)), Some(begin.plus_ms(600_000 * 20)));
     let of_hours = AuditFilter { between: some_hours, ..wish.clone() };
@@ -83,7 +87,7 @@ async fn entries_of_all_nodes_are_one_list_without_gap_or_repeat() {
 
     // A node that starts again goes on behind what it wrote.
     drop(first);
-    let (again, mut writer) = AuditLog::new(&store, "n1");
+    let (again, mut writer) = AuditLog::new(&store, "n1", 30);
     tokio::spawn(async move { writer.run().await });
     again.keep(entry("ann", begin.plus_ms(600_000 * 300), 300)).await;
     assert_eq!(read_all(&again, &wish, now.plus_ms(DAY_MS)).await, numbers(0..301));
@@ -96,7 +100,7 @@ async fn entries_of_all_nodes_are_one_list_without_gap_or_repeat() {
 #[tokio::test(start_paused = true)]
 async fn an_entry_is_kept_once_whatever_the_store_answers() {
     let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
-    let (log, mut writer) = AuditLog::new(&(Arc::clone(&store) as Arc<dyn Store>), "n1");
+    let (log, mut writer) = AuditLog::new(&(Arc::clone(&store) as Arc<dyn Store>), "n1", 30);
     tokio::spawn(async move { writer.run().await });
     let now = time(NOON);
     log.keep(entry("ann", now, 0)).await;
@@ -107,7 +111,7 @@ async fn an_entry_is_kept_once_whatever_the_store_answers() {
         Fault::Busy,
     ];
     for (number, fault) in (1..).zip(faults) {
-        store.queue(Operation::WriteRecord, fault);
+        store.queue(Operation::WriteRows, fault);
         log.keep(entry("ann", now, number)).await;
     }
     // The last ones may still wait for their next try.
@@ -121,7 +125,7 @@ async fn an_entry_is_kept_once_whatever_the_store_answers() {
 async fn a_stop_waits_for_entries_whose_callers_have_their_answer_and_not_for_ever() {
     let faulty = Arc::new(Faulty::new(Arc::new(Memory::default())));
     let store: Arc<dyn Store> = faulty.clone();
-    let (log, mut writer) = AuditLog::new(&store, "n1");
+    let (log, mut writer) = AuditLog::new(&store, "n1", 30);
     let writing = tokio::spawn(async move { writer.run().await });
     let (now, patience) = (time(NOON), Duration::from_secs(5));
     faulty.decide_by(|_| Fault::Busy);
@@ -137,20 +141,63 @@ async fn a_stop_waits_for_entries_whose_callers_have_their_answer_and_not_for_ev
 }
 
 #[tokio::test]
-async fn what_is_too_old_is_removed() {
+async fn entries_expire_and_a_shorter_retention_hides_them_at_once() {
     let store: Arc<dyn Store> = Arc::new(Memory::default());
-    let (log, mut writer) = AuditLog::new(&store, "n1");
+    let (log, mut writer) = AuditLog::new(&store, "n1", 10);
     tokio::spawn(async move { writer.run().await });
     let first = time(NOON);
-    log.purge(first, 10).await.expect("nothing to do");
     for day in 0..5 {
         log.keep(entry("ann", first.plus_ms(DAY_MS * i64::try_from(day).expect("small")), day)).await;
     }
-    let now = first.plus_ms(12 * DAY_MS);
-    let wish = AuditFilter { entries_max: 100, ..AuditFilter::default() };
-    let left = async |days: u32| log.read(wish.clone(), now, days).await.expect("read").entries.len();
-    assert_eq!((left(30).await, left(10).await), (5, 3), "what has expired is not shown");
-    log.purge(now, 10).await.expect("purged");
-    log.purge(now, 10).await.expect("purged again");
-    assert_eq!(left(30).await, 3);
+    let now = first.plus_ms(12 * DAY_MS - 1);
+    for (days, expected) in [(30, 2..5), (10, 2..5), (9, 3..5)] {
+        let filter = AuditFilter { entries_max: 100, ..AuditFilter::default() };
+        assert_eq!(read_all(&AuditLog::new(&store, "n2", days).0, &filter, now).await, numbers(expected));
+    }
+}
+
+#[tokio::test]
+async fn old_entries_are_migrated_and_no_pseudonym_can_be_computed_without_the_key() {
+    let now = time(NOON);
+    let mut pseudonyms = Vec::new();
+    for _ in 0..2 {
+        let faulty = Arc::new(Faulty::new(Arc::new(Memory::default())));
+        let store: Arc<dyn Store> = faulty.clone();
+        let (day, unkeyed) = (now.ms() / DAY_MS - 3, id("c0").pseudonym());
+        for number in 0..2 {
+            let at = now.plus_ms(-3 * DAY_MS + number as i64);
+            let (id, customer) = (format!("{}-000000-n1", at.ms()), Some(unkeyed.clone()));
+            let line =
+                serde_json::to_string(&AuditEntry { id, customer, ..entry("ann", at, number) }).unwrap();
+            store
+                .compare_and_set(&format!("audit n1 {day} {number}"), None, &format!("{line}\n"))
+                .await
+                .unwrap();
+        }
+        store.compare_and_set("audit nodes", None, "n0\nn1\n").await.unwrap();
+        store.compare_and_set("audit kept since", None, &day.to_string()).await.unwrap();
+        let (log, mut writer) = AuditLog::new(&store, "n1", 30);
+        tokio::spawn(async move { writer.run().await });
+        log.keep(entry("ann", now, 2)).await;
+        faulty.queue(Operation::WriteRecord, Fault::Pass);
+        faulty.queue(Operation::WriteRecord, Fault::Busy);
+        assert!(log.migrate(now).await.is_err(), "interrupted between two deletions");
+        for _ in 0..2 {
+            log.migrate(now).await.unwrap();
+        }
+        assert_eq!(store.scan_keys("", None, 9).await.unwrap(), ["pseudonyms/key"]);
+        for customer in [None, Some(vec![id("c0")])] {
+            let filter = AuditFilter { customer, entries_max: 2, ..AuditFilter::default() };
+            assert_eq!(read_all(&log, &filter, now).await, numbers(0..3));
+        }
+        for partition in store.scan_partitions(None, 99).await.unwrap() {
+            for row in store.rows(RowRange::all(&partition), now.ms()).await.unwrap() {
+                assert!(!String::from_utf8_lossy(&row.value).contains(&unkeyed), "{row:?}");
+            }
+        }
+        let page = log.read(AuditFilter { entries_max: 2, ..AuditFilter::default() }, now).await.unwrap();
+        pseudonyms.extend(page.entries.into_iter().filter_map(|entry| entry.customer));
+    }
+    let distinct: std::collections::BTreeSet<_> = pseudonyms.iter().filter(|one| one.len() == 32).collect();
+    assert_eq!(distinct.len(), 4, "{pseudonyms:?}");
 }

@@ -1,16 +1,17 @@
 //! Writes entries down, as many at once as wait.
 
-use super::pages::{AuditPages, OpenPage, day_of, place_of, time_of};
+use super::rows::{AuditRows, place_of};
 use super::{WaitingEntry, tell_lost};
+use crate::access::pseudonyms::Pseudonyms;
 use node_api::audit::AuditEntry;
+use node_runtime::random::random;
+use std::sync::Arc;
 use std::time::Duration;
 use storage::StoreError;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-/// A page of this size is full: it is written anew with every entry.
-const PAGE_BYTES: usize = 32 << 10;
 /// Entries that are written at once.
 const AT_ONCE: usize = 64;
 /// The pause after a store has not taken entries.
@@ -18,14 +19,14 @@ const RETRY_EVERY: Duration = Duration::from_secs(1);
 
 /// Writes the audit of one node.
 pub struct AuditWriter {
-    pages: AuditPages,
-    node: String,
+    rows: AuditRows,
+    pseudonyms: Arc<Pseudonyms>,
+    /// Ends every id: the node's name, and random digits that tell its processes apart.
+    suffix: String,
     entries: mpsc::Receiver<WaitingEntry>,
     /// Taken from them, and not stored yet.
     in_hand: Vec<AuditEntry>,
-    /// What was written last.
-    page: Option<OpenPage>,
-    /// The last place that was given away.
+    /// The latest moment of an id, and the ids that were made since.
     last: (i64, u32),
 }
 
@@ -39,8 +40,14 @@ impl Drop for AuditWriter {
 }
 
 impl AuditWriter {
-    pub(super) fn new(pages: AuditPages, node: &str, entries: mpsc::Receiver<WaitingEntry>) -> Self {
-        AuditWriter { pages, node: node.to_owned(), entries, in_hand: Vec::new(), page: None, last: (0, 0) }
+    pub(super) fn new(
+        rows: AuditRows,
+        pseudonyms: Arc<Pseudonyms>,
+        node: &str,
+        entries: mpsc::Receiver<WaitingEntry>,
+    ) -> Self {
+        let suffix = format!("{node}-{}", hex::encode(random::<2>().unwrap_or_default()));
+        AuditWriter { rows, pseudonyms, suffix, entries, in_hand: Vec::new(), last: (0, 0) }
     }
 
     /// Writes until the audit is dropped and nothing waits any more.
@@ -52,7 +59,10 @@ impl AuditWriter {
             }
             let (entries, callers): (Vec<_>, Vec<_>) =
                 waiting.into_iter().map(|waiting| (waiting.entry, waiting.stored)).unzip();
-            self.in_hand = entries.into_iter().flatten().collect();
+            for entry in entries.into_iter().flatten() {
+                let id = self.next_id(entry.at.0.ms());
+                self.in_hand.push(AuditEntry { id, ..entry });
+            }
             let mut is_troubled = false;
             while let Err(error) = self.write_in_hand().await {
                 if !is_troubled {
@@ -72,47 +82,19 @@ impl AuditWriter {
         }
     }
 
-    /// All of them on one page. What was not written is written whole the next time.
-    async fn write_in_hand(&mut self) -> Result<(), StoreError> {
-        let Some(latest_ms) = self.in_hand.iter().map(|entry| entry.at.0.ms()).max() else { return Ok(()) };
-        let day = day_of(latest_ms.max(self.last.0));
-        let mut page = match self.page.take().filter(|page| page.day == day) {
-            Some(page) => page,
-            None => {
-                self.pages.add_node(&self.node).await?;
-                self.pages.last(&self.node, day).await?
-            }
-        };
-        // After a restart: places go on behind those that are there.
-        let before =
-            page.text.lines().next_back().and_then(|line| serde_json::from_str::<AuditEntry>(line).ok());
-        if let Some(ms) = before.and_then(|entry| time_of(&entry.id)).filter(|ms| *ms > self.last.0) {
-            self.last = (ms + 1, 0);
+    async fn write_in_hand(&self) -> Result<(), StoreError> {
+        let mut entries = self.in_hand.clone();
+        let Some(now_ms) = entries.last().map(|entry| entry.at.0.ms()) else { return Ok(()) };
+        for customer in entries.iter_mut().filter_map(|entry| entry.customer.as_mut()) {
+            *customer = self.pseudonyms.key().await?.of(customer);
         }
-        let mut lines = String::new();
-        for entry in self.in_hand.clone() {
-            let entry = AuditEntry { id: self.next_place(latest_ms), ..entry };
-            let line =
-                serde_json::to_string(&entry).map_err(|error| StoreError::Corrupt(error.to_string()))?;
-            lines.push_str(&line);
-            lines.push('\n');
-        }
-        if !page.text.is_empty() && page.text.len() + lines.len() > PAGE_BYTES {
-            page = OpenPage { day, number: page.number + 1, text: String::new() };
-        }
-        match self.pages.append(&self.node, &mut page, &lines).await? {
-            true => self.page = Some(page),
-            false => {
-                return Err(StoreError::Unavailable("another process writes the audit of this node".into()));
-            }
-        }
-        Ok(())
+        self.rows.write(&entries, now_ms).await
     }
 
-    /// Behind all places before, also when the clock was set back.
-    fn next_place(&mut self, now_ms: i64) -> String {
+    /// Unique, also when the clock was set back.
+    fn next_id(&mut self, at_ms: i64) -> String {
         let (last_ms, number) = self.last;
-        self.last = if now_ms > last_ms { (now_ms, 0) } else { (last_ms, number + 1) };
-        format!("{}-{:06}-{}", place_of(self.last.0), self.last.1, self.node)
+        self.last = if at_ms > last_ms { (at_ms, 0) } else { (last_ms, number + 1) };
+        format!("{}-{:06}-{}", place_of(at_ms), self.last.1, self.suffix)
     }
 }

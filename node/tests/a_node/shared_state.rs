@@ -1,0 +1,210 @@
+//! Stock, recent events and the audit in a cluster, with a count of its store requests.
+
+use super::access::{ADMIN, ask, closed, token};
+use super::jobs::wait_until;
+use super::{Client, Json, PLAYBOOK, event, json};
+use actors::Timestamp;
+use node::NodeOptions;
+use node::harness::{TestClock, TestCluster};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use storage::faulty::{Faulty, Operation};
+use storage::{Memory, RowRange, RowStore, Store, TotalStore};
+
+struct Setup {
+    cluster: TestCluster,
+    clients: Vec<Client>,
+    store: Arc<Faulty>,
+    _dir: tempfile::TempDir,
+}
+
+/// Nodes that share the shards evenly.
+fn start(count: usize, playbook: &str) -> Setup {
+    let dir = tempfile::tempdir().unwrap();
+    let playbook_dir = dir.path().join("playbook");
+    std::fs::create_dir(&playbook_dir).unwrap();
+    std::fs::write(playbook_dir.join("all.yaml"), playbook).unwrap();
+    let options = NodeOptions {
+        playbook_dir: Some(playbook_dir),
+        shard_count: 16,
+        log: "warn".into(),
+        deadline_ms: 30_000,
+        ..NodeOptions::default()
+    };
+    let clock = TestClock::at(Timestamp::parse("2031-03-10T12:00:00Z").unwrap());
+    let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
+    let shared = Arc::clone(&store) as Arc<dyn Store>;
+    let cluster = TestCluster::start(count, dir.path(), &options, &shared, &clock).unwrap();
+    let clients: Vec<Client> = cluster.nodes.iter().map(|node| Client(node.address())).collect();
+    wait_until("all nodes are ready and have their shards", || {
+        let has_share = |client: &Client| {
+            client.get("/v1/cluster").json()["owned_shards"].as_u64() >= Some(16 / count as u64)
+        };
+        clients.iter().all(|client| client.get("/readyz").status == 200 && has_share(client))
+    });
+    Setup { cluster, clients, store, _dir: dir }
+}
+
+fn wait<T>(work: impl Future<Output = T>) -> T {
+    tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(work)
+}
+
+fn with_stock(limit: usize, counts: &str) -> String {
+    format!(
+        "tags: [{{id: age, type: int}}]
+channels: {{app: {{kind: inbound}}, shop: {{kind: file, path: orders.ndjson}}}}
+orders: [{{id: ship, to: shop}}]
+offers: [{{id: phone, title: A phone, purpose: service, value: {{clv: 1}}, channels: [app], order: ship}}]
+caps: [{{id: stock, match: \"c.offer == 'phone'\", subject: offer_total, limit: {limit}, counts: {counts}}}]
+"
+    )
+}
+
+/// The id of a decision that shows the phone.
+fn decide(client: &Client, customer: usize) -> Option<Json> {
+    let reply =
+        client.json("POST", &format!("/v1/customers/c{customer}/decisions"), &json!({"channel": "app"}));
+    assert_eq!(reply.status, 200, "{}", String::from_utf8_lossy(&reply.body));
+    let decision = reply.json();
+    (decision["items"][0]["offer"] == "phone").then(|| decision["decision_id"].clone())
+}
+
+/// For how many of these customers a call succeeds, with 64 callers at once.
+fn count(
+    clients: &[Client],
+    customers: std::ops::Range<usize>,
+    call: impl Fn(&Client, usize) -> bool + Sync,
+) -> usize {
+    let (next, succeeded) = (AtomicUsize::new(customers.start), AtomicUsize::new(0));
+    std::thread::scope(|scope| {
+        for caller in 0..64 {
+            let (next, succeeded, call) = (&next, &succeeded, &call);
+            scope.spawn(move || {
+                let take =
+                    || Some(next.fetch_add(1, Ordering::Relaxed)).filter(|number| *number < customers.end);
+                for customer in std::iter::from_fn(take) {
+                    succeeded.fetch_add(
+                        usize::from(call(&clients[caller % clients.len()], customer)),
+                        Ordering::Relaxed,
+                    );
+                }
+            });
+        }
+    });
+    succeeded.into_inner()
+}
+
+#[test]
+fn nobody_is_refused_while_a_tenth_of_a_stock_is_left_and_a_unit_takes_a_tenth_of_a_paxos_request() {
+    let Setup { cluster, clients, store, _dir } = start(3, &with_stock(3_000, "shown"));
+    let is_shown = |client: &Client, customer| decide(client, customer).is_some();
+    assert_eq!(count(&clients, 0..200, is_shown), 200);
+    assert_eq!(count(&clients, 200..2_700, is_shown), 2_500);
+    let sold = 2_700 + count(&clients, 2_700..3_100, is_shown);
+    cluster.stop().unwrap();
+    let calls = [Operation::LeaseTotal, Operation::GiveBackTotal, Operation::GrantedTotal];
+    let calls: u64 = calls.iter().map(|kind| store.calls(*kind)).sum();
+    println!("{sold} units sold with {calls} calls");
+    // Over CQL a call is one Paxos request, and another for each conflict.
+    assert!(sold <= 3_000 && 2 * calls <= 300, "{sold} units, {calls} calls");
+    assert_eq!(wait(store.granted_total("stock@")), Ok(sold as u64), "a stop returns the rest");
+}
+
+#[test]
+fn a_stock_that_counts_acceptances_is_sold_exactly() {
+    let Setup { cluster, clients, _dir, .. } = start(2, &with_stock(50, "accepted"));
+    let decisions: Vec<Json> =
+        (0..120).map(|customer| decide(&clients[0], customer).expect("in stock")).collect();
+    let accept = |client: &Client, customer: usize| {
+        let yes = json!({"decision_id": decisions[customer], "offer": "phone", "response": "accepted", "response_id": "r"});
+        client.json("POST", &format!("/v1/customers/c{customer}/responses"), &yes).json()
+    };
+    let sold = count(&clients, 0..120, |client, customer| {
+        let (first, again) = (accept(client, customer), accept(client, customer));
+        let orders =
+            client.get(&format!("/v1/customers/c{customer}")).json()["orders"].as_array().map_or(0, Vec::len);
+        let is_sold = first["applied"] == true;
+        let codes = if is_sold {
+            [Json::Null, json!("repeated")]
+        } else {
+            [json!("out_of_stock"), json!("out_of_stock")]
+        };
+        assert_eq!([first["code"].clone(), again["code"].clone()], codes, "{first}");
+        assert_eq!((orders, first["order"].is_null()), (usize::from(is_sold), !is_sold), "{first}");
+        is_sold
+    });
+    assert_eq!(sold, 50);
+    assert_eq!(count(&clients, 200..220, |client, customer| decide(client, customer).is_some()), 0);
+    cluster.stop().unwrap();
+}
+
+#[test]
+fn an_erasure_removes_the_customer_from_the_recent_events_of_all_nodes() {
+    let Setup { cluster, clients, store, _dir } = start(2, PLAYBOOK);
+    let refuse = |client: &Client, id: &str, customer: &str| {
+        let mut event = event(id, customer, 1.0);
+        event["data"]["mb"] = json!("many");
+        client.lines("/v1/events", &event.to_string());
+    };
+    let listed = |client: &Client, query: &str| {
+        let events = client.get(&format!("/v1/events/recent{query}")).json()["events"].clone();
+        let mut ids: Vec<String> =
+            events.as_array().unwrap().iter().map(|one| one["id"].as_str().unwrap().into()).collect();
+        ids.sort();
+        ids
+    };
+    refuse(&clients[1], "stored", "ann-4917");
+    refuse(&clients[1], "other", "bob");
+    clients[1].lines("/v1/events", &json!({"specversion": "1.0", "id": "unread-ann-4917"}).to_string());
+    cluster.catch_up().unwrap();
+    assert_eq!(listed(&clients[0], ""), ["other", "stored", "unread-ann-4917"]);
+    assert_eq!(listed(&clients[0], "?customer=ann-4917"), ["stored"]);
+    refuse(&clients[0], "here", "ann-4917");
+    refuse(&clients[1], "in memory", "ann-4917");
+
+    assert_eq!(clients[0].send("DELETE", "/v1/customers/ann-4917", &[], b"").status, 200);
+    clients.iter().for_each(|client| assert_eq!(listed(client, ""), ["other"]));
+    cluster.catch_up().unwrap();
+    assert_eq!(wait(store.rows(RowRange::all("recent-events/events"), 0)).unwrap().len(), 1);
+    cluster.stop().unwrap();
+}
+
+/// A single node keeps its recent events in memory, so the difference is their part. The audit adds the three rows of one entry.
+#[test]
+fn recent_events_take_at_most_six_store_requests_of_an_erasure() {
+    let [alone, together] = [1, 2].map(|nodes| {
+        let Setup { cluster, clients, store, _dir } = start(nodes, PLAYBOOK);
+        let requests = || store.calls(Operation::Rows) + store.calls(Operation::WriteRows);
+        // The least of several, because jobs read and write rows too.
+        let least = (0..5).map(|number| {
+            clients[nodes - 1].lines("/v1/events", &event("e", &format!("c{number}"), 1.0).to_string());
+            cluster.catch_up().unwrap();
+            let before = requests();
+            assert_eq!(clients[0].send("DELETE", &format!("/v1/customers/c{number}"), &[], b"").status, 200);
+            requests() - before
+        });
+        let least = least.min().unwrap();
+        cluster.stop().unwrap();
+        least
+    });
+    assert!(together <= alone + 6, "{together} in a cluster, {alone} alone");
+}
+
+#[test]
+fn an_export_says_who_has_looked_at_the_customer() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let (_, agent) = token(&client, &json!({"name": "desk-7", "role": "agent"}));
+    ask(&client, ADMIN, "POST", "/v1/events", &event("e1", "ann", 1.0));
+    for customer in ["ann", "bob"] {
+        ask(&client, &agent, "GET", &format!("/v1/customers/{customer}"), &Json::Null);
+    }
+    wait_until("the export has the look", || {
+        let export = ask(&client, ADMIN, "GET", "/v1/customers/ann/export", &Json::Null).json();
+        let entries = export["adapters"]["audit"].as_array().unwrap();
+        let looks: Vec<&Json> = entries.iter().filter(|entry| entry["who"] == "desk-7").collect();
+        assert!(looks.len() <= 1 && looks.iter().all(|look| look["what"] == "showCustomer"), "{export}");
+        looks.len() == 1
+    });
+    node.stop().unwrap();
+}

@@ -1,0 +1,51 @@
+//! Moves the entries of release 0.1 from its records into rows, and rekeys their pseudonyms.
+
+use super::AuditLog;
+use actors::Timestamp;
+use actors::base::timestamp::DAY_MS;
+use node_api::audit::AuditEntry;
+use node_runtime::store::kv::{Document, Format, unreadable};
+use storage::StoreError;
+
+/// The record with the names of all nodes that wrote entries, one a line. It is deleted last.
+const NODES: &str = "audit nodes";
+/// The record with the first day that was still kept.
+const KEPT_SINCE: &str = "audit kept since";
+
+impl AuditLog {
+    /// Does so, unless it is done. Safe to repeat and to interrupt.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub async fn migrate(&self, now: Timestamp) -> Result<(), StoreError> {
+        let record = |key: &str| Document::with_format(&*self.rows.store, key, Format::TEXT);
+        let Some(nodes) = record(NODES).get().await? else { return Ok(()) };
+        let (key, today) = (self.pseudonyms.key().await?, now.ms() / DAY_MS);
+        let kept_since = record(KEPT_SINCE).get().await?.and_then(|day| day.parse::<i64>().ok());
+        let first = kept_since.unwrap_or(today - self.rows.kept_ms / DAY_MS) - 1;
+        for (day, node) in
+            (first..=today + 1).rev().flat_map(|day| nodes.lines().map(move |node| (day, node)))
+        {
+            let (name, mut pages) = (|number: u32| format!("audit {node} {day} {number}"), 0);
+            while let Some(text) = record(&name(pages)).get().await? {
+                let rekey = |line: &str| {
+                    let entry: AuditEntry = serde_json::from_str(line)?;
+                    Ok(AuditEntry {
+                        customer: entry.customer.as_deref().map(|old| key.rekeyed(old)),
+                        ..entry
+                    })
+                };
+                let entries: Result<Vec<AuditEntry>, serde_json::Error> = text.lines().map(rekey).collect();
+                let entries = entries.map_err(|error| unreadable(&name(pages), &error.to_string()))?;
+                self.rows.write(&entries, now.ms()).await?;
+                pages += 1;
+            }
+            // From the last, so that an interrupted run finds the rest.
+            for number in (0..pages).rev() {
+                record(&name(number)).delete().await?;
+            }
+        }
+        record(KEPT_SINCE).delete().await?;
+        record(NODES).delete().await
+    }
+}
