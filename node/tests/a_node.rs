@@ -37,6 +37,8 @@ mod access;
 mod opt_outs;
 #[path = "a_node/shared_state.rs"]
 mod shared_state;
+#[path = "a_node/tmf.rs"]
+mod tmf;
 #[path = "a_node/masking.rs"]
 mod masking;
 #[path = "a_node/destinations.rs"]

@@ -7,8 +7,8 @@
 //! A store has one or more logs. A store that can't write a turn and its facts at once (Scylla) gives a log to each node, and needs
 //! the upkeep of [`SharedLog`].
 
-use crate::StoreFuture;
 use crate::shared_log::{LogCluster, SharedLog};
+use crate::{CustomerKey, StoreFuture};
 use std::fmt;
 use std::sync::Arc;
 
@@ -136,6 +136,14 @@ pub trait FactLog: Send + Sync {
 
     /// All logs, by number. What other nodes have done shows within seconds.
     fn fact_logs(&self) -> StoreFuture<'_, Vec<LogInfo>>;
+
+    /// The facts of one customer before a place, newest first, of `turns_max` turns at most. An empty page is the end.
+    fn facts_of<'a>(
+        &'a self,
+        customer: &'a CustomerKey,
+        before: Option<FactPlace>,
+        turns_max: usize,
+    ) -> StoreFuture<'a, Vec<StoredFacts>>;
 
     /// Puts facts where another store had them, in the same logs. Repeating it changes nothing. For stores that nobody serves from.
     fn restore_facts(&self, turns: Vec<StoredFacts>) -> StoreFuture<'_, ()>;

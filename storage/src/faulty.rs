@@ -378,6 +378,15 @@ impl FactLog for Faulty {
         self.suffer(of_all(Operation::Facts), self.inner.facts(after, turns_max))
     }
 
+    fn facts_of<'a>(
+        &'a self,
+        customer: &'a CustomerKey,
+        before: Option<FactPlace>,
+        turns_max: usize,
+    ) -> StoreFuture<'a, Vec<StoredFacts>> {
+        self.suffer(of(Operation::Facts, customer), self.inner.facts_of(customer, before, turns_max))
+    }
+
     fn restore_facts(&self, turns: Vec<StoredFacts>) -> StoreFuture<'_, ()> {
         self.suffer(of_all(Operation::RestoreFacts), self.inner.restore_facts(turns))
     }

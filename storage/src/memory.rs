@@ -436,6 +436,25 @@ impl FactLog for Memory {
         Box::pin(async { Ok(logs.collect()) })
     }
 
+    fn facts_of<'a>(
+        &'a self,
+        customer: &'a CustomerKey,
+        before: Option<FactPlace>,
+        turns_max: usize,
+    ) -> StoreFuture<'a, Vec<StoredFacts>> {
+        Box::pin(async move {
+            let horizon_us = self.horizon.now().facts_ms.saturating_mul(1000);
+            let tables = self.tables();
+            let earlier = tables.facts.range(..before.unwrap_or(FactPlace { at_us: i64::MAX, log: 0 })).rev();
+            let kept = earlier.map(|(_, turn)| turn).take_while(|turn| turn.place.at_us >= horizon_us);
+            Ok(kept
+                .filter(|turn| turn.customer.as_ref() == Some(&customer.id))
+                .take(turns_max)
+                .cloned()
+                .collect())
+        })
+    }
+
     fn restore_facts(&self, turns: Vec<StoredFacts>) -> StoreFuture<'_, ()> {
         Box::pin(async {
             let mut tables = self.tables();

@@ -218,14 +218,14 @@ fn of_an_erased_customer_no_id_is_in_any_file() {
     }
 }
 
-fn compacted(home: &Home, node: Node) {
+pub fn compacted(home: &Home, node: Node) {
     assert!(node.terminate().success());
     let data_dir = home.path().join("data");
     rapport(&["store", "compact", "--data-dir", data_dir.to_str().unwrap(), "--json"]).done();
 }
 
 /// Files below `dir`, logs of the nodes included, that hold the text.
-fn files_with(dir: &Path, text: &str) -> Vec<String> {
+pub fn files_with(dir: &Path, text: &str) -> Vec<String> {
     let mut found = Vec::new();
     for entry in fs::read_dir(dir).unwrap() {
         let path = entry.unwrap().path();

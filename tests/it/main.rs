@@ -15,6 +15,7 @@ mod cluster;
 mod deploy;
 mod idempotence;
 mod identities;
+mod erasure;
 mod visibility;
 mod ndjson;
 mod imports;

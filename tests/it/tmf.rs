@@ -117,6 +117,14 @@ fn a_recommendation_is_a_decision_with_its_reasons() {
     let offers =
         made["recommendationItem"].as_array().unwrap().iter().map(|item| &item["productOffering"]["id"]);
     assert!(offers.into_iter().all(|offer| offer == "coupon"), "{made}");
+    let unknown =
+        json!({"relatedParty": {"id": "ann"}, "channel": [{"id": "desk"}], "category": [{"id": "boats"}]});
+    assert_eq!(create(client, RECOMMENDATIONS, &unknown)["recommendationItem"], json!([]));
+    refused(
+        &client.json("POST", RECOMMENDATIONS, &json!({"relatedParty": {"name": "Ann"}})),
+        400,
+        "bad_request",
+    );
     refused(&client.get(&format!("{RECOMMENDATIONS}/ann.d-0")), 404, "unknown_resource");
     refused(&client.get(&format!("{RECOMMENDATIONS}/none")), 404, "unknown_resource");
     let nowhere = json!({"relatedParty": {"id": "ann"}, "channel": [{"id": "fax"}]});
@@ -300,12 +308,11 @@ fn a_customers_tags_are_characteristics_and_a_deletion_erases() {
         (&json!("ann"), &json!("Customer"), &party)
     );
     assert_eq!(client.value("ann", "age"), 41);
-    let other = create(client, CUSTOMERS, &json!({"name": "Another line", "engagedParty": party}));
-    assert_ne!(other["id"], "ann", "two customers of one party");
-    assert_eq!(
-        ids(&client.get(&format!("{CUSTOMERS}?name=Another%20line")).ok()),
-        [other["id"].as_str().unwrap()]
-    );
+    create(client, CUSTOMERS, &json!({"name": "A corrected name", "engagedParty": party}));
+    assert_eq!(ids(&client.get(CUSTOMERS).ok()), ["ann"], "the same customer again");
+    create(client, CUSTOMERS, &json!({"id": "line-2", "name": "Another line", "engagedParty": party}));
+    assert_eq!(ids(&client.get(&format!("{CUSTOMERS}?name=Another%20line")).ok()), ["line-2"]);
+    assert_eq!(ids(&client.get(&format!("{CUSTOMERS}?engagedParty.id=ann")).ok()), ["ann", "line-2"]);
 
     let path = format!("{CUSTOMERS}/ann");
     let patch = json!({"name": "Ann", "characteristic": [{"name": "plan", "value": "prepaid"}]});

@@ -332,6 +332,15 @@ impl FactLog for Client {
         none()
     }
 
+    fn facts_of<'a>(
+        &'a self,
+        _: &'a CustomerKey,
+        _: Option<FactPlace>,
+        _: usize,
+    ) -> StoreFuture<'a, Vec<StoredFacts>> {
+        none()
+    }
+
     fn restore_facts(&self, _: Vec<StoredFacts>) -> StoreFuture<'_, ()> {
         taken()
     }

@@ -4,6 +4,7 @@ use crate::consent::ConsentAnswer;
 use crate::cursor::read_row_cursor;
 use crate::customer::{ContactAnswer, CustomerAnswer};
 use crate::decision::DecisionAnswer;
+use crate::fact::FactAnswer;
 use crate::limits::FieldError;
 use crate::plan::LedgerEntryAnswer;
 use crate::strict;
@@ -92,6 +93,8 @@ pub struct ExportAnswer {
     pub decisions: Vec<ExportedDecision>,
     /// The ledger of plans issued to the customer.
     pub plans: Vec<LedgerEntryAnswer>,
+    /// The customer's facts that are still kept, id by id, newest first. Empty for callers who may not see all tags.
+    pub facts: Vec<FactAnswer>,
 }
 
 /// An export up to its lists.

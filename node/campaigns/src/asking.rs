@@ -4,7 +4,7 @@
 //! the log of decisions first. Leaves out in which order and how fast ([`super::runner`]).
 
 use super::batch::BatchMember;
-use super::registry::RejectedCustomer;
+use super::rejects::RejectedCustomer;
 use super::run::{CampaignRun, RunCounts};
 use actors::Timestamp;
 use actors::base::customer_id::CustomerId;

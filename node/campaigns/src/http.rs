@@ -1,6 +1,7 @@
 //! Campaigns that run by themselves: begin one, see how far it is, pause, resume and end it, and whom it would reach.
 
-use crate::registry::{RejectedCustomer, RunError, RunRegistry};
+use crate::registry::{RunError, RunRegistry};
+use crate::rejects::RejectedCustomer;
 use crate::run::{CampaignRun, RunEnd, RunPace, RunQuestion, RunState, RunStep};
 use crate::runner::job_key;
 use actix_web::http::StatusCode;
@@ -110,7 +111,7 @@ pub async fn rejects(request: HttpRequest, core: web::Data<Core>) -> Result<Http
     let name = run_name(&request)?;
     book(&core).get(&name).await?;
     let told = |RejectedCustomer { customer, code, detail }| CampaignReject { customer, code, detail };
-    let rejects = book(&core).rejects(&name).await?.into_iter().map(told).collect();
+    let rejects = crate::rejects::of_run(&core, &name).await?.into_iter().map(told).collect();
     Ok(reply::json(&CampaignRejects { rejects }))
 }
 

@@ -9,6 +9,7 @@
 
 mod run;
 mod registry;
+mod rejects;
 mod asking;
 mod batch;
 mod runner;
@@ -16,7 +17,17 @@ mod http;
 mod routes;
 
 use node_web::feature::Feature;
+use node_web::personal_rows::Upgrade;
 
 /// Campaign runs.
-pub const FEATURE: Feature =
-    Feature { routes: routes::ROUTES, start_jobs: runner::start_job, ..Feature::NONE };
+pub const FEATURE: Feature = Feature {
+    routes: routes::ROUTES,
+    init: |setup| {
+        setup.states.insert(rejects::RejectsUpgrade(Upgrade::new("upgraded/campaign-rejects")));
+        Ok(())
+    },
+    start_jobs: runner::start_job,
+    erase: Some(|core, _| Box::pin(rejects::ensure_upgraded(core))),
+    export: Some(("campaign_rejects", |core, ids| Box::pin(rejects::export(core, ids)))),
+    ..Feature::NONE
+};

@@ -12,8 +12,6 @@ pub(crate) const LIST: &str = "campaigns";
 pub const OPEN_MAX: usize = 64;
 /// Runs in the list at most; beyond that the oldest that are over are forgotten.
 const LISTED_MAX: usize = 200;
-/// Customers named of those whom a run could not decide for.
-pub const REJECTS_MAX: usize = 1_000;
 
 /// Why a run was not read or changed.
 #[derive(Debug, thiserror::Error)]
@@ -42,17 +40,6 @@ struct ListedRun {
     /// It has ended: nobody has to look after it.
     #[serde(default)]
     is_over: bool,
-}
-
-/// A customer for whom nothing was decided, and why.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RejectedCustomer {
-    /// The customer's id.
-    pub customer: String,
-    /// For programs.
-    pub code: String,
-    /// For people.
-    pub detail: String,
 }
 
 /// The runs of a store.
@@ -143,32 +130,6 @@ impl RunRegistry {
         Ok(changed)
     }
 
-    /// Customers for whom nothing was decided, as many as are named.
-    ///
-    /// # Errors
-    /// [`RunError::Store`].
-    pub async fn rejects(&self, run: &str) -> Result<Vec<RejectedCustomer>, RunError> {
-        Ok(Document::new(&*self.0, &rejects_of(run)).get_or_default().await?)
-    }
-
-    /// Names more of them. One who is named already is not named twice.
-    ///
-    /// # Errors
-    /// [`RunError::Store`].
-    pub async fn reject(&self, run: &str, more: &[RejectedCustomer]) -> Result<(), RunError> {
-        if more.is_empty() {
-            return Ok(());
-        }
-        let edit = |known: &mut Vec<RejectedCustomer>| {
-            for one in more {
-                if known.len() < REJECTS_MAX && !known.contains(one) {
-                    known.push(one.clone());
-                }
-            }
-        };
-        Ok(Document::new(&*self.0, &rejects_of(run)).update(edit).await?)
-    }
-
     async fn list(&self) -> Result<Vec<ListedRun>, RunError> {
         Ok(Document::new(&*self.0, LIST).get_or_default().await?)
     }
@@ -193,10 +154,6 @@ impl RunRegistry {
     fn run(&self, run: &str) -> Document<'_, CampaignRun> {
         Document::new(&*self.0, &format!("campaign:{run}"))
     }
-}
-
-fn rejects_of(run: &str) -> String {
-    format!("campaign rejects:{run}")
 }
 
 #[cfg(test)]
@@ -263,15 +220,5 @@ mod tests {
         }
         assert!(matches!(begin(&book, run("more", None, 1)).await, Err(RunError::TooMany)));
         begin(&book, run("open3", None, 2)).await.expect("it is one of them");
-    }
-
-    #[tokio::test]
-    async fn who_was_refused_is_named_once() {
-        let book = RunRegistry::new(Arc::new(Memory::default()));
-        let ann = RejectedCustomer { customer: "ann".into(), code: "corrupt".into(), detail: "x".into() };
-        for _ in 0..2 {
-            book.reject("spring", std::slice::from_ref(&ann)).await.expect("noted");
-        }
-        assert_eq!(book.rejects("spring").await.expect("a list"), [ann]);
     }
 }

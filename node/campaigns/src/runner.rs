@@ -6,7 +6,8 @@
 use super::asking::{AskOutcome, Asker};
 use super::batch::{Batch, check_question, read_batch};
 use super::registry::LIST;
-use super::registry::{RejectedCustomer, RunError, RunRegistry};
+use super::registry::{RunError, RunRegistry};
+use super::rejects::{self, RejectedCustomer};
 use super::run::{CampaignRun, RunFailure, RunState, RunStep};
 use actors::Timestamp;
 use actors::learning::active::Active;
@@ -42,6 +43,9 @@ const HOPELESS: usize = 10;
 
 /// Starts the job that has one instance for each open run.
 pub(crate) fn start_job(core: &Arc<Core>) {
+    core.singleton(Job::continuous("rejects_upgrade"), async |core, _| {
+        Ok(rejects::ensure_upgraded(core).await?)
+    });
     core.per_key(
         Job::periodic("campaigns", LOOK_EVERY)
             .watching(LIST)
@@ -53,13 +57,15 @@ pub(crate) fn start_job(core: &Arc<Core>) {
         },
         async |core, job, run: &String| {
             let (router, store) = (Arc::clone(&core.router), Arc::clone(&core.store));
-            CampaignRunner { router, store, clock: Arc::clone(&core.clock) }.carry_out(run, job).await
+            CampaignRunner { core, router, store, clock: Arc::clone(&core.clock) }.carry_out(run, job).await
         },
     );
 }
 
 /// What a node needs to carry runs out.
-struct CampaignRunner {
+struct CampaignRunner<'a> {
+    /// Stores the rejects.
+    core: &'a Core,
     /// Takes questions to customers, and knows which shards are this node's.
     pub router: Arc<Router>,
     /// Has the customers, and the runs.
@@ -68,7 +74,7 @@ struct CampaignRunner {
     pub clock: Clock,
 }
 
-impl CampaignRunner {
+impl CampaignRunner<'_> {
     fn book(&self) -> RunRegistry {
         RunRegistry::new(Arc::clone(&self.store))
     }
@@ -189,7 +195,7 @@ impl CampaignRunner {
         outcomes.iter().for_each(|outcome| outcome.count(&mut counts));
         let rejected: Vec<RejectedCustomer> =
             outcomes.iter().filter_map(AskOutcome::rejected).cloned().collect();
-        self.book().reject(&run.run, &rejected).await?;
+        rejects::add(self.core, &run.run, &rejected).await?;
         let now: Timestamp = (self.clock)();
         let count = |known: &mut CampaignRun| {
             known.count(run.batches, &counts, batch.next.clone(), now, &active.playbook);

@@ -72,7 +72,8 @@ pub struct DecisionReply {
     pub decision: Arc<Decision>,
     /// Words of the question that the playbook spells in another way.
     understood: Vec<UnderstoodWord>,
-    customer: CustomerId,
+    /// The customer that the id stands for.
+    pub customer: CustomerId,
     origin: Origin,
     is_repeated: bool,
 }

@@ -15,20 +15,24 @@ use futures_util::stream;
 use node_api::consent::ConsentAnswer;
 use node_api::customer::CustomerAnswer;
 use node_api::decision::DecisionAnswer;
+use node_api::fact::{WantedFacts, lines_of};
 use node_api::history::{ExportHead, ExportedDecision};
 use node_api::plan::LedgerEntryAnswer;
 use node_api::time::Time;
 use node_api::value;
 use node_runtime::routing::Priority;
 use node_web::access::caller::Caller;
-use node_web::customer_rows::{CustomerRows, RowPage, first_page};
+use node_web::customer_rows::{CustomerRows, RowPage, first_page, key};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::reply;
 use node_web::reply::Origin;
 use node_web::{Core, request};
 use serde::Serialize;
-use storage::{DecisionRow, Page};
+use storage::{DecisionRow, FactPlace, Page};
+
+/// Turns whose facts are read at once.
+const TURNS_AT_ONCE: usize = 100;
 
 /// `GET /v1/customers/{id}/export`
 ///
@@ -70,6 +74,7 @@ pub async fn export(
     let export_stream = ExportStream {
         rows: CustomerRows::of_customer(view),
         customer: view.customer.clone(),
+        with_facts: if mask.hides_something() { Vec::new() } else { ids },
         core,
         mask,
         next: NextPart::Head(json(&head)?),
@@ -82,6 +87,8 @@ pub async fn export(
 struct ExportStream {
     rows: CustomerRows,
     customer: CustomerId,
+    /// The ids whose facts are still to be written, from the last.
+    with_facts: Vec<CustomerId>,
     core: web::Data<Core>,
     mask: TagMask,
     next: NextPart,
@@ -93,6 +100,7 @@ enum NextPart {
     Contacts(Page),
     Decisions(Page),
     Plans,
+    Facts { before: Option<FactPlace>, is_first: bool },
     Nothing,
 }
 
@@ -126,11 +134,39 @@ impl ExportStream {
             NextPart::Plans => {
                 let entries = self.rows.ledger(&*self.core.store).await?;
                 let entries = entries.iter().map(|(id, entry)| json(&LedgerEntryAnswer::of(id, entry)));
-                (entries.collect::<Result<Vec<_>, Problem>>()?.join(",") + "]}", NextPart::Nothing)
+                let text = entries.collect::<Result<Vec<_>, Problem>>()?.join(",") + "],\"facts\":[";
+                (text, NextPart::Facts { before: None, is_first: true })
             }
+            NextPart::Facts { before, is_first } => self.next_facts(before, is_first).await?,
         };
         self.next = next;
         Ok(Some((Bytes::from(text), self)))
+    }
+
+    /// The next facts, or the end of the document.
+    async fn next_facts(
+        &mut self,
+        mut before: Option<FactPlace>,
+        is_first: bool,
+    ) -> Result<(String, NextPart), Problem> {
+        while let Some(id) = self.with_facts.last() {
+            let turns = self.core.store.facts_of(&key(id), before, TURNS_AT_ONCE).await?;
+            let mut facts = Vec::new();
+            for turn in &turns {
+                for fact in lines_of(turn, None, &WantedFacts::of(&[]), usize::MAX)?.iter().rev() {
+                    facts.push(json(fact)?);
+                }
+            }
+            before = turns.last().map(|last| last.place);
+            if !facts.is_empty() {
+                let text = format!("{}{}", if is_first { "" } else { "," }, facts.join(","));
+                return Ok((text, NextPart::Facts { before, is_first: false }));
+            }
+            if before.is_none() {
+                self.with_facts.pop();
+            }
+        }
+        Ok(("]}".to_owned(), NextPart::Nothing))
     }
 }
 

@@ -4,6 +4,7 @@ use actix_web::{HttpRequest, HttpResponse, web};
 use actors::base::customer_id::CustomerId;
 use actors::command::view::CustomerView;
 use actors::command::{Receipt, Reply};
+use actors::serving::error::TurnError;
 use actors::serving::identity::{Aliased, IdentityChange, MergeOutcome};
 use actors::{Name, Timestamp};
 use bytes::Bytes;
@@ -16,7 +17,7 @@ use node_web::customer::load_view;
 use node_web::error::Problem;
 use node_web::reply;
 use node_web::reply::Origin;
-use node_web::{Core, request};
+use node_web::{Core, personal_rows, request};
 
 /// `PUT /v1/customers/{id}/aliases/{alias}`
 ///
@@ -48,7 +49,7 @@ pub async fn add_alias(
 pub async fn remove_alias(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let (customer, alias) = (request::customer_id(&request)?, request::alias_id(&request)?);
     let admitted = core.router.admit(Priority::Event)?;
-    let removed = end_alias(&admitted, &customer, &alias, None).await??;
+    let removed = end_alias(&core, &admitted, &customer, &alias, None).await??;
     Ok(alias_answer(&removed, &alias))
 }
 
@@ -61,7 +62,7 @@ pub async fn retire_alias(request: HttpRequest, core: web::Data<Core>) -> Result
     let admitted = core.router.admit(Priority::Event)?;
     // Whoever asks means the link that there is now, whatever the nodes' clocks say.
     let at = Timestamp::MAX;
-    let retired = end_alias(&admitted, &customer, &alias, Some(at)).await??;
+    let retired = end_alias(&core, &admitted, &customer, &alias, Some(at)).await??;
     Ok(alias_answer(&retired, &alias))
 }
 
@@ -70,6 +71,7 @@ pub async fn retire_alias(request: HttpRequest, core: web::Data<Core>) -> Result
 /// # Errors
 /// Those of [`retire_alias()`](actors::serving::identity::retire_alias).
 pub async fn end_alias(
+    core: &Core,
     admitted: &AdmittedCall<'_>,
     customer: &CustomerId,
     alias: &CustomerId,
@@ -86,10 +88,22 @@ pub async fn end_alias(
             Ok(ended) => ended,
             Err(refusal) => return Ok(Err(refusal)),
         };
+        if ended.applied {
+            let handed = Box::pin(hand_over(core, [id.clone(), ended.answer.customer.clone()])).await;
+            handed.map_err(|problem| TurnError::Unavailable(problem.to_string()))?;
+        }
         let applied = ended.applied || all.is_some_and(|all| all.applied);
         all = Some(Aliased { applied, ..ended });
     }
     Ok(Ok(all.expect("at least the alias that was named")))
+}
+
+/// An id that has ended leaves no rows: its next owner would find them, and no erasure would.
+async fn hand_over(core: &Core, ids: [CustomerId; 2]) -> Result<(), Problem> {
+    for hand_over in core.routes.features().iter().filter_map(|feature| feature.hand_over) {
+        hand_over(core, &ids).await?;
+    }
+    Ok(personal_rows::erase(core, &ids[..1]).await?)
 }
 
 fn alias_answer(aliased: &Aliased, alias: &CustomerId) -> HttpResponse {
@@ -147,7 +161,7 @@ fn merge_answer(outcome: &MergeOutcome, merge_id: Name) -> HttpResponse {
     reply::customer_json(Origin::from(&outcome.answer), &answer)
 }
 
-/// `DELETE /v1/customers/{id}`, and what other places of this node know: files of channels and feeds, latest resources.
+/// `DELETE /v1/customers/{id}`, and what other places of this node know: its rows, and files of channels and feeds.
 ///
 /// # Errors
 /// Those of the call, and 500 when a file can't be written.
@@ -177,12 +191,12 @@ pub async fn erase_customer(core: &Core, customer: &CustomerId) -> Result<(Origi
     }
 }
 
-/// Calls the erase hook of every feature.
+/// Calls the erase hook of every feature, and then deletes the rows of all ids.
 async fn erase_in_features(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
     for erase in core.routes.features().iter().filter_map(|feature| feature.erase) {
         erase(core, ids).await?;
     }
-    Ok(())
+    Ok(personal_rows::erase(core, ids).await?)
 }
 
 /// The customer's id and all others that stand for it. A customer that can't be read is erased under the id that was named.
@@ -194,7 +208,12 @@ async fn all_ids(core: &Core, customer: &CustomerId) -> Result<Vec<CustomerId>, 
     }
 }
 
-/// The id that a caller has named, and all ids in its customer's view.
+/// The id that a caller has named and all ids in its customer's view, each once. The customer's own is last.
 pub(crate) fn ids_of(named: &CustomerId, view: &CustomerView) -> Vec<CustomerId> {
-    view.links.iter().map(|link| link.alias.clone()).chain([named.clone(), view.customer.clone()]).collect()
+    let mut ids: Vec<CustomerId> = view.links.iter().map(|link| link.alias.clone()).collect();
+    if *named != view.customer && !ids.contains(named) {
+        ids.push(named.clone());
+    }
+    ids.push(view.customer.clone());
+    ids
 }

@@ -4,7 +4,7 @@
 mod routes;
 pub mod decisions;
 mod receipts;
-mod replies;
+pub mod replies;
 mod fallback;
 pub mod looks;
 pub mod customers;

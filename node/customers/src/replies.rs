@@ -74,7 +74,7 @@ pub(crate) fn required_address(written: Option<&str>, playbook: &Playbook) -> Re
 }
 
 /// The customer last sent to at an address, or else a known one who has it as an id.
-pub(crate) async fn customer_at(
+pub async fn customer_at(
     core: &Core,
     address: &str,
     playbook: &Playbook,

@@ -298,10 +298,14 @@ fn partition(secret: &[u8], address: &str) -> String {
     format!("address/{}", URL_SAFE_NO_PAD.encode(&hmac_sha256(secret, &[address.as_bytes()]).as_ref()[..16]))
 }
 
-/// The addresses that a customer's messages went to, and its present ones.
-async fn addresses_of(core: &Core, ids: &[CustomerId]) -> Result<Vec<String>, Problem> {
+/// The addresses that a customer's messages went to, and its present ones. `ids` are those of a hook.
+///
+/// # Errors
+/// Those of the store.
+pub async fn addresses_of(core: &Core, ids: &[CustomerId]) -> Result<Vec<String>, Problem> {
     let (active, mut found) = (core.node.playbook(), Vec::new());
-    for id in ids {
+    // The other ids only point to this one, which has taken in the addresses of merged customers.
+    if let Some(id) = ids.last() {
         let customer = load_customer(core, id).await?;
         found.extend(customer.addresses.0.iter().map(|used| used.address.clone()));
         for playbook in active.iter().map(|active| &active.playbook).filter(|_| customer.is_known()) {

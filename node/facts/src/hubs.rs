@@ -4,7 +4,6 @@
 //! beginning on. All nodes share the list, which is a document of the store. Leaves out who may have one.
 
 use crate::delivery::FactLine;
-use crate::notices;
 use actors::base::timestamp::Timestamp;
 use actors::playbook::{Destination, Feed};
 use node_api::fact::{FactAnswer, FactPosition};
@@ -96,7 +95,7 @@ pub async fn add(store: &dyn Store, hub: Hub, now: Timestamp) -> Result<Option<H
     Document::new(store, KEY).update(add).await
 }
 
-/// Removes a hub of this API, or of any, and returns it.
+/// Removes a hub of this API, or of any, and returns it. What still waits for it expires.
 ///
 /// # Errors
 /// Those of the store.
@@ -105,9 +104,7 @@ pub async fn remove(store: &dyn Store, api: Option<&str>, id: &str) -> Result<Op
         let place = hubs.iter().position(|hub| hub.id == id && api.is_none_or(|api| hub.api == api));
         place.map(|place| hubs.remove(place))
     };
-    let Some(hub) = Document::new(store, KEY).update(take).await? else { return Ok(None) };
-    notices::remove(store, &hub, |notice| notice.hub == id).await?;
-    Ok(Some(hub))
+    Document::new(store, KEY).update(take).await
 }
 
 impl Hub {
@@ -151,7 +148,7 @@ impl Hub {
         })
     }
 
-    /// Whether it is also told of what is no fact ([`notices`]).
+    /// Whether it is also told of what is no fact ([`crate::notices`]).
     #[must_use]
     pub fn gets_notices(&self) -> bool {
         !matches!(self.facts(), Some((_, "decision" | "consent")))

@@ -76,8 +76,7 @@ pub(crate) fn start(core: &Arc<Core>) {
             if let HubStream::Facts(_) = stream {
                 return send_facts(core, &sender).await;
             }
-            notices::send(&sender, hub).await;
-            Ok(())
+            notices::send(core, &sender, hub).await
         },
     );
 }
@@ -111,7 +110,7 @@ async fn hub_streams(core: &Core) -> JobResult<BTreeMap<String, HubStream>> {
         }
         let feed = hub.feed();
         if hub.gets_notices() || feed.types.is_empty() {
-            streams.insert(format!("notices:{}", feed.id), HubStream::Notices(hub.clone()));
+            streams.insert(notices::job_key(&hub), HubStream::Notices(hub.clone()));
         }
         if !feed.types.is_empty() {
             streams.insert(reader_name(&feed.id), HubStream::Facts(hub));

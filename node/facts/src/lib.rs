@@ -34,14 +34,8 @@ pub const FEATURE: Feature = Feature {
     ..Feature::NONE
 };
 
-/// Erases a customer from the notifications that wait for hubs, and from the files into which feeds write on this node.
+/// Erases a customer from the files into which feeds write on this node.
 async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
-    let is_about = |notice: &notices::HubNotice| {
-        ids.iter().any(|id| notice.customers.iter().any(|it| it == id.as_str()))
-    };
-    for hub in hubs::all(&*core.store).await? {
-        notices::remove(&*core.store, &hub, is_about).await?;
-    }
     let Some(active) = core.node.playbook() else { return Ok(()) };
     let _writing = feed_sender::WRITING_FILES.lock().await;
     // Both kinds of file: a feed may have been of the other kind before.

@@ -1,29 +1,40 @@
-//! Notifications of what is no fact, such as a new offering: they wait for their hub in documents of the store, until it has taken them.
+//! Notifications of what is no fact, such as a new offering. They wait for their hub as rows, until it has taken them or they expire.
 //!
-//! Those of one resource stand in one bucket, in their order. A hub that is away for long loses the oldest. Leaves out what they say.
+//! A hub's queue has one partition for every ten minutes, in the order of time. Leaves out what notifications say.
 
 use crate::delivery::{Delivery, FactLine};
 use crate::feed_sender::FeedSender;
-use crate::hubs::Hub;
+use crate::hubs::{self, Hub};
 use actors::Timestamp;
 use actors::base::customer_id::CustomerId;
-use futures_util::future::try_join_all;
-use node_runtime::store::kv::Document;
+use node_runtime::random::random;
+use node_runtime::store::kv::{Document, unreadable};
+use node_runtime::store::secret_key::SecretKey;
+use node_web::Core;
+use node_web::personal_rows::{RowWrites, decode, encode};
+use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
-use std::collections::HashSet;
-use storage::{Store, StoreError};
+use std::error::Error;
+use storage::{Row, RowRange, StoreError};
 use tokio::time::sleep;
 use tracing::warn;
 
-/// Buckets of one hub: so many requests add to them at once without hindering each other.
-const BUCKETS: u64 = 8;
-/// Bytes of the notifications in a bucket: some 400 of customers or products.
-const BUCKET_BYTES_MAX: usize = 128 << 10;
+/// How long a notification waits at most.
+const KEPT_MS: i64 = 7 * 86_400_000;
+/// The span of time of one partition.
+const PARTITION_US: i64 = 600_000_000;
+/// How long after its time a row may still appear: the duration of a write, and the difference between clocks.
+const LATE_US: i64 = 30_000_000;
+/// Notifications read at once.
+const BATCH_MAX: usize = 128;
+/// The first byte of an encrypted notification. Others are JSON.
+const ENCRYPTED: u8 = 0;
 
 /// A notification that waits.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HubNotice {
-    /// For which hub: a later one has the same buckets.
+    /// For which hub.
     pub hub: String,
     /// The id of the event.
     pub id: String,
@@ -31,56 +42,84 @@ pub struct HubNotice {
     pub at: Timestamp,
     /// The id of its resource.
     pub resource: String,
-    /// Whom it tells of.
-    pub customers: Vec<String>,
+    /// The customers with whom it is erased.
+    pub customers: Vec<CustomerId>,
     /// What is posted.
     pub json: String,
 }
 
-/// Has a notification wait for its hub.
+/// Queues a notification for its hub.
+///
+/// The one that reports a customer's erasure has to outlive the customer, so that the hub's system can erase too. It is stored
+/// encrypted under a key of the store.
 ///
 /// # Errors
 /// Those of the store.
-pub async fn add(store: &dyn Store, hub: &Hub, notice: &HubNotice) -> Result<(), StoreError> {
-    let add = |waiting: &mut Vec<HubNotice>| {
-        waiting.retain(|one| one.hub == hub.id);
-        waiting.push(notice.clone());
-        let mut bytes = 0;
-        let last_lost = waiting.iter().rposition(|one| {
-            bytes += one.json.len();
-            bytes > BUCKET_BYTES_MAX
-        });
-        last_lost.map(|last| waiting.drain(..=last).count())
+pub async fn add(core: &Core, hub: &Hub, mut notice: HubNotice) -> Result<(), StoreError> {
+    let value = if notice.json.contains(r#""eventType":"CustomerDeleteEvent""#) {
+        notice.customers.clear();
+        encrypt(core, encode(&notice)).await?
+    } else {
+        encode(&notice)
     };
-    let number = CustomerId::hash_of(&notice.resource) % BUCKETS;
-    if let Some(lost) = bucket(store, hub, number).update(add).await? {
-        warn!(hub = hub.id, lost, "a hub is too far behind, and loses its oldest notifications");
+    let mut writes = RowWrites::new(core, 0);
+    writes.expires_at_ms = Some((core.clock)().ms() + KEPT_MS);
+    let (partition, key) = (partition(hub, writes.version), key_at(writes.version) + &notice.id);
+    writes.put_shared(&notice.customers, &partition, &key, value);
+    writes.commit().await?;
+    wake_sender(core, hub);
+    Ok(())
+}
+
+/// Moves the notifications that earlier releases kept in eight documents for each hub.
+///
+/// # Errors
+/// Those of the store.
+pub async fn upgrade(core: &Core, canonical: &dyn Fn(&CustomerId) -> CustomerId) -> Result<(), StoreError> {
+    for hub in hubs::all(&*core.store).await? {
+        for number in 0..8 {
+            let key = format!("tmf-notices-{}-{number}", hub.slot);
+            let document = || Document::<Vec<HubNotice>>::new(&*core.store, &key);
+            for notice in document().get_or_default().await?.into_iter().filter(|one| one.hub == hub.id) {
+                let customers = notice.customers.iter().map(canonical).collect();
+                add(core, &hub, HubNotice { customers, ..notice }).await?;
+            }
+            document().delete().await?;
+        }
     }
     Ok(())
 }
 
-/// Takes notifications away from a hub.
-///
-/// # Errors
-/// Those of the store.
-pub async fn remove(
-    store: &dyn Store,
-    hub: &Hub,
-    is_meant: impl Fn(&HubNotice) -> bool + Sync,
-) -> Result<(), StoreError> {
-    let remove = |waiting: &mut Vec<HubNotice>| waiting.retain(|one| !is_meant(one));
-    try_join_all((0..BUCKETS).map(|number| bucket(store, hub, number).update(remove))).await.map(drop)
+/// The key of the job that sends a hub's notifications.
+pub(crate) fn job_key(hub: &Hub) -> String {
+    format!("notices:{}", hub.feed().id)
 }
 
-/// Sends what waits for a hub, until it is dropped.
-pub async fn send(sender: &FeedSender, hub: &Hub) {
+/// Sends what waits for a hub, until it is dropped or the store fails.
+pub(crate) async fn send(core: &Core, sender: &FeedSender, hub: &Hub) -> Result<(), Box<dyn Error>> {
+    // No notification waits before this time. What is stored may be that of an earlier hub in the same slot.
+    let position = || Document::<i64>::new(&*core.store, &format!("tmf-notices-{}", hub.slot));
+    let oldest_ms = ((core.clock)().ms() - KEPT_MS).max(hub.since.map_or(0, Timestamp::ms));
+    let mut from_us = position().get_or_default().await?.max(oldest_ms * 1_000 - LATE_US);
     let (mut pause, mut attempt) = (sender.pause(), 1);
     loop {
-        match send_waiting(sender, hub, attempt).await {
-            Ok(()) => (pause, attempt) = (sender.pause(), 1),
-            Err(error) => {
+        let before_us = from_us;
+        let rows = first_waiting(core, hub, &mut from_us).await?;
+        if from_us / PARTITION_US > before_us / PARTITION_US {
+            position().update(|stored| *stored = from_us).await?;
+        }
+        if rows.is_empty() {
+            sender.job.idle().await;
+            while !sender.job.record_may_have_changed() {
+                sender.job.idle().await;
+            }
+            continue;
+        }
+        match deliver(core, sender, &rows, attempt).await? {
+            Delivery::Taken => (pause, attempt) = (sender.pause(), 1),
+            Delivery::Later { why, .. } | Delivery::Refused { why, .. } => {
                 if attempt == 1 {
-                    warn!(hub = hub.id, error, "a hub takes no notifications");
+                    warn!(hub = hub.id, error = why, "a hub takes no notifications");
                 }
                 attempt += 1;
                 sleep(pause.next()).await;
@@ -89,32 +128,99 @@ pub async fn send(sender: &FeedSender, hub: &Hub) {
     }
 }
 
-async fn send_waiting(sender: &FeedSender, hub: &Hub, attempt: u32) -> Result<(), String> {
-    let store = &*sender.store;
-    let read = try_join_all((0..BUCKETS).map(|number| bucket(store, hub, number).get_or_default())).await;
-    let waiting = read.map_err(|error| error.to_string())?.into_iter().flatten();
-    let line = |HubNotice { id, at, resource, json, .. }| FactLine {
-        customer: resource,
-        position: id,
-        at,
-        json: json.into_bytes(),
-        is_taken: false,
-    };
-    let mut lines: Vec<FactLine> = waiting.filter(|one| one.hub == hub.id).map(line).collect();
-    if lines.is_empty() {
-        sender.job.idle().await;
-        return Ok(());
+/// The oldest notifications. Advances `from_us`, so that later reads skip the tombstones of those that were sent.
+async fn first_waiting(core: &Core, hub: &Hub, from_us: &mut i64) -> Result<Vec<Row>, StoreError> {
+    let now_ms = (core.clock)().ms();
+    for number in *from_us / PARTITION_US..=now_ms * 1_000 / PARTITION_US {
+        let (partition, from) = (partition(hub, number * PARTITION_US), key_at(*from_us));
+        let range = RowRange { from: &from, limit: BATCH_MAX, ..RowRange::all(&partition) };
+        let rows = core.store.rows(range, now_ms).await?;
+        let empty_until_us = rows.first().map_or((number + 1) * PARTITION_US, |first| first.version);
+        *from_us = (*from_us).max(empty_until_us.min(now_ms * 1_000 - LATE_US));
+        if !rows.is_empty() {
+            return Ok(rows);
+        }
+    }
+    Ok(Vec::new())
+}
+
+/// One attempt. Deletes what the hub has taken.
+async fn deliver(
+    core: &Core,
+    sender: &FeedSender,
+    rows: &[Row],
+    attempt: u32,
+) -> Result<Delivery, StoreError> {
+    let (mut lines, mut customers) = (Vec::new(), Vec::new());
+    for row in rows {
+        let notice: HubNotice = match row.value.first() {
+            Some(&ENCRYPTED) => decode(&decrypt(core, row).await?)?,
+            _ => decode(row)?,
+        };
+        let HubNotice { id, at, resource, json, .. } = notice;
+        lines.push(FactLine {
+            customer: resource,
+            position: id,
+            at,
+            json: json.into_bytes(),
+            is_taken: false,
+        });
+        customers.push(notice.customers);
     }
     let delivery = sender.deliver(&mut lines, attempt).await;
-    let taken: HashSet<String> =
-        lines.into_iter().filter(|line| line.is_taken).map(|line| line.position).collect();
-    remove(store, hub, |one| taken.contains(&one.id)).await.map_err(|error| error.to_string())?;
-    match delivery {
-        Delivery::Taken => Ok(()),
-        Delivery::Later { why, .. } | Delivery::Refused { why, .. } => Err(why),
+    let mut writes = RowWrites::new(core, rows.iter().map(|row| row.version).max().unwrap_or(0));
+    for ((row, customers), _) in rows.iter().zip(&customers).zip(&lines).filter(|(_, line)| line.is_taken) {
+        writes.put_shared(customers, &row.partition, &row.key, Vec::new());
+    }
+    writes.commit().await?;
+    Ok(delivery)
+}
+
+/// Rows notify nobody, so the node that sends to the hub is woken as by a change of the list of hubs.
+fn wake_sender(core: &Core, hub: &Hub) {
+    let ownership = core.node.ownership();
+    let owner = node_runtime::jobs::owner(&job_key(hub), ownership).node;
+    let view = ownership.view();
+    match core.router.peers().zip(view.state.members.get(&owner)) {
+        Some((peers, member)) if owner != *ownership.node() => {
+            peers.send_record_change(&member.address, hubs::KEY);
+        }
+        _ => {
+            core.jobs.record_changed(hubs::KEY);
+        }
     }
 }
 
-fn bucket<'a>(store: &'a dyn Store, hub: &Hub, number: u64) -> Document<'a, Vec<HubNotice>> {
-    Document::new(store, &format!("tmf-notices-{}-{number}", hub.slot))
+fn partition(hub: &Hub, at_us: i64) -> String {
+    format!("hubs/{}/{}", hub.id, at_us / PARTITION_US)
+}
+
+fn key_at(at_us: i64) -> String {
+    format!("{at_us:016x}")
+}
+
+async fn encrypt(core: &Core, mut text: Vec<u8>) -> Result<Vec<u8>, StoreError> {
+    let nonce = random::<NONCE_LEN>().map_err(StoreError::Unavailable)?;
+    let cipher = cipher(core).await?;
+    let sealed =
+        cipher.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut text);
+    sealed.expect("a notification is far below the cipher's limit");
+    Ok([&[ENCRYPTED][..], &nonce, &text].concat())
+}
+
+async fn decrypt(core: &Core, row: &Row) -> Result<Row, StoreError> {
+    let cipher = cipher(core).await?;
+    let open = || {
+        let (nonce, text) = row.value[1..].split_first_chunk::<NONCE_LEN>()?;
+        let mut text = text.to_vec();
+        let opened = cipher.open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::empty(), &mut text);
+        Some(Row { value: opened.ok()?.to_vec(), ..row.clone() })
+    };
+    open().ok_or_else(|| unreadable(&row.key, "it does not decrypt"))
+}
+
+async fn cipher(core: &Core) -> Result<LessSafeKey, StoreError> {
+    let secret = SecretKey::new("tmf-notices/key");
+    let key = digest(&SHA256, secret.get(&*core.store).await?);
+    Ok(LessSafeKey::new(UnboundKey::new(&CHACHA20_POLY1305, key.as_ref()).expect("SHA-256 has 32 bytes")))
 }

@@ -45,7 +45,7 @@ pub async fn retire(core: &Core, customer: &CustomerId, event: &Event) -> Result
         return outcome(EventOutcome::Rejected(CommandError { code: "time_in_future", detail }));
     }
     let admitted = core.router.admit(Priority::Event)?;
-    match end_alias(&admitted, customer, &alias, Some(at)).await? {
+    match end_alias(core, &admitted, customer, &alias, Some(at)).await? {
         Ok(_) => outcome(EventOutcome::Accepted),
         Err(refusal) => outcome(EventOutcome::Rejected(refusal)),
     }

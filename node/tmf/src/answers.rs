@@ -15,6 +15,7 @@ use node_api::limits::ID_BYTES_MAX;
 use node_web::error::Problem;
 use node_web::reply;
 use serde_json::{Map, Value as Json, json};
+use std::collections::HashSet;
 
 const TOTAL: HeaderName = HeaderName::from_static("x-total-count");
 const OF_PAGE: HeaderName = HeaderName::from_static("x-result-count");
@@ -59,9 +60,11 @@ pub fn changed(resource: &Json, patch: &Map<String, Json>, may_read: bool) -> Ht
     reply::json(&told)
 }
 
-/// Those of the resources that the query asks for.
+/// Those of the resources that the query asks for, each once.
 #[must_use]
-pub fn list(request: &HttpRequest, query: &ResourceQuery, resources: Vec<Json>) -> HttpResponse {
+pub fn list(request: &HttpRequest, query: &ResourceQuery, mut resources: Vec<Json>) -> HttpResponse {
+    let mut ids = HashSet::new();
+    resources.retain(|one| ids.insert(one["id"].to_string()));
     let (told, total) = filter::page(resources, query);
     page(request, query, &told, total)
 }

@@ -4,8 +4,9 @@
 //! has no tag for is passed over. Leaves out accounts and credit.
 
 use super::news::ResourceNews;
+use super::party::Party;
 use super::query::ResourceQuery;
-use super::resource_store::{CUSTOMERS, KeptResource};
+use super::resource_store::{CUSTOMERS, Resource, check_size};
 use super::{answers, ids};
 use actix_web::{HttpRequest, HttpResponse, web};
 use actors::Value;
@@ -19,21 +20,23 @@ use node_customers::customers::patch_customer_tags;
 use node_customers::identity::erase_customer;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
-use node_web::customer::load_view;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
+use node_web::personal_rows::digest;
 use node_web::{Core, request};
 use serde_json::{Map, Value as Json, json};
 
 const COLLECTION: &str = "customerManagement/v4/customer";
 const KIND: &str = "customer";
+/// A customer has one such resource.
+pub const NAME: &str = KIND;
 const TAGS: &str = "characteristic";
 /// Written beside the tags.
 const SOURCE: &str = "tmf629";
 /// Customers of a list that names none.
 const LATEST_MAX: usize = 100;
 
-/// `POST /tmf-api/customerManagement/v4/customer`. The party's id becomes the customer's, unless somebody else has it.
+/// `POST /tmf-api/customerManagement/v4/customer`. Without an `id`, the party's id is the customer's. A known customer is replaced.
 ///
 /// # Errors
 /// 400 `bad_request`, `bad_customer_id`, those of the request and the call, and a refusal of the customer's.
@@ -49,21 +52,23 @@ pub async fn create(
     let Some(party) = ids::party(body.get("engagedParty"), "engagedParty")? else {
         return Err(Problem::bad("bad_request", "engagedParty.id is missing: whom this customer is"));
     };
-    let told = ids::party(Some(&Json::Object(body.clone())), KIND)?.unwrap_or(party);
-    let is_same = |kept: &KeptResource| kept.body["name"] == body["name"];
-    let (customer, is_known) = match CUSTOMERS.find(&core, told.as_str()).await? {
-        Some(other) if !is_same(&other) => (another(&told)?, false),
-        kept => (told, kept.is_some()),
-    };
+    let customer = ids::party(Some(&Json::Object(body.clone())), KIND)?.unwrap_or(party);
+    check_size(&body)?;
+    let party = Party::of(&core, &customer).await?;
+    let known = CUSTOMERS.first(&core, &party.ids, NAME).await?;
     note_characteristics(&core, &customer, &body).await?;
     body.insert("id".into(), json!(customer.as_str()));
     body.insert("href".into(), json!(ids::href(&request, COLLECTION, customer.as_str())));
     body.entry("@type").or_insert_with(|| json!("Customer"));
     let body = Json::Object(body);
-    keep(&core, &customer, body.clone()).await?;
-    let news =
-        ResourceNews { collection: COLLECTION, customers: &[customer], before: None, after: Some(&body) };
-    news.tell_as(&core, if is_known { "AttributeValueChange" } else { "Create" }).await;
+    keep(&core, &party, body.clone(), known.as_ref()).await?;
+    let news = ResourceNews {
+        collection: COLLECTION,
+        customers: &[party.holder()],
+        before: None,
+        after: Some(&body),
+    };
+    news.tell_as(&core, if known.is_some() { "AttributeValueChange" } else { "Create" }).await;
     Ok(answers::created(&body))
 }
 
@@ -90,10 +95,20 @@ pub async fn list(
     core: web::Data<Core>,
     caller: Caller,
 ) -> Result<HttpResponse, Problem> {
-    let query = ResourceQuery::read(request.query_string())?;
+    let mut query = ResourceQuery::read(request.query_string())?;
     let mut named = query.wanted("id").to_vec();
     if named.is_empty() {
-        named = CUSTOMERS.all(&core).await?.into_iter().take(LATEST_MAX).map(|kept| kept.id).collect();
+        let mut stored = Vec::new();
+        match query.take_parties(&["engagedParty.id"])? {
+            Some(parties) => {
+                for party in &parties {
+                    stored.extend(CUSTOMERS.find(&core, party.as_str(), NAME).await?);
+                    named.push(party.as_str().to_owned());
+                }
+            }
+            None => stored = CUSTOMERS.latest(&core, LATEST_MAX).await?,
+        }
+        named.extend(stored.iter().filter_map(|one| one.body["id"].as_str()).map(str::to_owned));
     }
     let mut customers = Vec::new();
     for id in named {
@@ -114,16 +129,20 @@ pub async fn update(
 ) -> Result<HttpResponse, Problem> {
     let id = ids::of_path(&request)?;
     let patch: Map<String, Json> = request::read_object(&request, payload, &core).await?;
-    let (Some(customer), Some(_)) = (CustomerId::new(&id), find(&request, &core, &caller, &id).await?) else {
-        return Err(answers::missing(KIND, &id));
-    };
-    note_characteristics(&core, &customer, &patch).await?;
-    let kept = CUSTOMERS.find(&core, &id).await?.map_or_else(|| of_nothing(&request, &id), |kept| kept.body);
+    let (party, known) = load(&core, &id).await?.ok_or_else(|| answers::missing(KIND, &id))?;
+    let kept = known.as_ref().map_or_else(|| of_nothing(&request, &id), |known| known.body.clone());
     let after = merged(kept.clone(), &patch);
-    keep(&core, &customer, after.clone()).await?;
-    ResourceNews { collection: COLLECTION, customers: &[customer], before: Some(&kept), after: Some(&after) }
-        .tell(&core)
-        .await;
+    check_size(&after)?;
+    note_characteristics(&core, &party.view.customer, &patch).await?;
+    keep(&core, &party, after.clone(), known.as_ref()).await?;
+    ResourceNews {
+        collection: COLLECTION,
+        customers: &[party.holder()],
+        before: Some(&kept),
+        after: Some(&after),
+    }
+    .tell(&core)
+    .await;
     match caller.may(Right::SeeCustomer) {
         true => {
             let told = find(&request, &core, &caller, &id).await?.unwrap_or(after);
@@ -137,28 +156,24 @@ pub async fn update(
 ///
 /// # Errors
 /// 404 `unknown_resource`, those of the call and the store.
-pub async fn remove(
-    request: HttpRequest,
-    core: web::Data<Core>,
-    caller: Caller,
-) -> Result<HttpResponse, Problem> {
+pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let id = ids::of_path(&request)?;
-    let (Some(customer), Some(_)) = (CustomerId::new(&id), find(&request, &core, &caller, &id).await?) else {
+    let (Some(customer), Some(_)) = (CustomerId::new(&id), load(&core, &id).await?) else {
         return Err(answers::missing(KIND, &id));
     };
     erase_customer(&core, &customer).await?;
     let gone = of_nothing(&request, &id);
-    ResourceNews { collection: COLLECTION, customers: &[customer], before: Some(&gone), after: None }
+    ResourceNews { collection: COLLECTION, customers: &[], before: Some(&gone), after: None }
         .tell(&core)
         .await;
     Ok(HttpResponse::NoContent().finish())
 }
 
-/// The id of another customer of the same party.
-fn another(party: &CustomerId) -> Result<CustomerId, Problem> {
-    CustomerId::new(&ids::fresh(party.as_str())?).ok_or_else(|| {
-        Problem::bad("bad_customer_id", "engagedParty.id is too long for a second customer of this party")
-    })
+/// The entry of the index by party, for a customer whose id is not its party's.
+#[must_use]
+pub fn index_of(customer: &Json) -> Option<String> {
+    let party = ids::party(customer.get("engagedParty"), "engagedParty").ok()??;
+    (customer["id"] != party.as_str()).then(|| digest(party.as_str()))
 }
 
 /// Sets the tags that the playbook has.
@@ -195,12 +210,24 @@ async fn note_characteristics(
 }
 
 /// Tags are the customer's own, so they are not kept a second time.
-async fn keep(core: &Core, customer: &CustomerId, mut body: Json) -> Result<(), Problem> {
+async fn keep(core: &Core, party: &Party, mut body: Json, known: Option<&Resource>) -> Result<(), Problem> {
     let playbook = core.node.require_playbook()?.playbook;
     if let Some(characteristics) = body.get_mut(TAGS).and_then(Json::as_array_mut) {
         characteristics.retain(|one| one["name"].as_str().is_none_or(|name| playbook.tag(name).is_none()));
     }
-    CUSTOMERS.put(core, customer.as_str(), std::slice::from_ref(customer), body).await
+    let (holder, index) =
+        (known.map_or_else(|| party.holder(), |known| known.holder.clone()), index_of(&body));
+    CUSTOMERS
+        .put(core, Resource { index, ..Resource::new(holder, NAME, (core.clock)().ms(), body) }, known)
+        .await
+}
+
+/// A customer and its stored resource; `None`: nothing is known of it.
+async fn load(core: &Core, id: &str) -> Result<Option<(Party, Option<Resource>)>, Problem> {
+    let Some(customer) = CustomerId::new(id) else { return Ok(None) };
+    let party = Party::of(core, &customer).await?;
+    let known = CUSTOMERS.first(core, &party.ids, NAME).await?;
+    Ok((known.is_some() || party.revision > 0).then_some((party, known)))
 }
 
 /// A customer of whom only tags are known.
@@ -220,15 +247,11 @@ async fn find(
     caller: &Caller,
     id: &str,
 ) -> Result<Option<Json>, Problem> {
-    let Some(customer) = CustomerId::new(id) else { return Ok(None) };
-    let (origin, view) = load_view(core, &customer).await?;
-    let kept = CUSTOMERS.find(core, id).await?.map(|kept| kept.body);
-    if kept.is_none() && origin.revision() == 0 {
-        return Ok(None);
-    }
+    let Some((party, known)) = load(core, id).await? else { return Ok(None) };
     let mask = TagMask::of(caller.clone(), core.node.playbook().map(|active| active.playbook));
-    let answer = mask.apply(CustomerAnswer::of(&view, origin.revision()));
-    let mut resource = kept.unwrap_or_else(|| of_nothing(request, id));
+    let answer = mask.apply(CustomerAnswer::of(&party.view, party.revision));
+    let mut resource = known.map_or_else(|| of_nothing(request, id), |known| known.body);
+    (resource["id"], resource["href"]) = (json!(id), json!(ids::href(request, COLLECTION, id)));
     let others: Vec<Json> = resource[TAGS].as_array().cloned().unwrap_or_default();
     let tags = answer.tags.iter().filter(|(_, tag)| tag.hidden != Some(true));
     let tags =

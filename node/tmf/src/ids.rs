@@ -6,6 +6,7 @@ use actors::base::customer_id::CustomerId;
 use node_facts::hubs::percent_encoded;
 use node_web::access::token::new_id;
 use node_web::error::Problem;
+use node_web::personal_rows::digest;
 use node_web::request::{path_id, percent_decoded};
 use serde_json::{Map, Value as Json, json};
 
@@ -53,6 +54,13 @@ pub fn address_in<'a>(body: &'a Map<String, Json>, attribute: &str) -> Result<&'
 #[must_use]
 pub fn of_customer(customer: &CustomerId, name: &str) -> String {
     format!("{}.{name}", customer.as_str())
+}
+
+/// The digest of some attributes, in whatever order they and their parts are written.
+pub fn fingerprint<'a>(attributes: impl Iterator<Item = (&'a String, &'a Json)>) -> String {
+    let mut sorted: Json = attributes.map(|(name, value)| (name.clone(), value.clone())).collect();
+    sorted.sort_all_objects();
+    digest(&sorted.to_string())
 }
 
 /// Whose a resource is, and its name with the customer.

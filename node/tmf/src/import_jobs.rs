@@ -4,7 +4,7 @@
 
 use super::news::ResourceNews;
 use super::query::ResourceQuery;
-use super::resource_store::{IMPORT_JOBS, KeptResource};
+use super::resource_store::{IMPORT_JOBS, LATEST_MAX, Resource, check_size, nobody};
 use super::{answers, catalogue, ids};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, rt, web};
@@ -71,7 +71,8 @@ pub async fn create(
     job["status"] = json!("Running");
     job["creationDate"] = json!(Time((core.clock)()));
     job["@type"] = json!("ImportJob");
-    IMPORT_JOBS.put(&core, &id, &[], job.clone()).await?;
+    check_size(&job)?;
+    store(&core, &id, &job).await?;
     let answer = answers::created(&job);
     rt::spawn(async move {
         run(&core, &id, url, job).await;
@@ -86,7 +87,8 @@ pub async fn create(
 /// Those of the query and the store.
 pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let query = ResourceQuery::read(request.query_string())?;
-    let jobs = IMPORT_JOBS.all(&core).await?.into_iter().map(|kept| as_of((core.clock)(), kept));
+    let jobs =
+        IMPORT_JOBS.latest(&core, LATEST_MAX).await?.into_iter().map(|kept| as_of((core.clock)(), kept));
     Ok(answers::list(&request, &query, jobs.collect()))
 }
 
@@ -112,16 +114,23 @@ pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpR
             "the job runs; delete it when it has ended",
         ));
     }
-    IMPORT_JOBS.remove(&core, &id).await?;
+    IMPORT_JOBS.remove(&core, &IMPORT_JOBS.get(&core, &[nobody(&id)], &id).await?).await?;
     Ok(HttpResponse::NoContent().finish())
 }
 
 async fn find(core: &Core, id: &str) -> Result<Json, Problem> {
-    let kept = IMPORT_JOBS.find(core, id).await?.ok_or_else(|| answers::missing(KIND, id))?;
+    let kept = IMPORT_JOBS.first(core, &[nobody(id)], id).await?.ok_or_else(|| answers::missing(KIND, id))?;
     Ok(as_of((core.clock)(), kept))
 }
 
-fn as_of(now: Timestamp, KeptResource { at_ms, body: mut job, .. }: KeptResource) -> Json {
+async fn store(core: &Core, id: &str, job: &Json) -> Result<(), Problem> {
+    let known = IMPORT_JOBS.first(core, &[nobody(id)], id).await?;
+    IMPORT_JOBS
+        .put(core, Resource::new(nobody(id), id, (core.clock)().ms(), job.clone()), known.as_ref())
+        .await
+}
+
+fn as_of(now: Timestamp, Resource { at_ms, body: mut job, .. }: Resource) -> Json {
     if job["status"] == "Running" && now.ms() - at_ms > LOST_AFTER_MS {
         job["status"] = json!("Failed");
         job["errorLog"] = json!("its node ended before it did; post the job again");
@@ -131,7 +140,7 @@ fn as_of(now: Timestamp, KeptResource { at_ms, body: mut job, .. }: KeptResource
 
 async fn run(core: &Core, id: &str, url: String, mut job: Json) {
     let keep = async |job: &Json| {
-        if let Err(error) = IMPORT_JOBS.put(core, id, &[], job.clone()).await {
+        if let Err(error) = store(core, id, job).await {
             warn!(job = id, %error, "could not note how an import of the catalogue is");
         }
     };
@@ -189,8 +198,7 @@ mod tests {
     #[test]
     fn a_job_that_has_fallen_silent_has_failed() {
         let check = |status: &str, silent_ms: i64, expected: &str| {
-            let kept =
-                KeptResource { id: "j".into(), at_ms: 0, customers: vec![], body: json!({"status": status}) };
+            let kept = Resource::new(nobody("j"), "j", 0, json!({"status": status}));
             assert_eq!(as_of(Timestamp::from_ms(silent_ms), kept)["status"], expected);
         };
         check("Running", LOST_AFTER_MS, "Running");

@@ -2,7 +2,7 @@
 //!
 //! Each file is a resource. It translates: what happens underneath is what `/v1` does, with the same rights, masks and refusals.
 //! What all of them share: which route is whose ([`routes`]), names ([`ids`]), what a client asks of a list ([`query`], [`filter`]), how it is answered
-//! ([`answers`]), what hubs are told ([`news`]), and what was sent last, as it was sent ([`resource_store`]). Leaves out what the playbook does with all this.
+//! ([`answers`]), what hubs are told ([`news`]), and resources as they were sent ([`resource_store`], [`party`]). Leaves out what the playbook does with all this.
 
 mod routes;
 mod ids;
@@ -10,6 +10,8 @@ mod query;
 mod filter;
 mod answers;
 mod resource_store;
+mod party;
+mod upgrade;
 mod news;
 mod recommended_item;
 mod recommendations;
@@ -19,14 +21,16 @@ mod consent_words;
 mod privacy;
 mod privacy_listener;
 mod customers;
-mod product_event;
+mod ownership;
 mod products;
 mod offerings;
 mod catalogue;
 mod import_jobs;
 mod hubs;
 
+use node_runtime::jobs::Job;
 use node_web::feature::Feature;
+use node_web::personal_rows::Upgrade;
 
 /// The TM Forum adapter.
 pub const FEATURE: Feature = Feature {
@@ -34,7 +38,18 @@ pub const FEATURE: Feature = Feature {
     is_described: false,
     customer_in: ids::customer_in,
     map_response: Some(answers::with_reason),
-    erase: Some(|core, ids| Box::pin(resource_store::forget(core, ids))),
-    export: Some(("tmf", |core, ids| Box::pin(resource_store::export(core, ids)))),
+    init: |setup| {
+        setup.states.insert(resource_store::Listings::default());
+        setup.states.insert(upgrade::ResourceUpgrade(Upgrade::new("upgraded/tmf")));
+        Ok(())
+    },
+    start_jobs: |core| {
+        core.singleton(Job::continuous("tmf_upgrade"), async |core, _| {
+            Ok(upgrade::ensure_upgraded(core).await?)
+        });
+    },
+    erase: Some(|core, ids| Box::pin(party::erase(core, ids))),
+    export: Some(("tmf", |core, ids| Box::pin(party::export(core, ids)))),
+    hand_over: Some(|core, ids| Box::pin(ownership::hand_over(core, ids))),
     ..Feature::NONE
 };

@@ -4,9 +4,10 @@
 //! message of ours is its contact; it moves on by receipts. Leaves out sending: nobody can have a message sent here.
 
 use super::news::ResourceNews;
+use super::party::Party;
 use super::query::ResourceQuery;
-use super::reported_message::{note_contacts, receivers, sent_at};
-use super::resource_store::{KeptResource, MESSAGES};
+use super::reported_message::{Part, contact_id, fingerprints, holder_at, note_contact, parts, sent_at};
+use super::resource_store::{LATEST_MAX, MESSAGES, OF_HOLDER_MAX, Resource, check_size, is_customer};
 use super::{answers, ids};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
@@ -19,9 +20,9 @@ use node_customers::history::contact_answer;
 use node_facts::hubs::message_state;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
-use node_web::customer::load_view;
 use node_web::customer_rows::{CustomerRows, first_page};
 use node_web::error::Problem;
+use node_web::personal_rows::{RowWrites, digest};
 use node_web::{Core, request};
 use serde_json::{Map, Value as Json, json};
 
@@ -29,17 +30,21 @@ const COLLECTION: &str = "communicationManagement/v4/communicationMessage";
 const KIND: &str = "communicationMessage";
 /// Attributes that a message needs.
 const NEEDED: [&str; 4] = ["content", "messageType", "receiver", "sender"];
-/// Messages of one customer that a list has at most.
+const STATES: [&str; 5] = ["initial", "inProgress", "completed", "cancelled", "failed"];
+/// Contacts of one customer that a list has at most.
 const OF_CUSTOMER_MAX: usize = 500;
+/// What the ids of other tools' contacts begin with.
+const EXTERNAL: &str = "x-";
 
 /// `POST /tmf-api/communicationManagement/v4/communicationMessage`: another tool has sent a message, or will.
 ///
 /// # Errors
 /// 400 `bad_request` for what is missing, those of the request and the calls, and a refusal of a customer's. Sent again, the same message
-/// counts once.
+/// counts once, in whatever state.
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
+    caller: Caller,
     payload: web::Payload,
 ) -> Result<HttpResponse, Problem> {
     let mut message: Map<String, Json> = request::read_object(&request, payload, &core).await?;
@@ -51,29 +56,56 @@ pub async fn create(
             return Err(Problem::bad("bad_request", format!("{name} must be a text")));
         }
     }
-    let receivers = receivers(&message)?;
-    // What never left is no contact.
-    let has_left = !matches!(message.get("state").and_then(Json::as_str), Some("cancelled" | "failed"));
-    let id = match receivers.first().filter(|_| has_left) {
-        Some(first) => ids::of_customer(first, &note_contacts(&core, &message, &receivers).await?),
-        None => ids::fresh("m")?,
-    };
-    message.insert("href".into(), json!(ids::href(&request, COLLECTION, &id)));
-    message.insert("id".into(), json!(id));
+    check_size(&message)?;
     message.entry("state").or_insert_with(|| json!("completed"));
     message.entry("@type").or_insert_with(|| json!("CommunicationMessage"));
-    let message = Json::Object(message);
-    let before = MESSAGES.find(&core, &id).await?.map(|kept| kept.body).filter(|body| !body.is_null());
-    MESSAGES.put(&core, &id, &receivers, message.clone()).await?;
-    ResourceNews {
-        collection: COLLECTION,
-        customers: &receivers,
-        before: before.as_ref(),
-        after: Some(&message),
+    let mut message = Json::Object(message);
+    let (fingerprint, untimed) = fingerprints(&message, (core.clock)());
+    let name = contact_id(&message, &fingerprint);
+    let parts = parts(&core, &message, &name).await?;
+    let stored = repeated(&core, &message, &parts, &name, untimed).await?;
+    let Some(first) = stored.first().filter(|first| first.exists()) else {
+        let change = Change {
+            name: &name,
+            fingerprint: Some(&fingerprint),
+            stored: &stored,
+            parts,
+            is_new_state: false,
+        };
+        return Ok(answers::created(&change.apply(&request, &core, &caller, message).await?));
+    };
+    if is_final(&first.body) && !is_final(&message) {
+        // The report is late.
+        message = first.body.clone();
     }
-    .tell(&core)
-    .await;
-    Ok(answers::created(&message))
+    let is_new_state = first.body["state"] != message["state"];
+    let change = Change::of(&stored, is_new_state);
+    Ok(answers::created(&change.apply(&request, &core, &caller, message).await?))
+}
+
+/// What is stored of a message that was reported before: under the id that it was given, under its name, or without its time.
+async fn repeated(
+    core: &Core,
+    message: &Json,
+    parts: &[Part],
+    name: &str,
+    untimed: Option<String>,
+) -> Result<Vec<Resource>, Problem> {
+    if let Some(id) = message["id"].as_str().filter(|id| id.contains(EXTERNAL)) {
+        let stored = load(core, id).await?;
+        if stored.first().is_some_and(Resource::exists) {
+            return Ok(stored);
+        }
+    }
+    let id = |name: &str| id_of(parts.iter().map(|part| &part.holder), name);
+    let stored = load(core, &id(name)).await?;
+    let Some(untimed) = untimed.filter(|_| stored.is_empty()) else { return Ok(stored) };
+    let stored = load(core, &id(&contact_id(message, &untimed))).await?;
+    let is_same = |first: &Resource| match sent_at(&first.body) {
+        Some(at) => Some(at) == sent_at(message),
+        None => first.exists() && !is_final(&first.body),
+    };
+    Ok(if stored.first().is_some_and(is_same) { stored } else { Vec::new() })
 }
 
 /// `GET /tmf-api/communicationManagement/v4/communicationMessage/{id}`
@@ -91,19 +123,25 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
 /// # Errors
 /// Those of the query, the call and the store.
 pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let query = ResourceQuery::read(request.query_string())?;
-    let of_party = [query.wanted("receiver.party.id"), query.wanted("receiver.id")].concat();
-    let found = match (query.wanted("id"), &of_party[..]) {
-        ([id, ..], _) => find(&request, &core, id).await?.into_iter().collect(),
-        (_, [customer, ..]) => match CustomerId::new(customer) {
-            Some(customer) => of_customer(&request, &core, &customer).await?,
-            None => Vec::new(),
-        },
-        _ => {
-            let latest = MESSAGES.all(&core).await?.into_iter().map(|kept| kept.body);
-            latest.filter(|message| !message.is_null()).collect()
+    let mut query = ResourceQuery::read(request.query_string())?;
+    let mut found = Vec::new();
+    if !query.wanted("id").is_empty() {
+        for id in query.wanted("id") {
+            found.extend(find(&request, &core, id).await?);
         }
-    };
+    } else if let Some(parties) = query.take_parties(&["receiver.party.id", "receiver.id"])? {
+        for customer in &parties {
+            found.extend(of_customer(&request, &core, customer).await?);
+        }
+    } else if let Some(addresses) = query.take_parties(&["receiver.phoneNumber", "receiver.email"])? {
+        for address in &addresses {
+            found.extend(of_customer(&request, &core, &holder_at(&core, address.as_str()).await?).await?);
+        }
+    } else {
+        for first in MESSAGES.latest(&core, LATEST_MAX).await? {
+            found.extend(joined(&request, &with_other_parts(&core, first).await?));
+        }
+    }
     Ok(answers::list(&request, &query, found))
 }
 
@@ -120,35 +158,34 @@ pub async fn update(
 ) -> Result<HttpResponse, Problem> {
     let id = ids::of_path(&request)?;
     let patch: Map<String, Json> = request::read_object(&request, payload, &core).await?;
-    let Some(mut before) = find(&request, &core, &id).await? else {
-        return Err(answers::missing(KIND, &id));
+    if patch.get("state").is_some_and(|state| !STATES.iter().any(|known| state == known)) {
+        return Err(Problem::bad("bad_request", format!("state must be one of {}", STATES.join(", "))));
+    }
+    let stored = load(&core, &id).await?;
+    let after = if let Some(before) = joined(&request, &stored) {
+        let (after, mut change) = (merged(before, &patch), Change::of(&stored, patch.contains_key("state")));
+        check_size(&after)?;
+        if patch.contains_key("receiver") {
+            change.parts = parts(&core, &after, change.name).await?;
+        }
+        change.apply(&request, &core, &caller, after).await?
+    } else {
+        let (Some(before), Some((customer, contact_id))) =
+            (find(&request, &core, &id).await?, ids::owner(&id))
+        else {
+            return Err(answers::missing(KIND, &id));
+        };
+        if let Some(name) = patch.keys().find(|name| *name != "state") {
+            let detail =
+                format!("{name} can't be changed: of a message that is a contact only the state moves on");
+            return Err(Problem::new(StatusCode::CONFLICT, "read_only", detail));
+        }
+        let after = merged(before, &patch);
+        if patch.contains_key("state") {
+            report_state(&core, &caller, &customer, contact_id, &after["state"]).await?;
+        }
+        after
     };
-    let kept = MESSAGES.find(&core, &id).await?;
-    if let Some(name) = patch.keys().find(|name| kept.is_none() && *name != "state") {
-        let detail =
-            format!("{name} can't be changed: of a message that is a contact only the state moves on");
-        return Err(Problem::new(StatusCode::CONFLICT, "read_only", detail));
-    }
-    let customers = customers_of(&id, kept.as_ref());
-    if let Some(state) = patch.get("state") {
-        report_state(&core, &caller, &id, &customers, state).await?;
-    }
-    let after = merged(before.clone(), &patch);
-    if kept.is_some() {
-        MESSAGES.put(&core, &id, &customers, after.clone()).await?;
-    }
-    if ids::owner(&id).is_some() {
-        // The state of a contact is told by its facts.
-        before["state"] = after["state"].clone();
-    }
-    ResourceNews {
-        collection: COLLECTION,
-        customers: &customers,
-        before: Some(&before),
-        after: Some(&after),
-    }
-    .tell(&core)
-    .await;
     Ok(answers::changed(&after, &patch, caller.may(Right::SeeCustomer)))
 }
 
@@ -163,110 +200,293 @@ pub async fn remove(
     caller: Caller,
 ) -> Result<HttpResponse, Problem> {
     let id = ids::of_path(&request)?;
-    let Some(message) = find(&request, &core, &id).await? else {
-        return Err(answers::missing(KIND, &id));
-    };
-    let Some(kept) = MESSAGES.find(&core, &id).await? else {
+    let stored = load(&core, &id).await?;
+    let Some(message) = joined(&request, &stored) else {
+        find(&request, &core, &id).await?.ok_or_else(|| answers::missing(KIND, &id))?;
         let detail =
             "the contact has happened and counts; it ends with its retention, or when the customer is erased";
         return Err(Problem::new(StatusCode::CONFLICT, "read_only", detail));
     };
-    let customers = customers_of(&id, Some(&kept));
-    if sent_at(&message).is_some_and(|at| at > (core.clock)()) {
-        report_state(&core, &caller, &id, &customers, &json!("cancelled")).await?;
+    let mut writes = writes_after(&core, &stored);
+    for part in &stored {
+        if !is_customer(&part.holder) {
+            MESSAGES.stage_removal(&mut writes, part);
+            continue;
+        }
+        if sent_at(&message).is_some_and(|at| at > (core.clock)()) {
+            report_if_contact(&core, &caller, &part.holder, &part.name, &json!("cancelled")).await?;
+        }
+        // Its contact is still there, and is not to be listed in its place.
+        let deleted = Resource::new(part.holder.clone(), &part.name, part.at_ms, Json::Null);
+        MESSAGES.stage(&core, &mut writes, deleted, Some(part));
     }
-    match customers.is_empty() {
-        true => MESSAGES.remove(&core, &id).await?,
-        // Its contact is there still: nothing in its place says that it is not to be told.
-        false => MESSAGES.put(&core, &id, &customers, Json::Null).await?,
-    }
+    MESSAGES.commit(&core, writes).await?;
+    let customers: Vec<CustomerId> = stored.into_iter().map(|part| part.holder).collect();
     ResourceNews { collection: COLLECTION, customers: &customers, before: Some(&message), after: None }
         .tell(&core)
         .await;
     Ok(HttpResponse::NoContent().finish())
 }
 
-fn customers_of(id: &str, kept: Option<&KeptResource>) -> Vec<CustomerId> {
-    match kept {
-        Some(kept) => kept.customers.iter().filter_map(|id| CustomerId::new(id)).collect(),
-        None => ids::owner(id).map(|(customer, _)| customer).into_iter().collect(),
+/// A new state of another tool's message.
+struct Change<'a> {
+    name: &'a str,
+    /// `None` for a message that an earlier release stored.
+    fingerprint: Option<&'a str>,
+    stored: &'a [Resource],
+    parts: Vec<Part>,
+    /// Whether the contacts get a receipt.
+    is_new_state: bool,
+}
+
+impl<'a> Change<'a> {
+    /// A change of a stored message that keeps its receivers.
+    fn of(stored: &'a [Resource], is_new_state: bool) -> Self {
+        let part = |one: &Resource| Part {
+            holder: one.holder.clone(),
+            receivers: one.body["receiver"].as_array().cloned().unwrap_or_default(),
+        };
+        let (name, fingerprint) = (&*stored[0].name, stored[0].fingerprint.as_deref());
+        Change { name, fingerprint, stored, parts: stored.iter().map(part).collect(), is_new_state }
+    }
+
+    /// Brings the receivers' contacts up to date, stores the message, and returns it.
+    async fn apply(
+        self,
+        request: &HttpRequest,
+        core: &Core,
+        caller: &Caller,
+        message: Json,
+    ) -> Result<Json, Problem> {
+        let before = |holder: &CustomerId| self.stored.iter().find(|one| one.holder == *holder);
+        let fingerprint =
+            self.fingerprint.filter(|one| has_left(&message) && contact_id(&message, one) == self.name);
+        for Part { holder, .. } in self.parts.iter().filter(|part| is_customer(&part.holder)) {
+            if let Some(fingerprint) =
+                fingerprint.filter(|_| before(holder).is_none_or(|one| !has_left(&one.body)))
+            {
+                note_contact(core, &message, fingerprint, holder).await?;
+            }
+            if self.is_new_state {
+                report_if_contact(core, caller, holder, self.name, &message["state"]).await?;
+            }
+        }
+        let (after, mut writes) =
+            (self.resources(&message, (core.clock)().ms()), writes_after(core, self.stored));
+        for gone in self.stored.iter().filter(|one| after.iter().all(|part| part.holder != one.holder)) {
+            MESSAGES.stage_removal(&mut writes, gone);
+        }
+        for part in &after {
+            MESSAGES.stage(core, &mut writes, part.clone(), before(&part.holder));
+        }
+        MESSAGES.commit(core, writes).await?;
+        let (mut before, message) =
+            (joined(request, self.stored), joined(request, &after).unwrap_or_default());
+        let customers: Vec<CustomerId> = after.into_iter().map(|part| part.holder).collect();
+        if let Some(before) = before.as_mut().filter(|_| customers.iter().any(is_customer)) {
+            // The state of a contact is told by its facts.
+            before["state"] = message["state"].clone();
+        }
+        ResourceNews {
+            collection: COLLECTION,
+            customers: &customers,
+            before: before.as_ref(),
+            after: Some(&message),
+        }
+        .tell(core)
+        .await;
+        Ok(message)
+    }
+
+    /// One resource for each part. The id names a receiver, so it is not stored.
+    fn resources(&self, message: &Json, at_ms: i64) -> Vec<Resource> {
+        let is_in_id = self.parts.len() == 1 && id_of([&self.parts[0].holder], self.name) != self.name;
+        let is_common = |name: &str| !["id", "href", "receiver"].contains(&name);
+        let common = message.as_object().into_iter().flatten().filter(|(name, _)| is_common(name));
+        let common: Json = common.map(|(name, value)| (name.clone(), value.clone())).collect();
+        let resource = |(part, Part { holder, receivers }): (usize, &Part)| {
+            let mut body = common.clone();
+            body["receiver"] = json!(receivers);
+            let (index, fingerprint) =
+                ((!is_in_id).then(|| digest(self.name)), self.fingerprint.map(str::to_owned));
+            Resource { part, index, fingerprint, ..Resource::new(holder.clone(), self.name, at_ms, body) }
+        };
+        self.parts.iter().enumerate().map(resource).collect()
     }
 }
 
-/// Tells the customers' contacts what became of the message.
-async fn report_state(
+/// Adds a message that an earlier release stored for these customers.
+///
+/// # Errors
+/// Those of the calls.
+pub async fn stage_released(
     core: &Core,
-    caller: &Caller,
-    id: &str,
-    customers: &[CustomerId],
-    state: &Json,
+    writes: &mut RowWrites<'_>,
+    old: Resource,
+    customers: Vec<CustomerId>,
 ) -> Result<(), Problem> {
-    let response = match state.as_str() {
-        Some("initial" | "inProgress") => return Ok(()),
-        Some("completed") => ResponseWord::Delivered,
-        Some("failed") => ResponseWord::Failed,
-        Some("cancelled") => ResponseWord::Cancelled,
-        _ => {
-            let detail = "state must be initial, inProgress, completed, cancelled or failed";
-            return Err(Problem::bad("bad_request", detail));
-        }
-    };
-    let contact_id = ids::owner(id).map(|(_, name)| name.to_owned());
-    for customer in customers {
-        let report = ResponseReport {
-            address: None,
-            channel: None,
-            permanent: None,
-            contact_id: contact_id.clone(),
-            decision_id: None,
-            offer: None,
-            response,
-            at: None,
-            response_id: None,
-            reason: None,
-            by: None,
+    writes.expires_at_ms = writes_after(core, &[]).expires_at_ms;
+    let resources = if old.exists() {
+        let parts = match parts(core, &old.body, &old.name).await {
+            Err(problem) if problem.passes_by_itself() || problem.status().is_server_error() => {
+                return Err(problem);
+            }
+            // Earlier releases took receivers that are refused today.
+            parts => parts.unwrap_or_else(|_| {
+                let receivers = old.body["receiver"].as_array().cloned().unwrap_or_default();
+                vec![Part { holder: old.holder.clone(), receivers }]
+            }),
         };
-        record_response(core, caller, customer, report.into_response()?).await?;
+        Change { name: &old.name, fingerprint: None, stored: &[], parts, is_new_state: false }
+            .resources(&old.body, old.at_ms)
+    } else {
+        customers.into_iter().map(|holder| Resource { holder, ..old.clone() }).collect()
+    };
+    for resource in resources {
+        MESSAGES.stage(core, writes, resource, None);
     }
     Ok(())
 }
 
-async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Json>, Problem> {
-    if let Some(kept) = MESSAGES.find(core, id).await? {
-        return Ok(Some(kept.body).filter(|body| !body.is_null()));
-    }
-    let Some((customer, _)) = ids::owner(id) else { return Ok(None) };
-    Ok(of_customer(request, core, &customer).await?.into_iter().find(|message| message["id"] == id))
+/// Messages are kept as long as contacts.
+fn writes_after<'a>(core: &'a Core, stored: &[Resource]) -> RowWrites<'a> {
+    let mut writes = RowWrites::new(core, stored.iter().map(|one| one.version).max().unwrap_or(0));
+    writes.expires_at_ms = Some((core.clock)().ms() + i64::from(core.options.contact_rows_days) * 86_400_000);
+    writes
 }
 
-/// All contacts that went to a customer, newest first. Other tools' latest messages are told as they were sent.
+/// What never left is no contact.
+fn has_left(message: &Json) -> bool {
+    !message.is_null() && !matches!(message["state"].as_str(), Some("cancelled" | "failed"))
+}
+
+fn is_final(message: &Json) -> bool {
+    matches!(message["state"].as_str(), Some("completed" | "cancelled" | "failed"))
+}
+
+/// Gives a contact the receipt that a state stands for, if it stands for one.
+async fn report_state(
+    core: &Core,
+    caller: &Caller,
+    customer: &CustomerId,
+    contact_id: &str,
+    state: &Json,
+) -> Result<(), Problem> {
+    let response = match state.as_str() {
+        Some("completed") => ResponseWord::Delivered,
+        Some("failed") => ResponseWord::Failed,
+        Some("cancelled") => ResponseWord::Cancelled,
+        _ => return Ok(()),
+    };
+    let report = ResponseReport {
+        address: None,
+        channel: None,
+        permanent: None,
+        contact_id: Some(contact_id.to_owned()),
+        decision_id: None,
+        offer: None,
+        response,
+        at: None,
+        response_id: None,
+        reason: None,
+        by: None,
+    };
+    Box::pin(record_response(core, caller, customer, report.into_response()?)).await.map(drop)
+}
+
+/// The same for a message that may never have left, or that no cap counts any more.
+async fn report_if_contact(
+    core: &Core,
+    caller: &Caller,
+    customer: &CustomerId,
+    contact_id: &str,
+    state: &Json,
+) -> Result<(), Problem> {
+    match report_state(core, caller, customer, contact_id, state).await {
+        Err(problem) if problem.code() == "unknown_contact" => Ok(()),
+        reported => reported,
+    }
+}
+
+/// The id of a message: that of its first customer's contact, if it has one.
+fn id_of<'a>(holders: impl IntoIterator<Item = &'a CustomerId>, name: &str) -> String {
+    let customer =
+        holders.into_iter().find(|holder| is_customer(holder)).filter(|_| name.starts_with(EXTERNAL));
+    customer.map_or_else(|| name.to_owned(), |customer| ids::of_customer(customer, name))
+}
+
+/// The stored parts of another tool's message. Of a deleted one, only the part that the id names.
+async fn load(core: &Core, id: &str) -> Result<Vec<Resource>, Problem> {
+    let Some((customer, name)) = ids::owner(id) else { return MESSAGES.find(core, id, id).await };
+    match MESSAGES.first(core, &Party::of(core, &customer).await?.ids, name).await? {
+        Some(own) => with_other_parts(core, own).await,
+        None => Ok(Vec::new()),
+    }
+}
+
+async fn with_other_parts(core: &Core, own: Resource) -> Result<Vec<Resource>, Problem> {
+    let all = if own.index.is_some() { MESSAGES.find(core, &own.name, &own.name).await? } else { Vec::new() };
+    Ok(if all.is_empty() { vec![own] } else { all })
+}
+
+/// The message that these are parts of; `None`: there is none, or it was deleted.
+fn joined(request: &HttpRequest, parts: &[Resource]) -> Option<Json> {
+    let first = parts.first().filter(|first| first.exists())?;
+    let (mut message, id) = (first.body.clone(), id_of(parts.iter().map(|part| &part.holder), &first.name));
+    message["receiver"] =
+        parts.iter().filter_map(|part| part.body["receiver"].as_array()).flatten().cloned().collect();
+    (message["href"], message["id"]) = (json!(ids::href(request, COLLECTION, &id)), json!(id));
+    Some(message)
+}
+
+async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Json>, Problem> {
+    let stored = load(core, id).await?;
+    let Some((customer, name)) = ids::owner(id).filter(|_| stored.is_empty()) else {
+        return Ok(joined(request, &stored));
+    };
+    let contacts = contacts_of(core, &Party::of(core, &customer).await?).await?;
+    Ok(contacts
+        .iter()
+        .find(|one| one.contact_id == name)
+        .map(|one| of_contact_alone(request, &customer, one)))
+}
+
+/// All messages to a customer, newest first. Those of other tools are as they were sent, with this customer as their only receiver.
 async fn of_customer(
     request: &HttpRequest,
     core: &Core,
     customer: &CustomerId,
 ) -> Result<Vec<Json>, Problem> {
-    let (_, view) = load_view(core, customer).await?;
-    let page = storage::Page { rows_max: OF_CUSTOMER_MAX, ..first_page() };
-    let rows = CustomerRows::of_customer(&view).contacts(&*core.store, &page).await?.rows;
-    let kept = MESSAGES.all(core).await?;
-    let mut messages = Vec::with_capacity(rows.len());
-    for row in &rows {
-        let contact = contact_answer(core, row)?;
-        let of_contact =
-            |kept: &&KeptResource| ids::owner(&kept.id).is_some_and(|(_, name)| name == contact.contact_id);
-        match kept.iter().find(of_contact) {
-            Some(kept) if kept.body.is_null() => {}
-            Some(kept) => messages.push(kept.body.clone()),
-            None if contact.is_inbound() => {}
-            None => messages.push(of_contact_alone(request, customer, &contact)),
+    let party = Party::of(core, customer).await?;
+    let stored = MESSAGES.of_holders(core, &party.ids, OF_HOLDER_MAX).await?;
+    let mut messages = Vec::new();
+    for contact in contacts_of(core, &party).await? {
+        if stored.iter().all(|one| one.name != contact.contact_id) {
+            messages.push((contact.at.0.ms(), of_contact_alone(request, customer, &contact)));
         }
     }
-    Ok(messages)
+    for one in &stored {
+        let at_ms = sent_at(&one.body).map_or(one.at_ms, |at| at.ms());
+        messages.extend(joined(request, std::slice::from_ref(one)).map(|message| (at_ms, message)));
+    }
+    messages.sort_by_key(|(at_ms, _)| -at_ms);
+    Ok(messages.into_iter().map(|(_, message)| message).collect())
+}
+
+/// The latest outbound contacts.
+async fn contacts_of(core: &Core, party: &Party) -> Result<Vec<ContactAnswer>, Problem> {
+    let page = storage::Page { rows_max: OF_CUSTOMER_MAX, ..first_page() };
+    let rows = CustomerRows::of_customer(&party.view).contacts(&*core.store, &page).await?.rows;
+    let mut contacts = Vec::with_capacity(rows.len());
+    for row in &rows {
+        contacts.extend(Some(contact_answer(core, row)?).filter(|contact| !contact.is_inbound()));
+    }
+    Ok(contacts)
 }
 
 fn of_contact_alone(request: &HttpRequest, customer: &CustomerId, contact: &ContactAnswer) -> Json {
     let id = ids::of_customer(customer, &contact.contact_id);
-    let is_ours = !contact.contact_id.starts_with("x-");
+    let is_ours = !contact.contact_id.starts_with(EXTERNAL);
     let content = contact.text.as_ref().or(contact.title.as_ref()).unwrap_or(&contact.offer);
     let mut characteristics = vec![
         json!({"name": "productOfferingId", "value": contact.offer}),

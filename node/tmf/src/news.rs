@@ -50,7 +50,7 @@ impl ResourceNews<'_> {
 
     /// Tells it as this kind of event. The change is made by now, so its caller hears of no failure here.
     pub async fn tell_as(&self, core: &Core, what: &str) {
-        if let Err(error) = self.keep(core, what).await {
+        if let Err(error) = Box::pin(self.keep(core, what)).await {
             warn!(collection = self.collection, %error, "hubs are not told of a change");
         }
     }
@@ -71,12 +71,12 @@ impl ResourceNews<'_> {
             let notice = HubNotice {
                 hub: hub.id.clone(),
                 resource: resource["id"].as_str().unwrap_or_default().to_owned(),
-                customers: self.customers.iter().map(|customer| customer.as_str().to_owned()).collect(),
+                customers: self.customers.to_vec(),
                 json: notification((&id, at), &event_type, (kind, &told)).to_string(),
                 id,
                 at,
             };
-            notices::add(&*core.store, hub, &notice).await?;
+            notices::add(core, hub, notice).await?;
         }
         Ok(())
     }

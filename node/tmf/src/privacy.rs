@@ -7,8 +7,9 @@ use super::consent_words::{
     CHARACTERISTICS, SOURCE, as_it_stands, as_of, characteristic, has_ended, meaning, records, same_name,
     time_of,
 };
+use super::party::Party;
 use super::query::ResourceQuery;
-use super::resource_store::PRIVACY;
+use super::resource_store::{PRIVACY, Resource, check_size};
 use super::{answers, ids};
 use actix_web::{HttpRequest, HttpResponse, web};
 use actors::Timestamp;
@@ -30,7 +31,7 @@ const SPECIFICATIONS: &str = "privacyManagement/v4/partyPrivacyProfileSpecificat
 /// The one specification there is.
 const SPECIFICATION: &str = "marketing-consent";
 /// A customer has one profile.
-const NAME: &str = "consent";
+pub(super) const NAME: &str = "consent";
 /// Who notes that a profile was deleted: such a no is not told as one.
 const DELETED: &str = "tmf644-deleted";
 /// Profiles of a list that names no customer.
@@ -71,7 +72,8 @@ pub async fn update(
     let (Some(customer), Some(_)) = (customer_of(&id), find(&request, &core, &id).await?) else {
         return Err(answers::missing(KIND, &id));
     };
-    let kept = PRIVACY.find(&core, &id).await?.map(|kept| kept.body).unwrap_or_else(|| json!({}));
+    let kept = PRIVACY.first(&core, &Party::of(&core, &customer).await?.ids, NAME).await?;
+    let kept = kept.map_or_else(|| json!({}), |kept| kept.body);
     let mut said = patch.clone();
     if let Some(changed) = patch.get(CHARACTERISTICS).and_then(Json::as_array) {
         let is_named = |one: &&Json| changed.iter().any(|other| same_name(other, one));
@@ -108,13 +110,16 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
 /// # Errors
 /// Those of the query, the call and the store.
 pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let query = ResourceQuery::read(request.query_string())?;
-    let of_party = ["agreedByParty.id", "applicableForParty.id"].iter().flat_map(|name| query.wanted(name));
-    let of_party = of_party.filter_map(|id| Some(ids::of_customer(&CustomerId::new(id)?, NAME)));
-    let mut named: Vec<String> = query.wanted("id").iter().cloned().chain(of_party).collect();
-    named.dedup();
+    let mut query = ResourceQuery::read(request.query_string())?;
+    let mut named = query.wanted("id").to_vec();
     if named.is_empty() {
-        named = PRIVACY.all(&core).await?.into_iter().take(LATEST_MAX).map(|kept| kept.id).collect();
+        named = match query.take_parties(&["applicableForParty.id", "agreedByParty.id"])? {
+            Some(parties) => parties.iter().map(|party| ids::of_customer(party, NAME)).collect(),
+            None => {
+                let latest = PRIVACY.latest(&core, LATEST_MAX).await?;
+                latest.iter().filter_map(|one| one.body["id"].as_str()).map(str::to_owned).collect()
+            }
+        };
     }
     let mut profiles = Vec::new();
     for id in named {
@@ -146,7 +151,8 @@ pub(super) async fn withdraw(
     if !records.is_empty() {
         record_consents(core, customer, records, Priority::Event).await?;
     }
-    PRIVACY.remove(core, &ids::of_customer(customer, NAME)).await
+    let stored = PRIVACY.get(core, &Party::of(core, customer).await?.ids, NAME).await?;
+    PRIVACY.remove(core, &stored).await
 }
 
 /// The records that end what was said up to a time, and what a default basis permits.
@@ -296,6 +302,7 @@ async fn note(
     mut whole: Map<String, Json>,
 ) -> Result<Json, Problem> {
     let playbook = core.node.require_playbook()?.playbook;
+    check_size(&whole)?;
     record_profile(core, customer, said, &whole, None).await?;
     let id = ids::of_customer(customer, NAME);
     whole.insert("href".into(), json!(ids::href(request, COLLECTION, &id)));
@@ -310,10 +317,14 @@ async fn note(
         whole.entry(name).or_insert(made);
     }
     let profile = Json::Object(whole);
-    PRIVACY.put(core, &id, std::slice::from_ref(customer), profile.clone()).await?;
+    let party = Party::of(core, customer).await?;
+    let known = PRIVACY.first(core, &party.ids, NAME).await?;
+    let holder = known.as_ref().map_or_else(|| party.holder(), |known| known.holder.clone());
+    PRIVACY
+        .put(core, Resource::new(holder, NAME, (core.clock)().ms(), profile.clone()), known.as_ref())
+        .await?;
     // A yes may come late, and a no stands.
-    let (_, view) = load_view(core, customer).await?;
-    let records = as_of((core.clock)(), view.consents);
+    let records = as_of((core.clock)(), party.view.consents);
     Ok(as_it_stands(profile, &playbook.vocabulary, &records))
 }
 
@@ -322,10 +333,10 @@ async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Jso
     let Some(customer) = customer_of(id) else { return Ok(None) };
     let playbook = core.node.require_playbook()?.playbook;
     let words = &playbook.vocabulary;
-    let (_, view) = load_view(core, &customer).await?;
+    let Party { ids: holders, view, .. } = Party::of(core, &customer).await?;
     let records = as_of((core.clock)(), view.consents);
     let records: Vec<ConsentRecord> = records.into_iter().filter(is_told).collect();
-    let kept = PRIVACY.find(core, id).await?.map(|kept| kept.body);
+    let kept = PRIVACY.first(core, &holders, NAME).await?.map(|kept| kept.body);
     if records.is_empty() && kept.is_none() {
         return Ok(None);
     }

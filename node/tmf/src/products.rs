@@ -1,21 +1,23 @@
 //! TMF637 `product`: what customers own.
 //!
-//! An inventory tells of products by requests, or by events to the listeners. Each is an event of the playbook, [`EVENT`](super::product_event::EVENT), which says what a
-//! customer then owns and which tags move. The resource stays as the inventory sent it. Leaves out orders.
+//! An inventory reports products by requests, or by events to the listeners. The resource stays as the inventory sent it, and each change
+//! reaches its customers as [events of the playbook](super::ownership). Leaves out orders.
 
 use super::news::ResourceNews;
-use super::product_event::{customer_of, event, hear};
+use super::ownership::{self, NO_OFFERING, customer_of, has_ended, offering_of};
+use super::party::Party;
 use super::query::ResourceQuery;
-use super::resource_store::{KeptResource, PRODUCTS};
+use super::resource_store::{LATEST_MAX, OF_HOLDER_MAX, PRODUCTS, Resource, check_size, is_customer, nobody};
 use super::{answers, ids, offerings};
 use actix_web::{HttpRequest, HttpResponse, web};
 use actors::Timestamp;
 use actors::base::customer_id::CustomerId;
+use actors::command::tags::plausible_time;
 use node_api::merge_patch::merged;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
-use node_web::customer::load_view;
 use node_web::error::Problem;
+use node_web::personal_rows::{RowWrites, digest};
 use node_web::{Core, request};
 use serde_json::{Map, Value as Json, json};
 
@@ -34,12 +36,24 @@ const STATES: [&str; 8] = [
 /// Products of one event of a listener.
 const BATCH_MAX: usize = 500;
 
+/// Events of one product that are recognised when they come again. Older ones are recognised by their time.
+const EVENTS_MAX: usize = 8;
+/// Products of a customer among which one without an id is looked for, when its digest does not find it.
+const IDENTIFIED_MAX: usize = 200;
+/// How long a deleted product is remembered, so that a late event does not bring it back.
+const DELETED_MS: i64 = 30 * 86_400_000;
+/// What may differ between two POSTs of one product that has no id.
+const LIFECYCLE: [&str; 4] = ["status", "terminationDate", "id", "href"];
+
 /// What an inventory says of a product.
+#[derive(Default)]
 struct ProductNews {
-    /// The same event again has the same.
-    event_id: String,
+    /// The listener's event; `None`: a request.
+    event_id: Option<String>,
     at: Option<Timestamp>,
-    product: Map<String, Json>,
+    /// The whole product.
+    product: Json,
+    known: Option<Resource>,
     is_deletion: bool,
 }
 
@@ -53,7 +67,11 @@ pub async fn create(
     payload: web::Payload,
 ) -> Result<HttpResponse, Problem> {
     let product: Map<String, Json> = request::read_object(&request, payload, &core).await?;
-    let news = ProductNews { event_id: ids::fresh("e")?, at: None, product, is_deletion: false };
+    let known = match product.get("id").and_then(Json::as_str) {
+        Some(id) => stored(&core, id).await?,
+        None => None,
+    };
+    let news = ProductNews { product: product.into(), known, ..ProductNews::default() };
     let product = note(&request, &core, news).await?;
     Ok(answers::created(&product))
 }
@@ -70,12 +88,9 @@ pub async fn update(
 ) -> Result<HttpResponse, Problem> {
     let id = ids::of_path(&request)?;
     let patch: Map<String, Json> = request::read_object(&request, payload, &core).await?;
-    let Some(before) = find(&request, &core, &id).await? else { return Err(answers::missing(KIND, &id)) };
-    let Json::Object(product) = merged(before, &patch) else {
-        return Err(answers::missing(KIND, &id));
-    };
-    let news = ProductNews { event_id: ids::fresh("e")?, at: None, product, is_deletion: false };
-    let product = note(&request, &core, news).await?;
+    let known = find(&request, &core, &id).await?.filter(Resource::exists);
+    let product = merged(known.as_ref().ok_or_else(|| answers::missing(KIND, &id))?.body.clone(), &patch);
+    let product = note(&request, &core, ProductNews { product, known, ..ProductNews::default() }).await?;
     Ok(answers::changed(&product, &patch, caller.may(Right::SeeCustomer)))
 }
 
@@ -85,11 +100,10 @@ pub async fn update(
 /// 404 `unknown_resource`, and those of [`create`].
 pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let id = ids::of_path(&request)?;
-    let Some(Json::Object(product)) = find(&request, &core, &id).await? else {
-        return Err(answers::missing(KIND, &id));
-    };
-    let news = ProductNews { event_id: ids::fresh("e")?, at: None, product, is_deletion: true };
-    note(&request, &core, news).await?;
+    let known = find(&request, &core, &id).await?.filter(Resource::exists);
+    let product = known.as_ref().ok_or_else(|| answers::missing(KIND, &id))?.body.clone();
+    note(&request, &core, ProductNews { product, known, is_deletion: true, ..ProductNews::default() })
+        .await?;
     Ok(HttpResponse::NoContent().finish())
 }
 
@@ -100,7 +114,8 @@ pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpR
 pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let query = ResourceQuery::read(request.query_string())?;
     let id = ids::of_path(&request)?;
-    answers::found(find(&request, &core, &id).await?.as_ref(), &query, (KIND, &id))
+    let known = find(&request, &core, &id).await?.filter(Resource::exists);
+    answers::found(known.as_ref().map(|known| &known.body), &query, (KIND, &id))
 }
 
 /// `GET /tmf-api/productInventory/v4/product`: those of a customer, or those that were told of last.
@@ -108,15 +123,20 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
 /// # Errors
 /// Those of the query, the call and the store.
 pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let query = ResourceQuery::read(request.query_string())?;
-    let products = match (query.wanted("id"), query.wanted("relatedParty.id")) {
-        ([id, ..], _) => find(&request, &core, id).await?.into_iter().collect(),
-        (_, [customer, ..]) => match CustomerId::new(customer) {
-            Some(customer) => of_customer(&request, &core, &customer).await?,
-            None => Vec::new(),
-        },
-        _ => PRODUCTS.all(&core).await?.into_iter().map(|kept| kept.body).collect(),
-    };
+    let mut query = ResourceQuery::read(request.query_string())?;
+    let mut found = Vec::new();
+    if !query.wanted("id").is_empty() {
+        for id in query.wanted("id") {
+            found.extend(find(&request, &core, id).await?);
+        }
+    } else if let Some(parties) = query.take_parties(&["relatedParty.id"])? {
+        for customer in &parties {
+            found.extend(of_customer(&request, &core, &Party::of(&core, customer).await?).await?);
+        }
+    } else {
+        found = PRODUCTS.latest(&core, LATEST_MAX).await?;
+    }
+    let products = found.into_iter().filter(Resource::exists).map(|one| one.body).collect();
     Ok(answers::list(&request, &query, products))
 }
 
@@ -153,70 +173,157 @@ pub async fn listen(
             return Err(Problem::bad("bad_request", format!("event.product[{place}] is no product")));
         };
         let known = match told.get("id").and_then(Json::as_str) {
-            Some(id) => PRODUCTS.find(&core, id).await?,
+            Some(id) => find(&request, &core, id).await?,
             None => None,
         };
-        let Json::Object(mut product) = merged(known.map_or_else(|| json!({}), |kept| kept.body), &told)
-        else {
-            continue;
-        };
-        product.extend(told.get("id").map(|id| ("id".to_owned(), id.clone())));
-        let news = ProductNews { event_id: format!("{event_id}-{place}"), at, product, is_deletion };
+        let before = known.as_ref().filter(|known| known.exists());
+        let mut product = merged(before.map_or_else(|| json!({}), |before| before.body.clone()), &told);
+        if let Some(id) = told.get("id") {
+            product["id"] = id.clone();
+        }
+        let news =
+            ProductNews { event_id: Some(format!("{event_id}-{place}")), at, product, known, is_deletion };
         note(&request, &core, news).await?;
     }
     Ok(answers::heard(&event_id))
 }
 
-/// Has the customer hear of a product, and keeps it as it was told.
+/// Applies what is said of a product, unless it is a repeat or late. Returns the product.
 async fn note(request: &HttpRequest, core: &Core, news: ProductNews) -> Result<Json, Problem> {
-    let ProductNews { event_id, at, mut product, is_deletion } = news;
+    let ProductNews { event_id, mut at, mut product, mut known, is_deletion } = news;
+    let now = (core.clock)();
     if is_deletion {
-        product.insert("status".into(), json!("terminated"));
+        product["status"] = json!("terminated");
     }
-    let status = product.get("status").and_then(Json::as_str).map(str::trim);
-    let Some(status) = status.and_then(|status| STATES.iter().find(|known| **known == status)) else {
+    if !product["status"].as_str().is_some_and(|status| STATES.contains(&status.trim())) {
         return Err(Problem::bad("bad_request", format!("status must be one of {}", STATES.join(", "))));
-    };
-    let customer = customer_of(&product)?;
-    let offering =
-        product.get("productOffering").and_then(|offering| offering.get("id")?.as_str()).map(str::to_owned);
-    if let (Some(customer), Some(offering)) = (&customer, &offering) {
-        let event = event(event_id, at, offering, status, &product)?;
-        hear(core, customer, event).await?;
     }
-    let id = match (product.get("id").and_then(Json::as_str), &customer) {
-        (Some(id), _) => id.to_owned(),
-        (None, Some(customer)) => own_id(customer, offering.as_deref().unwrap_or("product")),
-        (None, None) => ids::fresh("p")?,
+    check_size(&product)?;
+    plausible_time("eventTime", at.unwrap_or(now).max(now), now)?;
+    let owner = owner_of(core, &product, known.as_ref()).await?;
+    let mut fingerprint = known.as_ref().and_then(|known| known.fingerprint.clone());
+    let id = match (&known, product["id"].as_str(), &owner) {
+        (Some(known), ..) => known.name.clone(),
+        (None, Some(id), _) => id.to_owned(),
+        (None, None, Some(owner)) => {
+            let (id, digest);
+            (id, digest, known) = identify(core, owner, &product).await?;
+            fingerprint = Some(digest);
+            id
+        }
+        (None, None, None) => ids::fresh("p")?,
     };
-    product.insert("href".into(), json!(ids::href(request, COLLECTION, &id)));
-    product.insert("id".into(), json!(id));
-    let account = customer.as_ref().map_or("none", CustomerId::as_str);
+    let mut events = known.as_ref().map(|known| known.events.clone()).unwrap_or_default();
+    let event = event_id.as_deref().map(|id| digest(id)[..16].to_owned());
+    if event.as_ref().is_some_and(|event| events.contains(event)) {
+        return Ok(product);
+    }
+    events.extend(event);
+    events.drain(..events.len().saturating_sub(EVENTS_MAX));
+    if let Some(newer) = known.as_ref().filter(|known| at.is_some_and(|at| at.ms() < known.at_ms)) {
+        if !newer.is_partial || !newer.exists() || is_deletion {
+            return Ok(product);
+        }
+        // A change of status has overtaken the event that says whose product it is.
+        (product["status"], at) = (newer.body["status"].clone(), Some(Timestamp::from_ms(newer.at_ms)));
+    }
+    if let Some(known) =
+        known.as_ref().filter(|known| owner.as_ref().is_none_or(|owner| !owner.ids.contains(&known.holder)))
+        && ["none", known.holder.as_str()].iter().any(|id| product["billingAccount"] == json!({"id": id}))
+    {
+        // The account was filled in for the previous owner.
+        product["billingAccount"] = Json::Null;
+    }
+    fill_in(request, &mut product, &id, owner.as_ref());
+    let holder = match (&owner, &known) {
+        (Some(owner), Some(known)) if owner.ids.contains(&known.holder) => known.holder.clone(),
+        (Some(owner), _) => owner.holder(),
+        (None, _) => nobody(&id),
+    };
+    let at_ms = at.unwrap_or(now).ms().max(known.as_ref().map_or(i64::MIN, |known| known.at_ms));
+    let is_partial =
+        event_id.is_some() && owner.is_none() && known.as_ref().is_none_or(|known| known.is_partial);
+    let body = if is_deletion { Json::Null } else { product.clone() };
+    let index = Some(digest(&id));
+    let after =
+        Resource { index, fingerprint, events, is_partial, ..Resource::new(holder, &id, at_ms, body) };
+    let mut writes = RowWrites::new(core, known.as_ref().map_or(0, |known| known.version));
+    writes.expires_at_ms = is_deletion.then_some(now.ms() + DELETED_MS);
+    let event_id = event_id.map_or_else(|| ids::fresh("e"), Ok)?;
+    Box::pin(ownership::change(
+        core,
+        writes,
+        (known.as_ref(), &after),
+        (owner.as_ref(), &product),
+        &event_id,
+    ))
+    .await?;
+    let before = known.as_ref().filter(|known| known.exists()).map(|known| &known.body);
+    let (before, told) = if is_deletion { (Some(&product), None) } else { (before, Some(&product)) };
+    ResourceNews { collection: COLLECTION, customers: &[after.holder], before, after: told }.tell(core).await;
+    Ok(product)
+}
+
+/// Whose a product is. While it names the same party as before, it stays with its holder.
+async fn owner_of(core: &Core, product: &Json, known: Option<&Resource>) -> Result<Option<Party>, Problem> {
+    let Some(named) = customer_of(product)? else { return Ok(None) };
+    let is_same =
+        |known: &&Resource| customer_of(&known.body).is_ok_and(|before| before.as_ref() == Some(&named));
+    let holder = known.filter(is_same).map(|known| &known.holder).filter(|holder| is_customer(holder));
+    Party::of(core, holder.unwrap_or(&named)).await.map(Some)
+}
+
+/// The id of a product that came without one, its fingerprint, and what is stored of it.
+async fn identify(
+    core: &Core,
+    owner: &Party,
+    product: &Json,
+) -> Result<(String, String, Option<Resource>), Problem> {
+    let is_compared = |name: &str| !LIFECYCLE.contains(&name) && name != "relatedParty";
+    let said = || product.as_object().into_iter().flatten().filter(|(name, _)| is_compared(name));
+    let fingerprint = ids::fingerprint(said());
+    let offering = offering_of(product).unwrap_or(KIND);
+    let mut id = own_id(&owner.holder(), &format!("{offering}-{}", &fingerprint[..16]));
+    let mut known = stored(core, &id).await?;
+    if known.as_ref().is_some_and(|known| known.exists() && !owner.ids.contains(&known.holder)) {
+        // The first product of this description has gone to somebody else.
+        (id, known) = (own_id(&owner.holder(), &ids::fresh(offering)?), None);
+    }
+    if known.is_none() {
+        // It may be stored under another of the customer's ids, or by an earlier release. And an ending may say less than the start did.
+        let released_id = customer_of(product)?.map(|named| own_id(&named, offering));
+        let is_meant = |one: &Resource| {
+            let may_say_less = match one.fingerprint {
+                Some(_) => has_ended(product) && !has_ended(&one.body),
+                None => released_id.as_ref() == Some(&one.name),
+            };
+            one.fingerprint.as_ref() == Some(&fingerprint)
+                || may_say_less && said().all(|(name, value)| one.body[name] == *value)
+        };
+        known = PRODUCTS.of_holders(core, &owner.ids, IDENTIFIED_MAX).await?.into_iter().find(is_meant);
+    }
+    let (id, stored) =
+        known.as_ref().map_or((id, None), |known| (known.name.clone(), known.fingerprint.clone()));
+    Ok((id, stored.unwrap_or(fingerprint), known))
+}
+
+/// Adds the attributes that every product has.
+fn fill_in(request: &HttpRequest, product: &mut Json, id: &str, owner: Option<&Party>) {
+    product["href"] = json!(ids::href(request, COLLECTION, id));
+    product["id"] = json!(id);
+    let account = owner.map_or("none", |owner| owner.ids[0].as_str());
     for (name, made) in [
         ("billingAccount", json!({"id": account})),
         ("productCharacteristic", json!([])),
         ("productPrice", json!([])),
         ("relatedParty", json!([])),
-        ("productOffering", json!({"id": "none"})),
+        ("productOffering", json!({"id": NO_OFFERING})),
         ("@type", json!("Product")),
     ] {
-        product.entry(name).or_insert(made);
+        if product[name].is_null() {
+            product[name] = made;
+        }
     }
-    let product = Json::Object(product);
-    let customers: Vec<CustomerId> = customer.into_iter().collect();
-    let (known, at) = (PRODUCTS.find(core, &id).await?, at.unwrap_or_else(&*core.clock));
-    if known.as_ref().is_some_and(|known| known.at_ms > at.ms()) {
-        return Ok(product);
-    }
-    let (before, after) = if is_deletion {
-        PRODUCTS.remove(core, &id).await?;
-        (Some(&product), None)
-    } else {
-        PRODUCTS.put_as_of(at, core, &id, &customers, product.clone()).await?;
-        (known.as_ref().map(|known| &known.body), Some(&product))
-    };
-    ResourceNews { collection: COLLECTION, customers: &customers, before, after }.tell(core).await;
-    Ok(product)
 }
 
 /// The last point parts customer and product, so a product has none.
@@ -224,35 +331,40 @@ fn own_id(customer: &CustomerId, product: &str) -> String {
     ids::of_customer(customer, &product.replace('.', "~"))
 }
 
-async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Json>, Problem> {
-    if let Some(kept) = PRODUCTS.find(core, id).await? {
-        return Ok(Some(kept.body));
-    }
-    let Some((customer, _)) = ids::owner(id) else { return Ok(None) };
-    Ok(of_customer(request, core, &customer).await?.into_iter().find(|product| product["id"] == id))
+async fn stored(core: &Core, id: &str) -> Result<Option<Resource>, Problem> {
+    Ok(PRODUCTS.find(core, id, id).await?.into_iter().next())
 }
 
-/// What the inventory has told of a customer, and what else the customer owns.
-async fn of_customer(
-    request: &HttpRequest,
-    core: &Core,
-    customer: &CustomerId,
-) -> Result<Vec<Json>, Problem> {
-    let (_, view) = load_view(core, customer).await?;
-    let is_theirs = |kept: &KeptResource| kept.customers.iter().any(|id| id == customer.as_str());
-    let kept = PRODUCTS.all(core).await?.into_iter().filter(is_theirs).map(|kept| kept.body);
-    let mut products: Vec<Json> = kept.collect();
+/// A product, which may have been deleted. `CUSTOMER.OFFERING` also stands for a product of that offering that came without an id.
+async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Resource>, Problem> {
+    let known = stored(core, id).await?;
+    let Some((customer, _)) = ids::owner(id).filter(|_| !known.as_ref().is_some_and(Resource::exists)) else {
+        return Ok(known);
+    };
+    let is_meant = |one: &Resource| {
+        (one.version == 0 || one.fingerprint.is_some())
+            && !has_ended(&one.body)
+            && offering_of(&one.body).is_some_and(|offering| own_id(&customer, offering) == id)
+    };
+    let products = of_customer(request, core, &Party::of(core, &customer).await?).await?;
+    Ok(products.into_iter().find(is_meant).or(known))
+}
+
+/// What the inventory has reported of a customer, and what else the customer owns.
+async fn of_customer(request: &HttpRequest, core: &Core, party: &Party) -> Result<Vec<Resource>, Problem> {
+    let (customer, view) = (&party.holder(), &party.view);
+    let mut products = PRODUCTS.of_holders(core, &party.ids, OF_HOLDER_MAX).await?;
     let active = core.node.playbook();
     let currency = active.as_ref().map_or("EUR", |active| &*active.playbook.tenant.currency);
     for name in &view.products {
-        if products.iter().any(|known| known["productOffering"]["id"] == **name) {
+        if products.iter().any(|known| offering_of(&known.body) == Some(&**name) && !has_ended(&known.body)) {
             continue;
         }
         let offer = active.as_ref().and_then(|active| active.playbook.offer(name));
         let price =
             offer.and_then(|offer| offer.price).map(|price| offerings::product_price(price, currency));
         let id = own_id(customer, name);
-        products.push(json!({
+        let body = json!({
             "id": id,
             "href": ids::href(request, COLLECTION, &id),
             "name": offer.map_or(name, |offer| &offer.title),
@@ -263,7 +375,9 @@ async fn of_customer(
             "productCharacteristic": [],
             "productPrice": price.into_iter().collect::<Vec<_>>(),
             "@type": "Product",
-        }));
+        });
+        products.retain(|known| known.name != id);
+        products.push(Resource::new(customer.clone(), &id, i64::MIN, body));
     }
     Ok(products)
 }

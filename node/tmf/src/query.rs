@@ -3,11 +3,14 @@
 //! Leaves out how a resource is held against it ([`super::filter`]).
 
 use actix_web::http::StatusCode;
+use actors::base::customer_id::CustomerId;
 use node_web::error::Problem;
 use node_web::request::percent_decoded;
 
 /// Resources of a page at most, and when the client does not say.
 const PAGE_MAX: usize = 1_000;
+/// Parties of one query, in all their spellings: each costs a turn and several reads.
+const PARTIES_MAX: usize = 100;
 
 /// A query, read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -107,6 +110,25 @@ impl ResourceQuery {
         let path = path(name);
         let equal = |one: &&Condition| one.comparison == Comparison::Equal && one.path == path;
         self.conditions.iter().find(equal).map_or(&[], |condition| &condition.values)
+    }
+
+    /// The parties that the first of these attributes names; `None`: the query has none of them. The condition is removed, because a
+    /// customer's resource may name another id or spelling.
+    ///
+    /// # Errors
+    /// 400 `bad_query` for too many.
+    pub fn take_parties(&mut self, names: &[&str]) -> Result<Option<Vec<CustomerId>>, Problem> {
+        let Some(name) = names.iter().find(|name| !self.wanted(name).is_empty()) else { return Ok(None) };
+        let parties: Vec<CustomerId> =
+            self.wanted(name).iter().filter_map(|id| CustomerId::new(id)).collect();
+        if parties.len() > PARTIES_MAX {
+            return Err(Problem::bad(
+                "bad_query",
+                format!("{name} names more than {PARTIES_MAX} parties; ask in parts"),
+            ));
+        }
+        self.conditions.retain(|one| one.comparison != Comparison::Equal || one.path != path(name));
+        Ok(Some(parties))
     }
 }
 

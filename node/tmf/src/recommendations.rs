@@ -5,7 +5,7 @@
 
 use super::query::ResourceQuery;
 use super::recommended_item::recommended_items;
-use super::resource_store::RECOMMENDATIONS;
+use super::resource_store::{RECOMMENDATIONS, Resource, check_size, is_customer, nobody};
 use super::{answers, ids};
 use actix_web::{HttpRequest, HttpResponse, rt, web};
 use actors::base::customer_id::CustomerId;
@@ -25,10 +25,10 @@ use node_web::customer::load_view;
 use node_web::customer_rows::{CustomerRows, first_page};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
+use node_web::personal_rows::RowWrites;
 use node_web::{Core, request};
 use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
-use tokio::sync::Semaphore;
 
 const COLLECTION: &str = "recommendationManagement/v4/queryProductRecommendation";
 /// Where the question stands in the decision's context, and so in its log.
@@ -41,13 +41,13 @@ const LISTS: [&str; 3] = ["category", "productOrderItem", "shoppingCartItem"];
 const OF_CUSTOMER_MAX: usize = 100;
 /// Customers whose latest decisions a list has that names none.
 const LATEST_MAX: usize = 100;
-/// Decisions put on the list at once. One that finds no place is left out there: no decision waits for the list.
-static NOTING: Semaphore = Semaphore::const_new(8);
+/// How long a recommendation stays in that list, and one for nobody is kept.
+const KEPT_MS: i64 = 7 * 86_400_000;
 
 /// `POST /tmf-api/recommendationManagement/v4/queryProductRecommendation`
 ///
 /// # Errors
-/// Those of the request, the call, and a refusal of the customer's.
+/// 400 `bad_request` for a party without an id, those of the request, the call, and a refusal of the customer's.
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -57,6 +57,11 @@ pub async fn create(
     let mut asked: Map<String, Json> = request::read_object(&request, payload, &core).await?;
     asked.retain(|name, value| !ANSWERED.contains(&name.as_str()) && !value.is_null());
     let customer = ids::party(asked.get("relatedParty"), "relatedParty")?;
+    if customer.is_none() && asked.get("relatedParty").is_some_and(|party| *party != json!([])) {
+        let detail =
+            "relatedParty.id is missing: send the customer's id, or no relatedParty for an unknown visitor";
+        return Err(Problem::bad("bad_request", detail));
+    }
     let question = question(&core, &asked)?;
     require_channel(&caller, &question.channel)?;
     let Some(customer) = customer else {
@@ -64,7 +69,7 @@ pub async fn create(
     };
     let taken = take_decision(&core, &customer, question).await?;
     let resource = resource(&request, &core, &customer, &taken.decision, &asked);
-    note_latest(&core, &customer, &taken.decision.decision_id);
+    note_latest(&core, &taken.customer, &taken.decision.decision_id);
     Ok(answers::created(&resource))
 }
 
@@ -86,20 +91,20 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
 /// # Errors
 /// Those of the query, the call and the store.
 pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let query = ResourceQuery::read(request.query_string())?;
+    let mut query = ResourceQuery::read(request.query_string())?;
     let mut found = Vec::new();
-    if let [id, ..] = query.wanted("id") {
-        found.extend(find(&request, &core, id).await?);
-    } else if let [customer, ..] = query.wanted("relatedParty.id") {
-        if let Some(customer) = CustomerId::new(customer) {
-            found = of_customer(&request, &core, &customer).await?;
+    if !query.wanted("id").is_empty() {
+        for id in query.wanted("id") {
+            found.extend(find(&request, &core, id).await?);
+        }
+    } else if let Some(parties) = query.take_parties(&["relatedParty.id"])? {
+        for customer in &parties {
+            found.extend(of_customer(&request, &core, customer).await?);
         }
     } else {
-        for kept in RECOMMENDATIONS.all(&core).await?.into_iter().take(LATEST_MAX) {
-            found.extend(match kept.body.is_null() {
-                true => find(&request, &core, &kept.id).await?,
-                false => Some(kept.body),
-            });
+        for (holder, name) in RECOMMENDATIONS.latest_names(&core, LATEST_MAX).await? {
+            let id = if is_customer(&holder) { ids::of_customer(&holder, &name) } else { name };
+            found.extend(find(&request, &core, &id).await?);
         }
     }
     Ok(answers::list(&request, &query, found))
@@ -112,10 +117,10 @@ async fn about_nobody(
     question: DecisionRequest,
 ) -> Result<HttpResponse, Problem> {
     let name = node_web::access::token::new_id().map_err(|error| Problem::ours("internal", error))?;
-    let nobody =
+    let visitor =
         CustomerId::new(&format!("nobody-{name}")).ok_or_else(|| Problem::ours("internal", "a bad id"))?;
-    let (_, _, looked) = look_in_turn(core, &nobody, question).await?;
-    let mut resource = resource(request, core, &nobody, &looked.decision, asked);
+    let (_, _, looked) = look_in_turn(core, &visitor, question).await?;
+    let mut resource = resource(request, core, &visitor, &looked.decision, asked);
     // Nobody remembers it, so it has no customer's log to lead to.
     let id = name.replacen("t-", "look-", 1);
     resource["href"] = json!(ids::href(request, COLLECTION, &id));
@@ -123,25 +128,38 @@ async fn about_nobody(
     if let Some(attributes) = resource.as_object_mut() {
         attributes.remove("relatedParty");
     }
-    RECOMMENDATIONS.put(core, &id, &[], resource.clone()).await?;
+    check_size(&resource)?;
+    let mut writes = expiring_writes(core);
+    RECOMMENDATIONS.stage(
+        core,
+        &mut writes,
+        Resource::new(nobody(&id), &id, (core.clock)().ms(), resource.clone()),
+        None,
+    );
+    RECOMMENDATIONS.commit(core, writes).await?;
     Ok(answers::created(&resource))
 }
 
 /// The decision stands in its customer's log; the list only has to know where.
 fn note_latest(core: &web::Data<Core>, customer: &CustomerId, decision_id: &str) {
-    let Ok(place) = NOTING.try_acquire() else { return };
-    let (core, customer) = (core.clone(), customer.clone());
-    let id = ids::of_customer(&customer, decision_id);
+    let (core, customer, decision_id) = (core.clone(), customer.clone(), decision_id.to_owned());
+    // No decision waits for this, and a list that lacks one is all that can come of a failure.
     rt::spawn(async move {
-        // A list that lacks one is all that can come of it.
-        let _ = RECOMMENDATIONS.put(&core, &id, &[customer], Json::Null).await;
-        drop(place);
+        let mut writes = expiring_writes(&core);
+        RECOMMENDATIONS.stage_listing(&core, &mut writes, &customer, &decision_id);
+        let _ = RECOMMENDATIONS.commit(&core, writes).await;
     });
+}
+
+fn expiring_writes(core: &Core) -> RowWrites<'_> {
+    let mut writes = RowWrites::new(core, 0);
+    writes.expires_at_ms = Some((core.clock)().ms() + KEPT_MS);
+    writes
 }
 
 async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Json>, Problem> {
     let Some((customer, decision_id)) = ids::owner(id) else {
-        return Ok(RECOMMENDATIONS.find(core, id).await?.map(|kept| kept.body));
+        return Ok(RECOMMENDATIONS.first(core, &[nobody(id)], id).await?.map(|kept| kept.body));
     };
     let (_, view) = load_view(core, &customer).await?;
     match find_decision(core, &CustomerRows::of_customer(&view), decision_id).await {
@@ -208,15 +226,14 @@ fn question(core: &Core, asked: &Map<String, Json>) -> Result<DecisionRequest, P
         .and_then(Json::as_array)
         .into_iter()
         .flatten()
-        .filter_map(|category| category.get("id")?.as_str())
+        .filter_map(|category| category["id"].as_str().or(category["name"].as_str()))
         .collect();
     let is_of_category = |offer: &&actors::playbook::offer::Offer| {
         categories.iter().any(|id| *id == &*offer.family || *id == &*offer.group)
     };
     let offers: Vec<Name> =
         playbook.offers.iter().filter(is_of_category).map(|offer| offer.id.clone()).collect();
-    // Categories of other catalogues say nothing of our offers.
-    let about = (!offers.is_empty()).then_some(OfferChoice::Offers(offers));
+    let about = (!categories.is_empty()).then_some(OfferChoice::Offers(offers));
     Ok(DecisionRequest { about, ..question.into_request()? })
 }
 

@@ -16,7 +16,7 @@ use std::any::{Any, type_name};
 use std::sync::Arc;
 use storage::Store;
 
-/// Erases or exports what a feature stores about a customer, who is given by all of its ids.
+/// Erases or exports what a feature stores about a customer, who is given by all of its ids, each once, its own last.
 pub type CustomerHook<T> = for<'a> fn(&'a Core, &'a [CustomerId]) -> LocalBoxFuture<'a, Result<T, Problem>>;
 
 /// A feature's routes, state, jobs, metrics and hooks. Start from [`Feature::NONE`].
@@ -39,10 +39,12 @@ pub struct Feature {
     pub start_jobs: fn(&Arc<Core>),
     /// Describes its metrics to the recorder.
     pub describe_metrics: fn(),
-    /// Erases a customer's data that lies outside the customer's own rows. Called before and after those are erased.
+    /// Erases a customer's data that lies outside the customer and its [rows](crate::personal_rows). Called before and after those are erased.
     pub erase: Option<CustomerHook<()>>,
     /// Adds such data to a customer's export, under this name.
     pub export: Option<(&'static str, CustomerHook<Json>)>,
+    /// Is given an id that has ended and its former customer, and moves the rows that stay the customer's. The id's other rows are erased.
+    pub hand_over: Option<CustomerHook<()>>,
 }
 
 impl Feature {
@@ -59,6 +61,7 @@ impl Feature {
         describe_metrics: || {},
         erase: None,
         export: None,
+        hand_over: None,
     };
 }
 

@@ -24,6 +24,7 @@ mod long_work;
 pub mod slow_clients;
 mod taken_answer;
 pub mod customer_rows;
+pub mod personal_rows;
 pub mod sample;
 mod openapi;
 pub mod access;
@@ -115,6 +116,8 @@ pub struct Core {
     pub long_work: LongWork,
     states: States,
     requests_in_flight: AtomicUsize,
+    /// For [`personal_rows`].
+    row_versions: storage::Versions,
     node_header: HeaderValue,
 }
 
@@ -160,6 +163,7 @@ impl Core {
             waiting_bytes: WaitingBytes::new(&options).into(),
             long_work: LongWork::new(&options),
             requests_in_flight: AtomicUsize::new(0),
+            row_versions: storage::Versions::default(),
             node_header: node_header(&options)?,
             options,
             node,

@@ -117,6 +117,11 @@ pub(crate) fn write(routes: &RouteTable) -> Json {
             "description": ABOUT,
             "license": {"name": "Apache-2.0", "url": "https://www.apache.org/licenses/LICENSE-2.0"}
         },
+        "externalDocs": {
+            "description": "The routes below /tmf-api follow the TM Forum's own descriptions of TMF620, 629, 637, 644, 680 and 681, \
+                            version 4. Generate their clients from those.",
+            "url": "https://github.com/tmforum-apis"
+        },
         "servers": [{"url": "/"}],
         "tags": groups.collect::<Vec<_>>(),
         "paths": paths,

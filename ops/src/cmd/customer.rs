@@ -6,6 +6,7 @@ pub mod decide;
 mod decision_text;
 mod explain;
 mod history;
+mod export_text;
 mod identity;
 mod duplicates;
 mod overrides;
@@ -62,10 +63,13 @@ pub enum CustomerCommand {
         #[command(flatten)]
         call: CallArgs,
     },
-    /// Print everything that is stored of a customer, as one JSON document
+    /// Print everything that is stored of a customer, as one JSON document or as text
     Export {
         /// The customer's id
         id: String,
+        /// Print text for a person to read, with a section for each kind of data
+        #[arg(long, conflicts_with = "json")]
+        text: bool,
         #[command(flatten)]
         call: CallArgs,
     },
@@ -124,7 +128,7 @@ pub fn run(command: CustomerCommand) -> Result<(), Failure> {
         CustomerCommand::Explain { id, what, offer, call } => {
             explain::run(&id, &what, offer.as_deref(), &call)
         }
-        CustomerCommand::Export { id, call } => export(&id, &call),
+        CustomerCommand::Export { id, text, call } => export(&id, text, &call),
         CustomerCommand::Override(command) => overrides::run(&command),
         CustomerCommand::Alias(command) => identity::alias(command),
         CustomerCommand::Merge { id, from, merge_id, call } => identity::merge(&id, &from, &merge_id, &call),
@@ -163,9 +167,13 @@ fn history(id: &str, limit: u32, call: &CallArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-fn export(id: &str, call: &CallArgs) -> Result<(), Failure> {
+fn export(id: &str, as_text: bool, call: &CallArgs) -> Result<(), Failure> {
     let (client, _) = call.open();
-    print_json(&client.get::<IgnoredAny>(&path(id, "/export")?)?.json());
+    let export = client.get::<IgnoredAny>(&path(id, "/export")?)?.json();
+    match as_text {
+        true => print(&export_text::render(&export)),
+        false => print_json(&export),
+    }
     Ok(())
 }
 

@@ -69,6 +69,12 @@ pub(super) async fn facts_of_an_erased_customer_name_nobody(store: SharedStore) 
     // The same id is a new customer's.
     store.save(turn(&customer(1), 1, 1, 6)).await.unwrap_or_else(|e| panic!("{e}"));
     let after = all_facts(&*store, None, 9).await;
+    let of = async |n, before, turns_max| {
+        store.facts_of(&customer(n), before, turns_max).await.unwrap_or_else(|e| panic!("{e}"))
+    };
+    assert_eq!(of(1, None, 9).await, after[4..], "only the new customer's");
+    assert_eq!(of(2, None, 1).await, after[3..4], "newest first");
+    assert_eq!(of(2, Some(after[3].place), 9).await, after[2..3]);
     let whose: Vec<_> = after.iter().map(|turn| turn.customer.as_deref()).collect();
     let (one, two) = (customer(1).id, customer(2).id);
     assert_eq!(whose, [None, None, Some(&*two), Some(&*two), Some(&*one)]);

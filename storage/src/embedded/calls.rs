@@ -231,6 +231,17 @@ impl FactLog for Embedded {
         Box::pin(self.read_as(Urgency::Bulk, |reader| reader.facts.logs()))
     }
 
+    fn facts_of<'a>(
+        &'a self,
+        customer: &'a CustomerKey,
+        before: Option<FactPlace>,
+        turns_max: usize,
+    ) -> StoreFuture<'a, Vec<StoredFacts>> {
+        let (id, from_us) = (customer.id.clone(), self.horizon.now().facts_ms.saturating_mul(1000));
+        let span = from_us..before.map_or(i64::MAX, |place| place.at_us);
+        Box::pin(self.read_as(Urgency::Bulk, move |reader| reader.facts.of_customer(&id, span, turns_max)))
+    }
+
     fn restore_facts(&self, turns: Vec<StoredFacts>) -> StoreFuture<'_, ()> {
         Box::pin(async { self.write(Write::RestoreFacts(turns)).await.map(drop) })
     }

@@ -5,6 +5,7 @@
 
 use crate::{FactPage, FactPlace, FactRow, LogInfo, StoredFacts};
 use rusqlite::{Connection, OptionalExtension, Result, Row, Statement, params};
+use std::ops::Range;
 use std::sync::Arc;
 
 /// Rows removed at once.
@@ -68,6 +69,7 @@ pub(super) struct FactReader<'c> {
     next_log: Statement<'c>,
     last_of_log: Statement<'c>,
     last: Statement<'c>,
+    of_customer: Statement<'c>,
     expired: Statement<'c>,
 }
 
@@ -86,11 +88,26 @@ impl<'c> FactReader<'c> {
             last_of_log: conn
                 .prepare("select coalesce(max(place), 0) from facts where log = ?1 and log > 0")?,
             last: conn.prepare("select coalesce(max(place), 0) from facts")?,
+            of_customer: conn.prepare(
+                "select place, customer, personal, body, log from facts where customer = ?1 and place >= ?2 and place < ?3
+                 order by place desc limit ?4",
+            )?,
             expired: conn.prepare(
                 "select max(coalesce((select last from facts_expired), 0),
                             coalesce((select max(place) from facts where place < ?1), 0))",
             )?,
         })
+    }
+
+    /// A customer's facts at these places, newest first.
+    pub fn of_customer(
+        &mut self,
+        customer: &str,
+        places: Range<i64>,
+        turns_max: usize,
+    ) -> Result<Vec<StoredFacts>> {
+        let limit = i64::try_from(turns_max).unwrap_or(i64::MAX);
+        self.of_customer.query_map(params![customer, places.start, places.end, limit], stored)?.collect()
     }
 
     /// What follows a place, without what has expired by `before_ms`.

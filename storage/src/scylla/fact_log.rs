@@ -51,15 +51,39 @@ impl Scylla {
             for marks in marks.chunks(REQUESTS_AT_ONCE) {
                 let anonymous = marks.iter().filter_map(|mark| {
                     let (at_us, log) = (mark.at_ms, mark.key.parse::<i32>().ok()?);
-                    // The marks of the first releases are empty.
-                    let segment = <[u8; 8]>::try_from(&mark.body[..])
-                        .map_or(Segment::hour_of(at_us).0, i64::from_le_bytes);
+                    let segment = segment_of(at_us, &mark.body).0;
                     Some(
                         self.link
                             .write(&self.statements.make_fact_anonymous, (at_us + 1, log, segment, at_us)),
                     )
                 });
                 try_join_all(anonymous).await?;
+            }
+        }
+    }
+
+    /// Follows a customer's marks.
+    async fn read_facts_of(
+        &self,
+        customer: &CustomerKey,
+        before: Option<FactPlace>,
+        turns_max: usize,
+    ) -> Result<Vec<StoredFacts>, StoreError> {
+        let (horizon_us, marks_max) = (self.expired_before_us(), turns_max.min(REQUESTS_AT_ONCE));
+        let mut below = (before.map_or(i64::MAX, |place| place.at_us), String::new());
+        loop {
+            let marks = self.rows_below(customer, RowKind::Facts, horizon_us, &below, marks_max).await?;
+            let Some(last) = marks.last() else { return Ok(Vec::new()) };
+            below = (last.at_ms, last.key.clone());
+            let reads = marks.iter().filter_map(|mark| {
+                let (at_us, log) = (mark.at_ms, mark.key.parse().ok()?);
+                Some(self.turns(log, segment_of(at_us, &mark.body), (at_us - 1, at_us), 1))
+            });
+            let turns = try_join_all(reads).await?.into_iter().flatten();
+            let own: Vec<StoredFacts> =
+                turns.filter(|turn| turn.customer.as_ref() == Some(&customer.id)).collect();
+            if !own.is_empty() {
+                return Ok(own);
             }
         }
     }
@@ -89,6 +113,15 @@ impl FactLog for Scylla {
 
     fn fact_logs(&self) -> StoreFuture<'_, Vec<LogInfo>> {
         Box::pin(self.log().logs())
+    }
+
+    fn facts_of<'a>(
+        &'a self,
+        customer: &'a CustomerKey,
+        before: Option<FactPlace>,
+        turns_max: usize,
+    ) -> StoreFuture<'a, Vec<StoredFacts>> {
+        Box::pin(self.read_facts_of(customer, before, turns_max))
     }
 
     fn restore_facts(&self, turns: Vec<StoredFacts>) -> StoreFuture<'_, ()> {
@@ -292,6 +325,11 @@ async fn put_head(link: &Link, statements: &Statements, head: &Head) -> Result<(
 fn segments(answer: &QueryRowsResult) -> Result<Vec<Segment>, StoreError> {
     let rows = answer.rows::<(i64,)>().map_err(|error| outcome::of_shape(&error))?;
     rows.map(|row| row.map(|(number,)| Segment(number)).map_err(|error| outcome::of_shape(&error))).collect()
+}
+
+/// The segment that a mark names. The marks of the first releases are empty.
+fn segment_of(at_us: i64, mark: &[u8]) -> Segment {
+    Segment(<[u8; 8]>::try_from(mark).map_or(Segment::hour_of(at_us).0, i64::from_le_bytes))
 }
 
 fn rows_max(limit: usize) -> i32 {

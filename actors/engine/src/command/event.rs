@@ -11,6 +11,7 @@ use crate::customer::derived_tags::near::NearSide;
 use crate::customer::derived_tags::{LocalNow, TagInput, thing_hash};
 use crate::customer::tags::TagWrite;
 use playbook::base::command_error::CommandError;
+use playbook::base::limits::FUTURE_MAX_MS;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
 use playbook::base::value_map::ShortText;
@@ -20,6 +21,9 @@ use playbook::{
     TagValue, Update,
 };
 
+/// The field of an event's data in which an inventory says what the customer's other products of the same offering mean: `still_owned`,
+/// that one of them keeps it from being disowned, and `as_of`, the millisecond of the latest change among them all.
+pub const INVENTORY: &str = "_inventory";
 /// A product's name, bytes.
 const PRODUCT_BYTES_MAX: usize = 256;
 /// Amounts beyond this are no amounts: sums of them would stop being numbers.
@@ -151,7 +155,17 @@ impl Customer {
                     Some(Scalar::Text(text)) => Name::from(text),
                     _ => return,
                 };
-                self.record_product(product, matches!(update.change, EventChange::Own(_)), heard.at);
+                let inventory = |field: &str| heard.data.at(INVENTORY)?.at(field);
+                let owned = matches!(update.change, EventChange::Own(_));
+                let at = match inventory("as_of") {
+                    Some(Value::Int(ms)) => {
+                        Timestamp::from_ms(*ms).min(heard.present.now.plus_ms(FUTURE_MAX_MS)).max(heard.at)
+                    }
+                    _ => heard.at,
+                };
+                if owned || !matches!(inventory("still_owned"), Some(Value::Bool(true))) {
+                    self.record_product(product, owned, at);
+                }
             }
         }
     }

@@ -24,8 +24,7 @@ impl Customer {
         if let Err(refusal) = plausible_time("at", told.at, turn.now) {
             return Outcome::unchanged(Reply::Refused(refusal));
         }
-        let text = format!("{}\n{}", told.source, told.id);
-        let id = format!("x-{:032x}", xxhash_rust::xxh3::xxh3_128(text.as_bytes()));
+        let id = external_contact_id(&told.source, &told.id);
         let reply = |applied| Reply::ContactNoted { contact_id: id.clone(), applied };
         // One that no window reaches any more counts nowhere.
         let is_past = turn.now.since_ms(told.at) > contact_kept_ms(playbook);
@@ -75,6 +74,12 @@ impl Customer {
         let until = contacted.max(asked)?;
         (until > now).then_some(until)
     }
+}
+
+/// Our id for the contact that has this id in that tool.
+#[must_use]
+pub fn external_contact_id(source: &str, id: &str) -> String {
+    format!("x-{:032x}", xxhash_rust::xxh3::xxh3_128(format!("{source}\n{id}").as_bytes()))
 }
 
 /// Whether an offer is more than service. One that the playbook has no longer may have been.

@@ -1,0 +1,86 @@
+//! Moves the resources that earlier releases kept in 32 shared documents of each kind into rows.
+
+use super::party::{Party, spelled};
+use super::resource_store::{ALL, CUSTOMERS, MESSAGES, PRIVACY, PRODUCTS, Resource, ResourceStore, nobody};
+use super::{customers, ids, messages, ownership, privacy};
+use actors::base::customer_id::CustomerId;
+use futures_util::future::try_join_all;
+use node_facts::notices;
+use node_runtime::store::kv::Document;
+use node_web::Core;
+use node_web::error::Problem;
+use node_web::personal_rows::{RowWrites, Upgrade, digest};
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+
+/// The feature's state.
+pub struct ResourceUpgrade(pub Upgrade);
+
+#[derive(PartialEq, Serialize, Deserialize)]
+struct OldResource {
+    id: String,
+    at_ms: i64,
+    customers: Vec<CustomerId>,
+    body: Json,
+}
+
+/// Returns when they have been moved.
+///
+/// # Errors
+/// Those of the store and of calls to customers.
+pub async fn ensure_upgraded(core: &Core) -> Result<(), Problem> {
+    // Boxed: every read of a resource would carry room for it.
+    Box::pin(core.state::<ResourceUpgrade>().0.ensure(core, |core| Box::pin(upgrade(core)))).await
+}
+
+async fn upgrade(core: &Core) -> Result<(), Problem> {
+    for kind in ALL {
+        let document = |number: usize| {
+            Document::<Vec<OldResource>>::new(&*core.store, &format!("tmf-{}-{number}", kind.0))
+        };
+        let documents = try_join_all((0..32).map(|number| document(number).get())).await?;
+        for (number, resources) in documents.into_iter().enumerate() {
+            let Some(resources) = resources else { continue };
+            for old in resources {
+                move_resource(core, kind, old).await?;
+            }
+            document(number).delete().await?;
+        }
+    }
+    Ok(notices::upgrade(core, &|id| spelled(core, id)).await?)
+}
+
+async fn move_resource(core: &Core, kind: ResourceStore, old: OldResource) -> Result<(), Problem> {
+    let mut writes = RowWrites::new(core, 0);
+    // Older than any change or erasure since, so that repeating this undoes none.
+    writes.version = old.at_ms.saturating_mul(1_000).clamp(1, writes.version);
+    let mut holders = Vec::new();
+    for customer in &old.customers {
+        holders.push(Party::of(core, customer).await?.holder());
+    }
+    let holder = holders.first().cloned().unwrap_or_else(|| nobody(&old.id));
+    let name = ids::owner(&old.id).map_or(&*old.id, |(_, name)| name);
+    let mut resource = Resource::new(holder, name, old.at_ms, old.body);
+    match kind {
+        MESSAGES => {
+            messages::stage_released(core, &mut writes, resource, holders).await?;
+            return kind.commit(core, writes).await;
+        }
+        PRODUCTS => {
+            (resource.name, resource.index) = (old.id.clone(), Some(digest(&old.id)));
+            ownership::stage_released(&mut writes, &resource);
+        }
+        CUSTOMERS => {
+            (resource.name, resource.index) = (customers::NAME.into(), customers::index_of(&resource.body));
+        }
+        PRIVACY => resource.name = privacy::NAME.into(),
+        _ => {}
+    }
+    if resource.exists() {
+        kind.stage(core, &mut writes, resource, None);
+    } else {
+        // A recommendation for a customer, which is in the decision log.
+        kind.stage_listing(core, &mut writes, &resource.holder, name);
+    }
+    kind.commit(core, writes).await
+}

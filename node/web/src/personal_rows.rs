@@ -1,0 +1,211 @@
+//! Personal data in the row store, written so that an erasure finds all of it.
+//!
+//! A customer's rows are in the customer's partition. A row that names a customer elsewhere, as an index or a queue does, has a
+//! reference in that partition for as long as it exists. An erasure follows the references, and then deletes the partition.
+
+use crate::Core;
+use crate::error::Problem;
+use actors::base::customer_id::CustomerId;
+use futures_util::future::{LocalBoxFuture, try_join_all};
+use node_runtime::store::kv::unreadable;
+use ring::digest::SHA256;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use storage::{Row, RowRange, StoreError, customer_partition};
+use tokio::sync::OnceCell;
+
+/// The key of a reference is this, the target's partition, a tab, and the target's key.
+const REFERENCE: &str = "ref/";
+/// A reference outlives its target by this long, in which the store purges the expired target.
+const REFERENCE_GRACE_MS: i64 = 86_400_000;
+/// Rows read at once.
+const PAGE_ROWS: usize = 500;
+
+/// Rows that are written together, with one version.
+pub struct RowWrites<'a> {
+    core: &'a Core,
+    /// Microseconds since 1970, or a little more.
+    pub version: i64,
+    /// When the rows that are added from now on expire.
+    pub expires_at_ms: Option<i64>,
+    /// In this order, so that no failure leaves a shared row without its reference.
+    phases: [Vec<Row>; 3],
+}
+
+impl<'a> RowWrites<'a> {
+    /// Writes that replace rows up to the version `known`, whatever the nodes' clocks say.
+    #[must_use]
+    pub fn new(core: &'a Core, known: i64) -> Self {
+        RowWrites {
+            core,
+            version: next_version(core, known),
+            expires_at_ms: None,
+            phases: Default::default(),
+        }
+    }
+
+    /// Writes a row of a customer. An empty value deletes it.
+    pub fn put(&mut self, customer: &CustomerId, key: String, value: Vec<u8>) {
+        self.phases[0].push(self.row(customer_partition(customer.as_str()), key, value));
+    }
+
+    /// Deletes a row of a customer after all other writes have succeeded.
+    pub fn delete_last(&mut self, customer: &CustomerId, key: String) {
+        self.phases[2].push(self.row(customer_partition(customer.as_str()), key, Vec::new()));
+    }
+
+    /// Writes a row that goes when one of these customers is erased. An empty value deletes it. `key` has no tab.
+    pub fn put_shared(&mut self, customers: &[CustomerId], partition: &str, key: &str, value: Vec<u8>) {
+        for customer in customers {
+            let reference = format!("{REFERENCE}{partition}\t{key}");
+            if value.is_empty() {
+                self.delete_last(customer, reference);
+            } else {
+                let row = self.row(customer_partition(customer.as_str()), reference, vec![1]);
+                let expires_at_ms = row.expires_at_ms.map(|at| at + REFERENCE_GRACE_MS);
+                self.phases[0].push(Row { expires_at_ms, ..row });
+            }
+        }
+        self.phases[1].push(self.row(partition.to_owned(), key.to_owned(), value));
+    }
+
+    /// Writes them.
+    ///
+    /// # Errors
+    /// Those of the store. Some rows may have been written.
+    pub async fn commit(self) -> Result<(), StoreError> {
+        for rows in self.phases.into_iter().filter(|rows| !rows.is_empty()) {
+            self.core.store.write_rows(rows, (self.core.clock)().ms()).await?;
+        }
+        Ok(())
+    }
+
+    fn row(&self, partition: String, key: String, value: Vec<u8>) -> Row {
+        let expires_at_ms = self.expires_at_ms.filter(|_| !value.is_empty());
+        Row { partition, key, version: self.version, value, expires_at_ms }
+    }
+}
+
+/// The first `limit` rows of a partition whose keys have a prefix.
+///
+/// # Errors
+/// Those of the store.
+pub async fn with_prefix(
+    core: &Core,
+    partition: &str,
+    prefix: &str,
+    limit: usize,
+) -> Result<Vec<Row>, StoreError> {
+    let (to, mut rows) = (format!("{prefix}\u{7f}"), Vec::<Row>::new());
+    loop {
+        let from = rows.last().map_or_else(|| prefix.to_owned(), |last| format!("{}\u{1}", last.key));
+        let wanted = PAGE_ROWS.min(limit - rows.len());
+        let range = RowRange { partition, from: &from, to: Some(&to), descending: false, limit: wanted };
+        let page = core.store.rows(range, (core.clock)().ms()).await?;
+        let is_last = page.len() < wanted;
+        rows.extend(page);
+        if is_last || rows.len() == limit {
+            return Ok(rows);
+        }
+    }
+}
+
+/// The shared rows that name these customers, in partitions with this prefix.
+///
+/// # Errors
+/// Those of the store.
+pub async fn shared(core: &Core, ids: &[CustomerId], prefix: &str) -> Result<Vec<Row>, StoreError> {
+    let (prefix, mut rows) = (format!("{REFERENCE}{prefix}"), Vec::new());
+    for id in ids {
+        let references = with_prefix(core, &customer_partition(id.as_str()), &prefix, usize::MAX).await?;
+        for (partition, key) in references.iter().filter_map(target_of) {
+            rows.extend(core.store.rows(RowRange::one(partition, key), (core.clock)().ms()).await?);
+        }
+    }
+    Ok(rows)
+}
+
+/// Deletes the rows of these ids, and the shared rows that name them.
+///
+/// # Errors
+/// Those of the store. Repeating the call completes it.
+pub async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), StoreError> {
+    let erase_one = async |id: &CustomerId| {
+        let partition = customer_partition(id.as_str());
+        let rows = with_prefix(core, &partition, "", usize::MAX).await?;
+        let Some(newest) = rows.iter().map(|row| row.version).max() else { return Ok(()) };
+        let deletion = |reference: &Row| {
+            let (partition, key) = target_of(reference)?;
+            let (partition, key, version) = (partition.to_owned(), key.to_owned(), reference.version + 1);
+            Some(Row { partition, key, version, value: Vec::new(), expires_at_ms: None })
+        };
+        let deletions: Vec<Row> = rows.iter().filter_map(deletion).collect();
+        if !deletions.is_empty() {
+            core.store.write_rows(deletions, (core.clock)().ms()).await?;
+        }
+        core.store.delete_partition(&partition, next_version(core, newest)).await
+    };
+    try_join_all(ids.iter().map(erase_one)).await.map(drop)
+}
+
+/// Stands for a text in a key or in the name of a partition, which outlast a deletion as tombstones.
+#[must_use]
+pub fn digest(text: &str) -> String {
+    hex::encode(&ring::digest::digest(&SHA256, text.as_bytes()).as_ref()[..16])
+}
+
+/// The value of a row.
+#[must_use]
+pub fn encode(value: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(value).expect("plain data")
+}
+
+/// The inverse of [`encode`].
+///
+/// # Errors
+/// [`StoreError::Corrupt`].
+pub fn decode<T: DeserializeOwned>(row: &Row) -> Result<T, StoreError> {
+    serde_json::from_slice(&row.value).map_err(|error| unreadable(&row.key, &error.to_string()))
+}
+
+/// Moves into rows what an earlier release kept in shared documents, before a node first reads or erases those rows.
+pub struct Upgrade {
+    /// The record that says that it is done.
+    marker: &'static str,
+    done: OnceCell<()>,
+}
+
+impl Upgrade {
+    /// One that is recorded under this key.
+    #[must_use]
+    pub fn new(marker: &'static str) -> Self {
+        Upgrade { marker, done: OnceCell::new() }
+    }
+
+    /// Runs `work` unless some node has completed it. Several nodes may run it at once.
+    ///
+    /// # Errors
+    /// Those of the store and of `work`.
+    pub async fn ensure(
+        &self,
+        core: &Core,
+        work: fn(&Core) -> LocalBoxFuture<'_, Result<(), Problem>>,
+    ) -> Result<(), Problem> {
+        let run = async || {
+            if core.store.value(self.marker).await?.is_none() {
+                work(core).await?;
+                core.store.compare_and_set(self.marker, None, "done").await?;
+            }
+            Ok::<_, Problem>(())
+        };
+        self.done.get_or_try_init(run).await.copied()
+    }
+}
+
+fn next_version(core: &Core, known: i64) -> i64 {
+    core.row_versions.next((core.clock)().ms(), known)
+}
+
+fn target_of(reference: &Row) -> Option<(&str, &str)> {
+    reference.key.strip_prefix(REFERENCE)?.rsplit_once('\t')
+}

@@ -1,0 +1,83 @@
+//! A customer's export as text for the person whom it is about: a section for each kind of data, and every value under its name.
+
+use serde_json::Value as Json;
+
+/// Where a part of the export is, and its heading. Parts that are not listed follow under their own names.
+const SECTIONS: [(&str, &str); 10] = [
+    ("/view", "What is known now: attributes, other ids, consents and products"),
+    ("/consent_history", "Consents and opt-outs, oldest first"),
+    ("/contacts", "Messages and other contacts, newest first"),
+    ("/decisions", "Decisions about what to offer, newest first"),
+    ("/plans", "Price plans"),
+    ("/adapters/tmf", "Records received from other systems"),
+    ("/adapters/addresses", "Addresses, and the blocklists that they are on"),
+    ("/adapters/campaign_rejects", "Campaigns that could not decide"),
+    ("/facts", "Events reported to other systems"),
+    ("/state", "Internal state"),
+];
+
+/// The whole export.
+pub fn render(export: &Json) -> String {
+    let mut rest = export.clone();
+    let mut take = |path: &str| rest.pointer_mut(path).map(Json::take).unwrap_or_default();
+    let (customer, at) = (scalar(&take("/customer")), scalar(&take("/exported_at")));
+    let mut sections: Vec<(String, Json)> =
+        SECTIONS.iter().map(|(path, heading)| ((*heading).to_owned(), take(path))).collect();
+    let adapters = take("/adapters");
+    let others = [&adapters, &rest].into_iter().filter_map(Json::as_object).flatten();
+    sections.extend(
+        others.filter(|(_, part)| !is_empty(part)).map(|(name, part)| (name.replace('_', " "), part.clone())),
+    );
+    let mut lines = vec![format!("Data stored about {customer}, as of {at}")];
+    for (heading, part) in sections {
+        lines.extend([String::new(), heading.clone(), "-".repeat(heading.len())]);
+        lines.extend(if is_empty(&part) { vec!["None.".to_owned()] } else { outline(&part) });
+    }
+    lines.join("\n") + "\n"
+}
+
+fn outline(value: &Json) -> Vec<String> {
+    let mut lines = Vec::new();
+    match value {
+        Json::Object(fields) => {
+            for (name, value) in fields.iter().filter(|(_, value)| !is_empty(value)) {
+                let name = printable(&name.replace('_', " "));
+                if value.is_object() || value.is_array() {
+                    lines.push(format!("{name}:"));
+                    lines.extend(outline(value).iter().map(|line| format!("  {line}")));
+                } else {
+                    lines.push(format!("{name}: {}", scalar(value)));
+                }
+            }
+        }
+        Json::Array(items) => {
+            for (place, line) in items.iter().flat_map(|item| outline(item).into_iter().enumerate()) {
+                lines.push(format!("{} {line}", if place == 0 { '-' } else { ' ' }));
+            }
+        }
+        other => lines.push(scalar(other)),
+    }
+    lines
+}
+
+fn scalar(value: &Json) -> String {
+    match value {
+        Json::String(text) => printable(text),
+        Json::Bool(truth) => if *truth { "yes" } else { "no" }.to_owned(),
+        other => other.to_string(),
+    }
+}
+
+/// Other systems' text must not break the outline, or steer a terminal.
+fn printable(text: &str) -> String {
+    text.replace(char::is_control, " ")
+}
+
+fn is_empty(value: &Json) -> bool {
+    match value {
+        Json::Null => true,
+        Json::Array(items) => items.is_empty(),
+        Json::Object(fields) => fields.values().all(is_empty),
+        _ => false,
+    }
+}
