@@ -63,6 +63,14 @@
 # short ones that count clicks, and mails can be unsubscribed from with one. Only `/l/` needs to be reached there. Default none.
 #links_url: null
 
+# Holds all sending at every start, until `rapport message release all`. Set it for the first start after a restore, and remove it
+# afterwards. Default false.
+#start_paused: false
+
+# The secret, of at least 16 bytes, under which the journal hashes the ids of erased customers; the same for all nodes. Keep it
+# apart from the store and its backups, and give it as RAPPORT_JOURNAL_KEY. Default none.
+#journal_key: null
+
 # Where customers are remembered. `embedded` is SQLite in the data directory and needs nothing else; `scylla` is a
 # ScyllaDB or Cassandra cluster, prepared with `rapport store migrate`. Default embedded.
 #store: embedded

@@ -11,12 +11,14 @@ use node_web::feature::Feature;
 use node_web::routes::RouteTable;
 use std::sync::{Arc, LazyLock};
 
+pub use node_recovery::backup::back_up_store;
 pub use node_runtime::environment::Environment;
 pub use node_runtime::error::NodeError;
 pub use node_runtime::options::{AccessMode, LogFormat, NodeOptions, StoreKind};
 pub use node_runtime::store::offline::{
     Recovery, Schema, Sure, compact_store, export_store, import_store, migrate_store, recover_cluster,
 };
+pub use node_web::journal::JournalKey;
 pub use process::background::Background;
 pub use process::{Node, run};
 pub use storage::transfer::Copied;
@@ -28,10 +30,12 @@ pub const FEATURES: &[Feature] = &[
     Feature { routes: routes::ROUTES, ..Feature::NONE },
     node_web::FEATURE,
     node_delivery::FEATURE,
+    node_delivery::LINKS,
     node_playbooks::FEATURE,
     node_campaigns::FEATURE,
     node_facts::FEATURE,
     node_analytics::FEATURE,
+    node_recovery::FEATURE,
     node_tmf::FEATURE,
     node_console::FEATURE,
 ];

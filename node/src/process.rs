@@ -145,6 +145,7 @@ impl Node {
             HoldError::Store(error) => NodeError::Store(error),
             error => NodeError::Unreadable(error.to_string()),
         })?;
+        node_recovery::backup::prepare(&core).await?;
         if !resume_playbook(&core, member.as_ref(), &wait).await? {
             warn!("no playbook is in force: this node is not ready until one is posted to /v1/playbooks");
         }

@@ -87,7 +87,7 @@ pub enum Command {
     /// List shards, and move or pause one
     #[command(subcommand)]
     Shard(shard::ShardCommand),
-    /// Maintain stores: compact a stopped node's files, migrate a keyspace in ScyllaDB, copy between both
+    /// Maintain stores: back up, replay the journal, compact, migrate a keyspace in ScyllaDB, copy between both
     #[command(subcommand)]
     Store(store::StoreCommand),
     /// Put a node under load and measure it

@@ -149,6 +149,29 @@ impl Embedded {
         Ok(Compacted { before_bytes, after_bytes: size()? })
     }
 
+    /// Copies the store in `dir`, open in another process or not, into the directory `to`: all of one moment, without unused space.
+    /// Writes go on meanwhile, and the write-ahead log grows until the copy is done.
+    ///
+    /// Errors: [`Unavailable`](StoreError::Unavailable) when there is no store, or the copy can't be written.
+    pub fn back_up(dir: &Path, to: &Path) -> Result<(), StoreError> {
+        let file = dir.join(directory::FILE);
+        if !file.is_file() {
+            return Err(StoreError::Unavailable(format!("{}: there is no store", dir.display())));
+        }
+        let target = Directory::hold(to)?;
+        let copy = target.copy();
+        let Some(name) = copy.to_str() else {
+            return Err(StoreError::Unavailable(format!("{}: the path must be UTF-8", copy.display())));
+        };
+        let copied =
+            Connection::open_with_flags(&file, rusqlite::OpenFlags::SQLITE_OPEN_READ_ONLY).and_then(|conn| {
+                conn.busy_timeout(schema::BUSY_TIMEOUT)?;
+                conn.execute("vacuum into ?1", [name])
+            });
+        copied.map_err(|error| schema::unusable(&file, &error))?;
+        target.replace_by_copy()
+    }
+
     /// Whether bytes of an erased customer may be left in the file. The answer outlives a restart.
     #[must_use]
     pub fn may_hold_traces(&self) -> bool {

@@ -1,9 +1,10 @@
 //! Links in messages as a customer follows them: a click that counts, and the end of marketing in one.
 
 use crate::console::browser::Browser;
-use crate::harness::{Gateway, Home, until};
+use crate::harness::{Client, Gateway, Home, until};
 use crate::outbound::{deliver, playbook};
 use serde_json::{Value as Json, json};
+use storage::{Embedded, EmbeddedOptions, KeyValueStore};
 
 const SHOP: &str = "https://shop.example/data?from=sms";
 
@@ -54,6 +55,153 @@ fn a_link_counts_a_click_and_another_ends_marketing() {
     let allowed = ask("POST", stop, "channel=sms&may=yes");
     assert!(page(&allowed).contains("SMS: <strong>ja</strong>"), "{}", page(&allowed));
     assert_eq!(ask("POST", stop, "channel=pigeon&may=yes").status, 422);
+}
+
+/// A field, its template, and what it becomes with each short link's target in brackets.
+const FILLED: [(&str, &str, &str); 20] = [
+    (
+        "text",
+        "Hi {{ t.name }} & co: https://a.example/x_(y)?q=ü.",
+        "Hi Anna <L> & O'Co. & co: [https://a.example/x_(y)?q=%C3%BC].",
+    ),
+    (
+        "text",
+        "(https://a.example/it's) https://a.example/u/{{ t.short }}!",
+        "([https://a.example/it's]) [https://a.example/u/Anna%20Lena]!",
+    ),
+    ("text", "https://a.example/?n={{ t.name }}", "[https://a.example/?n=Anna%20%3CL%3E%20%26%20O%27Co%2E]"),
+    (
+        "text",
+        "{{ t.page }} {{ t.page }}&n={{ t.short }}",
+        "https://b.example/?a=1&b=2 https://b.example/?a=1&b=2&n=Anna%20Lena",
+    ),
+    (
+        "text",
+        "https://a.example/{{ t.unset | 'dear all' }} {{ t.short }}",
+        "[https://a.example/dear%20all] Anna Lena",
+    ),
+    ("url", "{{ t.page }}", "https://b.example/?a=1&b=2"),
+    ("url", "https://a.example/{{ t.short }}/(x)!", "[https://a.example/Anna%20Lena/(x)!]"),
+    ("link", "For {{ t.short }}", "For Anna Lena"),
+    ("link", "app:open/{{ t.short }}", "app:open/Anna%20Lena"),
+    ("title", "{{ t.name }} https://a.example", "Anna <L> & O'Co. https://a.example"),
+    ("html", "{{ t.name }}", "Anna &lt;L&gt; &amp; O&#39;Co."),
+    (
+        "body",
+        "<p title={{ t.short }} lang='a>b'>{{ t.short }}</p>",
+        "<p title=Anna&#32;Lena lang='a>b'>Anna Lena</p>",
+    ),
+    ("html", "<a href=\"{{ t.page }}\">", "<a href=\"https://b.example/?a=1&amp;b=2\">"),
+    ("html", "<a href=\"{{ t.script }}\">", "<a href=\"JavaScript%3Ago%28%29\">"),
+    ("html", "<a href='/u/{{ t.short }}'>", "<a href='/u/Anna%20Lena'>"),
+    (
+        "html",
+        "é\r\n<A class=b\r\nHREF = \"https://a.example/?a=1&amp;n={{ t.short }}&amp;\">https://a.example</A>",
+        "é\r\n<A class=b\r\nHREF = \"[https://a.example/?a=1&n=Anna%20Lena&]\">https://a.example</A>",
+    ),
+    (
+        "html",
+        "<a href=https://a.example/p><area href='https://a.example/a b(1)'>",
+        "<a href=[https://a.example/p]><area href='[https://a.example/a%20b(1)]'>",
+    ),
+    ("html", RESOURCES, RESOURCES),
+    (
+        "html",
+        "<a href=\"mailto:a@a.example\"><a href=\"#top\"><a href",
+        "<a href=\"mailto:a@a.example\"><a href=\"#top\"><a href",
+    ),
+    ("text", "https:// http ftp://a.example/x", "https:// http ftp://a.example/x"),
+];
+const RESOURCES: &str = "<html xmlns=\"http://a.example/p\"><link href=\"https://a.example/p\"><img src=\"https://a.example/p\">\
+    <style>@import url(https://a.example/p); /* <a href=\"https://a.example/p\"> */</style><!-- <a href=\"https://a.example/p\"> -->";
+
+#[test]
+fn values_are_escaped_for_their_context_and_personal_links_end_with_their_customer() {
+    let (gateway, home) = (Gateway::new(), Home::new());
+    let parts: Vec<Json> = FILLED.iter().map(|(field, template, _)| json!({*field: template})).collect();
+    let content = json!({"text": "https://a.example/{{ t.short }} https://a.example", "parts": parts, "image": {"url": "https://a.example/p"}});
+    let tags = ["name", "short", "page", "script", "unset"].map(|id| json!({"id": id, "type": "string"}));
+    let (dir, url) = (home.path().join("playbook"), gateway.url("sms"));
+    let source = json!({
+        "tags": tags, "offers": [{"id": "sale", "value": {"clv": 1}, "content": {"sms": content}}],
+        "channels": {"sms": {"kind": "webhook", "url": url}},
+    });
+    std::fs::create_dir(&dir).unwrap();
+    std::fs::write(dir.join("all.yaml"), source.to_string()).unwrap();
+    let home = home.playing(dir).with_settings(&[("RAPPORT_LINKS_URL", "https://go.example")]);
+    let node = home.start();
+    let client = node.client();
+    let [ann, bob] = ["ann", "bob"].map(|id| {
+        client.grant(id);
+        let tags = json!({"name": "Anna <L> & O'Co.", "short": "Anna Lena", "page": "https://b.example/?a=1&b=2", "script": "JavaScript:go()"});
+        client.tag(id, &tags).ok();
+        deliver(&node, id);
+        until("the message", || gateway.heard().into_iter().map(|posted| posted.body).find(|body| body["customer"] == id))
+    });
+    for ((field, template, expected), part) in FILLED.iter().zip(bob["content"]["parts"].as_array().unwrap())
+    {
+        assert_eq!(with_targets(client, part[field].as_str().unwrap()), *expected, "{template}");
+    }
+    assert_eq!(bob["content"]["image"], content["image"]);
+
+    let links = ann["content"]["text"].as_str().unwrap().replace("https://go.example", "");
+    let (personal, shared) = links.split_once(' ').unwrap();
+    assert_eq!(client.get(personal).header("location"), "https://a.example/Anna%20Lena");
+    let is_clicked = |id: &str| client.view(id)["contacts"][0]["state"] == "clicked";
+    until("the click to count", || is_clicked("ann").then_some(()));
+    assert!(!is_clicked("bob"), "HEAD is no click");
+
+    let export = client.get("/v1/customers/ann/export").ok();
+    assert!(
+        export["adapters"]["links"].as_array().unwrap().contains(&json!("https://a.example/Anna%20Lena"))
+    );
+    client.send("DELETE", "/v1/customers/ann", &[], b"").ok();
+    assert_eq!(client.get(shared).status, 302);
+    let stop = ann["unsubscribe_url"].as_str().unwrap().replace("https://go.example", "");
+    for form in ["List-Unsubscribe=One-Click", "channel=sms&may=yes"] {
+        let page = client.send(
+            "POST",
+            &stop,
+            &[("content-type", "application/x-www-form-urlencoded")],
+            form.as_bytes(),
+        );
+        assert!(page.status == 200 && String::from_utf8_lossy(&page.body).contains("no longer hold"));
+    }
+    assert_eq!(client.get("/v1/customers").ok()["customers"], json!(["bob"]));
+    assert_eq!(client.get(personal).status, 404);
+}
+
+/// The text with each short link replaced by where a HEAD request is sent, in brackets.
+fn with_targets(client: &Client, text: &str) -> String {
+    let mut parts = text.split("https://go.example/l/");
+    let first = parts.next().unwrap().to_owned();
+    parts.fold(first, |text, part| {
+        let ends = |letter: char| !letter.is_ascii_alphanumeric() && !"-_".contains(letter);
+        let (token, rest) = part.split_at(part.find(ends).unwrap_or(part.len()));
+        format!("{text}[{}]{rest}", client.send("HEAD", &format!("/l/{token}"), &[], b"").header("location"))
+    })
+}
+
+#[test]
+fn links_that_a_release_sent_keep_working() {
+    let home = Home::with(&[("RAPPORT_LINKS_URL", "https://go.example")]);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let open = || Embedded::open(&home.path().join("data"), EmbeddedOptions::default()).unwrap();
+    for (key, value) in [("links/key", "key"), ("links/to/00000007", "https://a.example/?a=1&amp;b=2")] {
+        assert_eq!(runtime.block_on(open().compare_and_set(key, None, value)), Ok(true));
+    }
+    for _ in 0..2 {
+        let node = home.start();
+        until("the targets to be moved", || {
+            let followed = node.client().get("/l/MQAAAAf__________0kXAAAAAXnJzn83iA8y");
+            assert_eq!(followed.header("location"), "https://a.example/?a=1&b=2");
+            let jobs = node.client().get("/v1/jobs").ok()["jobs"].take();
+            let is_done = |job: &Json| job["name"] == "link_migration" && job["state"] == "finished";
+            jobs.as_array().unwrap().iter().any(is_done).then_some(())
+        });
+        assert_eq!(node.terminate().code(), Some(0));
+        assert_eq!(runtime.block_on(open().value("links/to/00000007")), Ok(None));
+    }
 }
 
 /// A newsletter that a journey sends, on a node that asks everybody else for a token.

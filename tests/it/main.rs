@@ -45,6 +45,7 @@ mod preflight;
 mod cli;
 mod lints;
 mod links;
+mod recovery;
 mod blocklists;
 mod learning;
 mod docs;

@@ -31,6 +31,7 @@ pub mod dispatch_report;
 mod manual_resend;
 pub mod waiting;
 pub mod journey;
+pub mod journal;
 mod wake;
 pub mod view;
 pub mod export;
@@ -48,6 +49,7 @@ use crate::command::dispatch_report::DispatchReport;
 use crate::command::event::{Event, EventOutcome};
 use crate::command::export::Export;
 use crate::command::external_contact::ExternalContact;
+use crate::command::journal::JournalRecord;
 use crate::command::journey::change_version::JourneyMove;
 use crate::command::orders::{OrderReceipt, OrderReport};
 use crate::command::outcome::{Outcome, Turn};
@@ -120,6 +122,8 @@ pub enum Command {
     Identity(Box<IdentityStep>),
     /// Do what is due by now. Asked by the node itself, for the row of the due index at this moment.
     Wake(Timestamp),
+    /// Write a fact that belongs to no customer. For the record's own [entry](JournalRecord::entry).
+    Journal(Box<JournalRecord>),
 }
 
 impl Command {
@@ -140,6 +144,8 @@ impl Command {
             | Command::Wake(_) => true,
             // By the override's own name; its second putting or removal finds it done.
             Command::PutOverride(_) | Command::RemoveOverride(_) => true,
+            // Its fact may be applied twice.
+            Command::Journal(_) => true,
             // By its own id.
             Command::HearText(_) => true,
             // By its source and its id there.
@@ -301,6 +307,7 @@ impl Customer {
             let counts = self.assign_to_programme(turn);
             outcome.facts.extend(facts::of_assignment(counts, turn.now));
         }
+        self.complete_journal(turn, &mut outcome);
         self.mark_facts(turn, &mut outcome);
         self.record_trial(turn, &outcome);
         self.trace_messages(command, turn, &mut outcome);
@@ -340,6 +347,7 @@ impl Customer {
             }
             Command::Identity(step) => self.on_identity(step, turn),
             Command::Wake(_) => self.on_wake(turn),
+            Command::Journal(_) => unreachable!("the entry writes it before a customer is asked"),
             Command::Erase => Outcome::refused("erase_is_not_a_turn", "erasures are done by the shard"),
         }
     }

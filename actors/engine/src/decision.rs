@@ -34,7 +34,7 @@ pub mod best_hour;
 mod withheld;
 pub mod full_scan;
 pub mod kernel;
-mod reserve;
+pub(crate) mod reserve;
 mod item;
 pub(crate) mod voice;
 pub mod wording;

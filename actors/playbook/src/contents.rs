@@ -64,7 +64,7 @@ impl Contents {
     /// Goes through the names of all placeholders.
     pub fn each_placeholder(&self, mut each: impl FnMut(&str)) {
         for (_, content) in self.parts().filter(|(_, content)| content.may_have_placeholders()) {
-            let _ = content.filled(&mut |text| {
+            let _ = content.filled(&mut |_, text| {
                 placeholders(text).for_each(|placeholder| each(placeholder.name));
                 String::new()
             });
@@ -91,14 +91,14 @@ impl<'a> Content<'a> {
     /// The content as it was written.
     #[must_use]
     pub fn value(self) -> Value {
-        self.filled(&mut str::to_owned)
+        self.filled(&mut |_, text| text.to_owned())
     }
 
-    /// The content with every text replaced by what is made of it; names of fields stay.
+    /// The content with every text replaced by what is made of its field's name and the text.
     #[must_use]
-    pub fn filled(self, made_of: &mut impl FnMut(&str) -> String) -> Value {
+    pub fn filled(self, made_of: &mut impl FnMut(&str, &str) -> String) -> Value {
         let Content(mut packed) = self;
-        packed.value(made_of)
+        packed.value("", made_of)
     }
 
     /// Whether some text may have a placeholder; `false` is certain.
@@ -170,17 +170,22 @@ impl<'a> Packed<'a> {
         *word
     }
 
-    fn value(&mut self, made_of: &mut impl FnMut(&str) -> String) -> Value {
+    fn value(&mut self, field: &str, made_of: &mut impl FnMut(&str, &str) -> String) -> Value {
         match self.byte() {
             kind::FALSE => Value::Bool(false),
             kind::TRUE => Value::Bool(true),
             kind::INT => Value::Int(i64::from_le_bytes(self.word())),
             kind::NUMBER => Value::Number(f64::from_le_bytes(self.word())),
-            kind::TEXT => Value::Text(made_of(self.text())),
-            kind::LIST => Value::List((0..self.length()).map(|_| self.value(made_of)).collect()),
-            kind::MAP => Value::Map(
-                (0..self.length()).map(|_| (self.text().to_owned(), self.value(made_of))).collect(),
-            ),
+            kind::TEXT => Value::Text(made_of(field, self.text())),
+            kind::LIST => Value::List((0..self.length()).map(|_| self.value(field, made_of)).collect()),
+            kind::MAP => {
+                let count = self.length();
+                let entry = |_| {
+                    let name = self.text();
+                    (name.to_owned(), self.value(name, made_of))
+                };
+                Value::Map((0..count).map(entry).collect())
+            }
             _ => Value::Null,
         }
     }

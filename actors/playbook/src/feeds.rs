@@ -6,7 +6,7 @@ use super::Destination;
 use crate::base::value::Name;
 
 /// The kinds of facts that a feed may choose: the words of `engine::customer::fact::FactKind`, which stands above this folder.
-pub const FACT_KINDS: [&str; 10] = [
+pub const FACT_KINDS: [&str; 14] = [
     "decision",
     "contact",
     "response",
@@ -17,7 +17,20 @@ pub const FACT_KINDS: [&str; 10] = [
     "order",
     "outcome",
     "assignment",
+    "erasure",
+    "revocation",
+    "blocklist",
+    "voucher",
 ];
+
+/// The kinds that exist for recovery alone. They name no customer, and are recorded only while a feed lists them.
+pub const JOURNAL_KINDS: [&str; 4] = ["erasure", "revocation", "blocklist", "voucher"];
+
+/// Whether one of the feeds lists a kind of facts by name.
+#[must_use]
+pub fn is_listed(feeds: &[Feed], kind: &str) -> bool {
+    feeds.iter().any(|feed| feed.types.iter().any(|listed| **listed == *kind))
+}
 
 /// One receiver of facts. It gets them in their order, each at least once.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -35,6 +35,7 @@ mod governance;
 pub mod lawful;
 pub mod contents;
 pub mod placeholder;
+pub mod escaping;
 pub mod text_message;
 pub mod channels;
 pub mod sources;

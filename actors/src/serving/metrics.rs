@@ -183,6 +183,7 @@ pub(crate) fn turns_of(command: &Command) -> &'static TurnMeters {
         Command::Erase => turns!("erase"),
         Command::Identity(_) => turns!("identity"),
         Command::Wake(_) => turns!("wake"),
+        Command::Journal(_) => turns!("journal"),
     }
 }
 

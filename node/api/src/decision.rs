@@ -143,6 +143,7 @@ impl DecisionQuestion {
                 (false, false) => Delivery::Caller,
             },
             about: None,
+            contact_key: None,
         })
     }
 }

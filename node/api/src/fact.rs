@@ -7,6 +7,7 @@ use crate::time::Time;
 use crate::words::Word;
 use actors::base::unreadable::Unreadable;
 use actors::customer::fact::{FactKind, ToldFact, decode};
+use actors::playbook::feeds::JOURNAL_KINDS;
 use actors::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -30,7 +31,8 @@ pub struct FactsQuery {
     #[schemars(range(min = 1, max = 10000))]
     #[serde(default, deserialize_with = "strict::whole_in_query")]
     pub limit: Option<i64>,
-    /// Only these kinds, separated by commas: `decision`, `contact`, `response`, `consent`, `journey`, `override`, `plan`, `order`, `outcome`, `assignment`.
+    /// Only these kinds, separated by commas: `decision`, `contact`, `response`, `consent`, `journey`, `override`, `plan`, `order`, `outcome`, `assignment`,
+    /// `erasure`, `revocation`, `blocklist`, `voucher`.
     pub types: Option<String>,
     /// `true`: the answer goes on with what happens next, until the caller hangs up.
     pub follow: Option<bool>,
@@ -211,7 +213,11 @@ pub fn lines_of(
             id: format!("{:x}.{:x}.{index:x}", turn.place.at_us, turn.place.log),
             source: "rapport".into(),
             kind: format!("{TYPE_PREFIX}{}", fact.kind),
-            subject: turn.customer.as_deref().map(str::to_owned),
+            subject: turn
+                .customer
+                .as_deref()
+                .filter(|_| !JOURNAL_KINDS.contains(&&*fact.kind))
+                .map(str::to_owned),
             time: Time(fact.at),
             position: FactPosition { place: turn.place, read }.text(),
             revision: None,

@@ -56,6 +56,7 @@ pub mod scan;
 pub mod tag_quality;
 pub mod fact;
 pub mod feed;
+pub mod journal;
 pub mod waiting;
 pub mod trace;
 pub mod journey;

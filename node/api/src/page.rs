@@ -25,6 +25,7 @@ pages![
     journey::JourneyPositionsPage,
     plan::LedgerPage,
     scan::EngagedPage,
+    scan::SegmentPage,
     scan::SpellingsPage,
     scan::UnsentPage,
     tag_quality::TagQualityPage,

@@ -226,6 +226,7 @@ pub const OPERATION: Remedies = &[
     ("read_only", "Leave it as it is, or change what `reason` names."),
     ("not_implemented", "Ask in another way, as `reason` says."),
     ("unknown_feed", "Name a feed that `rapport feed list` shows."),
+    ("no_journal_key", "Give every node the option `journal_key`, then erase the customer again."),
     ("unknown_link", "Open the link from the message, whole."),
     ("unknown_partner", "Name a partner that the playbook in force has under `partners`."),
     ("unknown_proposal", "Name a partner that `rapport partner proposals` lists."),

@@ -8,6 +8,7 @@ use super::rejects::RejectedCustomer;
 use super::run::{CampaignRun, RunCounts};
 use actors::Timestamp;
 use actors::base::customer_id::CustomerId;
+use actors::base::hold::HoldMarks;
 use actors::base::question::DecisionRequest;
 use actors::base::timestamp::DAY_MS;
 use actors::command::{Command, Reply};
@@ -17,6 +18,7 @@ use actors::decision::blocklists::retry_after_ms;
 use actors::decision::log::LoggedDecision;
 use actors::decision::obstacle::main_reason;
 use actors::playbook::text_message::parts_paid;
+use node_outbound::signature::hmac_sha256;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::{Priority, Router};
 use std::sync::Arc;
@@ -54,6 +56,8 @@ pub struct Asker {
     pub router: Arc<Router>,
     /// Has their log of decisions.
     pub store: Arc<dyn Store>,
+    /// The store's key for the ids of messages.
+    pub key: Arc<[u8]>,
 }
 
 impl Asker {
@@ -61,11 +65,22 @@ impl Asker {
     /// last step.
     pub async fn ask(&self, run: &CampaignRun, member: &BatchMember, now: Timestamp) -> AskOutcome {
         let customer = &member.ids[0];
-        let question =
-            DecisionRequest { request_id: Some(run.request_id(customer.as_str())), ..run.question.request() };
+        let request_id = run.request_id(customer.as_str());
+        // The same after a restore, so that a gateway recognises a message that it has sent before.
+        let parts = format!("{}\n{}\n{}", run.run, run.round, customer.as_str());
+        let contact_key = hmac_sha256(&self.key, &[parts.as_bytes()]).as_ref().first_chunk().copied();
+        let question = DecisionRequest {
+            request_id: Some(request_id),
+            contact_key: contact_key.map(u64::from_be_bytes),
+            ..run.question.request()
+        };
         let is_forgotten = now.since_ms(run.moved_at) >= REMEMBERED_MS;
         let mut pause = PAUSE;
         loop {
+            if is_held(run, &self.router) {
+                sleep(PAUSE).await;
+                continue;
+            }
             match self.try_once(run, member, &question, is_forgotten).await {
                 Ok(outcome) => return outcome,
                 Err(error) => {
@@ -199,6 +214,11 @@ impl AskOutcome {
     }
 }
 
+/// Whether everything, or the run's channel, is on hold. The run waits then: a customer who was asked would get nothing, for good.
+pub fn is_held(run: &CampaignRun, router: &Router) -> bool {
+    router.node().holds().against(&HoldMarks::of_channel(&run.question.channel)).is_some()
+}
+
 fn in_store(error: &StoreError) -> CallError {
     actors::serving::error::TurnError::Unavailable(error.to_string()).into()
 }
@@ -249,7 +269,7 @@ channels: {sms: {kind: webhook, url: \"http://127.0.0.1:9/sms\"}}
             RunQuestion { segment: None, channel: "sms".into(), purpose: "marketing".into(), about: None };
         let run = CampaignRun::new("spring".into(), question, RunPace::default(), clock());
         let member = BatchMember { ids: vec![ann.clone()] };
-        let asker = Asker { router, store: Arc::clone(&store) };
+        let asker = Asker { router, store: Arc::clone(&store), key: [1].into() };
         let first = asker.ask(&run, &member, clock()).await;
         assert!(matches!(first, AskOutcome::Delivered(_)), "{first:?}");
         time.fetch_add(5 * DAY_MS, Ordering::Relaxed);

@@ -3,7 +3,7 @@
 //! What is done counts when the run's note says so. A node that dies, or a run that is paused, leaves a batch that is asked again: nobody
 //! is contacted twice by that, and nobody counts twice. Calls of a run wait behind all others.
 
-use super::asking::{AskOutcome, Asker};
+use super::asking::{AskOutcome, Asker, is_held};
 use super::batch::{Batch, check_question, read_batch};
 use super::registry::LIST;
 use super::registry::{RunError, RunRegistry};
@@ -17,6 +17,7 @@ use futures_util::StreamExt;
 use futures_util::stream;
 use node_runtime::jobs::{Job, JobContext, JobResult, StopPhase};
 use node_runtime::routing::Router;
+use node_runtime::store::secret_key::{self, SecretKey};
 use node_web::Core;
 use std::sync::Arc;
 use std::time::Duration;
@@ -57,7 +58,10 @@ pub(crate) fn start_job(core: &Arc<Core>) {
         },
         async |core, job, run: &String| {
             let (router, store) = (Arc::clone(&core.router), Arc::clone(&core.store));
-            CampaignRunner { core, router, store, clock: Arc::clone(&core.clock) }.carry_out(run, job).await
+            let key: Arc<[u8]> = SecretKey::new(secret_key::CAMPAIGNS).get(&*store).await?.into();
+            CampaignRunner { core, router, store, clock: Arc::clone(&core.clock), key }
+                .carry_out(run, job)
+                .await
         },
     );
 }
@@ -72,6 +76,8 @@ struct CampaignRunner<'a> {
     pub store: Arc<dyn Store>,
     /// Tells the time.
     pub clock: Clock,
+    /// The store's key for the ids of messages.
+    pub key: Arc<[u8]>,
 }
 
 impl CampaignRunner<'_> {
@@ -87,8 +93,9 @@ impl CampaignRunner<'_> {
             match self.take_step(run, &limiter, began).await {
                 Ok(Progress::Moved) => {}
                 Ok(Progress::Waits(known)) => {
-                    let waits = |active: Active| {
-                        matches!(known.next_step((self.clock)(), &active.playbook), RunStep::Wait(_))
+                    let waits = |active: Active| match known.next_step((self.clock)(), &active.playbook) {
+                        RunStep::Ask => is_held(&known, &self.router),
+                        step => matches!(step, RunStep::Wait(_)),
                     };
                     job.idle().await;
                     while !job.record_may_have_changed() && self.router.node().playbook().is_some_and(waits) {
@@ -135,6 +142,7 @@ impl CampaignRunner<'_> {
                 book.change(run, end).await.map_err(told)?;
                 return Ok(Progress::Moved);
             }
+            RunStep::Ask if is_held(&known, &self.router) => return Ok(Progress::Waits(known)),
             RunStep::Ask => {}
         }
         let segment = check_question(&known.question, &active)?;
@@ -164,7 +172,11 @@ impl CampaignRunner<'_> {
         limiter: &RateLimiter,
         began: Instant,
     ) -> Vec<AskOutcome> {
-        let asker = Asker { router: Arc::clone(&self.router), store: Arc::clone(&self.store) };
+        let asker = Asker {
+            router: Arc::clone(&self.router),
+            store: Arc::clone(&self.store),
+            key: Arc::clone(&self.key),
+        };
         let (asker, now) = (&asker, (self.clock)());
         let paced = stream::iter(&batch.members).then(|member| async move {
             sleep(limiter.reserve(began.elapsed(), rate)).await;
@@ -173,12 +185,14 @@ impl CampaignRunner<'_> {
         paced.map(|member| asker.ask(run, member, now)).buffered(IN_HAND_MAX).collect().await
     }
 
-    /// Waits until somebody has paused, ended or changed the run.
+    /// Waits until somebody has paused, ended, changed or held the run.
     async fn until_changed(&self, run: &CampaignRun) {
         loop {
             sleep(LOOK_EVERY).await;
             let known = self.book().get(&run.run).await;
-            if known.is_ok_and(|known| known.state != RunState::Running || known.pace != run.pace) {
+            if is_held(run, &self.router)
+                || known.is_ok_and(|known| known.state != RunState::Running || known.pace != run.pace)
+            {
                 return;
             }
         }

@@ -17,7 +17,7 @@ use node_web::customer::load_view;
 use node_web::error::Problem;
 use node_web::reply;
 use node_web::reply::Origin;
-use node_web::{Core, personal_rows, request};
+use node_web::{Core, journal, personal_rows, request};
 
 /// `PUT /v1/customers/{id}/aliases/{alias}`
 ///
@@ -177,6 +177,7 @@ pub async fn erase(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRe
 /// As [`erase`].
 pub async fn erase_customer(core: &Core, customer: &CustomerId) -> Result<(Origin, Receipt), Problem> {
     let ids = all_ids(core, customer).await?;
+    let journaled = journal::begin_erasure(core, &ids).await?;
     // First, while the other ids are known: whoever repeats a call that was cut short names one of them.
     erase_in_features(core, &ids).await?;
     let admitted = core.router.admit(Priority::Event)?;
@@ -184,6 +185,7 @@ pub async fn erase_customer(core: &Core, customer: &CustomerId) -> Result<(Origi
     let answer = actors::serving::identity::erase(&admitted, &customer).await??;
     // What left meanwhile.
     erase_in_features(core, &ids).await?;
+    journal::complete_erasure(core, &journaled).await?;
     let origin = Origin::from(&answer);
     match answer.reply {
         Reply::Erased(receipt) => Ok((origin, receipt)),

@@ -90,7 +90,9 @@ async fn about_address(
         view.zip(contact).and_then(|(view, contact)| view.addresses.of_contact(&contact.channel, contact.at));
     let (address, mut protected) = (named.as_deref().or(used), false);
     match (cause, address, &customer) {
-        (Some(cause), Some(address), _) => protected = Addresses::of(core).suppress(address, cause).await?,
+        (Some(cause), Some(address), _) => {
+            protected = Addresses::of(core).suppress(&core.router, address, cause).await?;
+        }
         // With no address to list, a complaint is an opt-out from the channel.
         (Some(Cause::Complained), None, Some(customer)) => {
             let channel = contact.map_or(ANY_CHANNEL, |contact| &contact.channel);

@@ -102,8 +102,10 @@ async fn from_address(
     let (addresses, customer) = (Addresses::of(core), customer_at(core, address, playbook).await?);
     let means = playbook.replies.meaning(&text.text, text.language.as_deref());
     let changed_list = match means {
-        Meaning::Stop if customer.is_none() => addresses.suppress(address, Cause::Stopped).await?,
-        Meaning::Start => addresses.lift_stop(address).await?,
+        Meaning::Stop if customer.is_none() => {
+            addresses.suppress(&core.router, address, Cause::Stopped).await?
+        }
+        Meaning::Start => addresses.lift_stop(&core.router, address).await?,
         _ => false,
     };
     let stranger = || CustomerId::new(address).filter(|_| means == Meaning::Stop);

@@ -14,6 +14,7 @@
 pub(crate) mod lists;
 
 use actors::base::customer_id::CustomerId;
+use actors::command::journal::{BlocklistEntries, JournalRecord};
 use actors::decision::blocklists::Listing;
 use actors::playbook::Playbook;
 use actors::playbook::addresses::SUPPRESSION;
@@ -23,18 +24,23 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use lists::{ListState, Lists};
 use node_outbound::signature::hmac_sha256;
-use node_runtime::store::secret_key::SecretKey;
-use node_web::Core;
+use node_runtime::routing::Router;
+use node_runtime::store::secret_key::{self, SecretKey};
 use node_web::customer::load_customer;
 use node_web::error::Problem;
+use node_web::{Core, journal};
 use serde_json::{Value as Json, json};
 use std::fmt;
 use std::sync::Arc;
 use storage::{Row, RowRange, Store, StoreError, StoreFuture, Versions};
 
+/// Before the hash of an address in the name of its partition.
+const PARTITION: &str = "address/";
 const RECIPIENT: &str = "recipient";
 const LISTED: &str = "listed";
 const REMOVED: &str = "removed";
+/// Addresses in one fact of the journal: some 12 KB.
+const ADDRESSES_PER_FACT: usize = 500;
 
 /// Why an address is on the built-in list. A cause does not replace one that stands before it here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,7 +98,7 @@ impl Addresses {
         Addresses {
             store: Arc::clone(store),
             clock: Arc::clone(clock),
-            key: SecretKey::new("addresses/key"),
+            key: SecretKey::new(secret_key::ADDRESSES),
             lists: Lists::new(Arc::clone(store)),
             versions: Versions::default(),
         }
@@ -108,7 +114,7 @@ impl Addresses {
     ///
     /// # Errors
     /// Those of the store.
-    pub async fn suppress(&self, address: &str, cause: Cause) -> Result<bool, StoreError> {
+    pub async fn suppress(&self, router: &Router, address: &str, cause: Cause) -> Result<bool, Problem> {
         let (key, known) = self.suppression_of(address).await?;
         let stays = |known: &AddressEntry| match cause {
             Cause::Bounced => known.value == cause.word(),
@@ -118,8 +124,8 @@ impl Addresses {
         if known.as_ref().is_some_and(stays) {
             return Ok(false);
         }
-        self.write(key, change_name(SUPPRESSION), cause.word(), known.map_or(0, |known| known.version))
-            .await?;
+        let version = self.next_version(known.map_or(0, |known| known.version));
+        self.write_change(router, SUPPRESSION, cause.word(), version, &[key]).await?;
         Ok(true)
     }
 
@@ -127,31 +133,69 @@ impl Addresses {
     ///
     /// # Errors
     /// Those of the store.
-    pub async fn lift_stop(&self, address: &str) -> Result<bool, StoreError> {
+    pub async fn lift_stop(&self, router: &Router, address: &str) -> Result<bool, Problem> {
         let (key, known) = self.suppression_of(address).await?;
         let Some(stop) = known.filter(|known| known.value == Cause::Stopped.word()) else { return Ok(false) };
-        self.write(key, stop.name, REMOVED, stop.version).await?;
+        self.write_change(router, SUPPRESSION, REMOVED, self.next_version(stop.version), &[key]).await?;
         Ok(true)
     }
 
     /// Adds addresses to a list, and removes others. An address in both stays on the list.
     pub(crate) async fn change(
         &self,
+        router: &Router,
         list: &str,
         state: &ListState,
         add: &[String],
         remove: &[String],
-    ) -> Result<(), StoreError> {
-        let latest_load = state.loading.unwrap_or(state.active);
-        let removed = AddressEntry {
-            name: change_name(list),
-            version: self.next_version(latest_load),
-            value: REMOVED.into(),
-        };
-        let listed =
-            AddressEntry { version: self.next_version(latest_load), value: LISTED.into(), ..removed.clone() };
-        self.write_all(add, &listed).await?;
-        self.write_all(remove, &removed).await
+    ) -> Result<(), Problem> {
+        let (latest_load, secret) =
+            (state.loading.unwrap_or(state.active), self.key.get(&*self.store).await?);
+        let removed = (remove, REMOVED, self.next_version(latest_load));
+        for (addresses, value, version) in [(add, LISTED, self.next_version(latest_load)), removed] {
+            let keys: Vec<String> = addresses.iter().map(|address| partition(secret, address)).collect();
+            self.write_change(router, list, value, version, &keys).await?;
+        }
+        Ok(())
+    }
+
+    /// Writes entries that the journal has recorded.
+    ///
+    /// # Errors
+    /// 400 `bad_request`, and those of the store.
+    pub async fn replay(&self, entries: &BlocklistEntries) -> Result<(), Problem> {
+        let version =
+            entries.version.parse().ok().filter(|version| *version > 0 && !entries.state.is_empty());
+        let version =
+            version.ok_or_else(|| Problem::bad("bad_request", "it lacks a valid version or state"))?;
+        let entry =
+            AddressEntry { name: change_name(&entries.list), version, value: entries.state.to_string() };
+        Ok(self
+            .write_all(entries.hashes.iter().map(|hash| format!("{PARTITION}{hash}")).collect(), &entry)
+            .await?)
+    }
+
+    /// Writes the journal first: a caller who repeats a call that failed may find nothing left to change.
+    async fn write_change(
+        &self,
+        router: &Router,
+        list: &str,
+        value: &str,
+        version: i64,
+        keys: &[String],
+    ) -> Result<(), Problem> {
+        for keys in keys.chunks(ADDRESSES_PER_FACT) {
+            let hashes = keys.iter().map(|key| key[PARTITION.len()..].into()).collect();
+            let entries = BlocklistEntries {
+                list: list.into(),
+                state: value.into(),
+                version: version.to_string().into(),
+                hashes,
+            };
+            journal::record(router, JournalRecord::Blocklist(entries)).await?;
+        }
+        let entry = AddressEntry { name: change_name(list), version, value: value.into() };
+        Ok(self.write_all(keys.to_vec(), &entry).await?)
     }
 
     /// Adds addresses to a load that is not active yet.
@@ -163,7 +207,9 @@ impl Addresses {
         add: &[String],
     ) -> Result<(), StoreError> {
         let name = side_name(list, !state.is_side_b);
-        self.write_all(add, &AddressEntry { name, version: load, value: LISTED.into() }).await
+        let secret = self.key.get(&*self.store).await?;
+        let keys = add.iter().map(|address| partition(secret, address)).collect();
+        self.write_all(keys, &AddressEntry { name, version: load, value: LISTED.into() }).await
     }
 
     /// A version above `known` and above every version that this node has given.
@@ -181,14 +227,15 @@ impl Addresses {
         Ok(rows.into_iter().map(entry).collect())
     }
 
-    async fn write_all(&self, addresses: &[String], entry: &AddressEntry) -> Result<(), StoreError> {
-        let secret = self.key.get(&*self.store).await?;
-        let entries =
-            addresses.iter().map(|address| entry.clone().into_row(partition(secret, address))).collect();
-        self.store
-            .for_bulk()
-            .unwrap_or_else(|| Arc::clone(&self.store))
-            .write_rows(entries, (self.clock)().ms())
+    /// Many rows wait behind the calls of customers.
+    async fn write_all(&self, keys: Vec<String>, entry: &AddressEntry) -> Result<(), StoreError> {
+        let store =
+            self.store.for_bulk().filter(|_| keys.len() > 1).unwrap_or_else(|| Arc::clone(&self.store));
+        store
+            .write_rows(
+                keys.into_iter().map(|key| entry.clone().into_row(key)).collect(),
+                (self.clock)().ms(),
+            )
             .await
     }
 
@@ -295,7 +342,10 @@ fn side_name(list: &str, is_side_b: bool) -> String {
 }
 
 fn partition(secret: &[u8], address: &str) -> String {
-    format!("address/{}", URL_SAFE_NO_PAD.encode(&hmac_sha256(secret, &[address.as_bytes()]).as_ref()[..16]))
+    format!(
+        "{PARTITION}{}",
+        URL_SAFE_NO_PAD.encode(&hmac_sha256(secret, &[address.as_bytes()]).as_ref()[..16])
+    )
 }
 
 /// The addresses that a customer's messages went to, and its present ones. `ids` are those of a hook.

@@ -133,7 +133,7 @@ impl Gateway {
                 without_room.push(&refused.message);
             }
         });
-        let links = Arc::new(MessageLinks::new(Arc::clone(setup.store), setup.options.links_url.clone()));
+        let links = Arc::new(MessageLinks::new(Arc::clone(setup.store), setup.options));
         let (inbox, unsent_inbox) = (Mutex::new(inbox), Mutex::new(unsent_inbox));
         Gateway { health: Arc::default(), links, trials, sink, inbox, unsent, unsent_inbox }
     }
@@ -156,6 +156,11 @@ impl Gateway {
 
 pub(crate) fn start_jobs(core: &Arc<Core>) {
     core.on_every_node(Job::continuous("delivery").draining(), deliver);
+    if core.options.links_url.is_some() {
+        core.singleton(Job::continuous("link_migration"), async |core, _| {
+            links::targets::move_released(core).await
+        });
+    }
     let last_warning = RefCell::new(None);
     core.on_every_node(Job::periodic("gateway_health", LOOK_EVERY), async move |core, _| {
         core.state::<Gateway>().health.take_changes((core.clock)()).iter().for_each(log_change);

@@ -43,3 +43,9 @@ pub const FEATURE: Feature = Feature {
     export: Some(("addresses", |core, ids| Box::pin(addresses::export(core, ids)))),
     ..Feature::NONE
 };
+
+/// The personal targets of links, in a customer's export. They are erased with the customer's partition.
+pub const LINKS: Feature = Feature {
+    export: Some(("links", |core, ids| Box::pin(gateway::links::targets::export(core, ids)))),
+    ..Feature::NONE
+};

@@ -9,7 +9,7 @@ use std::fmt;
 use std::path::{Component, Path, PathBuf};
 
 /// Entries of the data directory that belong to the store or the cluster.
-const OWN_NAMES: [&str; 4] = ["cluster", "erased", "holder", "lock"];
+const OWN_NAMES: [&str; 5] = ["cluster", "erased", "holder", "lock", "restored"];
 /// The same for files that have companions, such as `store.db-wal`.
 const OWN_PREFIXES: [&str; 2] = ["store.db", "ownership.msgpack"];
 /// Symbolic links followed in one path, as on Linux.

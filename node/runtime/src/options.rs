@@ -62,6 +62,12 @@ pub struct NodeOptions {
     /// By which address customers reach this node or the proxy before it, as `https://go.example`: links in messages then become
     /// short ones that count clicks, and mails can be unsubscribed from with one. Only `/l/` needs to be reached there. Default none.
     pub links_url: Option<String>,
+    /// Holds all sending at every start, until `rapport message release all`. Set it for the first start after a restore, and remove it
+    /// afterwards. Default false.
+    pub start_paused: bool,
+    /// The secret, of at least 16 bytes, under which the journal hashes the ids of erased customers; the same for all nodes. Keep it
+    /// apart from the store and its backups, and give it as RAPPORT_JOURNAL_KEY. Default none.
+    pub journal_key: Option<String>,
     /// Where customers are remembered. `embedded` is SQLite in the data directory and needs nothing else; `scylla` is a
     /// ScyllaDB or Cassandra cluster, prepared with `rapport store migrate`. Default embedded.
     pub store: StoreKind,
@@ -242,6 +248,8 @@ impl Default for NodeOptions {
             http_tls_client_authority: None,
             web_origins: String::new(),
             links_url: None,
+            start_paused: false,
+            journal_key: None,
             store: StoreKind::Embedded,
             scylla: "127.0.0.1:9042".into(),
             keyspace: "rapport".into(),

@@ -328,6 +328,13 @@ pub fn all(client: &Client) -> Vec<Body> {
             &["add", "remove", "load"],
         ),
         object(
+            "replayJournal",
+            "POST",
+            "/v1/journal/replay".into(),
+            json!({"lines": ["{}"], "since": "2026-01-01T00:00:00Z"}),
+            &["since"],
+        ),
+        object(
             "lookUpAddress",
             "POST",
             "/v1/blocklists/suppression/lookup".into(),

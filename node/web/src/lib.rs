@@ -32,6 +32,7 @@ pub mod feature;
 pub mod customer;
 pub mod scan;
 pub mod jobs;
+pub mod journal;
 mod http;
 pub mod metrics;
 pub mod server;
@@ -85,6 +86,9 @@ pub const FEATURE: Feature = Feature {
     export: Some(("audit", |core, ids| Box::pin(http::audit::export(core, ids)))),
     ..Feature::NONE
 };
+
+/// In the extensions of a HEAD request, which handlers see as a GET.
+pub struct HeadRequest;
 
 /// What the handlers and jobs of every feature work with.
 pub struct Core {
@@ -283,6 +287,7 @@ pub async fn observe_request(
     let wants_head_only = request.method() == Method::HEAD;
     if wants_head_only {
         request.head_mut().method = Method::GET;
+        request.extensions_mut().insert(HeadRequest);
     }
     let accepted = request.get_header::<AcceptEncoding>();
     let response = match admission::admit(&core, &mut request).await {

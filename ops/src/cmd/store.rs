@@ -1,4 +1,6 @@
-//! `rapport store`: the files of a stopped node, and keyspaces in ScyllaDB.
+//! `rapport store`: a node's files, keyspaces in ScyllaDB, and recovery from a backup.
+
+mod replay;
 
 use super::node::{node_failure, options_without_flags};
 use crate::error::Failure;
@@ -11,6 +13,27 @@ use std::path::{Path, PathBuf};
 /// `rapport store`.
 #[derive(Debug, Subcommand)]
 pub enum StoreCommand {
+    /// Copy the embedded store of a node, also while it runs
+    #[command(
+        after_help = "The copy is a data directory. A node that starts from it holds all sending until \
+`rapport message release all`."
+    )]
+    Backup {
+        /// The node's data directory
+        #[arg(long, env = "RAPPORT_DATA_DIR", value_name = "DIR")]
+        data_dir: PathBuf,
+        /// The directory to create
+        #[arg(long, value_name = "DIR")]
+        out: PathBuf,
+        /// Print one JSON document
+        #[arg(long)]
+        json: bool,
+    },
+    /// After a restore, apply the journal: consents, blocklist entries, erasures, token revocations and issued vouchers
+    #[command(
+        after_help = "Needs an admin's token, and for erasures the nodes' RAPPORT_JOURNAL_KEY. Running it again does no harm."
+    )]
+    Replay(replay::ReplayArgs),
     /// Rewrite the store of a stopped node: smaller, and without a trace of erased customers
     #[command(after_help = "Needs as much free disk space as the store has. An interruption loses nothing.")]
     Compact {
@@ -75,6 +98,15 @@ pub struct KeyspaceArgs {
 /// Runs one verb.
 pub fn run(command: &StoreCommand) -> Result<(), Failure> {
     match command {
+        StoreCommand::Backup { data_dir, out, json } => {
+            node::back_up_store(data_dir, out).map_err(Failure::Failed)?;
+            match json {
+                true => print_json(&json!({"backup": out.to_string_lossy()})),
+                false => print(&format_args!("backed up {} to {}", data_dir.display(), out.display())),
+            }
+            Ok(())
+        }
+        StoreCommand::Replay(args) => replay::run(args),
         StoreCommand::Compact { data_dir, json } => compact(data_dir, *json),
         StoreCommand::Migrate { keyspace, replicas, json } => {
             migrate(&keyspace_options(keyspace)?, *replicas, *json)

@@ -1042,7 +1042,7 @@ keys! {
         "id": Text, required;
         /// How facts leave.
         "kind": OneOf(&["webhook", "file", "kafka"]), required;
-        /// Only these: `decision`, `contact`, `response`, `consent`, `journey`, `override`, `plan`, `order`. Left out: all.
+        /// Only these: `decision`, `contact`, `response`, `consent`, `journey`, `override`, `plan`, `order`, `outcome`, `assignment`, and for a [journal](runbook/back-up-and-restore.md#keep-a-journal) `erasure`, `revocation`, `blocklist`, `voucher`. Left out: all.
         "types": List(&Text), title("list of kinds of facts");
         /// With `webhook`: address of the receiver.
         "url": Text;

@@ -11,6 +11,7 @@ use crate::customer::snapshot::logged::read_by_decision;
 use crate::decision::blocklists::{BLOCKLISTED, NO_ADDRESS};
 use crate::decision::log::LoggedDecision;
 use crate::decision::open_experiment::stopped;
+use crate::decision::reserve::contact_id;
 use crate::decision::totals::{CONTACT_CAPACITY, UnitMoves, UnitsLeft};
 use crate::decision::{Decision, DecisionEffects, Moment, QuietHold, best_hour, central, decide};
 use learning::rungs::Fallback;
@@ -165,8 +166,9 @@ impl Customer {
         let mut channels = self.channels_for(question, playbook).into_iter();
         let mut empty = Vec::new();
         let mut may_switch = *question.channel != *PREFERRED;
+        let contact_key = question.contact_key.map(|key| self.unused_contact_key(key));
         while let Some(channel) = channels.next() {
-            let request = DecisionRequest { channel, ..question.clone() };
+            let request = DecisionRequest { channel, contact_key, ..question.clone() };
             let is_outbound = request.direction == Direction::Outbound;
             moment.address = is_outbound.then(|| self.check_address(&request.channel, turn)).flatten();
             let decided = decide(self, playbook, &request, moment);
@@ -192,6 +194,14 @@ impl Customer {
         let (request, decided, address) = first.expect("a question names a channel");
         moment.address = address;
         (request, decided)
+    }
+
+    /// A request that is decided again, after its contact was cancelled or failed, takes the next key of a fixed sequence.
+    fn unused_contact_key(&self, mut key: u64) -> u64 {
+        while self.contacts.get(&contact_id(key)).is_some() {
+            key = key.wrapping_add(1);
+        }
+        key
     }
 
     /// Unique: no two decisions of a customer share both count and time, even after an erasure.

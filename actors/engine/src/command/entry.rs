@@ -56,6 +56,9 @@ impl StoredEntry {
         via: Option<&Via>,
         turn: Turn<'_>,
     ) -> (Outcome, EntryAfter) {
+        if let Command::Journal(record) = command {
+            return record.write(self, turn);
+        }
         match self {
             StoredEntry::Customer(mut customer) => {
                 let agenda = customer.agenda();

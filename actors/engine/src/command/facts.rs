@@ -124,7 +124,8 @@ pub(crate) fn of_consent(record: &ConsentRecord) -> Fact {
         .with("purpose", &record.purpose)
         .with("channel", &record.channel)
         .with("state", record.state.word())
-        .with_some("expires_at", record.expires_at);
+        .with_some("expires_at", record.expires_at)
+        .with_some("zone_shift_ms", (record.zone_shift_ms != 0).then(|| f64::from(record.zone_shift_ms)));
     let personal = FactFields::new()
         .with_some("basis", record.basis.as_ref())
         .with_some("source", record.source.as_ref())

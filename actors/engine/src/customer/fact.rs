@@ -34,11 +34,19 @@ pub enum FactKind {
     Outcome,
     /// The customer was assigned to a side of a universal holdout, or a merge corrected its counts.
     Assignment,
+    /// A customer was erased.
+    Erasure,
+    /// A token was revoked or replaced.
+    Revocation,
+    /// Addresses were added to a blocklist or removed from it.
+    Blocklist,
+    /// A voucher code was issued.
+    Voucher,
 }
 
 impl FactKind {
     /// All of them.
-    pub const ALL: [FactKind; 10] = [
+    pub const ALL: [FactKind; 14] = [
         FactKind::Decision,
         FactKind::Contact,
         FactKind::Response,
@@ -49,6 +57,10 @@ impl FactKind {
         FactKind::Order,
         FactKind::Outcome,
         FactKind::Assignment,
+        FactKind::Erasure,
+        FactKind::Revocation,
+        FactKind::Blocklist,
+        FactKind::Voucher,
     ];
 
     /// The word of the API, which is stored as well.
@@ -65,6 +77,10 @@ impl FactKind {
             FactKind::Order => "order",
             FactKind::Outcome => "outcome",
             FactKind::Assignment => "assignment",
+            FactKind::Erasure => "erasure",
+            FactKind::Revocation => "revocation",
+            FactKind::Blocklist => "blocklist",
+            FactKind::Voucher => "voucher",
         }
     }
 }

@@ -44,7 +44,8 @@ pub(crate) fn reserve(
             .filter(|cap| !is_total(cap) && contact_policy::is_evaluated_on_reservation(cap))
             .filter(matching);
         let takings = case.takings(offer);
-        let id = contact_id(&decision.decision_id, item.rank);
+        let key = case.facts.request.contact_key.filter(|_| outbound);
+        let id = contact_id(key.unwrap_or_else(|| key_of_item(&decision.decision_id, item.rank)));
         item.contact_id = Some(id.clone());
         let mut contact = Contact::reserve(
             Reservation {
@@ -71,6 +72,10 @@ pub(crate) fn reserve(
     (contacts, taken)
 }
 
-pub(crate) fn contact_id(decision_id: &str, rank: usize) -> String {
-    format!("c-{:016x}", xxhash_rust::xxh3::xxh3_64_with_seed(decision_id.as_bytes(), rank as u64))
+pub(crate) fn contact_id(key: u64) -> String {
+    format!("c-{key:016x}")
+}
+
+fn key_of_item(decision_id: &str, rank: usize) -> u64 {
+    xxhash_rust::xxh3::xxh3_64_with_seed(decision_id.as_bytes(), rank as u64)
 }

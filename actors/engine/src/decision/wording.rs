@@ -7,6 +7,7 @@ use crate::decision::voice::Voice;
 use playbook::base::question::{DecisionRequest, Direction};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Value;
+use playbook::escaping::TextFormat;
 use playbook::placeholder::{Piece, pieces};
 use playbook::{Facts, Playbook};
 
@@ -59,9 +60,20 @@ pub fn fill(
     gaps: GapPolicy,
     word: &impl Fn(&str) -> Option<String>,
 ) -> Result<String, UntoldText> {
+    fill_field("", template, gaps, word)
+}
+
+/// The same for a field of a content, whose name may say that it holds HTML or a URL.
+fn fill_field(
+    field: &str,
+    template: &str,
+    gaps: GapPolicy,
+    word: &dyn Fn(&str) -> Option<String>,
+) -> Result<String, UntoldText> {
     if !template.contains("{{") {
         return Ok(template.to_owned());
     }
+    let format = TextFormat::of(field, template);
     let mut told = String::with_capacity(template.len());
     let mut unknown = None;
     // Where the sentence at hand begins in `told`, and whether something in it is not known.
@@ -83,7 +95,7 @@ pub fn fill(
             Piece::Placeholder(placeholder) => {
                 let known = word(placeholder.name).filter(|word| !word.trim().is_empty());
                 if let Some(word) = known.as_deref().or(placeholder.default) {
-                    told.push_str(word);
+                    format.push_value(&mut told, word);
                     continue;
                 }
                 placeholder.name
@@ -111,13 +123,13 @@ pub fn fill(
 /// # Errors
 /// Why the first text that can't be told can't be, where that leaves nothing to tell.
 pub fn fill_all(
-    each_text: impl FnOnce(&mut dyn FnMut(&str) -> String) -> Value,
+    each_text: impl FnOnce(&mut dyn FnMut(&str, &str) -> String) -> Value,
     gaps: GapPolicy,
     word: &impl Fn(&str) -> Option<String>,
 ) -> Result<Value, UntoldText> {
     let mut untold = None;
-    let content = each_text(&mut |text| {
-        fill(text, gaps, word).unwrap_or_else(|why| {
+    let content = each_text(&mut |field, text| {
+        fill_field(field, text, gaps, word).unwrap_or_else(|why| {
             untold.get_or_insert(why);
             String::new()
         })

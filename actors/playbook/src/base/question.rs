@@ -3,9 +3,10 @@
 use crate::base::limits::{INBOUND_RESPONSE_WINDOW_MS, ITEMS_MAX, OUTBOUND_RESPONSE_WINDOW_MS};
 use crate::base::value::{Name, Value};
 use crate::base::value_map::ValueMap;
+use serde::ser::{Serialize, SerializeStruct, Serializer};
 
 /// A question for the next best action.
-#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, PartialEq, serde::Deserialize)]
 pub struct DecisionRequest {
     /// Where the answer will be shown or sent.
     pub channel: Name,
@@ -27,10 +28,38 @@ pub struct DecisionRequest {
     /// Who sends what is decided.
     #[serde(default)]
     pub delivery: Delivery,
-    /// Only these offers; `None`: all. Always the last field: rows are lists, and without a choice this one is left out, so that
-    /// older programs read them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// Only these offers; `None`: all.
+    #[serde(default)]
     pub about: Option<OfferChoice>,
+    /// Determines the id of an outbound decision's contact, so that a restored store repeats it; `None`: the decision's id does.
+    #[serde(default)]
+    pub contact_key: Option<u64>,
+}
+
+/// Rows are positional. Unset fields at the end are left out, so a request without them is encoded as the releases did.
+impl Serialize for DecisionRequest {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let has_key = self.contact_key.is_some();
+        let has_about = has_key || self.about.is_some();
+        let count = 9 + usize::from(has_about) + usize::from(has_key);
+        let mut fields = serializer.serialize_struct("DecisionRequest", count)?;
+        fields.serialize_field("channel", &self.channel)?;
+        fields.serialize_field("placement", &self.placement)?;
+        fields.serialize_field("direction", &self.direction)?;
+        fields.serialize_field("purpose", &self.purpose)?;
+        fields.serialize_field("context", &self.context)?;
+        fields.serialize_field("limit", &self.limit)?;
+        fields.serialize_field("request_id", &self.request_id)?;
+        fields.serialize_field("line", &self.line)?;
+        fields.serialize_field("delivery", &self.delivery)?;
+        if has_about {
+            fields.serialize_field("about", &self.about)?;
+        }
+        if has_key {
+            fields.serialize_field("contact_key", &self.contact_key)?;
+        }
+        fields.end()
+    }
 }
 
 /// The offers that a question is about, where it is not about all.
@@ -57,6 +86,7 @@ impl DecisionRequest {
             line: None,
             delivery: Delivery::Caller,
             about: None,
+            contact_key: None,
         }
     }
 }
@@ -136,7 +166,8 @@ mod tests {
         let written = |question: &DecisionRequest| rmp_serde::to_vec(question).expect("plain data");
         // A list's first byte says how long it is.
         assert_eq!((written(&plain)[0], written(&chosen)[0]), (0x99, 0x9a));
-        for question in [plain, chosen] {
+        let keyed = DecisionRequest { contact_key: Some(u64::MAX), ..plain.clone() };
+        for question in [plain, chosen, keyed] {
             let read: DecisionRequest = rmp_serde::from_slice(&written(&question)).expect("readable");
             assert_eq!(read, question);
         }

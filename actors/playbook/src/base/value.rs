@@ -115,14 +115,16 @@ impl Value {
         }
     }
 
-    /// The same value with every text replaced by what is made of it; names stay.
+    /// The same value with every text replaced by what is made of its field's name and the text. `field` names this value.
     #[must_use]
-    pub fn filled(&self, made_of: &mut impl FnMut(&str) -> String) -> Value {
+    pub fn filled(&self, field: &str, made_of: &mut impl FnMut(&str, &str) -> String) -> Value {
         match self {
-            Value::Text(text) => Value::Text(made_of(text)),
-            Value::List(values) => Value::List(values.iter().map(|value| value.filled(made_of)).collect()),
+            Value::Text(text) => Value::Text(made_of(field, text)),
+            Value::List(values) => {
+                Value::List(values.iter().map(|value| value.filled(field, made_of)).collect())
+            }
             Value::Map(map) => {
-                Value::Map(map.iter().map(|(name, value)| (name, value.filled(made_of))).collect())
+                Value::Map(map.iter().map(|(name, value)| (name, value.filled(name, made_of))).collect())
             }
             other => other.clone(),
         }

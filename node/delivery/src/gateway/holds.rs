@@ -3,8 +3,9 @@
 //! Holds are one key-value document. They are in the shared store and not in the Raft log, so that the switch works without a
 //! leader. Leaves out what a held message does ([`actors::command::send_and_retry`]).
 
+use actors::Timestamp;
 use actors::base::held_customers::HeldCustomers;
-use actors::base::hold::{HOLDS_MAX, Hold, HoldMarks, Holds};
+use actors::base::hold::{HOLDS_MAX, Hold, HoldMarks, HoldScope, Holds};
 use node_runtime::jobs::{Job, StopPhase};
 use node_runtime::routing::NodeState;
 use node_runtime::store::kv::{Document, Format};
@@ -21,6 +22,15 @@ use tracing::info;
 pub const POLL_HOLDS_EVERY: Duration = Duration::from_secs(2);
 /// Customers whom a hold can name: 16 million take 128 MB.
 const HELD_CUSTOMERS_MAX: usize = 16_000_000;
+
+/// Who sets the hold after a restore. Unlike others it stops orders, vouchers and billing too.
+const RECOVERY: &str = "recovery";
+
+/// The hold that a restore or `start_paused` has set, until it is released.
+#[must_use]
+pub fn of_recovery(holds: &Holds) -> Option<&Hold> {
+    holds.iter().find(|hold| hold.scope == HoldScope::All && !hold.of_marketing && *hold.by == *RECOVERY)
+}
 
 /// Why holds were not changed or read.
 #[derive(Debug, thiserror::Error)]
@@ -162,6 +172,38 @@ impl HoldRegistry {
         Ok(held)
     }
 
+    /// Holds everything, also where as many holds are set as can be. It takes the place of an operator's hold on everything.
+    ///
+    /// # Errors
+    /// [`HoldError::Store`].
+    pub async fn hold_for_recovery(
+        &self,
+        reason: &str,
+        at: Timestamp,
+        node: &NodeState,
+    ) -> Result<(), HoldError> {
+        let mut edit = |holds: &mut Holds| {
+            if let Some(known) = of_recovery(holds) {
+                return Ok(known.clone());
+            }
+            let before = holds.release(HoldScope::All.word());
+            let reason = before
+                .map_or_else(|| reason.to_owned(), |before| format!("{reason}; before, {}", before.told()));
+            let hold = Hold {
+                scope: HoldScope::All,
+                subject: "".into(),
+                reason: reason.into(),
+                by: RECOVERY.into(),
+                at,
+                of_marketing: false,
+                of_experiment: false,
+            };
+            holds.add(hold.clone());
+            Ok(hold)
+        };
+        self.change(&mut edit, node).await.map(drop)
+    }
+
     /// Lets what a hold stopped go on.
     ///
     /// # Errors
@@ -296,8 +338,6 @@ impl Drop for MessageUnderWay {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use actors::Timestamp;
-    use actors::base::hold::HoldScope;
     use actors::serving::options::Uptime;
     use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
     use storage::Memory;

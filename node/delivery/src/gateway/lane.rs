@@ -6,6 +6,7 @@
 use super::priority_queue::{MessageQueue, QueueSender, line};
 use super::{CountedAttempt, GatewayContext, QueuedMessage};
 use crate::gateway::breaker::Breaker;
+use crate::gateway::holds::of_recovery;
 use crate::gateway::links::WrittenLinks;
 use crate::metrics;
 use crate::vouchers::CodeOrder;
@@ -143,7 +144,7 @@ impl LaneSender {
         let _under_way =
             marks.as_ref().map(|marks| self.context.under_way.begin(contact_id, *attempt, marks));
         let holds = self.context.router.node().holds();
-        if let Some(hold) = marks.as_ref().and_then(|marks| holds.against(marks)) {
+        if let Some(hold) = marks.as_ref().map_or_else(|| of_recovery(&holds), |marks| holds.against(marks)) {
             metrics::count_message("held");
             let not_before = Some(hold.looks_again_at(contact_id, now));
             return self.report(queued, DispatchResult::NotSent { why: hold.told(), not_before }, now).await;

@@ -131,7 +131,7 @@ pub async fn change(
         Some(load) => return Err(unknown_load(load)),
         None if applied == 0 => {}
         None => {
-            addresses.change(list.id(), &state, &add, &remove).await?;
+            addresses.change(&core.router, list.id(), &state, &add, &remove).await?;
             let now_ms = (core.clock)().ms();
             let touch = |state: &mut ListState| {
                 state.updated_at_ms = Some(now_ms);

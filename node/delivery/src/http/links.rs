@@ -13,7 +13,7 @@ use crate::gateway::links::token::{LinkPurpose, SignedLink};
 use actix_web::http::header::{
     ACCEPT_LANGUAGE, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION, REFERRER_POLICY,
 };
-use actix_web::{HttpRequest, HttpResponse, rt, web};
+use actix_web::{HttpMessage, HttpRequest, HttpResponse, rt, web};
 use actors::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState, MARKETING};
 use actors::base::response::ResponseKind;
 use actors::command::Command;
@@ -23,10 +23,11 @@ use actors::playbook::Playbook;
 use actors::playbook::lawful::needs_consent;
 use actors::{Name, Timestamp};
 use node_runtime::routing::Priority;
-use node_web::Core;
 use node_web::customer::{load_view, record_consents};
 use node_web::error::Problem;
+use node_web::{Core, HeadRequest};
 use page::Preferences;
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use scanners::{OpenedLinks, SCANNED_WITHIN_MS};
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -40,6 +41,9 @@ const FORM_BYTES_MAX: usize = 4_096;
 const SOURCE: &str = "link in a message";
 /// Nothing is loaded, no script runs, and the form leads back here.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+
+/// What a browser encodes of an `href`, beside all that is not ASCII.
+const NOT_IN_URLS: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>');
 
 /// Shared by all threads that answer.
 static OPENED: LazyLock<OpenedLinks> = LazyLock::new(OpenedLinks::default);
@@ -73,19 +77,23 @@ async fn open(
     path: web::Path<String>,
 ) -> Result<HttpResponse, Problem> {
     let link = read(&core, &path).await?;
-    let opened_at = OPENED.note(&link);
-    let LinkPurpose::Click { to } = link.purpose else {
+    // Previews and scanners ask by HEAD.
+    let opened_at = (!request.extensions().contains::<HeadRequest>()).then(|| OPENED.note(&link));
+    if link.purpose == LinkPurpose::Preferences {
         return show(&request, &core, &link, false).await;
-    };
-    let Some(target) = core.state::<Gateway>().links.target(to).await? else { return Err(no_link()) };
-    // Nobody waits for us to count. The same click comes to nothing the second time.
-    rt::spawn(async move {
-        if let Err(error) = count_click(&core, &link, opened_at).await {
-            tracing::warn!(%error, customer = link.customer.pseudonym(), "a click was not counted");
-        }
-    });
+    }
+    let target = core.state::<Gateway>().links.targets.get(&link.customer, link.purpose, (core.clock)());
+    let target = target.await?.ok_or_else(|| Problem::missing("unknown_link", "this link has expired"))?;
+    if let Some(opened_at) = opened_at {
+        // Nobody waits for us to count. The same click comes to nothing the second time.
+        rt::spawn(async move {
+            if let Err(error) = count_click(&core, &link, opened_at).await {
+                tracing::warn!(%error, customer = link.customer.pseudonym(), "a click was not counted");
+            }
+        });
+    }
     Ok(HttpResponse::Found()
-        .insert_header((LOCATION, &*target))
+        .insert_header((LOCATION, utf8_percent_encode(&target, NOT_IN_URLS).to_string()))
         .insert_header((CACHE_CONTROL, "no-store"))
         .insert_header((REFERRER_POLICY, "no-referrer"))
         .finish())
@@ -118,9 +126,13 @@ async fn change(
     }
     let choice = choice.map(web::Form::into_inner).unwrap_or_default();
     let choice = if choice.one_click.is_some() { Choice::default() } else { choice };
-    let (_, view) = load_view(&core, &link.customer).await?;
-    let records = records_of(&choice, &link, &view, &core.node.require_playbook()?.playbook, (core.clock)())?;
-    record_consents(&core, &link.customer, records, Priority::Care).await?;
+    let (origin, view) = load_view(&core, &link.customer).await?;
+    // Without a revision the customer was erased, and a consent record would bring the id back.
+    if origin.revision() > 0 {
+        let playbook = core.node.require_playbook()?.playbook;
+        let records = records_of(&choice, &link, &view, &playbook, (core.clock)())?;
+        record_consents(&core, &link.customer, records, Priority::Care).await?;
+    }
     show(&request, &core, &link, true).await
 }
 
@@ -174,7 +186,7 @@ async fn show(
     link: &SignedLink,
     is_saved: bool,
 ) -> Result<HttpResponse, Problem> {
-    let (_, view) = load_view(core, &link.customer).await?;
+    let (origin, view) = load_view(core, &link.customer).await?;
     let playbook = core.node.require_playbook()?.playbook;
     let wanted = request.headers().get(ACCEPT_LANGUAGE).and_then(|languages| languages.to_str().ok());
     let own = playbook.languages.tag.and_then(|tag| playbook.dictionary.id(tag));
@@ -182,8 +194,11 @@ async fn show(
     let own = own.and_then(|known| known.value.as_text());
     let words = Words::of(own.into_iter().chain(wanted));
     let contact = view.contacts.iter().find(|contact| link.is_in(&contact.contact_id));
-    let page = Preferences::of(&view, contact.map(|contact| &contact.purpose), &playbook, (core.clock)())
-        .page(words, is_saved);
+    let page = match origin.revision() {
+        0 => page::of_nobody(words),
+        _ => Preferences::of(&view, contact.map(|contact| &contact.purpose), &playbook, (core.clock)())
+            .page(words, is_saved),
+    };
     Ok(HttpResponse::Ok()
         .insert_header((CONTENT_TYPE, "text/html; charset=utf-8"))
         .insert_header((CONTENT_SECURITY_POLICY, POLICY))

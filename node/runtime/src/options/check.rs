@@ -22,6 +22,9 @@ impl NodeOptions {
         {
             return wrong(&error.to_string());
         }
+        if self.journal_key.as_ref().is_some_and(|key| key.len() < 16) {
+            return wrong("journal_key must have at least 16 bytes; `openssl rand -hex 32` makes one");
+        }
         self.check_cluster()?;
         self.check_web_origins()?;
         self.check_allowed_hosts()?;

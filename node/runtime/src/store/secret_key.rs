@@ -5,6 +5,13 @@ use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use storage::{Store, StoreError};
 use tokio::sync::OnceCell;
 
+/// The record of the key that signs links.
+pub const LINKS: &str = "links/key";
+/// That of the key under which addresses are hashed.
+pub const ADDRESSES: &str = "addresses/key";
+/// That of the key from which the ids of campaign messages derive.
+pub const CAMPAIGNS: &str = "campaigns/key";
+
 /// A key in a record of the store, read once.
 pub struct SecretKey {
     record: &'static str,

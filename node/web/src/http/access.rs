@@ -3,11 +3,11 @@
 use crate::access::caller::Caller;
 use crate::access::rights::Role;
 use crate::access::token::StoredToken;
-use crate::access::token_registry::{AccessError, NewToken};
+use crate::access::token_registry::{AccessError, NewToken, OVERLAP_MS};
 use crate::access::write_key::SiteSecret;
 use crate::admission::note_change;
 use crate::error::Problem;
-use crate::{Core, reply, request};
+use crate::{Core, journal, reply, request};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
 use actors::Timestamp;
@@ -57,7 +57,9 @@ pub async fn rotate(
     caller: Caller,
 ) -> Result<HttpResponse, Problem> {
     let id = request::path_id(&request, 4, "the token's id")?;
-    made(&request, core.access.rotate(&id, caller.name()).await?)
+    let successor = core.access.rotate(&id, caller.name()).await?;
+    journal::record_revocation(&core, &id, (core.clock)().plus_ms(OVERLAP_MS)).await?;
+    made(&request, successor)
 }
 
 fn made(request: &HttpRequest, NewToken { stored, secret }: NewToken) -> Result<HttpResponse, Problem> {
@@ -74,6 +76,7 @@ pub async fn revoke(request: HttpRequest, core: web::Data<Core>) -> Result<HttpR
     let id = request::path_id(&request, 4, "the token's id")?;
     let revoked = core.access.revoke(&id).await?;
     note_change(&request, Some(format!("{} of {}", revoked.role, revoked.name)), None);
+    journal::record_revocation(&core, &id, (core.clock)()).await?;
     Ok(reply::json(&token_answer(revoked, None)))
 }
 

@@ -126,7 +126,7 @@ impl Customer {
             None if name == ORDER_CODE => event_words(writer.event_field(name)?, &voice),
             None => tag_words(name, playbook, &facts, &voice),
         };
-        let told = fill_all(|mut each| message.content.filled(&mut each), GapPolicy::TellNothing, &word);
+        let told = fill_all(|mut each| message.content.filled("", &mut each), GapPolicy::TellNothing, &word);
         match told.map_err(Unwritten::Untold)? {
             told if told.is_blank() => Err(Unwritten::Untold(UntoldText::Missing)),
             told => Ok(told),

@@ -3,14 +3,14 @@
 //! Tags and events come from outside, some from public web pages. A URL in one of them stays text: as a short link it would borrow our
 //! domain's reputation.
 
-use super::{each_text, spans};
+use super::find::{each_text, links_in};
 use actors::learning::active::Active;
 use actors::playbook::journeys::Action;
 use actors::playbook::placeholder::{Piece, pieces};
 use actors::{Name, Value};
 
-/// Stands for a placeholder while URLs are looked for.
-const GAP: char = '\u{fffc}';
+/// Stands for a placeholder while URLs are looked for: valid in every part of one.
+const GAP: &str = "x0placeholder0x";
 
 /// The URLs in the texts of one offer or journey.
 #[derive(Debug, Default)]
@@ -27,48 +27,48 @@ impl AuthoredUrls {
         if let Some(offer) = active.playbook.offer(about) {
             let variants = offer.extras.iter().flat_map(|extras| &extras.variants);
             for contents in variants.map(|variant| &variant.content).chain([&offer.content]) {
-                contents.keys().filter_map(|key| contents.get(key)).for_each(|one| urls.add(&one.value()));
+                contents.keys().filter_map(|key| contents.get(key)).for_each(|one| urls.add(one.value()));
             }
         }
         let former = active.former.range((Name::clone(about), Name::from(""))..);
         let former = former.take_while(|((id, _), _)| id == about).map(|(_, journey)| journey);
         for step in former.chain(active.playbook.journeys.get(about)).flat_map(|journey| &journey.steps) {
             if let Action::Message(message) = &step.action {
-                urls.add(&message.content);
+                urls.add(message.content.clone());
             }
         }
         urls
     }
 
-    /// Whether the author wrote a URL, or its host and the start of its path. What was filled in must hold no URL of its own.
-    pub fn contains(&self, url: &str) -> bool {
-        let is_filled = |prefix: &String| {
-            url.strip_prefix(prefix.as_str()).is_some_and(|rest| {
-                let rest =
-                    rest.to_ascii_lowercase().replace("%2f", "/").replace("%5c", "/").replace('\\', "/");
-                !rest.contains("//")
-            })
-        };
-        self.whole.iter().any(|whole| whole == url) || self.prefixes.iter().any(is_filled)
+    /// Whether the author wrote all of a URL.
+    pub fn is_literal(&self, url: &str) -> bool {
+        self.whole.iter().any(|whole| whole == url)
     }
 
-    fn add(&mut self, content: &Value) {
-        each_text(content, None, &mut |template| {
-            let (mut text, mut defaults) = (String::new(), String::new());
+    /// Whether the author wrote a URL's host and the start of its path. What was filled in must hold no URL of its own.
+    pub fn is_filled(&self, url: &str) -> bool {
+        self.prefixes.iter().filter_map(|prefix| url.strip_prefix(prefix.as_str())).any(|rest| {
+            let rest = rest.to_ascii_lowercase().replace("%2f", "/").replace("%5c", "/").replace('\\', "/");
+            !rest.contains("//")
+        })
+    }
+
+    fn add(&mut self, mut content: Value) {
+        each_text(&mut content, "", &mut |field, template| {
+            let (mut text, mut links) = (String::new(), Vec::new());
             for piece in pieces(template) {
                 match piece {
                     Piece::Words(words) => text.push_str(words),
                     Piece::Placeholder(placeholder) => {
-                        text.push(GAP);
-                        defaults.extend([" ", placeholder.default.unwrap_or_default()]);
+                        text.push_str(GAP);
+                        links.extend(links_in("url", placeholder.default.unwrap_or_default()));
                     }
                     Piece::Unclosed => {}
                 }
             }
-            text.push_str(&defaults);
-            for url in spans(&text).map(|(from, to)| &text[from..to]) {
-                match url.split_once(GAP) {
-                    None => self.whole.push(url.to_owned()),
+            for link in links.into_iter().chain(links_in(field, &text)) {
+                match link.url.split_once(GAP) {
+                    None => self.whole.push(link.url),
                     Some((prefix, _)) if ends_host(prefix) => self.prefixes.push(prefix.to_owned()),
                     Some(_) => {}
                 }
@@ -90,8 +90,8 @@ mod tests {
     fn a_url_is_the_authors_if_no_placeholder_can_choose_its_host() {
         let check = |template: &str, url: &str, expected: bool| {
             let mut urls = AuthoredUrls::default();
-            urls.add(&Value::Map([("text", Value::Text(template.to_owned()))].into()));
-            assert_eq!(urls.contains(url), expected, "{template}: {url}");
+            urls.add(Value::Map([("text", Value::Text(template.to_owned()))].into()));
+            assert_eq!(urls.is_literal(url) || urls.is_filled(url), expected, "{template}: {url}");
         };
         check("{{ t.name }}: https://a.example/x.", "https://a.example/x", true);
         check("{{ t.name }}: https://a.example/x", "https://a.example/xy", false);

@@ -24,6 +24,11 @@ pub enum LinkPurpose {
         /// The number.
         to: u32,
     },
+    /// It leads to the customer's own address with this number.
+    PersonalClick {
+        /// The number.
+        to: u32,
+    },
     /// It leads to what the customer agrees to, and ends marketing.
     Preferences,
 }
@@ -60,8 +65,8 @@ impl SignedLink {
         let mut bytes = Vec::with_capacity(24 + id.len());
         match self.purpose {
             LinkPurpose::Preferences => bytes.push(form),
-            LinkPurpose::Click { to } => {
-                bytes.push(form | 1);
+            LinkPurpose::Click { to } | LinkPurpose::PersonalClick { to } => {
+                bytes.push(form | if matches!(self.purpose, LinkPurpose::Click { .. }) { 1 } else { 2 });
                 bytes.extend(to.to_be_bytes());
             }
         }
@@ -81,10 +86,11 @@ impl SignedLink {
         let (form, mut rest) = said.split_first().filter(|_| is_ours)?;
         let purpose = match form & 0x0f {
             0 => LinkPurpose::Preferences,
-            1 => {
+            kind @ (1 | 2) => {
                 let (to, others) = rest.split_first_chunk::<4>()?;
                 rest = others;
-                LinkPurpose::Click { to: u32::from_be_bytes(*to) }
+                let to = u32::from_be_bytes(*to);
+                if kind == 1 { LinkPurpose::Click { to } } else { LinkPurpose::PersonalClick { to } }
             }
             _ => return None,
         };

@@ -62,39 +62,46 @@ impl Preferences {
 
     /// The page.
     pub fn page(&self, words: &Words, is_saved: bool) -> Markup {
-        html! {
-            (DOCTYPE)
-            html lang=(words.language) {
-                head {
-                    meta charset="utf-8";
-                    meta name="viewport" content="width=device-width, initial-scale=1";
-                    meta name="robots" content="noindex";
-                    title { (words.title) }
-                    style { (maud::PreEscaped(STYLE)) }
-                }
-                body {
-                    main {
-                        h1 { (words.title) }
-                        @if is_saved { p.saved role="status" { (words.saved) } }
-                        p { (words.intro) }
-                        @for (purpose, channels) in &self.purposes {
-                            @if self.purposes.len() > 1 || **purpose != *MARKETING { h2 { (name_of(purpose)) } }
-                            ul {
-                                @for (channel, may) in channels {
-                                    li {
-                                        span { (name_of(channel)) ": " strong { (if *may { words.yes } else { words.no }) } }
-                                        (choice(Some(purpose), channel, !may, if *may { words.stop } else { words.allow }))
-                                    }
-                                }
-                            }
+        let main = html! {
+            @if is_saved { p.saved role="status" { (words.saved) } }
+            p { (words.intro) }
+            @for (purpose, channels) in &self.purposes {
+                @if self.purposes.len() > 1 || **purpose != *MARKETING { h2 { (name_of(purpose)) } }
+                ul {
+                    @for (channel, may) in channels {
+                        li {
+                            span { (name_of(channel)) ": " strong { (if *may { words.yes } else { words.no }) } }
+                            (choice(Some(purpose), channel, !may, if *may { words.stop } else { words.allow }))
                         }
-                        @if self.purposes.iter().flat_map(|(_, channels)| channels).any(|(_, may)| *may) {
-                            (choice(None, ANY_CHANNEL, false, words.stop_all))
-                        }
-                        p { small { (words.service) } }
                     }
                 }
             }
+            @if self.purposes.iter().flat_map(|(_, channels)| channels).any(|(_, may)| *may) {
+                (choice(None, ANY_CHANNEL, false, words.stop_all))
+            }
+            p { small { (words.service) } }
+        };
+        frame(words, &main)
+    }
+}
+
+/// The page for a customer who was erased.
+pub fn of_nobody(words: &Words) -> Markup {
+    frame(words, &html! { p { (words.unknown) } })
+}
+
+fn frame(words: &Words, main: &Markup) -> Markup {
+    html! {
+        (DOCTYPE)
+        html lang=(words.language) {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                meta name="robots" content="noindex";
+                title { (words.title) }
+                style { (maud::PreEscaped(STYLE)) }
+            }
+            body { main { h1 { (words.title) } (main) } }
         }
     }
 }

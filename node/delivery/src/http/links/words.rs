@@ -23,36 +23,44 @@ pub struct Words {
     pub saved: &'static str,
     /// What goes on whatever is chosen.
     pub service: &'static str,
+    /// Instead of all that, for a customer who was erased.
+    pub unknown: &'static str,
 }
 
 macro_rules! words {
-    ($($language:literal: $title:literal, $intro:literal, $yes:literal, $no:literal, $stop:literal, $allow:literal, $all:literal, $saved:literal, $service:literal;)+) => {
+    ($($language:literal: $title:literal, $intro:literal, $yes:literal, $no:literal, $stop:literal, $allow:literal, $all:literal, $saved:literal, $service:literal, $unknown:literal;)+) => {
         /// The first is for everybody whose language is not there.
         static ALL: &[Words] = &[$(Words {
             language: $language, title: $title, intro: $intro, yes: $yes, no: $no, stop: $stop, allow: $allow, stop_all: $all, saved: $saved,
-            service: $service,
+            service: $service, unknown: $unknown,
         }),+];
     };
 }
 
 words! {
     "en": "What we may write to you about", "Offers and news may reach you by:", "yes", "no", "Stop", "Allow", "Stop all offers and news",
-        "Your choice is saved.", "We still write when something about your contract or your bill needs you.";
+        "Your choice is saved.", "We still write when something about your contract or your bill needs you.",
+        "We no longer hold any data for this link, so there is nothing to change.";
     "de": "Was wir Ihnen schreiben dürfen", "Angebote und Neuigkeiten dürfen Sie erreichen per:", "ja", "nein", "Beenden", "Erlauben",
         "Alle Angebote und Neuigkeiten beenden", "Ihre Wahl ist gespeichert.",
-        "Zu Ihrem Vertrag und Ihrer Rechnung schreiben wir weiterhin, wenn es nötig ist.";
+        "Zu Ihrem Vertrag und Ihrer Rechnung schreiben wir weiterhin, wenn es nötig ist.",
+        "Zu diesem Link speichern wir keine Daten mehr. Sie müssen nichts ändern.";
     "fr": "Ce que nous pouvons vous écrire", "Les offres et nouvelles peuvent vous parvenir par :", "oui", "non", "Arrêter", "Autoriser",
         "Arrêter toutes les offres et nouvelles", "Votre choix est enregistré.",
-        "Nous continuons d’écrire quand votre contrat ou votre facture le demande.";
+        "Nous continuons d’écrire quand votre contrat ou votre facture le demande.",
+        "Nous ne conservons plus de données pour ce lien. Il n’y a rien à modifier.";
     "es": "Sobre qué podemos escribirle", "Las ofertas y novedades pueden llegarle por:", "sí", "no", "Detener", "Permitir",
         "Detener todas las ofertas y novedades", "Su elección está guardada.",
-        "Seguiremos escribiendo cuando su contrato o su factura lo necesite.";
+        "Seguiremos escribiendo cuando su contrato o su factura lo necesite.",
+        "Ya no conservamos datos para este enlace. No hay nada que cambiar.";
     "it": "Di che cosa possiamo scriverle", "Offerte e novità possono raggiungerla tramite:", "sì", "no", "Interrompi", "Consenti",
         "Interrompi tutte le offerte e novità", "La sua scelta è salvata.",
-        "Continuiamo a scrivere quando il contratto o la fattura lo richiede.";
+        "Continuiamo a scrivere quando il contratto o la fattura lo richiede.",
+        "Non conserviamo più dati per questo link. Non c’è nulla da modificare.";
     "tr": "Size ne yazabiliriz", "Teklifler ve haberler size şu yollarla ulaşabilir:", "evet", "hayır", "Durdur", "İzin ver",
         "Tüm teklif ve haberleri durdur", "Seçiminiz kaydedildi.",
-        "Sözleşmeniz veya faturanız gerektirdiğinde yazmaya devam ederiz.";
+        "Sözleşmeniz veya faturanız gerektirdiğinde yazmaya devam ederiz.",
+        "Bu bağlantı için artık veri saklamıyoruz. Değiştirilecek bir şey yok.";
 }
 
 impl Words {

@@ -1,0 +1,144 @@
+//! The facts that a restored store needs beside the consents: erasures, token revocations, blocklist changes and issued vouchers.
+//!
+//! Only a turn writes facts. Those that belong to no customer are written in turns of a few reserved entries, which are stored as
+//! aliases, so that no scan takes them for customers. Leaves out how they are applied again (`node_recovery`).
+
+use crate::command::Reply;
+use crate::command::entry::{EntryAfter, StoredEntry};
+use crate::command::outcome::{Outcome, Turn};
+use crate::customer::Customer;
+use crate::customer::alias::Alias;
+use crate::customer::fact::{Fact, FactFields, FactKind};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::IdentityReply;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::feeds::is_listed;
+use playbook::vouchers::pool_of;
+use serde::{Deserialize, Serialize};
+
+/// Reserved entries: enough to spread the bounces of a large campaign over a cluster.
+const ENTRY_COUNT: u64 = 64;
+
+/// A change that belongs to no customer. Replay reads the `data` of its fact by the same field names.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum JournalRecord {
+    /// A customer is erased.
+    Erasure(Erasure),
+    /// A token ends.
+    Revocation(Revocation),
+    /// Addresses change their state on a blocklist.
+    Blocklist(BlocklistEntries),
+}
+
+/// An erased customer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Erasure {
+    /// Identifies the key of the hashes.
+    pub key_id: Name,
+    /// A keyed hash of each of its ids.
+    pub hashes: Vec<Name>,
+}
+
+/// A token that ends.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Revocation {
+    /// Its id.
+    pub token: Name,
+    /// When it ends, in RFC 3339.
+    pub ends_at: Name,
+}
+
+/// Entries of a blocklist, as they are stored.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BlocklistEntries {
+    /// The list.
+    pub list: Name,
+    /// `listed`, `removed`, or the cause of a suppression.
+    pub state: Name,
+    /// A whole number. Of two entries the higher stays.
+    pub version: Name,
+    /// A keyed hash of each address.
+    pub hashes: Vec<Name>,
+}
+
+impl JournalRecord {
+    /// The kind of its fact.
+    #[must_use]
+    pub fn kind(&self) -> FactKind {
+        match self {
+            JournalRecord::Erasure(_) => FactKind::Erasure,
+            JournalRecord::Revocation(_) => FactKind::Revocation,
+            JournalRecord::Blocklist(_) => FactKind::Blocklist,
+        }
+    }
+
+    /// The reserved entry that writes it.
+    #[must_use]
+    pub fn entry(&self) -> CustomerId {
+        let first = match self {
+            JournalRecord::Erasure(Erasure { hashes, .. })
+            | JournalRecord::Blocklist(BlocklistEntries { hashes, .. }) => hashes.first(),
+            JournalRecord::Revocation(_) => None,
+        };
+        let number = first.map_or(0, |hash| CustomerId::hash_of(hash) % ENTRY_COUNT);
+        CustomerId::new(&format!("rapport:journal:{number}")).expect("a short id")
+    }
+
+    /// Writes the fact. What is stored under the id stays as it is.
+    pub(super) fn write(&self, entry: StoredEntry, turn: Turn<'_>) -> (Outcome, EntryAfter) {
+        let kept = match entry {
+            StoredEntry::Alias(alias) => alias.encode(),
+            StoredEntry::Customer(customer) if !turn.before.is_empty() => customer.snapshot(),
+            StoredEntry::Customer(_) => {
+                let customer = CustomerId::new("rapport:journal").expect("a short id");
+                Alias { customer, line: None, proof: 0, since: turn.now, merged: None }.encode()
+            }
+        };
+        let body = match self {
+            JournalRecord::Erasure(it) => {
+                FactFields::new().with("key_id", &it.key_id).with("hashes", it.hashes.clone())
+            }
+            JournalRecord::Revocation(it) => {
+                FactFields::new().with("token", &it.token).with("ends_at", &it.ends_at)
+            }
+            JournalRecord::Blocklist(it) => FactFields::new()
+                .with("list", &it.list)
+                .with("state", &it.state)
+                .with("version", &it.version)
+                .with("hashes", it.hashes.clone()),
+        };
+        let mut outcome = Outcome::unchanged(Reply::Identity(IdentityReply::Done));
+        outcome.tell(fact(self.kind(), turn.now, body));
+        (outcome, EntryAfter::Kept(kept))
+    }
+}
+
+impl Customer {
+    /// Adds to a turn's facts what only a replay needs.
+    pub(super) fn complete_journal(&self, turn: Turn<'_>, outcome: &mut Outcome) {
+        let feeds = &turn.active.playbook.feeds;
+        if outcome.facts.is_empty() {
+            return;
+        }
+        // In a restored store, customers who were merged since the backup are apart again.
+        for consent in outcome.facts.iter_mut().filter(|fact| fact.kind == FactKind::Consent) {
+            let merged = self.identity.links(&self.id).filter(|link| link.merged);
+            let ids: Vec<Name> = merged.map(|link| link.alias.as_str().into()).collect();
+            if !ids.is_empty() && is_listed(feeds, FactKind::Erasure.word()) {
+                consent.personal = std::mem::take(&mut consent.personal).with("merged", ids);
+            }
+        }
+        // A fact of its own, because that of the order loses its code when the customer is erased.
+        for order in outcome.orders.iter().filter(|_| is_listed(feeds, FactKind::Voucher.word())) {
+            if let (Some(pool), Some(code)) = (pool_of(&order.channel), &order.code) {
+                let body = FactFields::new().with("pool", pool).with("code", code);
+                outcome.facts.push(fact(FactKind::Voucher, turn.now, body));
+            }
+        }
+    }
+}
+
+fn fact(kind: FactKind, at: Timestamp, body: FactFields) -> Fact {
+    Fact { kind, at, body, personal: FactFields::new() }
+}

@@ -1,0 +1,150 @@
+//! `POST /v1/journal/replay`: applies facts again. Each is idempotent, so the journal may begin long before the backup.
+//!
+//! The caller finds the customers of erasures, and leaves out consents that an erasure followed.
+
+use actix_web::{HttpRequest, HttpResponse, web};
+use actors::base::consent::ConsentRecord;
+use actors::base::customer_id::CustomerId;
+use actors::command::journal::{BlocklistEntries, Erasure, Revocation};
+use actors::{Name, Timestamp};
+use futures_util::{StreamExt, stream};
+use node_api::consent::ConsentBody;
+use node_api::fact::FactAnswer;
+use node_api::journal::{JournalAnswer, JournalLines, LINES_MAX, RejectedFact};
+use node_api::time::Time;
+use node_customers::identity::erase_customer;
+use node_delivery::addresses::Addresses;
+use node_delivery::vouchers::VoucherPools;
+use node_runtime::routing::Priority;
+use node_web::admission::note_change;
+use node_web::customer::record_consents;
+use node_web::error::Problem;
+use node_web::{Core, journal, reply, request};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value as Json;
+
+/// Facts in flight. Their order does not matter: consents are ordered by their times, blocklist entries by their versions.
+const FACTS_AT_ONCE: usize = 16;
+
+/// What a fact changed.
+enum Applied {
+    Consents(usize),
+    Erased,
+    Revoked,
+    BlocklistEntries(usize),
+    Vouchers(u64),
+    Nothing,
+}
+
+/// The `data` of a consent.
+#[derive(Deserialize)]
+struct Consent {
+    #[serde(default)]
+    zone_shift_ms: f64,
+    #[serde(default)]
+    merged: Vec<String>,
+}
+
+/// The `data` of a voucher.
+#[derive(Deserialize)]
+struct Voucher {
+    pool: Name,
+    code: String,
+}
+
+pub async fn replay(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    payload: web::Payload,
+) -> Result<HttpResponse, Problem> {
+    let JournalLines { lines, since } = request::read_object(&request, payload, &core).await?;
+    if !(1..=LINES_MAX).contains(&lines.len()) {
+        return Err(Problem::bad("bad_request", format!("lines must hold 1 to {LINES_MAX} facts")));
+    }
+    let applying = stream::iter(&lines).map(|line| apply(&core, line, since)).buffered(FACTS_AT_ONCE);
+    let mut answer = JournalAnswer::default();
+    for (index, applied) in applying.collect::<Vec<_>>().await.into_iter().enumerate() {
+        match applied {
+            Ok(Applied::Consents(count)) => answer.consents += count as u64,
+            Ok(Applied::Erased) => answer.erased += 1,
+            Ok(Applied::Revoked) => answer.revoked += 1,
+            Ok(Applied::BlocklistEntries(count)) => answer.blocklist_entries += count as u64,
+            Ok(Applied::Vouchers(count)) => answer.vouchers += count,
+            Ok(Applied::Nothing) => {}
+            Err(problem) if problem.passes_by_itself() => return Err(problem),
+            Err(problem) => answer.rejected.push(RejectedFact { index, detail: problem.answer().detail }),
+        }
+    }
+    let JournalAnswer { consents, erased, revoked, .. } = answer;
+    note_change(&request, None, Some(format!("{consents} consents, {erased} erased, {revoked} revoked")));
+    Ok(reply::json(&answer))
+}
+
+async fn apply(core: &Core, line: &str, since: Option<Time>) -> Result<Applied, Problem> {
+    let fact: FactAnswer = serde_json::from_str(line).map_err(unreadable)?;
+    let subject = fact.subject.as_deref().map(customer_id).transpose()?;
+    match (fact.kind.strip_prefix("rapport."), subject) {
+        (Some("consent"), Some(customer)) => consent(core, &customer, fact).await,
+        (Some("erasure"), Some(customer)) => {
+            let (Erasure { hashes, .. }, hash) =
+                (data(&fact)?, journal::key_of(core)?.hash(customer.as_str()));
+            if !hashes.contains(&hash) {
+                return Err(unreadable(
+                    "none of its hashes is that of its subject under this node's journal_key",
+                ));
+            }
+            let is_due = since.is_some_and(|since| fact.time >= since);
+            if !is_due && journal::is_erased_since(core, &hash, fact.time.0).await? {
+                return Ok(Applied::Nothing);
+            }
+            erase_customer(core, &customer).await.map(|_| Applied::Erased)
+        }
+        (Some("revocation"), _) => {
+            let Revocation { token, ends_at } = data(&fact)?;
+            let ends_at = Timestamp::parse(&ends_at).ok_or_else(|| unreadable("ends_at is no time"))?;
+            let tokens = core.access.list().await?;
+            // A token that was created after the backup is unknown here.
+            if !tokens.iter().any(|(known, _)| *known.id == *token && known.is_good(ends_at)) {
+                return Ok(Applied::Nothing);
+            }
+            core.access.revoke(&token).await?;
+            Ok(Applied::Revoked)
+        }
+        (Some("blocklist"), _) => {
+            let entries: BlocklistEntries = data(&fact)?;
+            Addresses::of(core).replay(&entries).await?;
+            Ok(Applied::BlocklistEntries(entries.hashes.len()))
+        }
+        (Some("voucher"), _) => {
+            let Voucher { pool, code } = data(&fact)?;
+            Ok(Applied::Vouchers(core.state::<VoucherPools>().mark_issued(&pool, &[code]).await?))
+        }
+        _ => Ok(Applied::Nothing),
+    }
+}
+
+async fn consent(core: &Core, customer: &CustomerId, mut fact: FactAnswer) -> Result<Applied, Problem> {
+    let Consent { zone_shift_ms, merged } = data(&fact)?;
+    let fields = ["purpose", "channel", "state", "basis", "source", "text_version", "expires_at"];
+    fact.data.retain(|name, _| fields.contains(&name.as_str()));
+    let body = ConsentBody { at: Some(fact.time), ..data(&fact)? };
+    let record = ConsentRecord { zone_shift_ms: zone_shift_ms as i32, ..body.into_record(fact.time.0)? };
+    let mut noted = record_consents(core, customer, vec![record.clone()], Priority::Event).await?.noted;
+    for id in merged.iter().filter(|_| record.state.is_opt_out()) {
+        noted += record_consents(core, &customer_id(id)?, vec![record.clone()], Priority::Event).await?.noted;
+    }
+    Ok(Applied::Consents(noted))
+}
+
+fn data<T: DeserializeOwned>(fact: &FactAnswer) -> Result<T, Problem> {
+    serde_json::from_value(Json::Object(fact.data.clone())).map_err(unreadable)
+}
+
+fn customer_id(text: &str) -> Result<CustomerId, Problem> {
+    CustomerId::new(text).ok_or_else(|| unreadable("it names no valid customer id"))
+}
+
+fn unreadable(why: impl std::fmt::Display) -> Problem {
+    Problem::bad("bad_request", format!("not a fact of this journal: {why}"))
+}

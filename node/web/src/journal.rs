@@ -1,0 +1,121 @@
+//! Writes the journal: the facts that a restored store must not lose, and that no customer's turn writes.
+//!
+//! Leaves out sending them (a feed does) and applying them again (`node_recovery`).
+
+use crate::Core;
+use crate::error::Problem;
+use actix_web::http::StatusCode;
+use actors::base::customer_id::CustomerId;
+use actors::command::Command;
+use actors::command::journal::{Erasure, JournalRecord, Revocation};
+use actors::customer::fact::FactKind;
+use actors::playbook::feeds::is_listed;
+use actors::{Name, Timestamp};
+use node_outbound::signature::hmac_sha256;
+use node_runtime::call_error::CallError;
+use node_runtime::routing::{Priority, Router};
+use storage::{Row, RowRange, StoreError};
+
+/// The key of the row that says when an id was last erased.
+const ERASED: &str = "erased";
+/// The fact and the row get their times from different nodes, whose clocks differ by less than this.
+const CLOCKS_DIFFER_MS: i64 = 1_000;
+
+/// The secret under which the ids of erased customers are hashed.
+#[derive(Clone, Copy)]
+pub struct JournalKey<'a>(pub &'a str);
+
+impl JournalKey<'_> {
+    /// The keyed hash of a customer's id: 128 bits in hexadecimal.
+    #[must_use]
+    pub fn hash(self, id: &str) -> Name {
+        hex::encode(&hmac_sha256(self.0.as_bytes(), &[id.as_bytes()]).as_ref()[..16]).as_str().into()
+    }
+
+    /// Tells keys apart without revealing them. No customer has the empty id.
+    #[must_use]
+    pub fn id(self) -> Name {
+        self.hash("")[..8].into()
+    }
+}
+
+/// Whether facts of this kind are recorded.
+#[must_use]
+pub fn is_kept(router: &Router, kind: FactKind) -> bool {
+    router.node().playbook().is_some_and(|active| is_listed(&active.playbook.feeds, kind.word()))
+}
+
+/// Writes a record's fact, if a feed lists its kind.
+///
+/// # Errors
+/// Those of the turn.
+pub async fn record(router: &Router, record: JournalRecord) -> Result<(), CallError> {
+    if is_kept(router, record.kind()) {
+        router.call(&record.entry(), Command::Journal(Box::new(record)), Priority::Event).await?;
+    }
+    Ok(())
+}
+
+/// Records when a token ends.
+pub(crate) async fn record_revocation(core: &Core, token: &str, ends_at: Timestamp) -> Result<(), CallError> {
+    let revocation = Revocation { token: token.into(), ends_at: ends_at.to_string().as_str().into() };
+    record(&core.router, JournalRecord::Revocation(revocation)).await
+}
+
+/// Records an erasure before it begins: afterwards the customer's other ids are gone. Returns their hashes; none without a journal.
+///
+/// # Errors
+/// 409 `no_journal_key`, and those of the turn.
+pub async fn begin_erasure(core: &Core, ids: &[CustomerId]) -> Result<Vec<Name>, Problem> {
+    if !is_kept(&core.router, FactKind::Erasure) {
+        return Ok(Vec::new());
+    }
+    let key = key_of(core)?;
+    let mut hashes: Vec<Name> = ids.iter().map(|id| key.hash(id.as_str())).collect();
+    hashes.sort_unstable();
+    hashes.dedup();
+    record(&core.router, JournalRecord::Erasure(Erasure { key_id: key.id(), hashes: hashes.clone() }))
+        .await?;
+    Ok(hashes)
+}
+
+/// Marks the ids with these hashes as erased in this store. A replay then spares whoever has registered under one of them since.
+///
+/// # Errors
+/// Those of the store.
+pub async fn complete_erasure(core: &Core, hashes: &[Name]) -> Result<(), StoreError> {
+    let now_ms = (core.clock)().ms();
+    let row = |hash: &Name| {
+        let (partition, version) = (partition(hash), now_ms * 1_000);
+        Row { partition, key: ERASED.into(), version, value: vec![1], expires_at_ms: None }
+    };
+    if hashes.is_empty() {
+        Ok(())
+    } else {
+        core.store.write_rows(hashes.iter().map(row).collect(), now_ms).await
+    }
+}
+
+/// Whether this store has erased the id with this hash since a time.
+///
+/// # Errors
+/// Those of the store.
+pub async fn is_erased_since(core: &Core, hash: &str, since: Timestamp) -> Result<bool, StoreError> {
+    let rows = core.store.rows(RowRange::one(&partition(hash), ERASED), (core.clock)().ms()).await?;
+    Ok(rows.first().is_some_and(|row| row.version / 1_000 + CLOCKS_DIFFER_MS >= since.ms()))
+}
+
+/// This node's key.
+///
+/// # Errors
+/// 409 `no_journal_key`.
+pub fn key_of(core: &Core) -> Result<JournalKey<'_>, Problem> {
+    core.options.journal_key.as_deref().map(JournalKey).ok_or_else(|| {
+        let detail = "the journal records erasures, and this node has no journal_key to hash ids with; nothing was erased";
+        Problem::new(StatusCode::CONFLICT, "no_journal_key", detail)
+    })
+}
+
+fn partition(hash: &str) -> String {
+    format!("journal/{hash}")
+}

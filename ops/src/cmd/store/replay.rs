@@ -1,0 +1,224 @@
+//! `rapport store replay`: applies the files of the journal to a restored store, through a node.
+//!
+//! The files are read twice. The first pass collects the erasures. The second sends all other facts, except consents that an erasure
+//! followed: they would bring the customer back. Then one scan of the store finds the erased customers by their hashes.
+
+use crate::client::{Client, pages};
+use crate::cmd::flags::{CallArgs, optional_time};
+use crate::cmd::node::{node_failure, options_without_flags};
+use crate::error::{Failure, file_failure};
+use crate::output::{Shape, print, print_json, say};
+use actors::command::journal::Erasure;
+use actors::{Name, Timestamp};
+use clap::Args;
+use node::JournalKey;
+use node_api::fact::{FactAnswer, FactPosition};
+use node_api::journal::{JournalAnswer, JournalLines, LINES_MAX};
+use node_api::scan::{SegmentPage, SegmentQuery};
+use node_api::time::Time;
+use serde_json::{Value as Json, json};
+use std::collections::HashMap;
+use std::fs::File;
+use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
+
+/// Bytes of lines in one request, about.
+const REQUEST_BYTES_MAX: usize = 256 << 10;
+/// Rejected lines that are printed; the rest is counted.
+const SHOWN_MAX: usize = 20;
+/// The types that are sent as they stand.
+const SENT: [&str; 4] = ["rapport.consent", "rapport.revocation", "rapport.blocklist", "rapport.voucher"];
+
+/// `rapport store replay`.
+#[derive(Debug, Args)]
+pub struct ReplayArgs {
+    /// The journal: files with one fact a line, in any order
+    #[arg(required = true, value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// Skip what was recorded before this time; choose one some minutes before the backup began
+    #[arg(long, value_name = "TIME")]
+    since: Option<String>,
+    /// The nodes' configuration file, for its `journal_key`
+    #[arg(long, env = "RAPPORT_CONFIG", value_name = "FILE")]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    call: CallArgs,
+}
+
+/// A fact, and where it stands.
+#[derive(Clone)]
+struct Line<'a> {
+    fact: FactAnswer,
+    /// When it was written to the log.
+    recorded_at: Timestamp,
+    place: (&'a Path, usize),
+}
+
+/// The lines that are not sent yet, and what became of the others.
+struct Replay<'a> {
+    client: Client,
+    since: Option<Time>,
+    lines: Vec<String>,
+    places: Vec<(&'a Path, usize)>,
+    done: JournalAnswer,
+    rejected: usize,
+}
+
+/// Runs the command.
+pub fn run(args: &ReplayArgs) -> Result<(), Failure> {
+    let ((client, shape), since) = (args.call.open(), optional_time("--since", args.since.as_deref())?);
+    let options = options_without_flags(args.config.as_deref(), std::env::vars());
+    let secret = options.map_err(|error| node_failure(&error))?.journal_key;
+    let key = secret.as_deref().map(JournalKey);
+    let erasures = latest_erasures(args, since, key)?;
+    let erasure_of = |id: &str| erasures.get(&key?.hash(id));
+    let (lines, places, done) = Default::default();
+    let mut replay = Replay { client: client.clone(), since, lines, places, done, rejected: 0 };
+    // Consents of those who registered again under an erased id.
+    let mut after_erasure = Vec::new();
+    each_line(args, since, &mut |line| {
+        match line {
+            Ok(line) if !SENT.contains(&&*line.fact.kind) => {}
+            Ok(line) => match line.fact.subject.as_deref().and_then(erasure_of) {
+                None => replay.push(&line)?,
+                Some(erasure) if erasure.recorded_at < line.recorded_at => after_erasure.push(line),
+                Some(_) => {}
+            },
+            Err((place, why)) => replay.reject(place, &why),
+        }
+        Ok(())
+    })?;
+    replay.send()?;
+    if !erasures.is_empty() {
+        say(&"scanning all customers for those who were erased");
+        let query = |cursor| SegmentQuery { limit: Some(1_000), cursor, ..SegmentQuery::default() };
+        for page in pages(|cursor| client.query::<SegmentPage>("/v1/customers", &query(cursor))) {
+            for id in page?.into_inner().customers {
+                if let Some(mut line) = erasure_of(&id).cloned() {
+                    line.fact.subject = Some(id);
+                    replay.push(&line)?;
+                    replay.send()?;
+                }
+            }
+        }
+    }
+    after_erasure.iter().try_for_each(|line| replay.push(line))?;
+    replay.send()?;
+    let (JournalAnswer { consents, erased, revoked, blocklist_entries, vouchers, .. }, rejected) =
+        (replay.done, replay.rejected);
+    match shape {
+        Shape::Json => print_json(&json!({
+            "consents": consents, "erased": erased, "revoked": revoked, "blocklist_entries": blocklist_entries,
+            "vouchers": vouchers, "rejected": rejected,
+        })),
+        Shape::Text => print(&format_args!(
+            "{consents} consents recorded, {erased} customers erased, {revoked} tokens revoked, {blocklist_entries} blocklist \
+             entries written, {vouchers} voucher codes marked as issued; {rejected} lines rejected\n\
+             `rapport message release all` resumes sending"
+        )),
+    }
+    if rejected == 0 { Ok(()) } else { Err(Failure::AlreadyPrinted) }
+}
+
+/// The latest erasure of each hash. Fails if one of them can't be matched.
+fn latest_erasures<'a>(
+    args: &'a ReplayArgs,
+    since: Option<Time>,
+    key: Option<JournalKey<'_>>,
+) -> Result<HashMap<Name, Line<'a>>, Failure> {
+    let mut latest = HashMap::<Name, Line<'a>>::new();
+    each_line(args, since, &mut |line| {
+        let Some(line) = line.ok().filter(|line| line.fact.kind == "rapport.erasure") else { return Ok(()) };
+        let wrong = |why: &str| {
+            Failure::Usage(format!(
+                "{}: line {}: {why}; nothing was applied",
+                line.place.0.display(),
+                line.place.1
+            ))
+        };
+        let erasure: Erasure = serde_json::from_value(Json::Object(line.fact.data.clone()))
+            .map_err(|error| wrong(&error.to_string()))?;
+        if key.map(JournalKey::id) != Some(erasure.key_id) {
+            return Err(wrong("set RAPPORT_JOURNAL_KEY to the key under which this erasure was recorded"));
+        }
+        for hash in erasure.hashes {
+            if latest.get(&hash).is_none_or(|known| known.recorded_at < line.recorded_at) {
+                latest.insert(hash, line.clone());
+            }
+        }
+        Ok(())
+    })?;
+    Ok(latest)
+}
+
+/// A fact, or the place of a line that is none and why.
+type ReadLine<'a> = Result<Line<'a>, ((&'a Path, usize), String)>;
+
+/// Reads all files. Skips empty lines, and those that an erasure has overwritten.
+fn each_line<'a>(
+    args: &'a ReplayArgs,
+    since: Option<Time>,
+    take: &mut dyn FnMut(ReadLine<'a>) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    for path in &args.files {
+        let failure = |error| file_failure("read", path, &error);
+        let file = File::open(path).map_err(failure)?;
+        if !file.metadata().map_err(failure)?.is_file() {
+            return Err(Failure::Usage(format!(
+                "{} is read twice, so it has to be a regular file",
+                path.display()
+            )));
+        }
+        for (index, text) in BufReader::new(file).split(b'\n').enumerate() {
+            let (text, place) = (text.map_err(failure)?, (path.as_path(), index + 1));
+            if text.trim_ascii().is_empty() || text.starts_with(b"{\"erased\":true") {
+                continue;
+            }
+            let fact =
+                serde_json::from_slice::<FactAnswer>(&text).map_err(|error| format!("not a fact: {error}"));
+            let line = fact.and_then(|fact| {
+                let position =
+                    FactPosition::read_text(&fact.position).map_err(|_| "its position is damaged")?;
+                Ok(Line { fact, recorded_at: position.at(), place })
+            });
+            if !line.as_ref().is_ok_and(|line| since.is_some_and(|since| line.recorded_at < since.0)) {
+                take(line.map_err(|why| (place, why)))?;
+            }
+        }
+    }
+    Ok(())
+}
+
+impl<'a> Replay<'a> {
+    fn push(&mut self, line: &Line<'a>) -> Result<(), Failure> {
+        self.lines.push(json!(line.fact).to_string());
+        self.places.push(line.place);
+        let bytes: usize = self.lines.iter().map(String::len).sum();
+        if self.lines.len() < LINES_MAX && bytes < REQUEST_BYTES_MAX { Ok(()) } else { self.send() }
+    }
+
+    fn send(&mut self) -> Result<(), Failure> {
+        let (lines, places) = (std::mem::take(&mut self.lines), std::mem::take(&mut self.places));
+        if lines.is_empty() {
+            return Ok(());
+        }
+        let body = JournalLines { lines, since: self.since };
+        let answer = self.client.post::<JournalAnswer>("/v1/journal/replay", &body)?.into_inner();
+        self.done.consents += answer.consents;
+        self.done.erased += answer.erased;
+        self.done.revoked += answer.revoked;
+        self.done.blocklist_entries += answer.blocklist_entries;
+        self.done.vouchers += answer.vouchers;
+        for rejected in answer.rejected {
+            self.reject(places.get(rejected.index).copied().unwrap_or(places[0]), &rejected.detail);
+        }
+        Ok(())
+    }
+
+    fn reject(&mut self, (file, line): (&Path, usize), why: &str) {
+        self.rejected += 1;
+        if self.rejected <= SHOWN_MAX {
+            say(&format_args!("{}: line {line}: {why}", file.display()));
+        }
+    }
+}
