@@ -161,9 +161,13 @@ fn a_url_in_a_tag_never_becomes_a_link_of_ours() {
         (
             "https://shop.example/other",
             "x https://evil.example",
-            "Hi https://shop.example/other LINK or LINK https://evil.example",
+            "Hi https://shop.example/other LINK or https://shop.example/t/x%20https%3A%2F%2Fevil.example",
         ),
-        ("Ann", "?to=https://evil.example", "Hi Ann LINK or https://shop.example/t/?to=https://evil.example"),
+        (
+            "Ann",
+            "?to=https://evil.example",
+            "Hi Ann LINK or https://shop.example/t/%3Fto%3Dhttps%3A%2F%2Fevil.example",
+        ),
     ];
     for (place, (name, topic, expected)) in cases.into_iter().enumerate() {
         let user = format!("user-{place}");
