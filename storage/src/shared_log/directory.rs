@@ -34,6 +34,11 @@ impl Directory {
 
     fn merge(&mut self, head: Head) {
         self.highest_us = self.highest_us.max(head.watermark_us);
+        self.insert(head);
+    }
+
+    /// Takes a head that may not be stored yet.
+    pub fn insert(&mut self, head: Head) {
         if self.heads.get(&head.log).is_none_or(|(known, _)| known.version() < head.version()) {
             self.heads.insert(head.log, (head, Instant::now()));
         }

@@ -156,6 +156,8 @@ impl SharedLog<'_> {
             true => head,
             false => Head { term: head.term + 1, sequence: 0, stage: Stage::Recovering, ..head },
         };
+        // Else this node could take the log for abandoned while the head is on its way.
+        lock(&self.state.directory).insert(head.clone());
         self.put_head(&head).await?;
         self.store.notify_peers();
         Ok(())
