@@ -128,7 +128,7 @@ fn a_singleton_runs_on_one_of_three_nodes_and_moves_when_that_node_is_cut_off() 
 #[test]
 fn a_hold_and_a_revocation_reach_a_node_that_is_cut_off_from_its_peers() {
     let Setup { cluster, clients, _dir, .. } = start(3);
-    let made = clients[0].json("POST", "/v1/access/tokens", &json!({"name": "ops", "role": "admin"})).json();
+    let made = clients[0].json("POST", "/v1/access/tokens", &json!({"name": "ops", "role": "operator"})).json();
     let with_token = || {
         super::access::ask(&clients[2], made["token"].as_str().unwrap(), "GET", "/v1/jobs", &Json::Null)
             .status
