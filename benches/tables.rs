@@ -40,7 +40,11 @@ fn showing(playbook: &Playbook, number: u64, now: Timestamp) -> OutcomeChange {
         offer: offer.id.clone(),
         channel,
         outcomes: Outcomes::new(1, i64::from(answer < 10), i64::from(answer < 4)),
-        showing: Showing { lean: (drawn((number, 3)) % 2_000) as f64 / 1_000.0 - 0.5, silent_at },
+        showing: Showing {
+            lean: (drawn((number, 3)) % 2_000) as f64 / 1_000.0 - 0.5,
+            silent_at,
+            ..Showing::default()
+        },
     }
 }
 
@@ -53,7 +57,7 @@ async fn counts_bytes(playbook: &Playbook, minutes: u64) -> [usize; 2] {
         for _ in 0..SHOWINGS_A_MINUTE {
             counts.add(&showing(playbook, counts.changes(), now));
         }
-        if table_is_due((minute - last) * 60_000, (minute - last) * SHOWINGS_A_MINUTE, counts.changes()) {
+        if table_is_due((minute - last) * 60_000, (minute - last) * SHOWINGS_A_MINUTE, counts.changes(), 0) {
             last = minute;
             counts.settle(now);
             let table = EvidenceTable::freeze(counts.clone());

@@ -221,6 +221,9 @@
 # Default 400, as decisions.
 #facts_days: 400
 
+# How long the counts of reports are kept after their last change, in days, 35 to 7300. Default 1830 (five years).
+#reports_days: 1830
+
 # How long it is kept what people did (`rapport audit`), in days, 1 to 7300. Default 730 (two years).
 #audit_days: 730
 

@@ -29,6 +29,8 @@ mod schedules;
 mod jobs;
 #[path = "a_node/consumers.rs"]
 mod consumers;
+#[path = "a_node/counting.rs"]
+mod counting;
 #[path = "a_node/activations.rs"]
 mod activations;
 #[path = "a_node/access.rs"]

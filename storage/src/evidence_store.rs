@@ -1,34 +1,25 @@
-//! The contract for evidence: what each shard has counted of responses, and the frozen tables that decisions name.
+//! The contract for the frozen tables that decisions name.
 //!
-//! A shard's counts are cumulative and overwritten whole, under its owner's fence. A table is bytes under an id that its
-//! author computed from them; it stays as long as decisions are replayed with it. Leaves out what is counted.
+//! A table is bytes under an id that its author computed from them; it stays as long as decisions are replayed with it. Earlier
+//! releases also stored outcome counts for each shard; those are read once, by the upgrade. Leaves out what is counted.
 
-use crate::{Fence, StoreFuture};
+use crate::{RowRange, Store, StoreError, StoreFuture};
 use std::sync::Arc;
 
-/// What a shard has counted.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ShardEvidence {
-    /// Which shard.
-    pub shard: u32,
-    /// The epoch of the owner that wrote them.
-    pub fence: Fence,
-    /// The encoded counts.
-    pub body: Arc<[u8]>,
-}
+/// The counts of an earlier release are read in this many parts: shard `n` is in part `n % RELEASED_PARTS`.
+pub const RELEASED_PARTS: u32 = 64;
 
-/// Remembers evidence.
+/// Stores frozen tables.
 pub trait EvidenceStore: Send + Sync {
-    /// Replaces a shard's counts.
-    ///
-    /// Errors: [`Fenced`](crate::StoreError::Fenced) when a newer owner has written.
-    fn put_evidence(&self, evidence: ShardEvidence) -> StoreFuture<'_, ()>;
+    /// The encoded outcome counts that an earlier release stored for the shards of one part. Use [`released_counts`].
+    fn shard_evidence(&self, _part: u32) -> StoreFuture<'_, Vec<Vec<u8>>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
 
-    /// One shard's counts, `None` before the first.
-    fn evidence(&self, shard: u32) -> StoreFuture<'_, Option<ShardEvidence>>;
-
-    /// The counts of every shard that has any, by shard.
-    fn all_evidence(&self) -> StoreFuture<'_, Vec<ShardEvidence>>;
+    /// Deletes those counts, of all parts.
+    fn delete_shard_evidence(&self) -> StoreFuture<'_, ()> {
+        Box::pin(async { Ok(()) })
+    }
 
     /// Stores a table. Storing the same id again changes nothing.
     fn put_evidence_table<'a>(&'a self, id: &'a str, body: Arc<[u8]>) -> StoreFuture<'a, ()>;
@@ -41,4 +32,32 @@ pub trait EvidenceStore: Send + Sync {
 
     /// One table.
     fn evidence_table<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<Arc<[u8]>>>;
+}
+
+/// The partition that holds one part of an earlier release's counts after a transfer between stores.
+#[must_use]
+pub fn released_partition(part: u32) -> String {
+    format!("outcomes/released/{part}")
+}
+
+/// One part of an earlier release's outcome counts, written into this store or transferred to it.
+///
+/// # Errors
+/// Those of the store.
+pub async fn released_counts(store: &dyn Store, part: u32) -> Result<Vec<Vec<u8>>, StoreError> {
+    let mut counts = store.shard_evidence(part).await?;
+    let transferred = store.rows(RowRange::all(&released_partition(part)), 0).await?;
+    counts.extend(transferred.into_iter().map(|row| row.value));
+    Ok(counts)
+}
+
+/// Deletes what [`released_counts`] reads.
+///
+/// # Errors
+/// Those of the store.
+pub async fn delete_released_counts(store: &dyn Store) -> Result<(), StoreError> {
+    for part in 0..RELEASED_PARTS {
+        store.delete_partition(&released_partition(part), 1).await?;
+    }
+    store.delete_shard_evidence().await
 }

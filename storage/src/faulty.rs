@@ -8,8 +8,8 @@ use crate::key_value::ChangeListener;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerStore, DecisionLog, DecisionRow, DueIndex, DueRow, Erasure,
     EvidenceStore, FactLog, FactPage, FactPlace, Fence, Forgotten, KeyValueStore, Page, PlanRow, PlaybookRow,
-    PlaybookStore, Record, RecordWrite, RowsBefore, Save, ShardEvidence, Store, StoreError, StoreFuture,
-    StoredCustomer, StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage, WalkPlace,
+    PlaybookStore, Record, RecordWrite, RowsBefore, Save, Store, StoreError, StoreFuture, StoredCustomer,
+    StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage, WalkPlace,
 };
 use crate::{Row, RowRange, RowStore};
 use std::collections::{BTreeMap, VecDeque};
@@ -43,9 +43,8 @@ pub enum Operation {
     GiveBackTotal,
     GrantedTotal,
     Totals,
-    PutEvidence,
-    Evidence,
-    AllEvidence,
+    ShardEvidence,
+    DeleteShardEvidence,
     PutEvidenceTable,
     EvidenceTable,
     EvidenceTables,
@@ -343,17 +342,12 @@ impl PlaybookStore for Faulty {
 }
 
 impl EvidenceStore for Faulty {
-    fn put_evidence(&self, evidence: ShardEvidence) -> StoreFuture<'_, ()> {
-        let call = Call { operation: Operation::PutEvidence, customer: None, fence: Some(evidence.fence) };
-        self.suffer(call, self.inner.put_evidence(evidence))
+    fn shard_evidence(&self, part: u32) -> StoreFuture<'_, Vec<Vec<u8>>> {
+        self.suffer(of_all(Operation::ShardEvidence), self.inner.shard_evidence(part))
     }
 
-    fn evidence(&self, shard: u32) -> StoreFuture<'_, Option<ShardEvidence>> {
-        self.suffer(of_all(Operation::Evidence), self.inner.evidence(shard))
-    }
-
-    fn all_evidence(&self) -> StoreFuture<'_, Vec<ShardEvidence>> {
-        self.suffer(of_all(Operation::AllEvidence), self.inner.all_evidence())
+    fn delete_shard_evidence(&self) -> StoreFuture<'_, ()> {
+        self.suffer(of_all(Operation::DeleteShardEvidence), self.inner.delete_shard_evidence())
     }
 
     fn put_evidence_table<'a>(&'a self, id: &'a str, body: Arc<[u8]>) -> StoreFuture<'a, ()> {

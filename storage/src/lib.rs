@@ -41,7 +41,7 @@ pub use decision_log::{DecisionLog, Page};
 pub use due_index::{DueIndex, DueRow};
 pub use embedded::{Compacted, Embedded};
 pub use error::StoreError;
-pub use evidence_store::{EvidenceStore, ShardEvidence};
+pub use evidence_store::EvidenceStore;
 pub use fact_log::{FactLog, FactPage, FactPlace, FactRow, LogInfo, OwnerCheck, StoredFacts};
 pub use faulty::Faulty;
 pub use key_value::{KeyValueStore, Record, RecordWrite, Ttl};

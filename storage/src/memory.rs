@@ -3,16 +3,15 @@
 //! One mutex around ordered maps. Leaves out everything about speed, and never answers busy.
 
 use crate::compare_and_set::{
-    StoredVersion, admit_activation, admit_erase, admit_fence, admit_next, admit_restore, admit_save,
+    StoredVersion, admit_activation, admit_erase, admit_next, admit_restore, admit_save,
 };
 use crate::key_value::{ChangeListener, scan_start};
 use crate::retention::Horizon;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerStore, DecisionLog, DecisionRow, DueIndex, DueRow, Erasure,
     EvidenceStore, FactLog, FactPage, FactPlace, FactRow, Fence, Forgotten, KeyValueStore, LogInfo, Page,
-    PlanRow, PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, ShardEvidence, StoreError,
-    StoreFuture, StoredCustomer, StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage, WalkPlace,
-    grantable,
+    PlanRow, PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, StoreError, StoreFuture,
+    StoredCustomer, StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage, WalkPlace, grantable,
 };
 use crate::{Row, RowRange, RowStore};
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,7 +35,6 @@ struct Tables {
     activations: Vec<Activation>,
     dictionary: Option<StoredDictionary>,
     totals: BTreeMap<String, u64>,
-    evidence: BTreeMap<u32, ShardEvidence>,
     evidence_tables: BTreeMap<String, Arc<[u8]>>,
     due: BTreeSet<DueRow>,
     facts: BTreeMap<FactPlace, StoredFacts>,
@@ -178,14 +176,6 @@ impl Tables {
             decisions: gone.decisions.len() as u64,
             plans: gone.plans.len() as u64,
         }))
-    }
-
-    fn put_evidence(&mut self, evidence: ShardEvidence) -> Result<(), StoreError> {
-        if let Some(stored) = self.evidence.get(&evidence.shard) {
-            admit_fence(stored.fence, evidence.fence)?;
-        }
-        self.evidence.insert(evidence.shard, evidence);
-        Ok(())
     }
 
     fn put_dictionary(&mut self, dictionary: StoredDictionary) -> Result<(), StoreError> {
@@ -382,18 +372,6 @@ impl PlaybookStore for Memory {
 }
 
 impl EvidenceStore for Memory {
-    fn put_evidence(&self, evidence: ShardEvidence) -> StoreFuture<'_, ()> {
-        Box::pin(async { self.tables().put_evidence(evidence) })
-    }
-
-    fn evidence(&self, shard: u32) -> StoreFuture<'_, Option<ShardEvidence>> {
-        Box::pin(async move { Ok(self.tables().evidence.get(&shard).cloned()) })
-    }
-
-    fn all_evidence(&self) -> StoreFuture<'_, Vec<ShardEvidence>> {
-        Box::pin(async { Ok(self.tables().evidence.values().cloned().collect()) })
-    }
-
     fn put_evidence_table<'a>(&'a self, id: &'a str, body: Arc<[u8]>) -> StoreFuture<'a, ()> {
         Box::pin(async move {
             self.tables().evidence_tables.entry(id.to_owned()).or_insert(body);

@@ -6,8 +6,8 @@
 
 use crate::key_value::{Change, all_keys, update};
 use crate::{
-    ContactRow, CustomerKey, DecisionRow, DueRow, Fence, Page, PlanRow, RowRange, Save, ShardEvidence, Store,
-    StoreError, StoredCustomer, StoredDictionary, TotalLease, Ttl,
+    ContactRow, CustomerKey, DecisionRow, DueRow, Fence, Page, PlanRow, RowRange, Save, Store, StoreError,
+    StoredCustomer, StoredDictionary, TotalLease, Ttl,
 };
 use futures_util::future::try_join_all;
 use std::sync::Arc;
@@ -264,9 +264,15 @@ async fn copy_partition(
 }
 
 async fn copy_evidence(from: &dyn Store, to: &dyn Store, copied: &mut Copied) -> Result<(), StoreError> {
-    for evidence in from.all_evidence().await? {
-        to.put_evidence(ShardEvidence { fence: Fence(0), ..evidence }).await?;
-        copied.evidence += 1;
+    // Only a store that no node of this release has started on has these.
+    for part in 0..crate::evidence_store::RELEASED_PARTS {
+        for (index, value) in from.shard_evidence(part).await?.into_iter().enumerate() {
+            let partition = crate::evidence_store::released_partition(part);
+            let row =
+                crate::Row { partition, key: index.to_string(), version: 1, value, expires_at_ms: None };
+            to.write_rows(vec![row], 0).await?;
+            copied.evidence += 1;
+        }
     }
     for id in from.evidence_tables().await? {
         // One that no decision names any more may be deleted meanwhile.

@@ -136,26 +136,3 @@ fn a_training_set_has_the_tags_of_then_and_nobody_who_was_erased() {
         assert_eq!(line["accepted"], line["offer"] == likes, "{line}");
     }
 }
-
-/// The next learner reads the log again, long after the time to answer: a yes counts although it stands pages behind its decision.
-#[test]
-fn a_late_yes_is_not_lost_with_the_learner() {
-    let home = home_of(&format!("{}learning: {{enabled: false}}", PLAYBOOK.replace("1s", "1h")));
-    let node = home.start();
-    let client = node.client();
-    client.grant("ann");
-    // The time to answer begins between these two moments.
-    let asked = tokio::time::Instant::now();
-    let decision = client.decide("ann", &json!({"channel": "app"})).ok();
-    let began = tokio::time::Instant::now();
-    (0..520).for_each(|number| client.grant(&format!("c{number}")));
-    let yes = json!({"decision_id": decision["decision_id"], "offer": decision["items"][0]["offer"], "response": "accepted"});
-    client.respond("ann", &yes).ok();
-    let within_s = asked.elapsed().as_secs() + 2;
-    until("the time to answer to be over", || (began.elapsed().as_secs() >= within_s).then_some(()));
-    let file = json!({"name": "p.yaml", "text": PLAYBOOK.replace("1s", &format!("{within_s}s"))});
-    client.json("POST", "/v1/playbooks", &json!({"files": [file], "activate": true})).ok();
-    learned(client, 1);
-    let card = client.get("/v1/learning/models/interactions").ok();
-    assert_eq!(card["calibration"][0]["seen"], 1.0, "{card}");
-}

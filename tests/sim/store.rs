@@ -290,18 +290,6 @@ impl PlaybookStore for Client {
 }
 
 impl EvidenceStore for Client {
-    fn put_evidence(&self, _: ShardEvidence) -> StoreFuture<'_, ()> {
-        taken()
-    }
-
-    fn evidence(&self, _: u32) -> StoreFuture<'_, Option<ShardEvidence>> {
-        none()
-    }
-
-    fn all_evidence(&self) -> StoreFuture<'_, Vec<ShardEvidence>> {
-        none()
-    }
-
     fn put_evidence_table<'a>(&'a self, _: &'a str, _: Arc<[u8]>) -> StoreFuture<'a, ()> {
         taken()
     }

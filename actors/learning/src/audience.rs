@@ -19,12 +19,16 @@ const TIME_PARTS: i64 = 8;
 const TIME_STEP_MS_MIN: i64 = 250;
 
 /// What is known of one showing beyond that it happened.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Showing {
     /// What the customer's affinities add to the log-odds of a yes.
     pub lean: f64,
     /// When the time to answer is over; `None`: silence counts at once.
     pub silent_at: Option<Timestamp>,
+    /// When the decision was taken that first presented the offer.
+    pub decided_at: Option<Timestamp>,
+    /// Whether we began the contact.
+    pub is_outbound: bool,
 }
 
 impl Showing {
@@ -129,7 +133,7 @@ mod tests {
     fn of(leans: &[(f64, i64)]) -> Audience {
         let mut audience = Audience::default();
         for (lean, shown) in leans {
-            audience.add(Showing { lean: *lean, silent_at: None }, *shown, 0);
+            audience.add(Showing { lean: *lean, ..Showing::default() }, *shown, 0);
         }
         audience
     }
@@ -155,7 +159,7 @@ mod tests {
         let silent_at = Showing::silent_at(shown_at, 8_000);
         assert!((18_000..=19_000).contains(&silent_at.ms()), "an eighth later at most: {}", silent_at.ms());
         let mut audience = Audience::default();
-        let showing = Showing { lean: 0.0, silent_at: Some(silent_at) };
+        let showing = Showing { silent_at: Some(silent_at), ..Showing::default() };
         audience.add(showing, 3, 0);
         audience.add(showing, 0, 1);
         assert_eq!((audience.awaited(), audience.next_silence()), ((3, 1), Some(silent_at)));

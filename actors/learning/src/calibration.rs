@@ -25,11 +25,14 @@ impl Calibration {
     /// Of these outcomes.
     pub fn of<'a>(lessons: impl Iterator<Item = &'a Lesson>) -> Calibration {
         let mut bands = vec![CalibrationBand::default(); EDGES.len() + 1];
+        let mut weights = [0.0; EDGES.len() + 1];
         for lesson in lessons {
-            let band = &mut bands[EDGES.partition_point(|edge| *edge <= lesson.told)];
+            let index = EDGES.partition_point(|edge| *edge <= lesson.told);
+            weights[index] += lesson.weight;
+            let (band, share) = (&mut bands[index], lesson.weight / weights[index]);
             band.outcomes += 1;
-            band.told += (lesson.told - band.told) / band.outcomes as f64;
-            band.seen += (f64::from(lesson.accepted) - band.seen) / band.outcomes as f64;
+            band.told += (lesson.told - band.told) * share;
+            band.seen += (f64::from(lesson.accepted) - band.seen) * share;
         }
         bands.retain(|band| band.outcomes > 0);
         Calibration(bands)

@@ -1,7 +1,6 @@
 //! What became of top recommendations, counted by offer and channel.
 //!
-//! Counts add up in any order: they are a commutative group, and the counts of a shard are cumulative, so the same word
-//! of a shard heard twice counts once. Leaves out which response counts as what (the customer).
+//! Counts add up in any order: they are a commutative group. Leaves out which response counts as what (the customer).
 
 use crate::audience::{Audience, Showing};
 use playbook::base::msgpack;
@@ -11,9 +10,10 @@ use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Pairs of offer and channel that one shard counts at most: 65,536, more than a catalogue of 40,000 offers meets among
-/// the customers of one shard. What comes beyond is not counted.
-pub const PAIRS_MAX: usize = 1 << 16;
+/// The cluster's counts are stored in this many buckets, so that a change rewrites few of them.
+pub const BUCKETS: usize = 64;
+/// Pairs of offer and channel in one bucket at most: 262,144 in all, 40,000 offers in six channels. Further pairs are not counted.
+const BUCKET_PAIRS_MAX: usize = 4_096;
 
 /// How often something was shown as the top recommendation, and what came of it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,7 +82,7 @@ impl Outcomes {
 }
 
 /// What one turn adds to the counts.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct OutcomeChange {
     /// Of which offer.
     pub offer: Name,
@@ -106,7 +106,7 @@ pub struct PairCounts<'a> {
 /// Outcomes by offer and channel, and how many changes made them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OutcomeCounts {
-    /// Only grows: of two states of a shard's counts the one with more changes is the later one.
+    /// Only grows.
     changes: u64,
     pairs: BTreeMap<(Name, Name), Outcomes>,
     /// Of pairs whose showings tell more than their number.
@@ -114,12 +114,9 @@ pub struct OutcomeCounts {
 }
 
 impl OutcomeCounts {
-    /// Adds one change; false when there is no room for another pair.
-    pub fn add(&mut self, change: &OutcomeChange) -> bool {
+    /// Adds one change.
+    pub fn add(&mut self, change: &OutcomeChange) {
         let key = (Name::clone(&change.offer), Name::clone(&change.channel));
-        if self.pairs.len() >= PAIRS_MAX && !self.pairs.contains_key(&key) {
-            return false;
-        }
         self.changes = self.changes.wrapping_add(1);
         if change.showing != Showing::default() {
             let [shown, _, accepted] = change.outcomes.signed();
@@ -128,7 +125,40 @@ impl OutcomeCounts {
             self.add_audience(&key, &audience);
         }
         self.add_at(key, change.outcomes);
-        true
+    }
+
+    /// Splits the counts by bucket. The first bucket takes the number of changes; an unaffected bucket is left out.
+    #[must_use]
+    pub fn into_buckets(self) -> BTreeMap<usize, OutcomeCounts> {
+        let bucket = |offer: &Name| (xxhash_rust::xxh3::xxh3_64(offer.as_bytes()) % BUCKETS as u64) as usize;
+        let mut buckets: BTreeMap<usize, OutcomeCounts> = BTreeMap::new();
+        if self.changes > 0 {
+            buckets.entry(0).or_default().changes = self.changes;
+        }
+        for (key, outcomes) in self.pairs {
+            buckets.entry(bucket(&key.0)).or_default().pairs.insert(key, outcomes);
+        }
+        for (key, audience) in self.audiences {
+            buckets.entry(bucket(&key.0)).or_default().audiences.insert(key, audience);
+        }
+        buckets
+    }
+
+    /// Adds to a bucket, as far as it has room. Returns the number of outcomes that were left out.
+    pub fn merge_bounded(&mut self, mut other: OutcomeCounts) -> u64 {
+        let (mut room, mut dropped) = (BUCKET_PAIRS_MAX.saturating_sub(self.pairs.len()), 0);
+        other.pairs.retain(|key, outcomes| {
+            let is_new = !self.pairs.contains_key(key);
+            if is_new && room == 0 {
+                dropped += outcomes.signed().iter().map(|count| count.unsigned_abs()).sum::<u64>();
+                other.audiences.remove(key);
+                return false;
+            }
+            room -= usize::from(is_new);
+            true
+        });
+        self.merge(&other);
+        dropped
     }
 
     /// Adds all of another's.
@@ -245,40 +275,6 @@ impl OutcomeCounts {
     }
 }
 
-/// The cumulative counts of each shard, by the epoch of the owner that counted them.
-///
-/// A later word of a shard replaces the one before, so hearing a shard again, in any order, never counts twice.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ShardCounts(BTreeMap<u32, (u64, OutcomeCounts)>);
-
-impl ShardCounts {
-    /// Hears a shard's counts. An earlier word never replaces a later one: a word of an earlier owner, or of the same
-    /// owner with fewer changes.
-    pub fn record(&mut self, shard: u32, epoch: u64, counts: OutcomeCounts) {
-        let later = |known: &(u64, OutcomeCounts)| (known.0, known.1.changes) > (epoch, counts.changes);
-        if !self.0.get(&shard).is_some_and(later) {
-            self.0.insert(shard, (epoch, counts));
-        }
-    }
-
-    /// Hears all of these.
-    pub fn record_all(&mut self, others: ShardCounts) {
-        for (shard, (epoch, counts)) in others.0 {
-            self.record(shard, epoch, counts);
-        }
-    }
-
-    /// All shards together.
-    #[must_use]
-    pub fn total(&self) -> OutcomeCounts {
-        let mut total = OutcomeCounts::default();
-        for (_, counts) in self.0.values() {
-            total.merge(counts);
-        }
-        total
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -301,7 +297,7 @@ mod tests {
     fn counted<'a>(changes: impl IntoIterator<Item = &'a OutcomeChange>) -> OutcomeCounts {
         let mut counts = OutcomeCounts::default();
         for change in changes {
-            assert!(counts.add(change));
+            counts.add(change);
         }
         counts
     }
@@ -325,28 +321,12 @@ mod tests {
         }
 
         #[test]
-        fn a_shard_heard_again_counts_once(words in proptest::collection::vec((0..4u32, 1..3u64, 1..20usize), 1..12)) {
-            // The later an owner and the longer it counts, the more changes there are.
-            let counts = |epoch: u64, length: usize| {
-                counted(&vec![change(0, 0, 1, 1); epoch as usize * 100 + length])
-            };
-            let heard = |order: &[(u32, u64, usize)]| {
-                let mut shards = ShardCounts::default();
-                for (shard, epoch, length) in order {
-                    shards.record(*shard, *epoch, counts(*epoch, *length));
-                }
-                shards
-            };
-            let once = heard(&words);
-            let twice: Vec<_> = words.iter().rev().chain(&words).copied().collect();
-            prop_assert_eq!(heard(&twice).total(), once.total());
-            let mut latest: BTreeMap<u32, (u64, usize)> = BTreeMap::new();
-            for (shard, epoch, length) in &words {
-                let entry = latest.entry(*shard).or_default();
-                *entry = (*entry).max((*epoch, *length));
+        fn buckets_add_up_to_the_whole(changes in changes()) {
+            let (whole, mut sum) = (counted(&changes), OutcomeCounts::default());
+            for bucket in whole.clone().into_buckets().into_values() {
+                prop_assert_eq!(sum.merge_bounded(bucket), 0);
             }
-            let expected: u64 = latest.values().map(|(epoch, length)| epoch * 100 + *length as u64).sum();
-            prop_assert_eq!(once.total().of("o0", "c0").shown(), expected);
+            prop_assert_eq!(sum, whole);
         }
     }
 
@@ -356,21 +336,19 @@ mod tests {
     }
 
     #[test]
-    fn reads_stay_sound_when_a_crash_lost_the_first_half() {
+    fn reads_stay_sound_when_a_later_change_is_counted_first() {
         let counts = counted(&[change(1, 1, -1, 1)]);
         let outcomes = counts.of("o1", "c1");
         assert_eq!((outcomes.shown(), outcomes.accepted()), (0, 0));
     }
 
     #[test]
-    fn a_shard_counts_so_many_pairs_and_no_more() {
-        let mut counts = OutcomeCounts::default();
-        for n in 0..PAIRS_MAX {
-            let offer = format!("o{n}").into();
-            assert!(counts.add(&OutcomeChange { offer, ..change(0, 0, 1, 0) }));
-        }
-        assert!(!counts.add(&OutcomeChange { offer: "new".into(), ..change(0, 0, 1, 0) }));
-        assert!(counts.add(&change(1, 0, 1, 0)), "a known pair goes on");
-        assert_eq!(counts.len(), PAIRS_MAX);
+    fn a_bucket_counts_so_many_pairs_and_no_more() {
+        let one = |n: usize| OutcomeChange { offer: format!("o{n}").into(), ..change(0, 0, 1, 0) };
+        let many: Vec<OutcomeChange> = (0..BUCKET_PAIRS_MAX + 3).map(one).collect();
+        let mut bucket = OutcomeCounts::default();
+        assert_eq!(bucket.merge_bounded(counted(&many)), 3);
+        assert_eq!(bucket.merge_bounded(counted(&[one(1)])), 0, "a known pair goes on");
+        assert_eq!((bucket.len(), bucket.of("o1", "c0").shown()), (BUCKET_PAIRS_MAX, 2));
     }
 }

@@ -38,6 +38,8 @@ pub struct FitRow {
     pub traits: Box<[u16]>,
     /// What came of it.
     pub accepted: bool,
+    /// Its sampling weight.
+    pub weight: f64,
 }
 
 /// Weights of log-odds.
@@ -142,7 +144,10 @@ pub fn fit(rows: &[FitRow], traits: usize, offers: usize) -> Weights {
         let (rest, curvature) = rows
             .iter()
             .zip(told)
-            .map(|(row, p)| (f64::from(u8::from(row.accepted)) - p, (p * (1.0 - p)).max(CURVATURE_MIN)))
+            .map(|(row, p)| {
+                let rest = f64::from(u8::from(row.accepted)) - p;
+                (row.weight * rest, row.weight * (p * (1.0 - p)).max(CURVATURE_MIN))
+            })
             .unzip();
         let mut descent = Descent { rest, curvature };
         descent.visit(&mut weights.start, RIDGE_START, 0..rows.len() as u32);
@@ -201,6 +206,7 @@ mod tests {
                 foretold: -2.0,
                 traits: traits.into(),
                 accepted: (n / 4).is_multiple_of(10) != likes,
+                weight: 1.0,
             }
         };
         (0..count).map(row).collect()
@@ -215,6 +221,7 @@ mod tests {
             foretold: -1.0,
             traits: (0..60).filter(|one| drawn(n, 1) >> one & 1 == 1).collect(),
             accepted: (drawn(n, 1 << 40) as f64) < true_of(n) * u64::MAX as f64,
+            weight: 1.0,
         };
         let weights = fit(&(0..4_000).map(row).collect::<Vec<_>>(), 60, 4);
         (4_000..5_000).map(|n| (weights.told(&row(n)) - true_of(n)).abs()).sum::<f64>() / 1_000.0
@@ -233,9 +240,27 @@ mod tests {
     }
 
     #[test]
+    fn weights_undo_the_oversampling_of_acceptances() {
+        // One in nine is accepted; the sample has all of those, and an eighth of the others.
+        let row = |n: u32| {
+            let accepted = n.is_multiple_of(2);
+            let weight = if accepted { 2.0 / 9.0 } else { 16.0 / 9.0 };
+            FitRow { offer: 0, foretold: -1.0, traits: [].into(), accepted, weight }
+        };
+        let told = fit(&(0..2_000).map(row).collect::<Vec<_>>(), 0, 1).told(&row(0));
+        assert!((told - 1.0 / 9.0).abs() < 0.005, "{told}");
+    }
+
+    #[test]
     fn interactions_are_found_and_shrink_with_little_evidence() {
         let told = |weights: &Weights, offer, one: u16| {
-            weights.told(&FitRow { offer, foretold: -2.0, traits: [one].into(), accepted: false })
+            weights.told(&FitRow {
+                offer,
+                foretold: -2.0,
+                traits: [one].into(),
+                accepted: false,
+                weight: 1.0,
+            })
         };
         let many = fit(&rows(4_000), 2, 2);
         for (offer, one, expected) in [(0, 0, 0.9), (0, 1, 0.1), (1, 1, 0.9), (1, 0, 0.1)] {

@@ -73,7 +73,8 @@ impl Forest {
         for _ in 0..TREES {
             let rest = |(lesson, logit): (&&Lesson, &f64)| {
                 let told = 1.0 / (1.0 + (-logit).exp());
-                Rest { slope: f64::from(u8::from(lesson.accepted)) - told, curvature: told * (1.0 - told) }
+                let slope = f64::from(u8::from(lesson.accepted)) - told;
+                Rest { slope: lesson.weight * slope, curvature: lesson.weight * told * (1.0 - told) }
             };
             let rest: Vec<Rest> = lessons.iter().zip(&logits).map(rest).collect();
             let tree = Tree::grow(&rows, &rest, forest.questions(), GROWTH);

@@ -77,7 +77,13 @@ impl InteractionTable {
         let row = |lesson: &&Lesson| {
             let traits = held_of(&traits, &lesson.channel, &lesson.tags).into_iter().collect();
             let offer = *numbers.get(&lesson.offer)?;
-            Some(FitRow { offer, foretold: lesson.foretold, traits, accepted: lesson.accepted })
+            Some(FitRow {
+                offer,
+                foretold: lesson.foretold,
+                traits,
+                accepted: lesson.accepted,
+                weight: lesson.weight,
+            })
         };
         let is_told = |lesson: &&&Lesson| numbers.contains_key(&lesson.offer);
         let channels: Vec<&Name> = lessons.iter().filter(is_told).map(|lesson| &lesson.channel).collect();

@@ -6,7 +6,7 @@ use playbook::base::value::Name;
 use playbook::{TagNumber, TagValue};
 
 /// One ripe outcome.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Lesson {
     /// What was shown first.
     pub offer: Name,
@@ -28,4 +28,24 @@ pub struct Lesson {
     pub value: f64,
     /// Whether the customer took it.
     pub accepted: bool,
+    /// Its sampling weight, scaled so that the examples of one fit average 1.
+    pub weight: f64,
+}
+
+impl Default for Lesson {
+    fn default() -> Self {
+        Lesson {
+            offer: Name::default(),
+            family: Name::default(),
+            group: Name::default(),
+            channel: Name::default(),
+            foretold: 0.0,
+            tags: Vec::new(),
+            told: 0.0,
+            shown_probability: 0.0,
+            value: 0.0,
+            accepted: false,
+            weight: 1.0,
+        }
+    }
 }

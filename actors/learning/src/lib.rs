@@ -35,7 +35,7 @@ pub mod priors;
 pub mod active;
 pub mod lift;
 
-pub use counts::{OutcomeChange, OutcomeCounts, Outcomes, PairCounts, ShardCounts};
+pub use counts::{OutcomeChange, OutcomeCounts, Outcomes, PairCounts};
 pub use interactions::InteractionTable;
 pub use lesson::Lesson;
 pub use offer_model::OfferModel;

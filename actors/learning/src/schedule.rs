@@ -13,12 +13,22 @@ const MUCH: u64 = 10_000;
 /// Less than this share of new outcomes moves a prior by less than anybody would notice.
 const NEWS_SHARE: f64 = 0.01;
 
-/// Whether a new table is due: `since_ms` after the last one, with `changes` counted of which `news` are not in it.
+/// A table costs three lightweight transactions. So after the first changes, it waits for many new ones or for 15 s.
+const FIRST_CHANGES: u64 = 100;
+const MANY_NEWS: u64 = 1_000;
+const FEW_NEWS_WAIT_MS: u64 = 15_000;
+/// Every node reads each table, so large tables come more rarely: 2.4 MB a minute.
+const BYTES_PER_MS_MAX: u64 = 40;
+
+/// Whether a new table is due: `since_ms` after the last one of `bytes`, with `changes` counted of which `news` are not in it.
 #[must_use]
-pub fn table_is_due(since_ms: u64, news: u64, changes: u64) -> bool {
-    let enough = news as f64 >= changes as f64 * NEWS_SHARE;
+pub fn table_is_due(since_ms: u64, news: u64, changes: u64, bytes: u64) -> bool {
+    let is_worth_it = news >= MANY_NEWS || changes <= FIRST_CHANGES || since_ms >= FEW_NEWS_WAIT_MS;
+    let enough = is_worth_it && news as f64 >= changes as f64 * NEWS_SHARE;
     let waits_ms_max = if changes < MUCH { TABLE_WAITS_MS_MAX } else { LATE_TABLE_WAITS_MS_MAX };
-    news > 0 && (since_ms >= waits_ms_max || since_ms >= BETWEEN_TABLES_MS && enough)
+    news > 0
+        && since_ms >= bytes / BYTES_PER_MS_MAX
+        && (since_ms >= waits_ms_max || since_ms >= BETWEEN_TABLES_MS && enough)
 }
 
 #[cfg(test)]
@@ -28,16 +38,19 @@ mod tests {
     #[test]
     fn tables_come_soon_at_first_and_rarely_later() {
         let check = |since_ms, news, changes, expected| {
-            assert_eq!(table_is_due(since_ms, news, changes), expected, "{since_ms} {news} {changes}");
+            assert_eq!(table_is_due(since_ms, news, changes, 0), expected, "{since_ms} {news} {changes}");
         };
         check(1_999, 1, 1, false);
         check(2_000, 1, 1, true);
         check(2_000, 1, 100, true);
         check(2_000, 1, 1_000, false);
-        check(2_000, 10, 1_000, true);
+        check(2_000, 10, 1_000, false);
+        check(15_000, 10, 1_000, true);
+        check(2_000, 1_000, 2_000, true);
         check(60_000, 1, 9_999, true);
         check(60_000, 1, 1_000_000, false);
         check(1_800_000, 1, 1_000_000, true);
         check(u64::MAX, 0, 1_000, false);
+        assert_eq!([59_999, 60_000].map(|ms| table_is_due(ms, 900, 1_000, 2_400_000)), [false, true]);
     }
 }

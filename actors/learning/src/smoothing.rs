@@ -90,7 +90,7 @@ mod tests {
     fn affinities_are_not_counted_twice() {
         let learned = |shown: i64, accepted: i64| {
             let mut audience = Audience::default();
-            audience.add(Showing { lean: 1.5, silent_at: None }, shown, accepted);
+            audience.add(Showing { lean: 1.5, silent_at: None, ..Showing::default() }, shown, accepted);
             let counts =
                 PairCounts { outcomes: Outcomes::new(shown, 0, accepted), audience: Some(&audience) };
             told(learned_logit(0.1, 200.0, counts), 1.5)
@@ -104,7 +104,7 @@ mod tests {
         let rate = |awaited: (i64, i64)| {
             let mut audience = Audience::default();
             let silent_at = Some(Timestamp::from_ms(1));
-            audience.add(Showing { lean: 0.0, silent_at }, awaited.0, awaited.1);
+            audience.add(Showing { lean: 0.0, silent_at, ..Showing::default() }, awaited.0, awaited.1);
             let outcomes = Outcomes::new(100 + awaited.0, 0, 10 + awaited.1);
             let counts = PairCounts { outcomes, audience: Some(&audience) };
             told(learned_logit(0.1, 100.0, counts), 0.0)
@@ -121,8 +121,8 @@ mod tests {
             let shown = 1_000_000;
             let some = (share * shown as f64) as i64;
             let mut audience = Audience::default();
-            audience.add(Showing { lean, silent_at: None }, some, 0);
-            audience.add(Showing { lean: other, silent_at: None }, shown - some, 0);
+            audience.add(Showing { lean, silent_at: None, ..Showing::default() }, some, 0);
+            audience.add(Showing { lean: other, silent_at: None, ..Showing::default() }, shown - some, 0);
             let outcomes = Outcomes::new(shown, 0, (rate * shown as f64) as i64);
             let learned = learned_logit(prior, 200.0, PairCounts { outcomes, audience: Some(&audience) });
             let mean = share * told(learned, lean) + (1.0 - share) * told(learned, other);

@@ -48,7 +48,7 @@ pub fn describe() {
     );
     metrics::describe_counter!(
         "actors_evidence_dropped_total",
-        "outcomes not counted because their shard has no room for another pair of offer and channel"
+        "outcomes not counted because there is no room for another pair of offer and channel"
     );
     metrics::describe_counter!(
         "actors_wakes_total",
@@ -96,17 +96,20 @@ pub(crate) fn due_rows_removed(is_removed: bool) {
     metrics::counter!("actors_due_rows_total", "outcome" => outcome).increment(1);
 }
 
-pub(crate) fn evidence_round(is_kept: bool) {
+/// Counts an attempt to store merged outcome counts.
+pub fn evidence_round(is_kept: bool) {
     let outcome = if is_kept { "kept" } else { "failed" };
     metrics::counter!("actors_evidence_rounds_total", "outcome" => outcome).increment(1);
 }
 
-pub(crate) fn evidence_published() {
+/// Counts a table of outcome counts that this node now decides by.
+pub fn evidence_published() {
     metrics::counter!("actors_evidence_tables_total").increment(1);
 }
 
-pub(crate) fn evidence_without_room() {
-    metrics::counter!("actors_evidence_dropped_total").increment(1);
+/// Counts outcomes for whose pair of offer and channel there is no room.
+pub fn evidence_without_room(outcomes: u64) {
+    metrics::counter!("actors_evidence_dropped_total").increment(outcomes);
 }
 
 /// What is counted of the turns of one command.

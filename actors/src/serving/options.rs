@@ -31,9 +31,6 @@ pub struct RegionOptions {
     /// Customers read from the store in a second at most, for a while after shards of a dead node were taken over; 5,000
     /// by default, so that a failover leaves the store to those who are served already.
     pub activations_per_second_max: u64,
-    /// How often is read what other nodes counted of responses, milliseconds; 30,000 by default: decisions are behind what
-    /// others heard by that much more, and the counts of all shards are read that often.
-    pub evidence_of_others_every_ms: u64,
     /// The node's monotonic clock, on which its lease counts; begins now by default.
     pub uptime: Uptime,
     /// Where messages leave; nowhere by default: they wait in their outboxes.
@@ -107,7 +104,6 @@ impl Default for RegionOptions {
             wakes_per_second_max: 2_000,
             wakes_in_hand_max: 64,
             activations_per_second_max: 5_000,
-            evidence_of_others_every_ms: 30_000,
             uptime: Uptime::since(Instant::now()),
             way_out: MessageSink::new(|_, _| {}),
             addresses: None,

@@ -13,7 +13,6 @@ use crate::serving::call::{Answer, CustomerCall, Urgency};
 pub(crate) use crate::serving::calls_in_hand::Ticket;
 use crate::serving::error::TurnError;
 use crate::serving::error::overloaded;
-pub use crate::serving::evidence::EvidenceLag;
 use crate::serving::leases::Leases;
 use crate::serving::options::{Clock, RegionOptions};
 use crate::serving::pace::Pace;
@@ -102,7 +101,6 @@ impl Region {
             resident_customers: AtomicU64::new(0),
             resident_bytes: AtomicU64::new(0),
             in_hand: AtomicU64::new(0),
-            evidence: Arc::default(),
             refused_values: RefusedValues::default(),
             bulk_turns: Arc::default(),
             timers,
@@ -110,15 +108,6 @@ impl Region {
             pace,
             placement_changed: Notify::new(),
         });
-        let others_every = Duration::from_millis(shared.options.evidence_of_others_every_ms);
-        let evidence = Arc::clone(&shared.evidence);
-        threads[0].spawn(evidence.run(
-            Arc::clone(&shared.store),
-            shared.playbook.clone(),
-            shared.ownership.clone(),
-            Arc::clone(&shared.clock),
-            others_every,
-        ));
         let region = Region {
             shared,
             arbiters,
@@ -259,12 +248,6 @@ impl Region {
         &self.shared.refused_values
     }
 
-    /// How far decisions are behind what was counted of responses.
-    #[must_use]
-    pub fn evidence(&self) -> EvidenceLag {
-        self.shared.evidence.standing()
-    }
-
     /// Takes no more calls and waits until those in hand are answered, at most `patience_ms`. Returns how many were
     /// still in hand then. Afterwards the region's threads are gone.
     pub async fn drain(&self, patience_ms: u64) -> u64 {
@@ -276,13 +259,6 @@ impl Region {
         let returned_by = until.max(Instant::now() + Duration::from_millis(LAST_WORD_MS));
         if tokio::time::timeout_at(returned_by, self.shared.leases.return_all()).await.is_err() {
             tracing::warn!("returning leased units of totals took too long");
-        }
-        let kept = self.shared.evidence.keep_all(&*self.shared.store);
-        let patience = until.max(Instant::now() + Duration::from_millis(LAST_WORD_MS));
-        match tokio::time::timeout_at(patience, kept).await {
-            Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::warn!(%error, "the last evidence was not kept"),
-            Err(_) => tracing::warn!("keeping the last evidence took too long"),
         }
         for arbiter in &self.arbiters {
             arbiter.stop();

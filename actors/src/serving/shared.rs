@@ -3,7 +3,6 @@
 use crate::learning::active::ActivePlaybook;
 use crate::serving::bulk_turns::BulkTurns;
 use crate::serving::call::Urgency;
-use crate::serving::evidence::Evidence;
 use crate::serving::leases::Leases;
 use crate::serving::options::{Clock, RegionOptions};
 use crate::serving::pace::Pace;
@@ -26,7 +25,6 @@ pub(crate) struct SharedState {
     pub resident_customers: AtomicU64,
     pub resident_bytes: AtomicU64,
     pub in_hand: AtomicU64,
-    pub evidence: Arc<Evidence>,
     pub refused_values: RefusedValues,
     pub bulk_turns: Arc<BulkTurns>,
     pub timers: Timers,

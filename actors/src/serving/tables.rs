@@ -90,6 +90,18 @@ async fn with_bases(store: &dyn Store, id: &Name) -> Result<Vec<Name>, StoreErro
 /// # Errors
 /// Those of the store; [`StoreError::Corrupt`] when a table that it differs from is not there.
 pub async fn read(store: &dyn Store, id: &str) -> Result<Option<Vec<u8>>, StoreError> {
+    read_after(store, id, None).await
+}
+
+/// The same for a reader that has an earlier table, by its id and bytes: only the differences from that one are read.
+///
+/// # Errors
+/// As [`read`].
+pub async fn read_after(
+    store: &dyn Store,
+    id: &str,
+    known: Option<(&str, &[u8])>,
+) -> Result<Option<Vec<u8>>, StoreError> {
     let Some(mut stored) = store.evidence_table(id).await? else { return Ok(None) };
     let mut differences = Vec::new();
     while let Some(base) = base_of(&stored).map(str::to_owned) {
@@ -98,7 +110,10 @@ pub async fn read(store: &dyn Store, id: &str) -> Result<Option<Vec<u8>>, StoreE
         if differences.len() > DEEP_MAX {
             return Err(StoreError::Corrupt(format!("table {id} differs from too many others")));
         }
-        stored = store.evidence_table(&base).await?.ok_or_else(missing)?;
+        stored = match known.filter(|(known, _)| *known == base) {
+            Some((_, bytes)) => bytes.into(),
+            None => store.evidence_table(&base).await?.ok_or_else(missing)?,
+        };
     }
     let mut table = stored.to_vec();
     for difference in differences.iter().rev() {

@@ -1,12 +1,9 @@
 //! Two regions over one store, and a placement moved by hand: what a shard's move means for who calls its customers.
 
-use crate::fixture::{id, map, playbook, playbook_with, request, response};
+use crate::fixture::{id, map, playbook};
 use actors::Timestamp;
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
 use actors::base::value::Value;
 use actors::command::event::Event;
-use actors::command::respond::Response;
 use actors::command::{Command, Reply};
 use actors::learning::active::{Active, ActivePlaybook};
 use actors::playbook::Playbook;
@@ -48,7 +45,6 @@ impl Intake for Confirmations {
 struct Node {
     id: NodeId,
     region: Arc<Region>,
-    active: ActivePlaybook,
     store: Arc<Faulty>,
     told: Arc<Shared>,
     released: Released,
@@ -141,8 +137,8 @@ impl Node {
         let now = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
         let active = ActivePlaybook::new(Active::new(Arc::clone(playbook), now));
         let clock = Arc::new(move || now);
-        let region = Arc::new(Region::start(options, store.clone(), active.clone(), clock, ownership));
-        Node { id, region, active, store, told, released }
+        let region = Arc::new(Region::start(options, store.clone(), active, clock, ownership));
+        Node { id, region, store, told, released }
     }
 
     async fn call(&self, customer: &str, command: Command) -> Result<Answer, TurnError> {
@@ -159,34 +155,6 @@ impl Node {
             urgency: Urgency::Awaited,
         };
         self.region.call_with_epoch(call, epoch).await
-    }
-
-    /// The customer comes to us and takes what is first.
-    async fn accepts(&self, customer: &str) -> String {
-        let question = request("app", Direction::Inbound);
-        let answer = self.call(customer, Command::Decide(Box::new(question))).await.expect("a decision");
-        let Reply::Decision(decision) = answer.reply else { panic!("no decision") };
-        let offer = decision.items[0].offer.clone();
-        let accepted = Response {
-            decision_id: Some(decision.decision_id.clone()),
-            offer: Some(offer.to_string()),
-            shown: Some(vec![offer.clone()]),
-            ..response(ResponseKind::Accepted)
-        };
-        self.call(customer, Command::Respond(accepted)).await.expect("heard");
-        offer.to_string()
-    }
-
-    async fn has_learned(&self, offer: &str, accepted: u64) {
-        let learned = async {
-            let known = || {
-                self.active.current().evidence.map_or(0, |table| table.counts().of(offer, "app").accepted())
-            };
-            while known() != accepted {
-                sleep(Duration::from_millis(10)).await;
-            }
-        };
-        timeout(Duration::from_secs(60), learned).await.expect("all that was accepted is learned from");
     }
 
     async fn count(&self, customer: &str) -> Value {
@@ -431,27 +399,6 @@ async fn moved(bench: &mut Bench, shard: ShardId) {
     let epoch = bench.begin(shard);
     bench.nodes[0].confirmed(shard, epoch).await;
     bench.agree(&Step::Moved(vec![(shard, epoch)]));
-}
-
-#[actix::test]
-async fn nodes_learn_from_what_others_heard() {
-    let learning =
-        playbook_with(&[("learning: {enabled: false}", "learning: {enabled: true, strength: 10}")]);
-    let options = RegionOptions { evidence_of_others_every_ms: 50, ..RegionOptions::default() };
-    let mut bench = Bench::with(&learning, &options);
-    bench.nodes[0].accepts("ann").await;
-    moved(&mut bench, shard_of("ann")).await;
-    let (n1, n2) = (&bench.nodes[0], &bench.nodes[1]);
-    let names = (0..).map(|n| format!("customer {n}"));
-    let (neighbours, strangers): (Vec<String>, Vec<String>) =
-        names.take(200).partition(|name| shard_of(name) == shard_of("ann"));
-    let offer = n2.accepts(&neighbours[0]).await;
-    assert_eq!(n1.accepts(&strangers[0]).await, offer);
-    // What each counted itself, what the other did, and what went along with the shard: each once.
-    n1.has_learned(&offer, 3).await;
-    n2.has_learned(&offer, 3).await;
-    n1.accepts(&strangers[1]).await;
-    n2.has_learned(&offer, 4).await;
 }
 
 #[actix::test]

@@ -1,9 +1,9 @@
 //! Responses as evidence: what counts, that nothing counts twice, and that decisions taken with it replay.
 
 use crate::fixture::ExplainExactly;
-use crate::fixture::{Subject, id, map, playbook, playbook_with, request, response};
+use crate::fixture::{Subject, playbook, playbook_with, request, response};
 use actors::Timestamp;
-use actors::base::question::{DecisionRequest, Direction};
+use actors::base::question::Direction;
 use actors::base::response::ResponseKind;
 use actors::base::timestamp::{DAY_MS, HOUR_MS};
 use actors::base::value::Value;
@@ -21,19 +21,8 @@ use actors::learning::{
 };
 use actors::playbook::affinity::logit;
 use actors::playbook::{Playbook, TagValue};
-use actors::serving::call::{Answer, CustomerCall, Urgency};
-use actors::serving::error::TurnError;
-use actors::serving::evidence::{evidence_before, evidence_table};
-use actors::serving::options::RegionOptions;
-use actors::serving::region::Region;
-use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
 use proptest::prelude::*;
 use std::sync::Arc;
-use std::time::Duration;
-use storage::faulty::{Fault, Faulty, Operation};
-use storage::memory::Memory;
-use storage::{EvidenceStore, StoreError};
-use tokio::time::Instant;
 
 fn learning() -> Arc<Playbook> {
     playbook_with(&[("learning: {enabled: false}", "learning: {enabled: true, strength: 10}")])
@@ -57,7 +46,7 @@ impl Counted {
         let outcome = self.subject.apply(command);
         for change in &outcome.evidence {
             assert!(outcome.changed, "evidence comes with a save");
-            assert!(self.counts.add(change));
+            self.counts.add(change);
         }
         outcome.reply
     }
@@ -223,154 +212,6 @@ proptest! {
             prop_assert_eq!(&explained.models, &["affinity-1".to_owned(), format!("evidence:{}", evidence.id())]);
             prop_assert!(logged.explain(&ann.subject.id, &active.playbook, &other).is_err());
         }
-    }
-}
-
-/// A node's region over a store that outlives it.
-struct Bench {
-    region: Region,
-    store: Arc<Faulty>,
-    active: ActivePlaybook,
-}
-
-fn start(store: &Arc<Faulty>, epoch: u64) -> Bench {
-    let node = NodeId::new("n1").expect("a name");
-    let shards = ShardCount::new(16).expect("a power of two");
-    let placement = Placement::all_on(&node, Epoch(epoch), shards);
-    let ownership = Handle::new(node, placement, Lease::until(u64::MAX, 0));
-    let now = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
-    let active = ActivePlaybook::new(Active::new(learning(), now));
-    let options = RegionOptions::default();
-    let region = Region::start(options, store.clone(), active.clone(), Arc::new(move || now), ownership);
-    Bench { region, store: Arc::clone(store), active }
-}
-
-impl Bench {
-    async fn call(&self, customer: &str, command: Command) -> Result<Answer, TurnError> {
-        let deadline = Instant::now() + Duration::from_secs(10);
-        self.region
-            .call(CustomerCall {
-                customer: id(customer),
-                via: None,
-                command: Arc::new(command),
-                deadline,
-                urgency: Urgency::Awaited,
-            })
-            .await
-    }
-
-    /// The customer comes to us and takes what is first.
-    async fn accept(&self, customer: &str) -> String {
-        let question = DecisionRequest { context: map(&[]), ..request("app", Direction::Inbound) };
-        let answer = self.call(customer, Command::Decide(Box::new(question))).await.expect("a decision");
-        let Reply::Decision(decision) = answer.reply else { panic!("no decision") };
-        let offer = decision.items[0].offer.to_string();
-        let response = Response {
-            decision_id: Some(decision.decision_id.clone()),
-            offer: Some(offer.clone()),
-            shown: Some(vec![decision.items[0].offer.clone()]),
-            ..response(ResponseKind::Accepted)
-        };
-        self.call(customer, Command::Respond(response)).await.expect("heard");
-        offer
-    }
-
-    async fn until(&self, what: &str, is_so: impl Fn(&Active) -> bool) -> Active {
-        let patience = Instant::now() + Duration::from_secs(60);
-        loop {
-            let active = self.active.current();
-            if is_so(&active) {
-                return active;
-            }
-            assert!(Instant::now() < patience, "{what} did not happen");
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    }
-}
-
-fn accepted(active: &Active, offer: &str) -> u64 {
-    active.evidence.as_ref().map_or(0, |table| table.counts().of(offer, "app").accepted())
-}
-
-fn faulty() -> Arc<Faulty> {
-    Arc::new(Faulty::new(Arc::new(Memory::default())))
-}
-
-#[actix::test]
-async fn what_is_heard_moves_priors_within_seconds_and_outlives_the_node() {
-    let store = faulty();
-    let bench = start(&store, 1);
-    let offer = bench.accept("ann").await;
-    for n in 0..9 {
-        assert_eq!(bench.accept(&format!("customer {n}")).await, offer);
-    }
-    assert_eq!(bench.region.evidence().changes, 20, "counted in the turns that heard it");
-    let learned = bench.until("a table", |active| accepted(active, &offer) == 10).await;
-    assert_eq!(bench.region.evidence().waiting, 0);
-    let table = learned.evidence.clone().expect("a table");
-    assert_eq!(evidence_table(&*store, table.id()).await.as_ref(), Ok(&*table), "stored before it is used");
-    let ix = learned.playbook.offer_ix(&offer).expect("an offer");
-    let written = PriorTable::written(&learned.playbook);
-    assert!(learned.priors.prior_logit(ix, "app") > written.prior_logit(ix, "app"));
-    assert_eq!(bench.region.drain(10_000).await, 0);
-
-    let before = evidence_before(&*store, Timestamp::from_ms(0)).await.expect("readable").expect("evidence");
-    assert_eq!(before, table, "the same counts are the same table");
-    let next = start(&store, 2);
-    next.active.learn(&before);
-    next.accept("bob").await;
-    next.until("counting on", |active| accepted(active, &offer) == 11).await;
-    next.region.drain(10_000).await;
-    let total = evidence_before(&*store, Timestamp::from_ms(0)).await.expect("readable").expect("evidence");
-    assert_eq!(total.counts().of(&offer, "app").accepted(), 11);
-}
-
-#[actix::test]
-async fn counts_that_could_not_be_written_are_written_later() {
-    let store = faulty();
-    let bench = start(&store, 1);
-    for fault in [
-        Fault::FailBefore(StoreError::Unavailable("switched off".into())),
-        Fault::ApplyThenUnknown,
-        Fault::SkipThenUnknown,
-        Fault::Busy,
-    ] {
-        bench.store.queue(Operation::PutEvidence, fault);
-    }
-    let offer = bench.accept("ann").await;
-    bench.until("a table", |active| accepted(active, &offer) == 1).await;
-    assert_eq!(bench.region.drain(10_000).await, 0);
-    let total = evidence_before(&*store, Timestamp::from_ms(0)).await.expect("readable").expect("evidence");
-    assert_eq!(total.counts().of(&offer, "app"), Outcomes::new(1, 0, 1));
-}
-
-#[actix::test]
-async fn a_turn_that_was_not_saved_counts_nothing_and_its_repetition_once() {
-    let store = faulty();
-    let bench = start(&store, 1);
-    bench.store.queue(Operation::Save, Fault::FailBefore(StoreError::Unavailable("switched off".into())));
-    let question = Command::Decide(Box::new(request("app", Direction::Inbound)));
-    assert!(bench.call("ann", question).await.is_err());
-    assert_eq!(bench.region.evidence().changes, 0);
-    bench.accept("ann").await;
-    assert_eq!(bench.region.evidence().changes, 2);
-}
-
-#[actix::test]
-async fn a_former_owner_cannot_overwrite_its_successors_counts() {
-    let store = faulty();
-    let former = start(&store, 1);
-    let offer = former.accept("ann").await;
-    let successor = start(&store, 2);
-    successor.accept("ann's neighbour").await;
-    successor.region.drain(10_000).await;
-    former.region.drain(10_000).await;
-    let total = evidence_before(&*store, Timestamp::from_ms(0)).await.expect("readable").expect("evidence");
-    let kept = total.counts().of(&offer, "app").accepted();
-    assert!((1..=2).contains(&kept), "{kept}: the successor's is there, the former owner's if it came first");
-    for evidence in store.all_evidence().await.expect("readable") {
-        let counts = OutcomeCounts::decode(&evidence.body).expect("readable");
-        assert!(counts.changes() >= 2, "each owner counted a showing and an acceptance");
     }
 }
 

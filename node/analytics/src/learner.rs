@@ -1,13 +1,13 @@
-//! Learns who likes what: reads outcomes from the log of facts, and has all nodes decide by what they teach.
+//! Learns who likes what from a sample of decisions, and has all nodes decide by it.
 //!
-//! One node learns at a time, the owner of the shard that its key falls into. It waits until an outcome is ripe (`awaited`), reads
-//! the decision with the tags as they were then, keeps the latest outcomes (`examples`) and some customers' histories
-//! (`histories`), judges the rungs (`tiers`) and freezes
-//! tables of them ([`shared`]). All nodes read the table that its state names. When the learner's node is gone the next one reads on from the
-//! stored position, and until then everybody decides by the last table. Leaves out what is learned ([`actors::learning`]).
+//! All nodes draw the sample as they count their logs (`sources`, `sample`). One node learns at a time: it reads the matured decisions
+//! with the tags as they were then (`examples`) and some customers' histories (`histories`), judges the tiers (`tiers`) and freezes
+//! tables of them (`shared`). All nodes read the table that its record names. The learner keeps no other state, so its successor reads
+//! the sample and publishes at once. Leaves out what is learned ([`actors::learning`]).
 
 pub mod news;
-mod awaited;
+pub(crate) mod sample;
+pub(crate) mod sources;
 mod examples;
 mod histories;
 mod tiers;
@@ -15,43 +15,43 @@ pub(crate) mod shared;
 pub(crate) mod model_retention;
 pub mod model_files;
 
+use crate::counting::{MERGED, UNWOKEN_EVERY, is_woken_within};
 use crate::metrics;
 use actors::Timestamp;
+use actors::base::timestamp::DAY_MS;
+use actors::learning::InteractionTable;
 use actors::learning::active::Active;
 use actors::learning::rungs::Fallback;
 use actors::learning::rungs::RungFault;
-use actors::learning::{InteractionTable, OfferModel};
 use actors::playbook::{ModelChoice, Playbook};
 use actors::serving::options::Clock;
-use awaited::{Awaited, Showing};
-use examples::Lessons;
-use histories::{Histories, apart};
-use node_runtime::consumer::{Checkpoint, Consumer};
+use examples::{CACHED_FOR, Examples};
+use histories::Histories;
 use node_runtime::jobs::{Job, JobContext};
 use node_runtime::routing::NodeState;
 use node_runtime::store::kv::Revision;
 use node_runtime::store::model_tables::find_table;
 use node_web::Core;
+use sample::{Entry, Pointer, Sample, Stratum};
 use shared::{LEARNER, LearnerState};
 use std::cell::Cell;
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::{Store, StoreError};
 use tiers::Gates;
 use tokio::time::Instant;
-use tracing::{info, warn};
+use tracing::{debug, info, warn};
 
-/// Turns read from the store at once.
-const TURNS_AT_ONCE: usize = 500;
-/// How often a learner without news looks for some, and whether it is still to learn.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
-/// Who reads facts older than this has some to catch up with, in milliseconds: 5 s.
-const BEHIND_MS: i64 = 5_000;
-/// How often a node looks which table is in force.
-const FOLLOW_EVERY: Duration = Duration::from_secs(1);
+/// How often the jobs check what they have in memory.
+const TICK: Duration = Duration::from_millis(250);
+/// The sample is read at most once a second while it is small, and then once a minute.
+const READ_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
+/// For this long a table is not replaced by one from a far smaller sample, as there is after an upgrade.
+const LARGER_TABLE_STAYS_MS: i64 = 30 * DAY_MS;
 /// How often a model that took too long is tried again: perhaps the machine was busy.
 const SLOW_TRIED_EVERY: Duration = Duration::from_secs(60);
-/// The delay before a restart, which reads facts again.
+/// The delay before a restart, which reads the sample again.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 /// Between two tables at least.
 const BETWEEN_TABLES: Duration = Duration::from_secs(1);
@@ -74,14 +74,29 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
         clock: Arc::clone(&core.clock),
     };
     let (learning, following) = (learner(core), learner(core));
-    let job = Job::periodic("learner", LOOK_EVERY).retry_after(RETRY_AFTER);
-    core.jobs.singleton(job, &core.node, async move |job| Ok(learning.learn_on(job).await?));
+    let job = |name, key| Job::periodic(name, UNWOKEN_EVERY).watching(key).retry_after(RETRY_AFTER);
+    core.jobs
+        .singleton(job(LEARNER, MERGED), &core.node, async move |job| Ok(learning.learn_on(job).await?));
     let (logged, tried_at) = (Cell::new(None), Cell::new(Instant::now()));
-    core.jobs.on_every_node(Job::periodic("models", FOLLOW_EVERY).watching(LEARNER), async move |_| {
-        let followed = following.take_over_table().await;
-        following.check_tiers(&logged, &tried_at).await;
-        Ok(followed?)
+    core.jobs.on_every_node(job("models", LEARNER), async move |job| {
+        let mut is_stale = true;
+        loop {
+            let mut followed = Ok(());
+            if is_stale && following.learning_playbook().is_some() {
+                (followed, is_stale) = (following.take_over_table().await, false);
+            }
+            following.check_tiers(&logged, &tried_at).await;
+            followed?;
+            is_stale |= is_woken_within(job, TICK).await;
+        }
     });
+}
+
+/// Does what takes long beside the threads that serve others.
+pub(crate) async fn apart<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, StoreError> {
+    tokio::task::spawn_blocking(work).await.map_err(|error| StoreError::Unavailable(error.to_string()))
 }
 
 /// What the learner works with.
@@ -145,27 +160,17 @@ impl Learner {
         self.node.playbook().filter(|active| active.playbook.learning.strength().is_some())
     }
 
-    /// Learns from what is stored, until the playbook stops learning or another node has learned.
+    /// Learns while the playbook does. Starts over whenever another node has learned.
     async fn learn_on(&self, job: &JobContext) -> Result<(), StoreError> {
-        if self.learning_playbook().is_none() {
-            return Ok(());
-        }
-        if let Err(error) = self.take_over_table().await {
-            warn!(%error, "the last table of interactions can't be read: it is learned anew");
-        }
-        let mut learning = Learning::begin(self).await?;
-        while let Some(active) = self.learning_playbook() {
-            let has_more = learning.read_on(&active).await?;
-            learning.take_ripe(&active).await?;
-            if !has_more && learning.is_due(job) && !learning.publish(&active).await? {
-                return Ok(());
+        loop {
+            if self.learning_playbook().is_some() {
+                if let Err(error) = self.take_over_table().await {
+                    warn!(%error, "the last table of interactions can't be read: it is learned anew");
+                }
+                Learning::begin(self).await?.run(job).await?;
             }
-            if !has_more {
-                learning.lessons.forget_erased(&*self.store).await?;
-                job.idle().await;
-            }
+            is_woken_within(job, TICK).await;
         }
-        Ok(())
     }
 }
 
@@ -173,129 +178,117 @@ impl Learner {
 struct Learning<'a> {
     learner: &'a Learner,
     revision: Revision,
-    consumer: Consumer,
-    /// Up to when all facts are heard.
-    heard_until: Timestamp,
-    awaited: Awaited,
+    sample: Sample,
+    /// The sample as it was read last, and the time by which it had matured.
+    entries: Vec<Entry>,
+    matured_at: Timestamp,
+    /// The entries that the last table was learned from, and how many others there are.
+    learned: HashSet<Pointer>,
+    news: usize,
+    examples: Examples,
     histories: Histories,
-    lessons: Lessons,
+    /// For which playbook and since when those two have read.
+    cached: Option<(Arc<Playbook>, Instant)>,
     gates: Gates,
-    /// The table that outcomes are judged by: the last one.
-    table: Option<Arc<InteractionTable>>,
-    /// Its rungs, laid out for this playbook.
-    models: Vec<Arc<OfferModel>>,
-    playbook: Option<Arc<Playbook>>,
-    /// Outcomes in the last table.
-    learned: u64,
     learned_at: Instant,
-    /// How long to wait for the next one.
+    /// How long to wait for the next table.
     pause: Duration,
 }
 
 impl<'a> Learning<'a> {
     async fn begin(learner: &'a Learner) -> Result<Self, StoreError> {
-        let (state, revision) = LearnerState::document(&*learner.store).read().await?;
+        let (_, revision) = LearnerState::document(&*learner.store).read().await?;
         let table = learner.node.playbook().and_then(|active| active.interactions);
         Ok(Learning {
             learner,
             revision,
-            consumer: Consumer::new(LEARNER, state.and_then(|state| state.from).unwrap_or_default()),
-            heard_until: Timestamp::MIN,
-            awaited: Awaited::default(),
+            sample: Sample::default(),
+            entries: Vec::new(),
+            matured_at: Timestamp::MIN,
+            learned: HashSet::new(),
+            news: 0,
+            examples: Examples::default(),
             histories: Histories::default(),
-            lessons: Lessons::default(),
+            cached: None,
             gates: Gates::new(table.as_deref()),
-            table: None,
-            models: Vec::new(),
-            playbook: None,
-            learned: 0,
             learned_at: Instant::now(),
             pause: BETWEEN_TABLES,
         })
     }
 
-    /// Hears the next facts; whether there are others that happened a while ago.
-    async fn read_on(&mut self, active: &Active) -> Result<bool, StoreError> {
-        let now = (self.learner.clock)();
-        let mut after = self.consumer.checkpoint().place().unwrap_or_default();
-        let turns = self.consumer.poll(&*self.learner.store, TURNS_AT_ONCE).await?;
-        let next = self.consumer.checkpoint().place().unwrap_or_default();
-        // By the clock, a showing of last week would be ripe before the page with its yes is read.
-        self.heard_until = if next > after { Timestamp::from_ms(next.at_us / 1_000) } else { now };
-        let is_central = active.playbook.learning.model() == ModelChoice::Central;
-        for turn in &turns {
-            let Some(customer) = &turn.customer else { continue };
-            for news in news::news_of(turn, &active.playbook) {
-                self.awaited.hear(customer, &news, after);
-                if is_central {
-                    self.histories.hear(customer, &news, after);
-                }
+    /// Returns when the playbook stops learning or another node has learned.
+    async fn run(&mut self, job: &JobContext) -> Result<(), StoreError> {
+        let (mut is_stale, mut next_read) = (true, Instant::now());
+        while let Some(active) = self.learner.learning_playbook() {
+            let is_outdated = |(playbook, since): &mut (Arc<Playbook>, Instant)| {
+                !Arc::ptr_eq(playbook, &active.playbook) || since.elapsed() >= CACHED_FOR
+            };
+            if self.cached.take_if(is_outdated).is_some() {
+                self.examples = Examples::default();
+                self.histories.clear();
             }
-            after = turn.place;
-        }
-        let behind_us = now.ms().saturating_sub(BEHIND_MS).saturating_mul(1_000);
-        Ok(turns.last().is_some_and(|last| last.place.at_us < behind_us))
-    }
-
-    /// Learns from the showings whose time to answer is over.
-    async fn take_ripe(&mut self, active: &Active) -> Result<(), StoreError> {
-        let is_laid_out = match (&self.table, &active.interactions) {
-            (Some(ours), Some(table)) => Arc::ptr_eq(ours, table),
-            (None, None) => true,
-            _ => false,
-        };
-        // Offers stand elsewhere in another playbook.
-        let is_same = self.playbook.as_ref().is_some_and(|ours| Arc::ptr_eq(ours, &active.playbook));
-        if !is_same {
-            self.lessons.forget_closed_tags(&active.playbook);
-        }
-        if !is_laid_out || !is_same {
-            self.playbook = Some(Arc::clone(&active.playbook));
-            self.table.clone_from(&active.interactions);
-            self.models =
-                self.table.as_ref().map_or_else(Vec::new, |table| tiers::lay_out(&active.playbook, table));
-        }
-        while let Some(showing) = self.awaited.next_ripe(self.heard_until) {
-            self.learn_from(showing, active).await?;
-        }
-        Ok(())
-    }
-
-    async fn learn_from(&mut self, showing: Showing, active: &Active) -> Result<(), StoreError> {
-        let row = news::logged(&*self.learner.store, &showing.customer, &showing.decision_id).await?;
-        let Some((customer, logged)) = row else { return Ok(()) };
-        let told = match logged.lesson(&customer, active, &self.models, showing.accepted) {
-            Ok(Some(told)) => told,
-            Ok(None) => return Ok(()),
-            Err(error) => {
-                // One row that nobody can read must not end all learning.
-                warn!(%error, "a decision can't be learned from");
-                return Ok(());
+            let now = (self.learner.clock)();
+            is_stale |= self.sample.next_ripe.is_some_and(|at| at <= now);
+            if is_stale && (Instant::now() >= next_read || job.is_awaited()) {
+                (self.entries, self.matured_at) = (self.sample.read(&*self.learner.store, now).await?, now);
+                self.news =
+                    self.entries.iter().filter(|entry| !self.learned.contains(&entry.pointer)).count();
+                let pause = if (self.entries.len() as u64) < MANY { READ_PAUSES.0 } else { READ_PAUSES.1 };
+                (is_stale, next_read) = (false, Instant::now() + pause);
             }
-        };
-        // What a table was learned from does not judge it: after a change of nodes it is read once more.
-        if self.table.as_ref().is_some_and(|table| showing.ripe_at > table.body.learned_at) {
-            self.gates.judge(&told);
+            if self.is_due(job) && !self.publish(&active).await? {
+                break;
+            }
+            is_stale |= is_woken_within(job, TICK).await;
         }
-        self.lessons.add(told.lesson, showing);
         Ok(())
     }
 
     fn is_due(&self, job: &JobContext) -> bool {
-        let (heard, waited) = (self.lessons.heard(), self.learned_at.elapsed());
-        let news = heard - self.learned;
-        let waits_max = if heard < MANY { FIRST_TABLES_WAIT_MAX } else { TABLE_WAITS_MAX };
-        let enough = news as f64 >= heard as f64 * NEWS_PART || waited >= waits_max;
-        news > 0 && (enough && waited >= self.pause || job.is_awaited())
+        let (size, waited) = (self.entries.len() as u64, self.learned_at.elapsed());
+        let waits_max = if size < MANY { FIRST_TABLES_WAIT_MAX } else { TABLE_WAITS_MAX };
+        let enough = self.news as f64 >= size as f64 * NEWS_PART || waited >= waits_max;
+        self.news > 0 && (enough && waited >= self.pause || job.is_awaited())
     }
 
-    /// Freezes a table and has it used; false: somebody else has learned, and this has to begin anew.
+    /// Learns from the sample as it was read last; false: somebody else has learned, and this has to begin anew.
     async fn publish(&mut self, active: &Active) -> Result<bool, StoreError> {
         let began = Instant::now();
-        let (now, standings) = ((self.learner.clock)(), self.gates.standing());
+        (self.learned, self.news) = (self.entries.iter().map(|entry| entry.pointer).collect(), 0);
+        if let Some(table) = self.learn(active).await? {
+            let store = &*self.learner.store;
+            shared::store_table(store, &table, (self.learner.clock)()).await?;
+            let state = LearnerState { table: Some(table.id().clone()) };
+            if !LearnerState::document(store).replace(&mut self.revision, &state).await? {
+                return Ok(false);
+            }
+            self.learner.teach(Arc::new(table)).await?;
+        }
+        (self.learned_at, self.pause) = (Instant::now(), BETWEEN_TABLES.max(began.elapsed() * WORK_PART));
+        Ok(true)
+    }
+
+    /// The next table; `None`: the sample is too small.
+    async fn learn(&mut self, active: &Active) -> Result<Option<InteractionTable>, StoreError> {
+        let (store, now, before) = (&*self.learner.store, self.matured_at, active.interactions.clone());
+        let size =
+            self.entries.iter().filter(|entry| entry.pointer.stratum == Stratum::Decisions).count() as u64;
+        let recent =
+            before.as_ref().filter(|table| now.since_ms(table.body.learned_at) < LARGER_TABLE_STAYS_MS);
+        if recent.is_some_and(|table| size < table.body.learned_from.min(MANY) / 4) {
+            return Ok(None);
+        }
+        self.cached.get_or_insert_with(|| (Arc::clone(&active.playbook), Instant::now()));
+        let examples = self.examples.read(store, &self.entries, &active.playbook).await?;
+        let models = before.as_ref().map_or_else(Vec::new, |table| tiers::lay_out(&active.playbook, table));
+        let lessons = self.examples.lessons(store, &examples, (active, &models), &mut self.gates).await?;
+        debug!(examples = examples.len(), impressions = lessons.len(), "read the learner's sample");
+        if lessons.is_empty() {
+            return Ok(None);
+        }
+        let standings = self.gates.standing();
         let standing = &standings.0;
-        let before = self.table.as_ref().map(|table| table.body.standing.leads);
-        if before.is_some_and(|before| before != standing.leads) {
+        if before.as_ref().is_some_and(|table| table.body.standing.leads != standing.leads) {
             match standing.leads {
                 true => info!(gain = standing.gain, "the learned model decides again"),
                 false => warn!(
@@ -304,28 +297,23 @@ impl<'a> Learning<'a> {
                 ),
             }
         }
-        let (before, playbook) = (self.table.clone(), Arc::clone(&active.playbook));
-        let central = self.histories.learn(&*self.learner.store, active, self.heard_until).await?;
-        let central = central.or_else(|| before.as_ref()?.upper.central.clone());
-        let lessons = std::mem::take(&mut self.lessons);
-        let table;
-        (table, self.lessons) =
-            apart(move || (lessons.learn(before.as_deref(), &playbook, central, now, standings), lessons))
-                .await?;
-        shared::store_table(&*self.learner.store, &table, now).await?;
-        let oldest = [self.lessons.oldest(), self.awaited.oldest(), self.histories.oldest()]
-            .into_iter()
-            .flatten()
-            .min();
-        let from =
-            oldest.map_or_else(|| self.consumer.checkpoint().clone(), |oldest| Checkpoint::at(Some(oldest)));
-        let state = LearnerState { table: Some(table.id().clone()), from: Some(from) };
-        if !LearnerState::document(&*self.learner.store).replace(&mut self.revision, &state).await? {
-            return Ok(false);
+        let mut central = None;
+        if active.playbook.learning.model() == ModelChoice::Central {
+            self.histories.follow(store, &self.entries, active).await?;
+            central = self.histories.learn(store, active, now).await?;
         }
-        self.learner.teach(Arc::new(table)).await?;
-        (self.learned, self.learned_at) = (self.lessons.heard(), Instant::now());
-        self.pause = BETWEEN_TABLES.max(began.elapsed() * WORK_PART);
-        Ok(true)
+        let central = central.or_else(|| before.as_ref()?.upper.central.clone());
+        let outcomes = before.as_ref().map_or(0, |table| {
+            let new =
+                examples.iter().filter(|one| one.offer.is_some() && one.ripe_at > table.body.learned_at);
+            // While nothing has left the sample, its size is exact.
+            let is_whole = table.body.outcomes <= lessons.len() as u64 && size < MANY;
+            if is_whole { 0 } else { table.body.outcomes + new.count() as u64 }
+        });
+        let (outcomes, playbook) = (outcomes.max(lessons.len() as u64), Arc::clone(&active.playbook));
+        let learn = move || {
+            examples::learn((&lessons, outcomes), before.as_deref(), &playbook, central, now, standings)
+        };
+        apart(learn).await.map(Some)
     }
 }

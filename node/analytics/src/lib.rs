@@ -1,5 +1,6 @@
 //! What is computed from the fact log: reports, experiments and backtests ([`results`]), and the models that decisions use ([`learner`]).
 
+pub mod counting;
 pub mod results;
 pub mod learner;
 mod http;
@@ -15,7 +16,7 @@ pub const FEATURE: Feature = Feature {
         Ok(())
     },
     start_jobs: |core| {
-        results::counter::start_job(core);
+        counting::start_jobs(core);
         results::watch::start_jobs(core);
         learner::start_jobs(core);
         learner::model_retention::start_job(core);

@@ -3,8 +3,9 @@
 use actors::learning::PriorTable;
 use actors::learning::rungs::RungFault;
 use actors::playbook::ModelChoice;
-use metrics::{describe_gauge, gauge};
+use metrics::{counter, describe_counter, describe_gauge, gauge};
 
+const COUNTED_TURNS: &str = "node_counted_turns_total";
 const DRIFTED_RATES: &str = "node_drifted_rates";
 const LEARNED_MODEL: &str = "node_learned_model_decides";
 const LEARNING_RUNG: &str = "node_learning_rung_decides";
@@ -12,6 +13,10 @@ const LEARNING_FAULT: &str = "node_learning_rung_fault";
 
 /// Describes these metrics to the recorder.
 pub(crate) fn describe() {
+    describe_counter!(
+        COUNTED_TURNS,
+        "turns of the fact log that this node added up for reports and outcome counts"
+    );
     describe_gauge!(
         DRIFTED_RATES,
         "rates of offers, channels, segments and arms that left what they were; 0 on nodes that do not count results"
@@ -28,6 +33,11 @@ pub(crate) fn describe() {
         LEARNING_FAULT,
         "1 while a rung that would decide is missing, broken, slow or drifting, and a lower one decides"
     );
+}
+
+/// Counts turns that this node has added up.
+pub(crate) fn count_turns(count: usize) {
+    counter!(COUNTED_TURNS).increment(count as u64);
 }
 
 /// Whether the learned model decides on this node.

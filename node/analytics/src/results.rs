@@ -1,12 +1,11 @@
 //! What decisions brought: counts kept beside the log of facts, and the reports made of them.
 //!
-//! Every turn tells what it adds to which count ([`actors::command::results`]). One node, the owner of the shard that the counter's name
-//! falls into, adds that up ([`counter`]) in rows of a month each ([`rows`]). So a report reads a few rows, however many customers there
-//! are, and stays when the offer or the experiment is gone. Leaves out how sure a difference is ([`actors::statistics`]).
+//! Every turn records what it adds to which count ([`actors::command::results`]). All nodes add that up ([`crate::counting`]) in a row
+//! for each day ([`rows`]). So a report reads a few rows, however many customers there are, and stays when the offer or the experiment
+//! is gone. Leaves out how sure a difference is ([`actors::statistics`]).
 
 pub mod counts;
 pub mod rows;
-pub mod counter;
 pub mod report;
 pub mod summary;
 pub mod query;
@@ -14,6 +13,3 @@ pub mod kpis;
 pub mod drift;
 pub mod watch;
 pub(crate) mod backtest_run;
-
-#[cfg(test)]
-mod tests;

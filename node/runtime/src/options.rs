@@ -180,6 +180,8 @@ pub struct NodeOptions {
     /// How long facts are kept (`GET /v1/facts`), in days, 1 to 7300: a reader that was away for longer has missed some.
     /// Default 400, as decisions.
     pub facts_days: u32,
+    /// How long the counts of reports are kept after their last change, in days, 35 to 7300. Default 1830 (five years).
+    pub reports_days: u32,
     /// How long it is kept what people did (`rapport audit`), in days, 1 to 7300. Default 730 (two years).
     pub audit_days: u32,
     /// Up to this size of the embedded store's file, in bytes, the node writes it anew within an hour after customers were erased,
@@ -289,6 +291,7 @@ impl Default for NodeOptions {
             decision_rows_days: 400,
             plan_rows_days: 3650,
             facts_days: 400,
+            reports_days: 1_830,
             audit_days: 730,
             rewrite_bytes_max: 256 << 20,
             free_disk_bytes_min: 64 << 20,

@@ -105,7 +105,7 @@ fn an_unreadable_record_fails_its_job_and_leaves_the_node_ready() {
 fn a_singleton_runs_on_one_of_three_nodes_and_moves_when_that_node_is_cut_off() {
     let Setup { cluster, clients, _dir, .. } = start(3);
     let running = || -> Vec<usize> {
-        (0..clients.len()).filter(|number| job(&clients[*number], "results")["state"] != "standby").collect()
+        (0..clients.len()).filter(|number| job(&clients[*number], "counts")["state"] != "standby").collect()
     };
     wait_until("all three vote and own shards", || {
         clients.iter().all(|client| client.get("/v1/cluster").json()["owned_shards"].as_u64() >= Some(5))
@@ -114,7 +114,7 @@ fn a_singleton_runs_on_one_of_three_nodes_and_moves_when_that_node_is_cut_off() 
     wait_until("all nodes name the one that counts", || {
         let [only] = running()[..] else { return false };
         first.set(only);
-        clients.iter().all(|client| job(client, "results")["owner"] == format!("n{only}"))
+        clients.iter().all(|client| job(client, "counts")["owner"] == format!("n{only}"))
     });
     let first = first.get();
 
@@ -128,7 +128,8 @@ fn a_singleton_runs_on_one_of_three_nodes_and_moves_when_that_node_is_cut_off() 
 #[test]
 fn a_hold_and_a_revocation_reach_a_node_that_is_cut_off_from_its_peers() {
     let Setup { cluster, clients, _dir, .. } = start(3);
-    let made = clients[0].json("POST", "/v1/access/tokens", &json!({"name": "ops", "role": "operator"})).json();
+    let made =
+        clients[0].json("POST", "/v1/access/tokens", &json!({"name": "ops", "role": "operator"})).json();
     let with_token = || {
         super::access::ask(&clients[2], made["token"].as_str().unwrap(), "GET", "/v1/jobs", &Json::Null)
             .status

@@ -11,9 +11,8 @@ use crate::key_value::scan_start;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerStore, DecisionLog, DecisionRow, DueIndex, DueRow, Erasure,
     EvidenceStore, FactLog, FactPage, FactPlace, Fence, Forgotten, KeyValueStore, LogInfo, Page, PlanRow,
-    PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, ShardEvidence, Store, StoreError,
-    StoreFuture, StoredCustomer, StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage, WalkPlace,
-    metrics,
+    PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, Store, StoreError, StoreFuture,
+    StoredCustomer, StoredDictionary, StoredFacts, TotalLease, TotalStore, WalkPage, WalkPlace, metrics,
 };
 use crate::{Row, RowRange, RowStore};
 use std::sync::Arc;
@@ -180,16 +179,12 @@ impl PlaybookStore for Embedded {
 }
 
 impl EvidenceStore for Embedded {
-    fn put_evidence(&self, evidence: ShardEvidence) -> StoreFuture<'_, ()> {
-        Box::pin(async { self.write(Write::PutEvidence(evidence)).await.map(drop) })
+    fn shard_evidence(&self, part: u32) -> StoreFuture<'_, Vec<Vec<u8>>> {
+        Box::pin(self.read(move |reader| reader.evidence(part)))
     }
 
-    fn evidence(&self, shard: u32) -> StoreFuture<'_, Option<ShardEvidence>> {
-        Box::pin(async move { Ok(self.read(move |reader| reader.evidence(shard, shard)).await?.pop()) })
-    }
-
-    fn all_evidence(&self) -> StoreFuture<'_, Vec<ShardEvidence>> {
-        Box::pin(self.read(|reader| reader.evidence(0, u32::MAX)))
+    fn delete_shard_evidence(&self) -> StoreFuture<'_, ()> {
+        Box::pin(async { self.write(Write::DeleteShardEvidence).await.map(drop) })
     }
 
     fn put_evidence_table<'a>(&'a self, id: &'a str, body: Arc<[u8]>) -> StoreFuture<'a, ()> {

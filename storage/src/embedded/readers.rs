@@ -9,7 +9,7 @@ use super::schema::slots;
 use super::statements::RECORD;
 use crate::{
     Activation, ContactRow, CustomerKey, DecisionRow, DueRow, Fence, Page, PlanRow, PlaybookRow, Record,
-    ShardEvidence, StoredCustomer, StoredDictionary, WalkPage, WalkPlace,
+    StoredCustomer, StoredDictionary, WalkPage, WalkPlace,
 };
 use rusqlite::{Connection, OptionalExtension, Result, Row, Statement, params};
 use std::sync::Arc;
@@ -99,7 +99,7 @@ impl<'c> Reader<'c> {
             granted_total: conn.prepare("select granted from totals where name = ?1")?,
             totals: conn.prepare("select name, granted from totals order by name")?,
             evidence: conn
-                .prepare("select shard, fence, body from evidence where shard between ?1 and ?2 order by shard")?,
+                .prepare("select body from evidence where shard % ?1 = ?2 order by shard")?,
             evidence_table: conn.prepare("select body from evidence_tables where id = ?1")?,
             due: conn.prepare(
                 "select at_ms, customer, key from due where shard = ?1 and at_ms < ?2
@@ -205,16 +205,8 @@ impl<'c> Reader<'c> {
         self.activations.query_map([], row)?.collect()
     }
 
-    /// The evidence of the shards from `first` to `last`.
-    pub(super) fn evidence(&mut self, first: u32, last: u32) -> Result<Vec<ShardEvidence>> {
-        let row = |row: &Row<'_>| {
-            Ok(ShardEvidence {
-                shard: row.get(0)?,
-                fence: Fence(row.get::<_, i64>(1)? as u64),
-                body: bytes(row, 2)?,
-            })
-        };
-        self.evidence.query_map([first, last], row)?.collect()
+    pub(super) fn evidence(&mut self, part: u32) -> Result<Vec<Vec<u8>>> {
+        self.evidence.query_map([crate::evidence_store::RELEASED_PARTS, part], |row| row.get(0))?.collect()
     }
 
     pub(super) fn due(&mut self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<DueRow>> {

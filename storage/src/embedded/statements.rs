@@ -10,11 +10,11 @@ use super::latest::{LatestState, LatestStates};
 use super::schema::{PROBE, slots};
 use super::writer::{Write, WriteOutcome};
 use crate::compare_and_set::{
-    StoredVersion, admit_activation, admit_erase, admit_fence, admit_next, admit_restore, admit_save,
+    StoredVersion, admit_activation, admit_erase, admit_next, admit_restore, admit_save,
 };
 use crate::{
-    Activation, CustomerKey, DueRow, Erasure, Fence, PlaybookRow, Save, ShardEvidence, StoreError,
-    StoredDictionary, TotalLease, grantable,
+    Activation, CustomerKey, DueRow, Erasure, Fence, PlaybookRow, Save, StoreError, StoredDictionary,
+    TotalLease, grantable,
 };
 use rusqlite::{Connection, OptionalExtension, Result, Statement, params};
 
@@ -53,8 +53,7 @@ pub(super) struct WriterStatements<'c> {
     find_total: Statement<'c>,
     put_total: Statement<'c>,
     give_back_total: Statement<'c>,
-    find_evidence: Statement<'c>,
-    put_evidence: Statement<'c>,
+    delete_shard_evidence: Statement<'c>,
     put_evidence_table: Statement<'c>,
     delete_evidence_table: Statement<'c>,
     put_due: Statement<'c>,
@@ -137,9 +136,7 @@ impl<'c> WriterStatements<'c> {
             put_total: conn.prepare("insert or replace into totals(name, granted) values(?1,?2)")?,
             give_back_total: conn
                 .prepare("update totals set granted = max(0, granted - ?2) where name = ?1")?,
-            find_evidence: conn.prepare("select fence from evidence where shard = ?1")?,
-            put_evidence: conn
-                .prepare("insert or replace into evidence(shard, fence, body) values(?1,?2,?3)")?,
+            delete_shard_evidence: conn.prepare("delete from evidence")?,
             put_due: conn
                 .prepare("insert or ignore into due(shard, at_ms, customer, key) values(?1,?2,?3,?4)")?,
             remove_due: conn
@@ -187,7 +184,10 @@ impl<'c> WriterStatements<'c> {
                 self.give_back_total.execute(params![name, units])?;
                 Ok(Ok(WriteOutcome::Written))
             }
-            Write::PutEvidence(evidence) => self.put_evidence(evidence),
+            Write::DeleteShardEvidence => {
+                self.delete_shard_evidence.execute([])?;
+                Ok(Ok(WriteOutcome::Written))
+            }
             Write::Record { key, expected, record } => {
                 let stored: Option<String> = self.record.query_row([key], |row| row.get(0)).optional()?;
                 match record {
@@ -334,18 +334,6 @@ impl<'c> WriterStatements<'c> {
             0 => Ok(Err(StoreError::Unavailable("only a stored playbook can become active".into()))),
             _ => Ok(Ok(WriteOutcome::Written)),
         }
-    }
-
-    fn put_evidence(&mut self, evidence: &ShardEvidence) -> Result<Result<WriteOutcome, StoreError>> {
-        let shard = i64::from(evidence.shard);
-        let stored = self.find_evidence.query_row([shard], |row| row.get::<_, i64>(0)).optional()?;
-        if let Some(stored) = stored
-            && let Err(refusal) = admit_fence(Fence(stored as u64), evidence.fence)
-        {
-            return Ok(Err(refusal));
-        }
-        self.put_evidence.execute(params![shard, evidence.fence.0 as i64, &evidence.body[..]])?;
-        Ok(Ok(WriteOutcome::Written))
     }
 
     fn put_dictionary(&mut self, dictionary: &StoredDictionary) -> Result<Result<WriteOutcome, StoreError>> {

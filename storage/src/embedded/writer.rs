@@ -15,7 +15,7 @@ use crate::key_value::HOLDS_KEY;
 use crate::metrics::{self, Stopwatch};
 use crate::{
     Activation, CustomerKey, DueRow, Erasure, Fence, Forgotten, PlaybookRow, Record, RowsBefore, Save,
-    ShardEvidence, StoreError, StoredDictionary, StoredFacts, TotalLease,
+    StoreError, StoredDictionary, StoredFacts, TotalLease,
 };
 use rusqlite::{Connection, ErrorCode, ffi};
 use std::sync::Arc;
@@ -56,7 +56,7 @@ pub(super) enum Write {
         name: String,
         units: u64,
     },
-    PutEvidence(ShardEvidence),
+    DeleteShardEvidence,
     RestoreFacts(Vec<StoredFacts>),
     /// Without a `record` it deletes.
     Record {
@@ -96,7 +96,7 @@ impl Write {
             Write::PutPlaybook(_)
             | Write::Activate { .. }
             | Write::PutDictionary(_)
-            | Write::PutEvidence(_)
+            | Write::DeleteShardEvidence
             | Write::RestoreFacts(_)
             | Write::Record { .. }
             | Write::Rows(_)

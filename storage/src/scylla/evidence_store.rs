@@ -1,60 +1,11 @@
-//! What shards have counted, and the frozen tables made of it.
-//!
-//! Counts are compared on their fence and set by the servers: they are flushed now and then, by one owner a shard. Leaves
-//! out pieces for counts: a shard's are one cell, and whoever counts bounds them.
+//! Frozen tables, and the outcome counts that earlier releases stored for each shard.
 
 use super::{Scylla, outcome};
-use crate::{EvidenceStore, Fence, ShardEvidence, StoreError, StoreFuture};
+use crate::evidence_store::RELEASED_PARTS;
+use crate::{EvidenceStore, StoreError, StoreFuture};
 use std::sync::Arc;
 
-/// Partitions that all shards share: each stays small, and all are read in one pass at a start.
-const PARTS: u32 = 64;
-
 impl Scylla {
-    async fn put_counts(&self, evidence: &ShardEvidence) -> Result<(), StoreError> {
-        let (fence, body) = (evidence.fence.0 as i64, &evidence.body[..]);
-        let (part, shard) = place(evidence.shard);
-        let values = (fence, body, part, shard, fence);
-        if self.link.compare_and_set(&self.statements.put_evidence, values).await? {
-            return Ok(());
-        }
-        let values = (part, shard, fence, body);
-        if self.link.compare_and_set(&self.statements.put_first_evidence, values).await? {
-            return Ok(());
-        }
-        let stored = self.counts(evidence.shard).await?.map_or(Fence(0), |stored| stored.fence);
-        match stored > evidence.fence {
-            true => Err(StoreError::Fenced { stored, ours: evidence.fence }),
-            false => {
-                Err(StoreError::Unavailable("another writer of this shard's evidence came between".into()))
-            }
-        }
-    }
-
-    async fn counts(&self, shard: u32) -> Result<Option<ShardEvidence>, StoreError> {
-        let answer = self.link.read(&self.statements.evidence, place(shard)).await?;
-        let row = answer.maybe_first_row::<(i64, Vec<u8>)>().map_err(|error| outcome::of_shape(&error))?;
-        Ok(row.map(|(fence, body)| ShardEvidence { shard, fence: Fence(fence as u64), body: body.into() }))
-    }
-
-    async fn all_counts(&self) -> Result<Vec<ShardEvidence>, StoreError> {
-        let mut all = Vec::new();
-        for part in 0..PARTS {
-            let answer = self.link.read(&self.statements.all_evidence, (part as i32,)).await?;
-            let rows = answer.rows::<(i32, i64, Vec<u8>)>().map_err(|error| outcome::of_shape(&error))?;
-            for row in rows {
-                let (shard, fence, body) = row.map_err(|error| outcome::of_shape(&error))?;
-                all.push(ShardEvidence {
-                    shard: shard as u32,
-                    fence: Fence(fence as u64),
-                    body: body.into(),
-                });
-            }
-        }
-        all.sort_by_key(|evidence| evidence.shard);
-        Ok(all)
-    }
-
     async fn table_pieces(&self, id: &str) -> Result<Option<i32>, StoreError> {
         let answer = self.link.read(&self.statements.evidence_table, (id,)).await?;
         let row = answer.maybe_first_row::<(i32,)>().map_err(|error| outcome::of_shape(&error))?;
@@ -94,25 +45,26 @@ impl Scylla {
     }
 }
 
-fn place(shard: u32) -> (i32, i32) {
-    ((shard % PARTS) as i32, shard as i32)
-}
-
 fn body_id(table: &str) -> String {
     format!("evidence-{table}")
 }
 
 impl EvidenceStore for Scylla {
-    fn put_evidence(&self, evidence: ShardEvidence) -> StoreFuture<'_, ()> {
-        Box::pin(async move { self.put_counts(&evidence).await })
+    fn shard_evidence(&self, part: u32) -> StoreFuture<'_, Vec<Vec<u8>>> {
+        Box::pin(async move {
+            let answer = self.link.read(&self.statements.evidence, (part as i32,)).await?;
+            let rows = answer.rows::<(Vec<u8>,)>().map_err(|error| outcome::of_shape(&error))?;
+            rows.map(|row| row.map(|(body,)| body).map_err(|error| outcome::of_shape(&error))).collect()
+        })
     }
 
-    fn evidence(&self, shard: u32) -> StoreFuture<'_, Option<ShardEvidence>> {
-        Box::pin(self.counts(shard))
-    }
-
-    fn all_evidence(&self) -> StoreFuture<'_, Vec<ShardEvidence>> {
-        Box::pin(self.all_counts())
+    fn delete_shard_evidence(&self) -> StoreFuture<'_, ()> {
+        Box::pin(async {
+            for part in 0..RELEASED_PARTS {
+                self.link.write(&self.statements.delete_evidence, (part as i32,)).await?;
+            }
+            Ok(())
+        })
     }
 
     fn put_evidence_table<'a>(&'a self, id: &'a str, body: Arc<[u8]>) -> StoreFuture<'a, ()> {

@@ -39,10 +39,8 @@ pub(super) struct Statements {
     pub put_history: PreparedStatement,
     pub history: PreparedStatement,
     pub holders: PreparedStatement,
-    pub put_evidence: PreparedStatement,
-    pub put_first_evidence: PreparedStatement,
     pub evidence: PreparedStatement,
-    pub all_evidence: PreparedStatement,
+    pub delete_evidence: PreparedStatement,
     pub put_evidence_table: PreparedStatement,
     pub delete_evidence_table: PreparedStatement,
     pub delete_piece: PreparedStatement,
@@ -190,16 +188,8 @@ impl Statements {
             )
             .await?,
             holders: read("SELECT holder FROM ks.ownership_history WHERE one = 'all'").await?,
-            put_evidence: write(
-                "UPDATE ks.evidence SET fence = ?, body = ? WHERE part = ? AND shard = ? IF fence <= ?",
-            )
-            .await?,
-            put_first_evidence: write(
-                "INSERT INTO ks.evidence (part, shard, fence, body) VALUES (?, ?, ?, ?) IF NOT EXISTS",
-            )
-            .await?,
-            evidence: read("SELECT fence, body FROM ks.evidence WHERE part = ? AND shard = ?").await?,
-            all_evidence: read("SELECT shard, fence, body FROM ks.evidence WHERE part = ?").await?,
+            evidence: read("SELECT body FROM ks.evidence WHERE part = ?").await?,
+            delete_evidence: write("DELETE FROM ks.evidence WHERE part = ?").await?,
             put_evidence_table: write("INSERT INTO ks.evidence_tables (id, pieces) VALUES (?, ?) IF NOT EXISTS")
                 .await?,
             delete_evidence_table: write("DELETE FROM ks.evidence_tables WHERE id = ? IF EXISTS").await?,

@@ -10,8 +10,8 @@ use storage::contract::{customer, save};
 use storage::transfer::{Copied, Customers, copy};
 use storage::{
     Activation, ContactRow, CustomerKey, DecisionRow, DueRow, Embedded, EmbeddedOptions, Fence, Page,
-    PlanRow, PlaybookRow, Save, Scylla, ScyllaOptions, ShardEvidence, Store, StoreError, StoredCustomer,
-    StoredDictionary, TotalLease,
+    PlanRow, PlaybookRow, Save, Scylla, ScyllaOptions, Store, StoreError, StoredCustomer, StoredDictionary,
+    TotalLease,
 };
 
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1000 };
@@ -95,8 +95,6 @@ async fn fill(store: &dyn Store) {
     }
     for version in 1..=3 {
         store.put_dictionary(StoredDictionary { version, body: Arc::from([version as u8]) }).await.unwrap();
-        let evidence = ShardEvidence { shard: version as u32 * 70, fence: Fence(2), body: Arc::from([9]) };
-        store.put_evidence(evidence).await.unwrap();
         store.put_evidence_table(&format!("table {version}"), Arc::from([7])).await.unwrap();
         let name = format!("phones {version}");
         store.lease_total(TotalLease { name, units: version * 10, limit: 100 }).await.unwrap();
@@ -125,8 +123,6 @@ async fn everything(store: &dyn Store) -> Vec<String> {
     for (id, _) in store.playbooks().await.unwrap() {
         all.push(format!("{:?}", store.playbook(&id).await.unwrap()));
     }
-    let evidence = store.all_evidence().await.unwrap().into_iter();
-    all.extend(evidence.map(|found| format!("evidence of {}: {:?}", found.shard, found.body)));
     for id in store.evidence_tables().await.unwrap() {
         all.push(format!("{id} {:?}", store.evidence_table(&id).await.unwrap()));
     }

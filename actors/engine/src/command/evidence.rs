@@ -35,6 +35,8 @@ impl Customer {
         let showing = Showing {
             lean: self.lean(&first.offer, &decision.channel, playbook, decision.at),
             silent_at: silent_at(playbook, &first.offer, &decision.channel, decision.at),
+            decided_at: Some(decision.at),
+            is_outbound: false,
         };
         change(&first.offer, &decision.channel, outcomes).map(|change| OutcomeChange { showing, ..change })
     }

@@ -45,7 +45,7 @@ pub struct Outcome {
     pub traces: Vec<ContactTrace>,
     /// Decisions taken.
     pub decisions: Vec<LoggedDecision>,
-    /// What is to be counted as evidence once the turn is saved.
+    /// What the turn adds to the outcome counts. It is saved with the facts.
     pub evidence: Vec<OutcomeChange>,
     /// Units of totals taken and given back.
     pub units: UnitMoves,

@@ -4,6 +4,7 @@
 //! customer is erased. Both are maps of names and plain values, so that a reader passes over what it does not know. Leaves out when a fact
 //! is one (`command::facts`) and where it is kept (`storage::FactLog`).
 
+use learning::OutcomeChange;
 use playbook::base::msgpack;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
@@ -270,6 +271,24 @@ pub fn append_revision(personal: &mut Vec<u8>, revision: u64) {
 pub fn revision(personal: &[u8]) -> Option<u64> {
     let mut reader = msgpack::Reader::new(personal);
     reader.read::<serde::de::IgnoredAny>().and_then(|_| reader.read()).ok()
+}
+
+/// Appends a turn's changes of the outcome counts to its encoded facts, where readers of facts do not look.
+pub fn append_outcome_changes(bodies: &mut Vec<u8>, changes: &[OutcomeChange]) {
+    if !changes.is_empty() {
+        msgpack::write(bodies, changes);
+    }
+}
+
+/// Reads what [`append_outcome_changes`] wrote. Turns of earlier releases have none.
+///
+/// # Errors
+/// [`Unreadable`] when it is damaged.
+pub fn outcome_changes(bodies: &[u8]) -> Result<Vec<OutcomeChange>, Unreadable> {
+    let wrong = |error| Unreadable::new("facts", error);
+    let mut input = msgpack::Reader::new(bodies);
+    input.read::<serde::de::IgnoredAny>().map_err(wrong)?;
+    if input.is_at_end() { Ok(Vec::new()) } else { input.read().map_err(wrong) }
 }
 
 /// A fact as read: `Fields` is whatever the reader takes maps for.

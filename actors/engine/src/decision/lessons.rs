@@ -75,6 +75,7 @@ impl LoggedDecision {
             shown_probability: shown.shown_probability,
             value: shown.value,
             accepted,
+            weight: 1.0,
         };
         let first = probability(active.priors.prior_logit(offer_ix, channel) + lean);
         Ok(Some(ToldLesson { lesson, first, learned }))

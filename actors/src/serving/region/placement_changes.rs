@@ -1,11 +1,10 @@
 //! The region follows the placement: it takes shards over, hands them off, and lets go of those it has lost.
 //!
-//! Handing off: new calls wait, turns in flight are finished, what was leased or counted is given back, the customers in
+//! Handing off: new calls wait, turns in flight are finished, the customers in
 //! memory are forgotten, and only then is the handover confirmed. Only the moving shard waits. When it has gone, who waited
 //! hears that this node is not the owner, and asks the next one. Leaves out what is agreed (cluster).
 
-use super::LAST_WORD_MS;
-use super::place::{HeldEpoch, RunningShard, ShardPlace, ShardState};
+use super::place::{HeldEpoch, ShardPlace, ShardState};
 use crate::serving::metrics;
 use crate::serving::shared::SharedState;
 use cluster::handoff::OwnershipChange;
@@ -128,7 +127,7 @@ impl Follower {
             None => {}
             Some(HeldEpoch { epoch: served, standing: ShardState::Serving(hosted) }) if served == epoch => {
                 tokio::task::spawn_local(async move {
-                    finish(&shared, shard, &hosted).await;
+                    hosted.calls.over().await;
                     drop(hosted);
                     shared.ownership.released(shard, epoch);
                 });
@@ -143,17 +142,6 @@ impl Follower {
         if let ShardState::Leaving { since } = &before {
             metrics::handover("moved", since.elapsed());
         }
-        self.shared.evidence.let_go(shard.0);
         tracing::debug!(%shard, "let a shard go");
-    }
-}
-
-/// Finishes the turns in flight.
-async fn finish(shared: &SharedState, shard: ShardId, hosted: &RunningShard) {
-    hosted.calls.over().await;
-    let deadline = Instant::now() + Duration::from_millis(LAST_WORD_MS);
-    let kept = shared.evidence.keep_one(&*shared.store, shard.0);
-    if !matches!(tokio::time::timeout_at(deadline, kept).await, Ok(Ok(()))) {
-        tracing::warn!(%shard, "the last evidence of a shard was not kept");
     }
 }

@@ -86,7 +86,6 @@ impl Shard {
             }
             EntryAfter::Nothing => return self.erase(call, &customer).await,
         };
-        self.shared.evidence.count(self.id.0, self.epoch.0, &outcome.evidence);
         self.still_owner().map_err(|()| lost_lease(&outcome))?;
         // What leaves the system leaves only now: it is remembered, and we may speak for the customer.
         for dispatch in outcome.dispatches.drain(..) {
@@ -308,11 +307,12 @@ impl Shard {
     }
 
     fn fact_row(&self, outcome: &Outcome, revision: u64) -> Option<FactRow> {
-        if outcome.facts.is_empty() {
+        if outcome.facts.is_empty() && outcome.evidence.is_empty() {
             return None;
         }
-        let (body, mut personal) = fact::encode(&outcome.facts);
+        let (mut body, mut personal) = fact::encode(&outcome.facts);
         fact::append_revision(&mut personal, revision);
+        fact::append_outcome_changes(&mut body, &outcome.evidence);
         let at_ms = (self.shared.clock)().ms();
         Some(FactRow { at_ms, body: body.into(), personal: personal.into(), owner: self.owner.clone() })
     }

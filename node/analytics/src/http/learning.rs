@@ -5,6 +5,7 @@ pub mod import;
 pub mod showings;
 pub mod alike;
 
+use crate::counting::progress::Progress;
 use actix_web::{HttpResponse, web};
 use actors::Name;
 use actors::decision::propensity::probability;
@@ -31,7 +32,7 @@ pub async fn show(core: web::Data<Core>, query: web::Query<LearningQuery>) -> Re
     if !(1..=PAIRS_MAX).contains(&limit) {
         return Err(Problem::bad("bad_limit", format!("limit must be 1 to {PAIRS_MAX}")));
     }
-    let Some((active, standing)) = core.node.learning() else {
+    let Some(active) = core.node.playbook() else {
         return Err(Problem::missing("no_playbook", "no playbook is in force; post one to /v1/playbooks"));
     };
     let mut items = learned_priors(&active, &query, limit + 1);
@@ -40,14 +41,18 @@ pub async fn show(core: web::Data<Core>, query: web::Query<LearningQuery>) -> Re
     }
     let truncated = items.len() > limit;
     items.truncate(limit);
+    let in_force = active.evidence.as_ref().map_or(0, |table| table.counts().changes());
+    // The node knows its table without the store.
+    let progress = Progress::read(&*core.store).await.ok().flatten();
+    let counted = progress.map_or(0, |progress| progress.outcome_changes).max(in_force);
     let strength = active.playbook.learning.strength();
     Ok(reply::json(&LearningAnswer {
         enabled: strength.is_some(),
         strength,
         evidence: active.priors.evidence().cloned(),
         model: learned_model(&active),
-        counted: standing.changes,
-        waiting: standing.waiting,
+        counted,
+        waiting: counted - in_force,
         items,
         truncated,
     }))

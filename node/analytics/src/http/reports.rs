@@ -1,8 +1,8 @@
 //! What decisions brought: reports from kept counts, and figures over time.
 
+use crate::counting::progress::Progress;
 use crate::results::kpis::{self, KpisBy, figures};
-use crate::results::query::{counted_until, report_of};
-use crate::results::rows::counter_state;
+use crate::results::query::report_of;
 use crate::results::watch::{days_of, drifts_until};
 use actix_web::{HttpRequest, HttpResponse, web};
 use actors::base::day::{Day, TimeZone};
@@ -47,6 +47,7 @@ pub async fn kpis(core: web::Data<Core>, query: web::Query<KpisQuery>) -> Result
         Problem::bad("bad_by", format!("by must be one of {known}, not {by:?}"))
     })?;
     let (from, to) = days_asked(&core, query.from.as_deref(), query.to.as_deref())?;
+    let counted_until = Progress::of_totals(&*core.store).await?.counted_until(&*core.store).await?;
     let days = days_of(&*core.store, from, to.since(from) + 1).await?;
     let active = core.node.playbook();
     let playbook = active.as_ref().map(|active| &*active.playbook);
@@ -55,7 +56,7 @@ pub async fn kpis(core: web::Data<Core>, query: web::Query<KpisQuery>) -> Result
         from: from.to_string(),
         to: to.to_string(),
         by: by.word().into(),
-        counted_until: counted_until(&counter_state(&*core.store).await?),
+        counted_until,
         total,
         items,
         currency: playbook.map(|playbook| playbook.tenant.currency.clone()),
@@ -71,12 +72,13 @@ pub async fn kpis(core: web::Data<Core>, query: web::Query<KpisQuery>) -> Result
 /// 400 `bad_date`; those of the store.
 pub async fn leads(core: web::Data<Core>, query: web::Query<LeadsQuery>) -> Result<HttpResponse, Problem> {
     let (from, to) = days_asked(&core, query.from.as_deref(), query.to.as_deref())?;
+    let counted_until = Progress::of_totals(&*core.store).await?.counted_until(&*core.store).await?;
     let days = days_of(&*core.store, from, to.since(from) + 1).await?;
     let items = kpis::leads(&days, query.partner.as_deref());
     Ok(reply::json(&LeadLedgerAnswer {
         from: from.to_string(),
         to: to.to_string(),
-        counted_until: counted_until(&counter_state(&*core.store).await?),
+        counted_until,
         leads: items.iter().map(|item| item.leads).sum(),
         amount: items.iter().map(|item| item.amount).sum(),
         currency: core.node.playbook().map(|active| active.playbook.tenant.currency.clone()),

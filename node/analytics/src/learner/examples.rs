@@ -1,106 +1,243 @@
-//! The latest outcomes, as many as there is room for.
+//! The training examples of the sample, each with its weight.
+//!
+//! What is read about customers is cached for [`CACHED_FOR`] at most, so an erased customer leaves memory and later models by then.
 
-use super::awaited::Showing;
-use super::tiers::learn_upper;
-use actors::Timestamp;
+use super::news::{logged, turn_at};
+use super::sample::{Entry, Pointer, Stratum};
+use super::sources::{LOOKUPS_AT_ONCE, Sampled, sources_of};
+use super::tiers::{Gates, learn_upper};
 use actors::base::customer_id::CustomerId;
+use actors::decision::lessons::ToldLesson;
+use actors::learning::active::Active;
 use actors::learning::calibration::Calibration;
 use actors::learning::central::CentralPolicy;
 use actors::learning::gate::Standing;
 use actors::learning::upper::{UpperRungs, UpperStandings};
-use actors::learning::{InteractionTable, Lesson};
+use actors::learning::{InteractionTable, Lesson, OfferModel};
 use actors::playbook::Playbook;
-use std::collections::VecDeque;
+use actors::{Name, Timestamp};
+use futures_util::future::try_join_all;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
-use storage::{CustomerKey, FactPlace, Store, StoreError};
+use std::time::Duration;
+use storage::{Store, StoreError};
+use tracing::warn;
 
-/// Outcomes to learn from at most.
-const LESSONS_MAX: usize = 50_000;
-/// Tags in them at most: some 100 MB.
+/// How long the cache lives.
+pub const CACHED_FOR: Duration = Duration::from_secs(3_600);
+/// Tags in all examples at most: some 100 MB.
 pub const TAGS_MAX: usize = 4_000_000;
-/// Customers asked about at each look, whether they are still there: all within the hour.
-const ASKED_AT_ONCE: usize = 10;
 
-/// Outcomes, oldest first.
-#[derive(Default)]
-pub struct Lessons {
-    kept: VecDeque<(Lesson, Showing)>,
-    tags: usize,
-    heard: u64,
-    /// Which one is asked about next.
-    asked: usize,
+/// A sampled decision, and what came of it.
+#[derive(Clone, Debug)]
+pub struct Example {
+    /// Whose.
+    pub customer: Arc<str>,
+    /// Its id.
+    pub decision_id: String,
+    /// What reached the customer; `None`: nothing, as in a control group.
+    pub offer: Option<Name>,
+    /// Whether the customer took it.
+    pub accepted: bool,
+    /// For how many decisions it stands: one divided by the probability that it is in the sample.
+    pub weight: f64,
+    /// When it matured.
+    pub ripe_at: Timestamp,
+    /// Whether it is sampled whatever came of it.
+    is_unconditional: bool,
 }
 
-impl Lessons {
-    /// Keeps one more, and lets the oldest go where there is no room.
-    pub fn add(&mut self, lesson: Lesson, showing: Showing) {
-        self.heard += 1;
-        self.tags += lesson.tags.len();
-        self.kept.push_back((lesson, showing));
-        while self.kept.len() > LESSONS_MAX || self.tags > TAGS_MAX {
-            let Some((oldest, _)) = self.kept.pop_front() else { break };
-            self.tags -= oldest.tags.len();
-        }
-    }
+/// Finds the examples that the sample points to.
+#[derive(Default)]
+pub struct Examples {
+    sampled: HashMap<Pointer, Option<(Arc<str>, Sampled)>>,
+    /// By decision id.
+    lessons: HashMap<String, Option<Lesson>>,
+}
 
-    /// How many there were, those that were let go included.
-    pub fn heard(&self) -> u64 {
-        self.heard
-    }
-
-    /// Before the oldest.
-    pub fn oldest(&self) -> Option<FactPlace> {
-        self.kept.iter().map(|(_, showing)| showing.after).min()
-    }
-
-    /// A table of what they teach, after another one.
-    pub fn learn(
-        &self,
-        before: Option<&InteractionTable>,
-        playbook: &Playbook,
-        central: Option<CentralPolicy>,
-        now: Timestamp,
-        (standing, upper): (Standing, UpperStandings),
-    ) -> InteractionTable {
-        let lessons: Vec<&Lesson> = self.kept.iter().map(|(lesson, _)| lesson).collect();
-        let outcomes = before.map_or(0, |table| table.body.outcomes).max(self.heard);
-        let all = || lessons.iter().copied();
-        let modelled = playbook.models.iter().filter_map(|model| model.offer.as_ref());
-        let upper = UpperRungs {
-            central,
-            calibration: Calibration::of(all()),
-            calibration_of: modelled
-                .map(|offer| (offer.clone(), Calibration::of(all().filter(|one| one.offer == *offer))))
-                .collect(),
-            ..learn_upper(&lessons, before, upper)
-        };
-        InteractionTable::learn(&lessons, outcomes, now, standing, upper)
-    }
-
-    /// Lets go the tags that this playbook keeps from learning.
-    pub fn forget_closed_tags(&mut self, playbook: &Playbook) {
-        self.kept.iter_mut().for_each(|(lesson, _)| lesson.tags.retain(|(tag, _)| playbook.teaches(*tag)));
-        self.tags = self.kept.iter().map(|(lesson, _)| lesson.tags.len()).sum();
-    }
-
-    /// Lets go what came of customers who were erased since, some at a time.
+impl Examples {
+    /// One example for each decision among the entries, in a pseudo-random order. Erased customers have none.
     ///
     /// # Errors
     /// Those of the store.
-    pub async fn forget_erased(&mut self, store: &dyn Store) -> Result<(), StoreError> {
-        for _ in 0..ASKED_AT_ONCE.min(self.kept.len()) {
-            self.asked = if self.asked < self.kept.len() { self.asked } else { 0 };
-            let (lesson, showing) = &self.kept[self.asked];
-            let id = Arc::clone(&showing.customer);
-            let key = CustomerKey { hash: CustomerId::hash_of(&id), id };
-            match store.decision(&key, &showing.decision_id).await? {
-                Some(_) => self.asked += 1,
-                None => {
-                    self.tags -= lesson.tags.len();
-                    self.kept.remove(self.asked);
-                }
+    pub async fn read(
+        &mut self,
+        store: &dyn Store,
+        entries: &[Entry],
+        playbook: &Playbook,
+    ) -> Result<Vec<Example>, StoreError> {
+        let entries = entries.iter().filter(|entry| entry.pointer.stratum != Stratum::Histories);
+        let wanted: HashSet<Pointer> = entries.clone().map(|entry| entry.pointer).collect();
+        self.sampled.retain(|pointer, _| wanted.contains(pointer));
+        let missing: Vec<Pointer> =
+            wanted.into_iter().filter(|pointer| !self.sampled.contains_key(pointer)).collect();
+        for pointers in missing.chunks(LOOKUPS_AT_ONCE) {
+            let found =
+                try_join_all(pointers.iter().map(|pointer| follow(store, *pointer, playbook))).await?;
+            self.sampled.extend(pointers.iter().copied().zip(found));
+            tokio::task::yield_now().await;
+        }
+        let mut examples = BTreeMap::new();
+        for entry in entries {
+            let Some(Some((customer, sampled))) = self.sampled.get(&entry.pointer) else { continue };
+            // The high bits of the hash are the level.
+            let order = (CustomerId::hash_of(&sampled.decision_id) as u32, &sampled.decision_id);
+            let example = examples.entry(order).or_insert_with(|| Example {
+                customer: Arc::clone(customer),
+                decision_id: sampled.decision_id.clone(),
+                offer: None,
+                accepted: false,
+                weight: f64::MAX,
+                ripe_at: entry.ripe_at,
+                is_unconditional: entry.level >= entry.levels[Stratum::Decisions as usize],
+            });
+            let stratum = entry.pointer.stratum;
+            example.accepted |= stratum == Stratum::Accepted;
+            example.weight = example.weight.min(f64::from(1_u32 << entry.levels[stratum as usize]));
+            // Where its impression would be in the sample, only that shows that the offer reached the customer.
+            if example.offer.is_none() && (stratum == Stratum::Decisions || !example.is_unconditional) {
+                example.offer.clone_from(&sampled.offer);
             }
         }
-        Ok(())
+        Ok(examples.into_values().collect())
+    }
+
+    /// What the examples teach, as far as their tags fit into memory. Those that are new to the active table judge it first.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub async fn lessons(
+        &mut self,
+        store: &dyn Store,
+        examples: &[Example],
+        (active, models): (&Active, &[Arc<OfferModel>]),
+        gates: &mut Gates,
+    ) -> Result<Vec<Lesson>, StoreError> {
+        let learned_at = active.interactions.as_ref().map(|table| table.body.learned_at);
+        let shown: Vec<&Example> = examples.iter().filter(|example| example.offer.is_some()).collect();
+        let (mut cached, mut lessons, mut judges, mut tags) =
+            (std::mem::take(&mut self.lessons), Vec::new(), Vec::new(), 0);
+        for chunk in shown.chunks(LOOKUPS_AT_ONCE) {
+            let missing: Vec<&Example> =
+                chunk.iter().copied().filter(|one| !cached.contains_key(&one.decision_id)).collect();
+            let read =
+                try_join_all(missing.iter().map(|one| read_lesson(store, one, active, models))).await?;
+            for (example, told) in missing.into_iter().zip(read) {
+                cached.insert(example.decision_id.clone(), told.as_ref().map(|told| told.lesson.clone()));
+                // The check takes no weights, so it gets the uniform part of the sample.
+                if example.is_unconditional && learned_at.is_some_and(|at| example.ripe_at > at) {
+                    judges.extend(told.map(|told| (example.ripe_at, told)));
+                }
+            }
+            for example in chunk {
+                let lesson = cached.remove(&example.decision_id).flatten();
+                tags += lesson.as_ref().map_or(0, |lesson| lesson.tags.len());
+                lessons.extend(lesson.clone().map(|lesson| Lesson {
+                    accepted: example.accepted,
+                    weight: example.weight,
+                    ..lesson
+                }));
+                self.lessons.insert(example.decision_id.clone(), lesson);
+            }
+            if tags > TAGS_MAX {
+                break;
+            }
+            tokio::task::yield_now().await;
+        }
+        judges.sort_by_key(|(ripe_at, _)| *ripe_at);
+        judges.iter().for_each(|(_, told)| gates.judge(told));
+        let mean = lessons.iter().map(|lesson| lesson.weight).sum::<f64>() / lessons.len() as f64;
+        lessons.iter_mut().for_each(|lesson| lesson.weight /= mean);
+        Ok(lessons)
+    }
+}
+
+/// A table of what the lessons teach, after another one. `outcomes` counts all examples so far.
+pub fn learn(
+    (lessons, outcomes): (&[Lesson], u64),
+    before: Option<&InteractionTable>,
+    playbook: &Playbook,
+    central: Option<CentralPolicy>,
+    now: Timestamp,
+    (standing, upper): (Standing, UpperStandings),
+) -> InteractionTable {
+    let modelled = playbook.models.iter().filter_map(|model| model.offer.as_ref());
+    let all: Vec<&Lesson> = lessons.iter().collect();
+    let upper = UpperRungs {
+        central,
+        calibration: Calibration::of(lessons.iter()),
+        calibration_of: modelled
+            .map(|offer| (offer.clone(), Calibration::of(lessons.iter().filter(|one| one.offer == *offer))))
+            .collect(),
+        // Once examples leave the sample, its size no longer shows how many are new.
+        ..learn_upper(&all, before.filter(|_| outcomes <= all.len() as u64), upper)
+    };
+    InteractionTable::learn(&all, outcomes, now, standing, upper)
+}
+
+async fn follow(
+    store: &dyn Store,
+    pointer: Pointer,
+    playbook: &Playbook,
+) -> Result<Option<(Arc<str>, Sampled)>, StoreError> {
+    let Some(turn) = turn_at(store, pointer.place).await? else { return Ok(None) };
+    let source = sources_of(&turn, playbook).into_iter().nth(pointer.index);
+    let Some((customer, source)) = turn.customer.zip(source) else { return Ok(None) };
+    Ok(source.decision(store, &customer, playbook).await?.map(|sampled| (customer, sampled)))
+}
+
+async fn read_lesson(
+    store: &dyn Store,
+    example: &Example,
+    active: &Active,
+    models: &[Arc<OfferModel>],
+) -> Result<Option<ToldLesson>, StoreError> {
+    let Some((customer, row)) = logged(store, &example.customer, &example.decision_id).await? else {
+        return Ok(None);
+    };
+    let told = row.lesson(&customer, active, models, example.accepted);
+    // One row that nobody can read must not end all learning.
+    let told = told.inspect_err(|error| warn!(%error, "a decision can't be learned from")).ok().flatten();
+    Ok(told.filter(|told| example.offer.as_ref() == Some(&told.lesson.offer)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use Stratum::{Accepted, Decisions, Outcomes};
+    use actors::playbook::Dictionary;
+    use actors::playbook::compile::compile;
+    use storage::{FactPlace, Memory};
+
+    #[tokio::test]
+    async fn a_decision_is_one_example_weighted_by_its_likeliest_way_into_the_sample() {
+        let text = "tags: [{id: age, type: int}]\noffers: [{id: a, value: {clv: 10}, prior: {default: 0.3}}]"
+            .to_owned();
+        let playbook =
+            compile(&[("playbook.yaml".to_owned(), text)], &Dictionary::default()).unwrap().playbook;
+        let check =
+            async |strata: &[Stratum], level: u32, offer: Option<&str>, expected: (f64, bool, bool)| {
+                let (mut examples, mut entries, at) =
+                    (Examples::default(), Vec::new(), Timestamp::from_ms(0));
+                for stratum in strata {
+                    let pointer = Pointer { place: FactPlace::default(), index: 0, stratum: *stratum };
+                    let sampled =
+                        Sampled { decision_id: "d".into(), offer: offer.map(Name::from), at, ripe_at: at };
+                    examples.sampled.insert(pointer, Some(("ann".into(), sampled)));
+                    entries.push(Entry { pointer, ripe_at: at, level, levels: [4, 0, 1, 0] });
+                }
+                let found = examples.read(&Memory::new(), &entries, &playbook).await.unwrap();
+                let found: Vec<_> =
+                    found.iter().map(|one| (one.weight, one.accepted, one.offer.is_some())).collect();
+                assert_eq!(found, [expected], "{strata:?}");
+            };
+        check(&[Decisions], 4, Some("a"), (16.0, false, true)).await;
+        check(&[Decisions], 4, None, (16.0, false, false)).await;
+        check(&[Decisions, Outcomes], 4, None, (2.0, false, false)).await;
+        check(&[Decisions, Accepted, Outcomes], 4, Some("a"), (1.0, true, true)).await;
+        check(&[Accepted], 0, Some("a"), (1.0, true, true)).await;
+        check(&[Outcomes], 1, Some("a"), (2.0, false, true)).await;
+        // Its impression would be in the sample: the message was never sent.
+        check(&[Outcomes], 4, Some("a"), (2.0, false, false)).await;
     }
 }

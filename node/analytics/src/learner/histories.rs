@@ -3,18 +3,21 @@
 //! Who is followed goes by the hash of the id, so the next learner follows the same people. Only the ids of decisions are kept. Their rows
 //! are read when a policy is learned, and an erased customer has none.
 
+use super::apart;
 use super::examples::TAGS_MAX;
-use super::news::{DecidedFact, OfferNews, logged};
+use super::news::{DecidedFact, OfferNews, logged, news_of, turn_at};
+use super::sample::{Entry, Stratum};
+use super::sources::LOOKUPS_AT_ONCE;
 use actors::base::customer_id::CustomerId;
 use actors::base::question::Direction;
 use actors::base::timestamp::DAY_MS;
 use actors::learning::active::Active;
 use actors::learning::central::{CentralPolicy, Occasion, STEPS_MIN};
 use actors::{Name, Timestamp};
-use std::collections::{BTreeMap, VecDeque};
+use futures_util::future::try_join_all;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use storage::{FactPlace, Store, StoreError};
-use tokio::task::spawn_blocking;
 
 /// Steps of all customers at most, and of one.
 const STEPS_MAX: usize = 50_000;
@@ -25,6 +28,8 @@ const ACCEPTED_MAX: usize = 8;
 const KEPT_MS: i64 = 180 * DAY_MS;
 /// Whom nobody has asked for so long has gone.
 const GONE_MS: i64 = 45 * DAY_MS;
+/// A turn that joins the sample this much behind the latest one makes the histories start over: a minute.
+const LATE_US: i64 = 60_000_000;
 /// A policy is learned anew when one in so many ripe steps is new.
 const NEWS_PART: usize = 5;
 
@@ -33,6 +38,8 @@ const NEWS_PART: usize = 5;
 pub struct Histories {
     followed: BTreeMap<(u64, Arc<str>), VecDeque<HistoryStep>>,
     steps: usize,
+    /// The turns that the steps come from.
+    places: BTreeSet<FactPlace>,
     /// From this hash on there was no room.
     ceiling: Option<u64>,
     /// Steps before this were ripe when the last policy was learned.
@@ -41,13 +48,46 @@ pub struct Histories {
 
 struct HistoryStep {
     decided: DecidedFact,
-    after: FactPlace,
     accepted: Vec<Name>,
 }
 
 impl Histories {
-    /// Hears a fact, which stands behind this place.
-    pub fn hear(&mut self, customer: &Arc<str>, news: &OfferNews, after: FactPlace) {
+    /// Adds the turns that are new in the sample. Starts over when turns have left it, or a new one is older than those it has.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub async fn follow(
+        &mut self,
+        store: &dyn Store,
+        entries: &[Entry],
+        active: &Active,
+    ) -> Result<(), StoreError> {
+        let pointers =
+            entries.iter().map(|entry| entry.pointer).filter(|one| one.stratum == Stratum::Histories);
+        let places: BTreeSet<FactPlace> = pointers.map(|pointer| pointer.place).collect();
+        // The logs of a cluster are counted a few seconds apart, which rarely reorders the turns of one customer.
+        let late_us = self.places.last().map_or(0, |last| last.at_us - LATE_US);
+        if !self.places.is_subset(&places) || places.difference(&self.places).any(|new| new.at_us < late_us) {
+            self.clear();
+        }
+        let new: Vec<FactPlace> = places.difference(&self.places).copied().collect();
+        for chunk in new.chunks(LOOKUPS_AT_ONCE) {
+            for turn in try_join_all(chunk.iter().map(|place| turn_at(store, *place))).await?.iter().flatten()
+            {
+                let Some(customer) = &turn.customer else { continue };
+                news_of(turn, &active.playbook).iter().for_each(|news| self.hear(customer, news, turn.place));
+            }
+        }
+        self.places = places;
+        Ok(())
+    }
+
+    /// Forgets all customers.
+    pub fn clear(&mut self) {
+        *self = Histories { learned_until: self.learned_until, ..Histories::default() };
+    }
+
+    fn hear(&mut self, customer: &Arc<str>, news: &OfferNews, place: FactPlace) {
         let key = (CustomerId::hash_of(customer), Arc::clone(customer));
         match news {
             _ if self.ceiling.is_some_and(|ceiling| key.0 >= ceiling) => {}
@@ -57,7 +97,7 @@ impl Histories {
                     true => self.steps += 1,
                     false => drop(steps.pop_front()),
                 }
-                steps.push_back(HistoryStep { decided: decided.clone(), after, accepted: Vec::new() });
+                steps.push_back(HistoryStep { decided: decided.clone(), accepted: Vec::new() });
                 if self.steps > STEPS_MAX
                     && let Some(((hash, _), steps)) = self.followed.pop_last()
                 {
@@ -67,21 +107,16 @@ impl Histories {
             OfferNews::Reached { offer, is_yes: true } => {
                 let Some(steps) = self.followed.get_mut(&key) else { return };
                 // A yes is the reward of the message that it answers; any other came about beside the latest step.
-                let is_open = |step: &HistoryStep| step.decided.ripe_at.ms() >= after.at_us / 1_000;
+                let is_open = |step: &HistoryStep| step.decided.ripe_at.ms() >= place.at_us / 1_000;
                 let answered = steps
                     .iter()
                     .rposition(|step| step.decided.offer.as_ref() == Some(offer) && is_open(step));
-                let place = answered.unwrap_or(steps.len() - 1);
-                steps[place].accepted.push(Name::clone(offer));
-                steps[place].accepted.truncate(ACCEPTED_MAX);
+                let step = answered.unwrap_or(steps.len() - 1);
+                steps[step].accepted.push(Name::clone(offer));
+                steps[step].accepted.truncate(ACCEPTED_MAX);
             }
             _ => {}
         }
-    }
-
-    /// Before the oldest step: where the next learner has to begin.
-    pub fn oldest(&self) -> Option<FactPlace> {
-        self.followed.values().flatten().map(|step| step.after).min()
     }
 
     /// A new policy; `None`: too little is new.
@@ -145,9 +180,4 @@ impl Histories {
         }
         Ok(histories)
     }
-}
-
-/// Does what takes long beside the threads that serve others.
-pub async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, StoreError> {
-    spawn_blocking(work).await.map_err(|error| StoreError::Unavailable(error.to_string()))
 }

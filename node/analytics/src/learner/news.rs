@@ -8,7 +8,7 @@ use actors::playbook::Playbook;
 use actors::playbook::offer::Offer;
 use actors::{Name, Timestamp};
 use serde::Deserialize;
-use storage::{CustomerKey, Store, StoreError, StoredFacts};
+use storage::{CustomerKey, FactPlace, Store, StoreError, StoredFacts};
 use tracing::{debug, warn};
 
 /// A fact about an offer.
@@ -44,8 +44,10 @@ pub struct DecidedFact {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub struct ShowingFact {
-    decision_id: Option<String>,
-    channel: Option<Name>,
+    pub(super) decision_id: Option<String>,
+    pub(super) withheld_offer: Option<Name>,
+    pub(super) counts: Vec<serde::de::IgnoredAny>,
+    pub(super) channel: Option<Name>,
     direction: Option<String>,
     offers: Vec<ShownOffer>,
     offer: Option<Name>,
@@ -61,6 +63,16 @@ struct ShownOffer {
 }
 
 impl ShowingFact {
+    /// The offer that it is about, or a decision's first.
+    pub(super) fn first_offer(&self) -> Option<&Name> {
+        self.offer.as_ref().or(self.offers.first().map(|shown| &shown.offer))
+    }
+
+    pub(super) fn direction(&self) -> Direction {
+        let is_inbound = self.direction.as_deref() == Some(Direction::Inbound.word());
+        if is_inbound { Direction::Inbound } else { Direction::Outbound }
+    }
+
     /// Of a contact or a response: that the offer has reached its customer, if it says so.
     #[must_use]
     pub fn reached(self) -> Option<OfferNews> {
@@ -98,16 +110,24 @@ pub async fn logged(
     customer: &str,
     decision_id: &str,
 ) -> Result<Option<(CustomerId, LoggedDecision)>, StoreError> {
-    let key = CustomerKey { hash: CustomerId::hash_of(customer), id: customer.into() };
-    let Some(row) = store.decision(&key, decision_id).await? else { return Ok(None) };
+    let Some(row) = store.decision(&customer_key(customer), decision_id).await? else { return Ok(None) };
     let logged = LoggedDecision::decode(&row.body)
         .inspect_err(|error| warn!(%error, "a decision can't be learned from"));
     Ok(CustomerId::new(customer).zip(logged.ok()))
 }
 
+pub(super) fn customer_key(customer: &str) -> CustomerKey {
+    CustomerKey { hash: CustomerId::hash_of(customer), id: customer.into() }
+}
+
+/// The turn at a place; `None`: it has expired.
+pub(super) async fn turn_at(store: &dyn Store, place: FactPlace) -> Result<Option<StoredFacts>, StoreError> {
+    let page = store.facts_of_log(place.log, Some(place.at_us - 1), 1).await?;
+    Ok(page.turns.into_iter().find(|turn| turn.place == place))
+}
+
 fn decided(fact: ToldFact<ShowingFact>, playbook: &Playbook) -> Option<DecidedFact> {
-    let is_inbound = fact.body.direction.as_deref() == Some(Direction::Inbound.word());
-    let direction = if is_inbound { Direction::Inbound } else { Direction::Outbound };
+    let direction = fact.body.direction();
     let offer = fact.body.offers.first().and_then(|shown| playbook.offer(&shown.offer));
     let (at, channel) = (fact.at, fact.body.channel?);
     Some(DecidedFact {

@@ -1,14 +1,13 @@
-//! What learners and nodes share: the document that names the table in force and where to read on, and the tables themselves.
+//! What learners and nodes share: the document that names the table in force, and the tables themselves.
 
 use actors::learning::InteractionTable;
 use actors::serving::tables::Chain;
 use actors::{Name, Timestamp};
-use node_runtime::consumer::Checkpoint;
 use node_runtime::store::kv::Document;
 use serde::{Deserialize, Serialize};
 use storage::{Store, StoreError};
 
-/// Under which name the learner keeps how far it has come; its owner learns.
+/// The name of the learner's job and of its record.
 pub const LEARNER: &str = "learner";
 
 /// The state of the learner.
@@ -17,8 +16,6 @@ pub const LEARNER: &str = "learner";
 pub struct LearnerState {
     /// The table in force.
     pub table: Option<Name>,
-    /// Before the first fact that the next learner needs.
-    pub from: Option<Checkpoint>,
 }
 
 impl LearnerState {

@@ -1,6 +1,7 @@
 //! The counts: what turns tell of themselves, added up by day and group, and by day alone.
 //!
-//! Adding is all that happens here. A fact adds to one month of what it names; which facts were added before is told by the rows.
+//! Adding is all that happens here. Facts of different logs are added in any order, so a retraction may come before what it takes
+//! back: counts of groups wrap around below zero, until a reader [settles](GroupCounts::settle) them.
 
 use actors::Name;
 use serde::{Deserialize, Serialize};
@@ -109,6 +110,9 @@ pub struct GroupCounts {
     /// For each of them one divided by the chance to be dealt to the group.
     #[serde(rename = "c", default, skip_serializing_if = "is_nothing")]
     pub inverse_chances: f64,
+    /// Retracted customers whose chance is not known, and so is still in that sum.
+    #[serde(rename = "u", default, skip_serializing_if = "is_nothing")]
+    pub unknown_chances: f64,
     /// What came of them, by its name.
     #[serde(rename = "t", default, skip_serializing_if = "BTreeMap::is_empty")]
     pub tallies: BTreeMap<String, ResultCount>,
@@ -161,10 +165,9 @@ impl GroupCounts {
             one.current = u64::from(entry.rule.is_some());
             one.repeats = entry.repeats;
             // A customer of the earlier rule does not remember its chance.
-            let mean =
-                (entry.retracted && self.customers > 0).then(|| self.inverse_chances / self.customers as f64);
-            one.inverse_chances =
-                entry.chance.filter(|chance| *chance > 0.0).map(f64::recip).or(mean).unwrap_or(0.0);
+            let inverse = entry.chance.filter(|chance| *chance > 0.0).map(f64::recip);
+            one.inverse_chances = inverse.unwrap_or(0.0);
+            one.unknown_chances = -f64::from(entry.retracted && inverse.is_none());
         } else {
             let (sum, total) = entry.amount.zip(entry.total).unwrap_or_default();
             let (customers, events) =
@@ -189,6 +192,21 @@ impl GroupCounts {
         }
     }
 
+    /// Makes stored counts fit to be read: nothing is negative, and a retracted customer of unknown chance had the mean one.
+    pub fn settle(&mut self) {
+        let clamp = |count: &mut u64| *count = (*count as i64).max(0) as u64;
+        [&mut self.customers, &mut self.current].into_iter().for_each(clamp);
+        if self.unknown_chances > 0.0 {
+            let customers = self.customers as f64;
+            self.inverse_chances *= customers / (customers + std::mem::take(&mut self.unknown_chances));
+        }
+        self.tallies.retain(|_, tally| {
+            [&mut tally.customers, &mut tally.events].into_iter().for_each(clamp);
+            tally.events > 0
+        });
+        self.segments.values_mut().for_each(GroupCounts::settle);
+    }
+
     /// Whether it has customers of the earlier exposure rule.
     #[must_use]
     pub fn is_legacy(&self) -> bool {
@@ -202,12 +220,14 @@ impl GroupCounts {
     }
 
     fn add_signed(&mut self, other: &GroupCounts, sign: i8) {
-        let plus =
-            |count: u64, other: u64| if sign < 0 { count.saturating_sub(other) } else { count + other };
+        let plus = |count: u64, other: u64| {
+            if sign < 0 { count.wrapping_sub(other) } else { count.wrapping_add(other) }
+        };
         let sign = f64::from(sign);
         self.customers = plus(self.customers, other.customers);
         self.current = plus(self.current, other.current);
         self.inverse_chances += sign * other.inverse_chances;
+        self.unknown_chances += sign * other.unknown_chances;
         self.repeats += sign * other.repeats;
         self.net_squares += sign * other.net_squares;
         for (what, count) in &other.tallies {
@@ -217,9 +237,6 @@ impl GroupCounts {
             tally.sum += sign * count.sum;
             tally.squares += sign * count.squares;
             tally.worth += sign * count.worth;
-            if tally.events == 0 {
-                self.tallies.remove(what);
-            }
         }
     }
 }
@@ -435,9 +452,39 @@ impl Activity {
         *count.dismissed.entry(if has_room { reason } else { "other" }.to_owned()).or_default() += 1;
     }
 
-    /// Adds what happened on another day.
+    /// Drops the parts that a stored day has no room for, before they are added to it.
+    pub fn trim_to_room_in(&mut self, day: &Activity) {
+        fn trim<T>(added: &mut BTreeMap<String, T>, known: &BTreeMap<String, T>, prefix: &str, max: usize) {
+            let mut room = max.saturating_sub(known.len());
+            added.retain(|name, _| {
+                let is_new = name.starts_with(prefix) && !known.contains_key(name);
+                let has_room = !is_new || room > 0;
+                room = room.saturating_sub(usize::from(is_new));
+                has_room
+            });
+        }
+        trim(&mut self.parts, &day.parts, "offer:", PARTS_PER_DAY_MAX);
+        trim(&mut self.feedback, &day.feedback, "", PARTS_PER_DAY_MAX);
+        for (offer, count) in &mut self.feedback {
+            let Some(known) = day.feedback.get(offer) else { continue };
+            let all: u64 = count.dismissed.values().sum();
+            trim(&mut count.dismissed, &known.dismissed, "", REASONS_MAX);
+            let others = all - count.dismissed.values().sum::<u64>();
+            if others > 0 {
+                *count.dismissed.entry("other".to_owned()).or_default() += others;
+            }
+        }
+    }
+
+    /// Adds what happened at another time.
     pub fn absorb(&mut self, other: &Activity) {
         self.all.absorb(&other.all);
+        for (partner, offers) in &other.leads {
+            for (offer, count) in offers {
+                let known = self.leads.entry(partner.clone()).or_default().entry(offer.clone()).or_default();
+                (known.leads, known.amount) = (known.leads + count.leads, known.amount + count.amount);
+            }
+        }
         for (part, counts) in &other.parts {
             self.parts.entry(part.clone()).or_default().absorb(counts);
         }

@@ -1,13 +1,13 @@
 //! Answers a request for a report: reads its rows, compares its groups, and adds what the reader must know.
 
+use crate::counting::progress::Progress;
 use crate::results::counts::GroupCounts;
 use crate::results::report::{Filter, Groups, Reported, Span, add_up};
-use crate::results::rows::{CounterState, MonthOfGroups, counter_state, months_of};
+use crate::results::rows::groups_of;
 use crate::results::summary::sentences;
 use actors::base::day::{Day, Period};
 use actors::customer::results::{FOLLOW_UP, ReportKind, period_id};
 use actors::playbook::Playbook;
-use node_api::fact::FactPosition;
 use node_api::report::{ResultsAnswer, ResultsQuery, read_day};
 use node_api::time::Time;
 use node_web::error::Problem;
@@ -29,10 +29,10 @@ pub async fn report_of(
     let is_programme = kind == ReportKind::Experiment
         && query.legacy != Some(true)
         && holdouts.any(|holdout| *holdout.id == *id && holdout.matches.is_none());
-    let state = counter_state(store).await?;
+    let progress = Progress::of_totals(store).await?;
     let mut span = Span { from: from.map(|day| day.to_string()), to: to.map(|day| day.to_string()) };
-    let months = counted_months(store, &state, (kind, id), &span).await?;
-    if months.is_empty() && !playbook.is_some_and(|playbook| has(playbook, kind, id)) {
+    let counted = groups_of(store, kind.word(), id, &span).await?;
+    if counted.is_empty() && !playbook.is_some_and(|playbook| has(playbook, kind, id)) {
         let detail = format!(
             "the playbook in force has no {} {id}, and nothing was counted for one in these days",
             kind.word()
@@ -40,15 +40,14 @@ pub async fn report_of(
         return Err(Problem::missing("unknown_report", detail));
     }
     let mut groups =
-        add_up(&months, &span, Filter { channel: query.channel.as_deref(), legacy: query.legacy });
-    let first_day =
-        months.iter().flatten().find(|(day, _)| span.includes(day)).and_then(|(day, _)| Day::parse(day));
+        add_up(&counted, &span, Filter { channel: query.channel.as_deref(), legacy: query.legacy });
+    let first_day = counted.keys().next().and_then(|day| Day::parse(day));
     let is_open = !is_programme && to.is_none_or(|to| to >= today);
     let days = first_day.filter(|_| is_open).map(|first| f64::from(today.since(first).max(0) + 1));
     let mut notes = Vec::new();
     if is_programme {
         let (period, assigned) =
-            programme(store, &state, id, from.or(to).map(|from| [from, to.unwrap_or(today)])).await?;
+            programme(store, id, from.or(to).map(|from| [from, to.unwrap_or(today)])).await?;
         // A store of an earlier release shows its counts until customers are assigned.
         if !assigned.is_empty() {
             if groups.values().any(GroupCounts::is_legacy) {
@@ -86,7 +85,7 @@ pub async fn report_of(
             "The playbook declares no outcomes, so nothing but answers to experiments is counted.".to_owned(),
         );
     }
-    if state.has_gap {
+    if progress.has_gap {
         told.push("Some facts were removed before they were counted.".to_owned());
     }
     let experiment = reported.experiment();
@@ -95,7 +94,7 @@ pub async fn report_of(
         id: id.to_owned(),
         from: span.from,
         to: span.to,
-        counted_until: counted_until(&state),
+        counted_until: progress.counted_until(store).await?,
         hypothesis: experiment.and_then(|one| one.hypothesis.clone()),
         decided_by: experiment.and_then(|one| one.kpi.clone()),
         measure: experiment.map(|one| one.measure.word().to_owned()),
@@ -117,28 +116,9 @@ const LEGACY: &str = "Some customers were counted under the earlier exposure rul
 const NEEDS_OWN_HOLDOUT: &str =
     "It leads after earlier marketing, which the universal holdout never gets: give it a holdout of its own.";
 
-/// The time up to which facts are counted.
-#[must_use]
-pub fn counted_until(state: &CounterState) -> Option<Time> {
-    Some(Time(FactPosition::behind(state.until.as_ref()?.place()?).at()))
-}
-
-/// The rows of something that a span touches.
-pub(crate) async fn counted_months(
-    store: &dyn Store,
-    state: &CounterState,
-    (kind, id): (ReportKind, &str),
-    span: &Span,
-) -> Result<Vec<MonthOfGroups>, StoreError> {
-    let counted = state.first_day.as_deref().zip(state.last_day.as_deref());
-    let months = counted.map_or_else(Vec::new, |(first, last)| span.months(first, last));
-    months_of(store, kind.word(), id, &months).await
-}
-
 /// Both sides of a universal holdout in the shortest calendar period that contains the two `days`, or else since the assignment.
 async fn programme(
     store: &dyn Store,
-    state: &CounterState,
     holdout: &str,
     days: Option<[Day; 2]>,
 ) -> Result<(Option<Period>, Groups), StoreError> {
@@ -146,8 +126,8 @@ async fn programme(
         days.and_then(|[from, to]| Period::around(from).into_iter().find(|period| to <= period.last()));
     let until_its_end = Span { from: None, to: period.map(|period| period.last().to_string()) };
     let read = async |id: &str| {
-        let months = counted_months(store, state, (ReportKind::Experiment, id), &until_its_end).await?;
-        Ok::<_, StoreError>(add_up(&months, &until_its_end, Filter { legacy: Some(false), channel: None }))
+        let days = groups_of(store, ReportKind::Experiment.word(), id, &until_its_end).await?;
+        Ok::<_, StoreError>(add_up(&days, &until_its_end, Filter { legacy: Some(false), channel: None }))
     };
     let mut groups = read(holdout).await?;
     if let Some(period) = period {

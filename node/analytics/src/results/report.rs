@@ -4,7 +4,7 @@
 //! nothing, so it accepts nothing. Only `optimised` has a counterpart in a control group. Leaves out the sentences ([`super::summary`]).
 
 use crate::results::counts::{GroupCounts, ResultCount};
-use crate::results::rows::MonthOfGroups;
+use crate::results::rows::GroupsByDay;
 use actors::command::results::OFFERED;
 use actors::customer::results::{OPTIMISED, ReportKind, UNCOMPARED};
 use actors::playbook::Playbook;
@@ -36,20 +36,6 @@ impl Span {
     pub fn includes(&self, day: &str) -> bool {
         self.from.as_deref().is_none_or(|from| from <= day) && self.to.as_deref().is_none_or(|to| day <= to)
     }
-
-    /// The months (`2026-01`) that a part of this lies in, within those that are counted.
-    #[must_use]
-    pub fn months(&self, first_day: &str, last_day: &str) -> Vec<String> {
-        let from = self.from.as_deref().map_or(first_day, |from| from.max(first_day));
-        let to = self.to.as_deref().map_or(last_day, |to| to.min(last_day));
-        let number =
-            |day: &str| Some((day.get(..4)?.parse::<i32>().ok()?, day.get(5..7)?.parse::<i32>().ok()?));
-        let (Some((year, month)), Some((to_year, to_month))) = (number(from), number(to)) else {
-            return Vec::new();
-        };
-        let months = year * 12 + month - 1..=to_year * 12 + to_month - 1;
-        months.map(|month| format!("{:04}-{:02}", month.div_euclid(12), month.rem_euclid(12) + 1)).collect()
-    }
 }
 
 /// What a report is about.
@@ -79,9 +65,9 @@ pub struct Filter<'a> {
 
 /// Puts the counts of a span together.
 #[must_use]
-pub fn add_up(months: &[MonthOfGroups], span: &Span, filter: Filter<'_>) -> Groups {
+pub fn add_up(days: &GroupsByDay, span: &Span, filter: Filter<'_>) -> Groups {
     let mut all = Groups::new();
-    let days = months.iter().flatten().filter(|(day, _)| span.includes(day));
+    let days = days.iter().filter(|(day, _)| span.includes(day));
     for (group, channels) in days.clone().flat_map(|(_, groups)| groups) {
         let is_meant = |(channel, counts): &(&String, &GroupCounts)| {
             filter.channel.is_none_or(|meant| meant == *channel)
@@ -428,11 +414,8 @@ mod tests {
     const OFFER: Reported<'_> = Reported { kind: ReportKind::Offer, id: "xl", playbook: None, days: None };
 
     #[test]
-    fn months_are_those_of_the_span_that_are_counted() {
+    fn a_span_includes_its_last_day() {
         let span = Span { from: Some("2025-11-20".into()), to: Some("2026-02-01".into()) };
-        assert_eq!(span.months("2025-12-05", "2026-06-30"), ["2025-12", "2026-01", "2026-02"]);
-        assert_eq!(Span::default().months("2026-06-01", "2026-06-30"), ["2026-06"]);
-        assert!(span.months("2026-06-01", "2026-06-30").is_empty());
         assert!(span.includes("2026-02-01") && !span.includes("2026-02-02"));
     }
 

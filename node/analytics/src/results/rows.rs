@@ -1,118 +1,88 @@
-//! Rows of counts in the store: one for a month of each thing that is reported, one for each day of what happened.
+//! The totals of reports in the store: a row for each day of each thing that is reported, and one for each day's activity.
 //!
-//! A row says up to which place of the log it has counted, and is replaced with its counts by compare-and-set. Whoever reads the log
-//! again passes over what a row has, so every fact counts once, whatever crashes between two rows. Rows stay for ever: each takes a few
-//! kilobytes.
+//! A row expires `reports_days` after its last change. Leaves out how rows are written ([`crate::counting`]).
 
-use crate::results::counts::{Activity, GroupsOfDay};
-use node_runtime::consumer::Checkpoint;
-use node_runtime::store::kv::Document;
-use serde::{Deserialize, Serialize};
+use crate::counting::progress::{ANY_AGE, decode, for_each_row};
+use crate::results::counts::{Activity, GroupCounts, GroupsOfDay};
+use crate::results::report::Span;
 use std::collections::BTreeMap;
-use storage::{Store, StoreError};
+use storage::{RowRange, Store, StoreError};
 
-/// Under which name the counter keeps how far it has come; its owner counts.
-pub const COUNTER: &str = "results";
+/// The key of the one row in a day's partition.
+pub(crate) const ACTIVITY_KEY: &str = "activity";
+/// Days of a report read at once, of some kilobytes each.
+const DAYS_AT_ONCE: usize = 200;
 
-/// Counts, and up to where.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct CountRow<T> {
-    /// What is counted.
-    pub until: Checkpoint,
-    /// The counts.
-    pub counts: T,
+/// The counts of something that is reported, by day.
+pub type GroupsByDay = BTreeMap<String, GroupsOfDay>;
+
+/// Counts that add up in any order.
+pub(crate) trait Total: Default {
+    fn add_all(&mut self, other: &Self);
 }
 
-/// A month of something that is reported, by day.
-pub type MonthOfGroups = BTreeMap<String, GroupsOfDay>;
-
-/// Which row.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RowName {
-    /// A month (`2026-01`) of something, by its kind and id.
-    Groups {
-        /// `offer`, `use_case` ..
-        kind: String,
-        /// Its id.
-        id: String,
-        /// `2026-01`.
-        month: String,
-    },
-    /// What happened on a day: `2026-01-31`.
-    Activity(String),
-}
-
-impl RowName {
-    /// The name in the store.
-    #[must_use]
-    pub fn text(&self) -> String {
-        match self {
-            RowName::Groups { kind, id, month } => format!("{COUNTER}:{kind}:{month}:{id}"),
-            RowName::Activity(day) => format!("{COUNTER}:day:{day}"),
-        }
+impl Total for GroupCounts {
+    fn add_all(&mut self, other: &Self) {
+        self.absorb(other);
     }
 }
 
-/// How far the counter has come, and from when on there is anything.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct CounterState {
-    /// Every row has counted all facts up to here that concern it.
-    pub until: Option<Checkpoint>,
-    /// The first day that anything is counted for.
-    pub first_day: Option<String>,
-    /// The last one.
-    pub last_day: Option<String>,
-    /// Whether facts were removed before they were counted: the counter was away for too long.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub has_gap: bool,
-}
-
-impl CounterState {
-    /// Notes a day for which something is counted.
-    pub fn note_day(&mut self, day: &str) {
-        if self.first_day.as_deref().is_none_or(|first| day < first) {
-            self.first_day = Some(day.to_owned());
-        }
-        if self.last_day.as_deref().is_none_or(|last| day > last) {
-            self.last_day = Some(day.to_owned());
-        }
+impl Total for Activity {
+    fn add_all(&mut self, other: &Self) {
+        let mut added = other.clone();
+        added.trim_to_room_in(self);
+        self.absorb(&added);
     }
 }
 
-/// What was counted of something in these months.
+impl<K: Ord + Clone, T: Total> Total for BTreeMap<K, T> {
+    fn add_all(&mut self, other: &Self) {
+        other.iter().for_each(|(key, sums)| self.entry(key.clone()).or_default().add_all(sums));
+    }
+}
+
+/// What was counted of something in a span of days.
 ///
 /// # Errors
 /// Those of the store; [`StoreError::Corrupt`] for a row that can't be read.
-pub async fn months_of(
+pub async fn groups_of(
     store: &dyn Store,
     kind: &str,
     id: &str,
-    months: &[String],
-) -> Result<Vec<MonthOfGroups>, StoreError> {
-    let mut found = Vec::new();
-    for month in months {
-        let name = RowName::Groups { kind: kind.into(), id: id.into(), month: month.clone() };
-        found.extend(
-            Document::<CountRow<MonthOfGroups>>::new(store, &name.text()).get().await?.map(|row| row.counts),
-        );
-    }
-    Ok(found)
+    span: &Span,
+) -> Result<GroupsByDay, StoreError> {
+    let (partition, end) = (groups_partition(kind, id), span.to.as_ref().map(|to| format!("{to}~")));
+    let from = span.from.as_deref().unwrap_or_default();
+    let range =
+        RowRange { partition: &partition, from, to: end.as_deref(), descending: false, limit: DAYS_AT_ONCE };
+    let mut days = GroupsByDay::new();
+    for_each_row(store, range, &mut |row| {
+        let mut groups: GroupsOfDay = decode(&row)?;
+        groups.values_mut().flat_map(BTreeMap::values_mut).for_each(GroupCounts::settle);
+        days.insert(row.key, groups);
+        Ok(())
+    })
+    .await?;
+    Ok(days)
 }
 
 /// What happened on a day.
 ///
 /// # Errors
-/// As [`months_of`].
+/// As [`groups_of`].
 pub async fn activity_of(store: &dyn Store, day: &str) -> Result<Option<Activity>, StoreError> {
-    let row = Document::<CountRow<Activity>>::new(store, &RowName::Activity(day.into()).text()).get().await?;
-    Ok(row.map(|row| row.counts))
+    store
+        .rows(RowRange::one(&activity_partition(day), ACTIVITY_KEY), ANY_AGE)
+        .await?
+        .first()
+        .map(decode)
+        .transpose()
 }
 
-/// How far the counter has come.
-///
-/// # Errors
-/// As [`months_of`].
-pub async fn counter_state(store: &dyn Store) -> Result<CounterState, StoreError> {
-    Document::new(store, COUNTER).get_or_default().await
+pub(crate) fn groups_partition(kind: &str, id: &str) -> String {
+    format!("reports/{kind}/{id}")
+}
+
+pub(crate) fn activity_partition(day: &str) -> String {
+    format!("reports/day/{day}")
 }

@@ -1,13 +1,13 @@
 //! Looks at the counts now and then: tells of rates that left what they were, and stops experiments whose rule asks for it.
 //!
-//! Only the node that counts does so. An experiment is stopped as by hand, by a [hold](actors::base::hold): releasing that lets it go on.
+//! Each runs on one node, after counts have changed. An experiment is stopped as by hand, by a [hold](actors::base::hold): releasing that lets it go on.
 
+use crate::counting::{MERGED, UNWOKEN_EVERY, wait_for_change};
 use crate::metrics;
 use crate::results::counts::Activity;
 use crate::results::drift::{NEW_DAYS, OLD_DAYS, find_drifts};
-use crate::results::query::counted_months;
 use crate::results::report::{Filter, Reported, Span, add_up};
-use crate::results::rows::{activity_of, counter_state};
+use crate::results::rows::{activity_of, groups_of};
 use crate::results::summary::worse_figure;
 use actors::Timestamp;
 use actors::base::day::Day;
@@ -26,26 +26,35 @@ use std::time::Duration;
 use storage::{Store, StoreError};
 use tracing::{info, warn};
 
+/// The names of the jobs.
+pub(crate) const EXPERIMENTS: &str = "experiments";
+pub(crate) const DRIFT: &str = "drift";
+
 /// Who stops an experiment by its own rule.
 const BY: &str = "its rule";
 
-/// How often experiments that stop by themselves are checked.
+/// How often experiments that stop by themselves are checked, at most.
 const EXPERIMENTS_EVERY: Duration = Duration::from_secs(5);
-/// How often rates are checked for drift. They are rates of weeks.
+/// How often rates are checked for drift, at most. They are rates of weeks.
 const DRIFTS_EVERY: Duration = Duration::from_secs(600);
 
 /// Starts the jobs that stop decided experiments and report drifting rates.
 pub(crate) fn start_jobs(core: &Arc<Core>) {
-    core.singleton(Job::periodic("experiments", EXPERIMENTS_EVERY), async |core, _| {
-        let Some(active) = core.node.playbook() else { return Ok(()) };
-        let holds = (&*core.node, core.state::<HoldRegistry>());
-        Ok(stop_decided(&*core.store, holds, &active.playbook, (core.clock)()).await?)
+    let after_counts =
+        |name| Job::periodic(name, UNWOKEN_EVERY).watching(MERGED).retry_after(EXPERIMENTS_EVERY);
+    core.singleton(after_counts(EXPERIMENTS), async |core, job| {
+        while let Some(active) = core.node.playbook() {
+            let holds = (&*core.node, core.state::<HoldRegistry>());
+            stop_decided(&*core.store, holds, &active.playbook, (core.clock)()).await?;
+            wait_for_change(job, EXPERIMENTS_EVERY).await;
+        }
+        Ok(())
     });
-    core.singleton(Job::periodic("drift", DRIFTS_EVERY), async |core, job| {
+    core.singleton(after_counts(DRIFT), async |core, job| {
         let mut drifts = DriftWatch::default();
         while let Some(active) = core.node.playbook() {
             drifts.look(&*core.store, Day::of((core.clock)(), &active.playbook.tenant.zone)).await?;
-            job.idle().await;
+            wait_for_change(job, DRIFTS_EVERY).await;
         }
         Ok(())
     });
@@ -152,9 +161,9 @@ pub async fn reason_to_stop(
     playbook: &Playbook,
 ) -> Result<Option<String>, StoreError> {
     let (kind, id) = (ReportKind::Experiment, &*experiment.id);
-    let months = counted_months(store, &counter_state(store).await?, (kind, id), &Span::default()).await?;
+    let days = groups_of(store, kind.word(), id, &Span::default()).await?;
     // Counts of the earlier exposure rule may be biased, and stop nothing.
-    let groups = add_up(&months, &Span::default(), Filter { legacy: Some(false), ..Filter::default() });
+    let groups = add_up(&days, &Span::default(), Filter { legacy: Some(false), ..Filter::default() });
     let reported = Reported { kind, id, playbook: Some(playbook), days: None };
     Ok(why_stop(experiment, &reported.compare(&groups, reported.control(&groups).as_deref())))
 }

@@ -4,4 +4,5 @@
 mod tenant;
 mod simulation;
 mod stop_rules;
+mod counting;
 mod known_answers;

@@ -22,12 +22,14 @@ use actors::learning::active::Active;
 use actors::playbook::Dictionary;
 use actors::playbook::compile::compile;
 use actors::{Timestamp, Value};
-use node_analytics::results::counter::Counting;
+use node_analytics::counting::{delta::Submission, merger::Merger, progress::Progress};
 use node_analytics::results::kpis::{KpisBy, figures};
 use node_analytics::results::query::report_of;
 use node_analytics::results::{counts::Activity, watch};
 use node_api::report::{GroupAnswer, KpiAnswer, ResultsAnswer, ResultsQuery};
+use node_runtime::consumer::Consumer;
 use std::sync::Arc;
+use std::time::Duration;
 use storage::memory::Memory;
 use storage::{FactPlace, Store, StoredFacts};
 
@@ -238,9 +240,17 @@ impl Tenant {
             return;
         }
         self.store.restore_facts(std::mem::take(&mut self.uncounted)).await.expect("a store");
-        let mut counting = Counting::begin(Arc::clone(&self.store), TimeZone::UTC).await.expect("a counter");
-        while counting.read_on().await.expect("facts") {}
-        assert!(counting.write().await.expect("a store"));
+        let (store, now) = (&*self.store, self.now);
+        let merger = Merger::begin(Arc::clone(&self.store), 1_830, &TimeZone::UTC, now).await;
+        let mut merger = merger.expect("a store").expect("the only merger");
+        let position = Progress::of_totals(store).await.expect("a store").position(0);
+        let mut consumer = Consumer::of_log("test", 0, position);
+        while let Some(mut delta) =
+            Submission::read(store, &mut consumer, 0, &self.active.playbook, now).await.expect("facts")
+        {
+            delta.offer(store, now).await.expect("a store");
+            merger.merge(Duration::ZERO, now).await.expect("a store");
+        }
     }
 
     pub async fn report(&mut self, kind: ReportKind, id: &str) -> ResultsAnswer {

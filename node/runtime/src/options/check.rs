@@ -40,6 +40,7 @@ impl NodeOptions {
             ("decision_rows_days", self.decision_rows_days, 35),
             ("plan_rows_days", self.plan_rows_days, 366),
             ("facts_days", self.facts_days, 1),
+            ("reports_days", self.reports_days, 35),
             ("audit_days", self.audit_days, 1),
         ];
         if let Some((name, _, min)) =

@@ -11,13 +11,13 @@ use actors::base::customer_id::CustomerId;
 use actors::base::hold::Holds;
 use actors::base::question::DecisionRequest;
 use actors::decision::Decision;
-use actors::learning::InteractionTable;
 use actors::learning::active::{Active, ActivePlaybook};
 use actors::learning::pace::SCORING_MAX;
 use actors::learning::rungs::RungFault;
+use actors::learning::{EvidenceTable, InteractionTable};
 use actors::playbook::TagNumber;
 use actors::serving::options::Uptime;
-use actors::serving::region::{EvidenceLag, Region, Residency};
+use actors::serving::region::{Region, Residency};
 use cluster::membership::Phase;
 use cluster::state::Refusal;
 use cluster::view::{Standing, View};
@@ -129,10 +129,11 @@ impl NodeState {
         self.playbook().ok_or_else(|| self.why_without_playbook())
     }
 
-    /// The playbook in force with what it has learned, and how far that is behind what was counted.
-    #[must_use]
-    pub fn learning(&self) -> Option<(Active, EvidenceLag)> {
-        self.region().map(|local| (local.playbook.current(), local.region.evidence()))
+    /// Has decisions go by a table of outcome counts, from the next turn on.
+    pub fn learn(&self, table: &Arc<EvidenceTable>) {
+        if let Some(local) = self.region() {
+            local.playbook.learn(table);
+        }
     }
 
     /// Whether customers are served; else why not. What has to be mended first is told first: a node that does not belong

@@ -1,0 +1,194 @@
+//! What a stretch of one fact log adds to the totals, and how it reaches the merger.
+
+use super::progress::{Progress, unreadable};
+use crate::learner::sample::{self, HourCounts};
+use crate::learner::sources::candidates;
+use crate::metrics;
+use crate::results::counts::{Activity, CountedBody};
+use crate::results::rows::{GroupsByDay, Total, groups_partition};
+use actors::Timestamp;
+use actors::base::day::{Day, TimeZone};
+use actors::base::msgpack;
+use actors::base::timestamp::DAY_MS;
+use actors::customer::fact::{ToldFact, decode, outcome_changes};
+use actors::learning::OutcomeCounts;
+use actors::playbook::Playbook;
+use node_runtime::consumer::Consumer;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use storage::{Row, Store, StoreError, StoredFacts};
+use tracing::warn;
+
+/// Turns read from the store at once.
+const TURNS_AT_ONCE: usize = 500;
+/// A delta ends after this many turns, rows of reports, or days. That keeps it to a few megabytes.
+const TURNS_MAX: usize = 50_000;
+const ROWS_MAX: usize = 4_000;
+const DAYS_MAX: usize = 8;
+/// The merger deletes deltas. This removes one that arrived after its round.
+const KEPT_MS: i64 = 400 * DAY_MS;
+
+/// Sums that are added to the totals. They may be negative.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Delta {
+    /// By partition.
+    pub(super) groups: BTreeMap<String, GroupsByDay>,
+    /// By day.
+    pub(super) days: BTreeMap<String, Activity>,
+    /// By hours since 1970.
+    pub(super) sample: BTreeMap<i64, HourCounts>,
+    pub(super) has_gap: bool,
+    #[serde(skip)]
+    pub(super) outcomes: OutcomeCounts,
+}
+
+impl Delta {
+    pub(super) fn add_turn(&mut self, turn: &StoredFacts, zone: &TimeZone) {
+        let read = decode(&turn.body, &[]).and_then(|facts| Ok((facts, outcome_changes(&turn.body)?)));
+        let (facts, changes): (Vec<ToldFact<CountedBody>>, _) = match read {
+            Ok(read) => read,
+            // One row that nobody can read must not end all reports.
+            Err(error) => return warn!(%error, "a turn's facts can't be counted"),
+        };
+        changes.iter().for_each(|change| self.outcomes.add(change));
+        for fact in &facts {
+            let day = Day::of(fact.at, zone).to_string();
+            let is_new = !self.days.contains_key(&day);
+            if !self.days.entry(day.clone()).or_default().add(&fact.kind, &fact.body) && is_new {
+                self.days.remove(&day);
+            }
+            for entry in fact.body.counts.iter().filter(|entry| !entry.day.is_empty()) {
+                let days = self.groups.entry(groups_partition(&entry.kind, &entry.id)).or_default();
+                let channels =
+                    days.entry(entry.day.clone()).or_default().entry(entry.group.clone()).or_default();
+                channels.entry(entry.channel.clone()).or_default().add(entry);
+            }
+        }
+    }
+
+    pub(super) fn merge(&mut self, other: &Delta) {
+        self.groups.add_all(&other.groups);
+        self.days.add_all(&other.days);
+        self.sample.add_all(&other.sample);
+        self.outcomes.merge(&other.outcomes);
+        self.has_gap |= other.has_gap;
+    }
+
+    pub(super) fn decode(row: &Row) -> Result<Delta, StoreError> {
+        let split = row
+            .value
+            .split_first_chunk()
+            .and_then(|(length, rest)| rest.split_at_checked(u32::from_le_bytes(*length) as usize));
+        let (outcomes, rest) = split.ok_or_else(|| unreadable(row, &"it is too short"))?;
+        let outcomes = OutcomeCounts::decode(outcomes).map_err(|error| unreadable(row, &error))?;
+        Ok(Delta { outcomes, ..msgpack::from_slice(rest).map_err(|error| unreadable(row, &error))? })
+    }
+
+    fn encode(&self) -> Vec<u8> {
+        let outcomes = self.outcomes.encode();
+        let mut bytes = [&(outcomes.len() as u32).to_le_bytes()[..], &outcomes].concat();
+        msgpack::write_named(&mut bytes, self);
+        bytes
+    }
+
+    fn is_full(&self) -> bool {
+        self.days.len() >= DAYS_MAX || self.groups.values().map(BTreeMap::len).sum::<usize>() >= ROWS_MAX
+    }
+}
+
+/// The positions between which a delta has counted; 0 is before the first fact.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Stretch {
+    pub log: u32,
+    pub from: i64,
+    pub to: i64,
+}
+
+impl Stretch {
+    pub fn parse(key: &str) -> Option<Stretch> {
+        let mut parts = key.split('/');
+        let log = parts.next()?.parse().ok()?;
+        Some(Stretch { log, from: parts.next()?.parse().ok()?, to: parts.next()?.parse().ok()? })
+    }
+
+    /// Whether it starts at its log's merged position.
+    pub fn follows(self, progress: &Progress) -> bool {
+        progress.position(self.log).unwrap_or(0) == self.from
+    }
+}
+
+/// The partition of the deltas that are submitted for a round.
+pub(super) fn inbox(round: i64) -> String {
+    format!("counts/inbox/{round}")
+}
+
+/// A delta on its way to the merger.
+pub struct Submission {
+    /// Whether the log may have more facts.
+    pub is_full: bool,
+    stretch: Stretch,
+    value: Vec<u8>,
+    /// The round that it was last submitted for.
+    round: i64,
+}
+
+impl Submission {
+    /// Adds up the next facts of a log, and stores those that are sampled for the learner. `None`: there are none.
+    ///
+    /// # Errors
+    /// Those of the store. The consumer has moved on then: start over from the merged position.
+    pub async fn read(
+        store: &dyn Store,
+        consumer: &mut Consumer,
+        log: u32,
+        playbook: &Playbook,
+        now: Timestamp,
+    ) -> Result<Option<Submission>, StoreError> {
+        let from = consumer.position_us().unwrap_or(0);
+        let (mut delta, mut sampled, mut count) = (Delta::default(), Vec::new(), 0);
+        let is_full = loop {
+            let turns = consumer.poll(store, TURNS_AT_ONCE).await?;
+            turns.iter().for_each(|turn| delta.add_turn(turn, &playbook.tenant.zone));
+            sampled.extend(candidates(store, &turns, playbook).await?);
+            count += turns.len();
+            let is_full = count >= TURNS_MAX || delta.is_full();
+            if is_full || turns.len() < TURNS_AT_ONCE {
+                break is_full;
+            }
+            // A store that answers from memory never yields.
+            tokio::task::yield_now().await;
+        };
+        let to = consumer.position_us().unwrap_or(0);
+        if to == from {
+            return Ok(None);
+        }
+        metrics::count_turns(count);
+        (delta.sample, delta.has_gap) = (sample::store_rows(store, &sampled, now).await?, consumer.has_gap());
+        Ok(Some(Submission { is_full, stretch: Stretch { log, from, to }, value: delta.encode(), round: 0 }))
+    }
+
+    /// Submits the delta for the next round, unless that was done. Returns the progress once the log's position has moved, by this
+    /// delta or by another node's.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub async fn offer(&mut self, store: &dyn Store, now: Timestamp) -> Result<Option<Progress>, StoreError> {
+        let progress = Progress::of_totals(store).await?;
+        if !self.stretch.follows(&progress) {
+            return Ok(Some(progress));
+        }
+        if self.round <= progress.round {
+            let Stretch { log, from, to } = self.stretch;
+            let row = Row {
+                partition: inbox(progress.round + 1),
+                key: format!("{log}/{from}/{to}"),
+                version: 1,
+                value: self.value.clone(),
+                expires_at_ms: Some(now.ms() + KEPT_MS),
+            };
+            store.write_rows(vec![row], now.ms()).await?;
+            self.round = progress.round + 1;
+        }
+        Ok(None)
+    }
+}

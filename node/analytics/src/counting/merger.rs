@@ -1,0 +1,253 @@
+//! Adds submitted deltas to the totals, exactly once.
+//!
+//! A round is fixed by one compare-and-set, of its [`Plan`]. It then rewrites the affected rows with plain writes whose version is its
+//! number, and skips rows that already have that version. A round is planned only when the one before is complete. So whoever applies
+//! a round, however often and however late, writes the same sums, and a successor completes the round that a crash interrupted.
+
+use super::delta::{Delta, Stretch, inbox};
+use super::progress::{ANY_AGE, Progress, decode, for_each_row, unreadable};
+use super::upgrade;
+use crate::learner::sample;
+use crate::results::rows::{ACTIVITY_KEY, Total, activity_partition};
+use actors::Timestamp;
+use actors::base::day::TimeZone;
+use actors::base::msgpack;
+use actors::base::timestamp::DAY_MS;
+use actors::learning::OutcomeCounts;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use node_runtime::store::kv::{Document, Revision};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use storage::{Row, RowRange, Store, StoreError};
+
+/// The key of the plan's record.
+pub(super) const PLAN: &str = "counts-plan";
+/// The partition of the outcome counts, with a row for each bucket.
+const OUTCOMES: &str = "outcomes/buckets";
+/// Deltas or buckets read at once; each may have megabytes.
+const LARGE_ROWS_AT_ONCE: usize = 8;
+/// Rows rewritten at once.
+const UPDATES_AT_ONCE: usize = 32;
+
+/// The latest round.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Plan {
+    round: i64,
+    /// The keys of its deltas.
+    deltas: Vec<String>,
+}
+
+/// What came of an attempt to merge.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Merged {
+    /// No delta was waiting.
+    Nothing,
+    /// A round is complete.
+    Round,
+    /// Another merger has planned a round: begin anew.
+    Superseded,
+}
+
+/// A merger at work. After an error, begin anew.
+pub struct Merger {
+    store: Arc<dyn Store>,
+    reports_days: u32,
+    revision: Revision,
+    progress: Progress,
+    /// The outcome counts by bucket, each with its version.
+    buckets: BTreeMap<String, (i64, OutcomeCounts)>,
+}
+
+impl Merger {
+    /// Goes on from what is stored: moves the counts of an earlier release, and completes an interrupted round. `None`: another
+    /// merger came between.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub async fn begin(
+        store: Arc<dyn Store>,
+        reports_days: u32,
+        zone: &TimeZone,
+        now: Timestamp,
+    ) -> Result<Option<Merger>, StoreError> {
+        let (plan, revision) = Document::<Plan>::new(&*store, PLAN).read().await?;
+        let mut buckets = BTreeMap::new();
+        let range = RowRange { limit: LARGE_ROWS_AT_ONCE, ..RowRange::all(OUTCOMES) };
+        for_each_row(&*store, range, &mut |row| {
+            let counts = OutcomeCounts::decode(&row.value).map_err(|error| unreadable(&row, &error))?;
+            buckets.insert(row.key, (row.version, counts));
+            Ok(())
+        })
+        .await?;
+        let progress = Progress::read(&*store).await?.unwrap_or_default();
+        let mut merger = Merger { store, reports_days, revision, progress, buckets };
+        let Some(plan) = plan else {
+            merger.set_up(zone, now).await?;
+            // Begins anew, because another merger may have set up the totals.
+            return Box::pin(Merger::begin(merger.store, reports_days, zone, now)).await;
+        };
+        if merger.progress.round + 1 == plan.round {
+            let (mut delta, found) = merger.read_inbox(Some(&plan.deltas)).await?;
+            if Progress::read(&*merger.store).await?.as_ref() != Some(&merger.progress) {
+                return Ok(None);
+            }
+            delta.has_gap |= found.len() < plan.deltas.len();
+            merger.complete(&plan, delta, now).await?;
+        }
+        if merger.progress.round != plan.round {
+            return Ok(None);
+        }
+        upgrade::delete_released(&*merger.store).await?;
+        Ok(Some(merger))
+    }
+
+    /// Runs a round with the deltas that wait. The logs are told that the next one follows after `pause`.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub async fn merge(&mut self, pause: Duration, now: Timestamp) -> Result<Merged, StoreError> {
+        let (delta, deltas) = self.read_inbox(None).await?;
+        if deltas.is_empty() {
+            let is_current = Progress::of_totals(&*self.store).await?.round == self.progress.round;
+            return Ok(if is_current { Merged::Nothing } else { Merged::Superseded });
+        }
+        let plan = Plan { round: self.progress.round + 1, deltas };
+        if !Document::new(&*self.store, PLAN).replace(&mut self.revision, &plan).await? {
+            return Ok(Merged::Superseded);
+        }
+        self.progress.pause_ms = pause.as_millis() as u64;
+        self.complete(&plan, delta, now).await?;
+        Ok(Merged::Round)
+    }
+
+    /// The outcome counts of the cluster.
+    #[must_use]
+    pub fn outcome_counts(&self) -> OutcomeCounts {
+        let mut total = OutcomeCounts::default();
+        self.buckets.values().for_each(|(_, bucket)| total.merge(bucket));
+        total
+    }
+
+    /// The changes in them.
+    #[must_use]
+    pub fn outcome_changes(&self) -> u64 {
+        self.buckets.values().map(|(_, bucket)| bucket.changes()).sum()
+    }
+
+    /// Writes the first totals, which are those of an earlier release if there was one, and then the first plan.
+    async fn set_up(&mut self, zone: &TimeZone, now: Timestamp) -> Result<(), StoreError> {
+        let expiry = self.report_expiry(now);
+        let Some((released, delta)) = upgrade::move_released(&*self.store, expiry, zone, now).await? else {
+            return Ok(());
+        };
+        self.progress = Progress { released, ..Progress::default() };
+        let plan = Plan { round: upgrade::FIRST_ROUND, deltas: Vec::new() };
+        self.complete(&plan, delta, now).await?;
+        Document::new(&*self.store, PLAN).replace(&mut self.revision, &plan).await.map(drop)
+    }
+
+    /// The sum and the keys of the next round's deltas: those that were `planned`, or else one for each log.
+    async fn read_inbox(&self, planned: Option<&[String]>) -> Result<(Delta, Vec<String>), StoreError> {
+        let (mut sum, mut keys, mut last_log) = (Delta::default(), Vec::new(), None);
+        let (partition, progress) = (inbox(self.progress.round + 1), &self.progress);
+        let range = RowRange { limit: LARGE_ROWS_AT_ONCE, ..RowRange::all(&partition) };
+        for_each_row(&*self.store, range, &mut |row| {
+            let stretch =
+                Stretch::parse(&row.key).ok_or_else(|| unreadable(&row, &"its key is malformed"))?;
+            let is_next = stretch.follows(progress) && last_log != Some(stretch.log);
+            if planned.map_or(is_next, |planned| planned.contains(&row.key)) {
+                sum.merge(&Delta::decode(&row)?);
+                keys.push(row.key);
+                last_log = Some(stretch.log);
+            }
+            Ok(())
+        })
+        .await?;
+        Ok((sum, keys))
+    }
+
+    async fn complete(&mut self, plan: &Plan, delta: Delta, now: Timestamp) -> Result<(), StoreError> {
+        let store = Arc::clone(&self.store);
+        let round = Round { store: &*store, number: plan.round, now, expires_at_ms: self.report_expiry(now) };
+        let groups = delta.groups.iter().flat_map(|(partition, days)| {
+            days.iter().map(move |(day, sums)| (partition.clone(), day.clone(), sums))
+        });
+        round.add(groups.collect()).await?;
+        let days =
+            delta.days.iter().map(|(day, sums)| (activity_partition(day), ACTIVITY_KEY.to_owned(), sums));
+        round.add(days.collect()).await?;
+        let hours =
+            delta.sample.iter().map(|(hour, sums)| (sample::HOURS.to_owned(), sample::hour_key(*hour), sums));
+        Round { expires_at_ms: now.ms() + sample::KEPT_MS, ..round }.add(hours.collect()).await?;
+        let buckets = self.add_outcomes(plan.round, delta.outcomes, now);
+        if !buckets.is_empty() {
+            store.write_rows(buckets, now.ms()).await?;
+        }
+
+        let stretches = plan.deltas.iter().filter_map(|key| Stretch::parse(key));
+        self.progress.positions.extend(stretches.map(|stretch| (stretch.log, stretch.to)));
+        self.progress.has_gap |= delta.has_gap;
+        (self.progress.round, self.progress.outcome_changes) = (plan.round, self.outcome_changes());
+        self.progress.write(&*store).await?;
+        store.delete_partition(&inbox(plan.round), 1).await
+    }
+
+    /// Adds to the buckets in memory, and returns the rows of those that changed.
+    fn add_outcomes(&mut self, round: i64, outcomes: OutcomeCounts, now: Timestamp) -> Vec<Row> {
+        let mut rows = Vec::new();
+        for (number, added) in outcomes.into_buckets() {
+            let key = number.to_string();
+            let (version, bucket) = self.buckets.entry(key.clone()).or_default();
+            if *version < round {
+                *version = round;
+                actors::serving::metrics::evidence_without_room(bucket.merge_bounded(added));
+                bucket.settle(now);
+                let (partition, value) = (OUTCOMES.to_owned(), bucket.encode());
+                rows.push(Row { partition, key, version: round, value, expires_at_ms: None });
+            }
+        }
+        rows
+    }
+
+    fn report_expiry(&self, now: Timestamp) -> i64 {
+        now.ms() + i64::from(self.reports_days) * DAY_MS
+    }
+}
+
+/// How a round writes rows.
+#[derive(Clone, Copy)]
+struct Round<'a> {
+    store: &'a dyn Store,
+    number: i64,
+    now: Timestamp,
+    expires_at_ms: i64,
+}
+
+impl Round<'_> {
+    /// Adds sums to rows, by partition and key.
+    async fn add<T: Total + Serialize + DeserializeOwned>(
+        self,
+        sums: Vec<(String, String, &T)>,
+    ) -> Result<(), StoreError> {
+        let updates = sums.into_iter().map(|(partition, key, sums)| async move {
+            let stored = self.store.rows(RowRange::one(&partition, &key), ANY_AGE).await?.pop();
+            if stored.as_ref().is_some_and(|row| row.version >= self.number) {
+                return Ok(());
+            }
+            let mut total: T = stored.as_ref().map(decode).transpose()?.unwrap_or_default();
+            total.add_all(sums);
+            let (value, expires_at_ms) = (msgpack::to_vec_named(&total), Some(self.expires_at_ms));
+            self.store
+                .write_rows(
+                    vec![Row { partition, key, version: self.number, value, expires_at_ms }],
+                    self.now.ms(),
+                )
+                .await
+        });
+        stream::iter(updates).buffer_unordered(UPDATES_AT_ONCE).try_collect().await
+    }
+}

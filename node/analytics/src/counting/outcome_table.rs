@@ -1,0 +1,87 @@
+//! The table of outcome counts that decisions go by: the merger publishes it, and every node fetches it by its id when told.
+
+use super::merger::Merger;
+use super::{TICK, UNWOKEN_EVERY, is_woken_within};
+use crate::learner::apart;
+use actors::Timestamp;
+use actors::learning::EvidenceTable;
+use actors::learning::schedule::table_is_due;
+use actors::serving::evidence::{CURRENT_TABLE, evidence_table, evidence_table_after};
+use actors::serving::tables::Chain;
+use node_runtime::jobs::{Job, JobContext};
+use node_runtime::store::kv::{Document, Format, Revision};
+use node_web::Core;
+use std::sync::Arc;
+use storage::{Store, StoreError};
+use tokio::time::Instant;
+
+/// Starts the job that has this node decide by the latest table.
+pub(super) fn start_job(core: &Arc<Core>) {
+    let job =
+        Job::periodic("outcome_table", UNWOKEN_EVERY).watching(CURRENT_TABLE).retry_after(super::RETRY_AFTER);
+    core.on_every_node(job, async |core, job| {
+        let active = loop {
+            match core.node.playbook() {
+                Some(active) => break active,
+                None => is_woken_within(job, TICK).await,
+            };
+        };
+        let known = active.evidence.as_deref();
+        let id = core.store.value(CURRENT_TABLE).await?;
+        if let Some(id) = id.filter(|id| known.is_none_or(|known| **known.id() != **id)) {
+            let table = Arc::new(evidence_table_after(&*core.store, &id, known).await?);
+            // Moving the priors of a large catalogue takes milliseconds.
+            let node = Arc::clone(&core.node);
+            apart(move || node.learn(&table)).await?;
+            actors::serving::metrics::evidence_published();
+        }
+        Ok(())
+    });
+}
+
+/// Publishes the merger's counts.
+pub(super) struct Publisher {
+    revision: Revision,
+    chain: Chain,
+    last: EvidenceTable,
+    /// When the first impression in that table stops waiting for its response.
+    next_silence: Option<Timestamp>,
+    published_at: Instant,
+}
+
+impl Publisher {
+    pub async fn begin(store: &dyn Store) -> Result<Publisher, StoreError> {
+        let (id, revision) = Document::with_format(store, CURRENT_TABLE, Format::TEXT).read().await?;
+        let last = match id {
+            Some(id) => evidence_table(store, &id).await?,
+            None => EvidenceTable::freeze(actors::learning::OutcomeCounts::default()),
+        };
+        let next_silence = last.counts().next_silence();
+        Ok(Publisher { revision, chain: Chain::default(), last, next_silence, published_at: Instant::now() })
+    }
+
+    /// Stores a table and then names it, so that a replay finds it. Returns false if another node has published one.
+    pub async fn publish_if_due(
+        &mut self,
+        store: &dyn Store,
+        merger: &Merger,
+        now: Timestamp,
+        job: &JobContext,
+    ) -> Result<bool, StoreError> {
+        let (changes, bytes) = (merger.outcome_changes(), self.last.bytes().len() as u64);
+        let silence = u64::from(self.next_silence.is_some_and(|at| at <= now));
+        let news = changes.saturating_sub(self.last.counts().changes()) + silence;
+        let since_ms = self.published_at.elapsed().as_millis() as u64;
+        if !(table_is_due(since_ms, news, changes, bytes) || news > 0 && job.is_awaited()) {
+            return Ok(true);
+        }
+        let mut counts = merger.outcome_counts();
+        counts.settle(now);
+        self.next_silence = counts.next_silence();
+        self.last = apart(move || EvidenceTable::freeze(counts)).await?;
+        self.chain.put(store, self.last.id(), self.last.bytes(), now).await?;
+        self.published_at = Instant::now();
+        let id = self.last.id().to_string();
+        Document::with_format(store, CURRENT_TABLE, Format::TEXT).replace(&mut self.revision, &id).await
+    }
+}

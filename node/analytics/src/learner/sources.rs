@@ -1,0 +1,210 @@
+//! Which decisions a turn brings to the learner's sample. The node that counts a log and the learner find them in the same way.
+
+use super::news::{OfferNews, ShowingFact, customer_key, logged, news_of, ripe_at};
+use super::sample::{Candidate, Pointer, Stratum, level_of};
+use actors::base::limits::DECISION_STANDS_MS;
+use actors::base::question::Direction;
+use actors::base::timestamp::DAY_MS;
+use actors::customer::fact::{ToldFact, decode, outcome_changes};
+use actors::decision::log::LoggedDecision;
+use actors::learning::OutcomeChange;
+use actors::playbook::{ModelChoice, Playbook};
+use actors::{Name, Timestamp};
+use futures_util::{StreamExt, TryStreamExt, stream};
+use storage::{Page, Store, StoreError, StoredFacts};
+
+/// Turns whose decisions are looked up at once.
+pub const LOOKUPS_AT_ONCE: usize = 16;
+/// The decisions of a customer that one lookup reads.
+const DECISIONS_MAX: usize = 4;
+/// An outcome belongs to the customer's latest decision within this time.
+const OUTCOME_WINDOW_MS: i64 = 30 * DAY_MS;
+
+/// A decision in the sample.
+#[derive(Clone, Debug)]
+pub struct Sampled {
+    /// Its id.
+    pub decision_id: String,
+    /// What it presented first; `None`: it withheld an offer from a control group.
+    pub offer: Option<Name>,
+    /// When it was taken.
+    pub at: Timestamp,
+    /// When its time to answer is over.
+    pub ripe_at: Timestamp,
+}
+
+/// What a turn says of a decision.
+pub enum Source {
+    /// An impression, or an offer that was withheld.
+    Decision(Sampled),
+    /// An acceptance, with the decision that its response names.
+    Accepted(OutcomeChange, Option<String>),
+    /// An outcome at this time.
+    Outcome(Timestamp),
+}
+
+/// The candidates for the sample among these turns.
+///
+/// # Errors
+/// Those of the store.
+pub async fn candidates(
+    store: &dyn Store,
+    turns: &[StoredFacts],
+    playbook: &Playbook,
+) -> Result<Vec<Candidate>, StoreError> {
+    if playbook.learning.strength().is_none() {
+        return Ok(Vec::new());
+    }
+    let lookups: Vec<_> = turns.iter().map(|turn| candidates_of(store, turn, playbook)).collect();
+    stream::iter(lookups).buffered(LOOKUPS_AT_ONCE).try_concat().await
+}
+
+async fn candidates_of(
+    store: &dyn Store,
+    turn: &StoredFacts,
+    playbook: &Playbook,
+) -> Result<Vec<Candidate>, StoreError> {
+    let Some(customer) = &turn.customer else { return Ok(Vec::new()) };
+    let mut found = Vec::new();
+    for (index, source) in sources_of(turn, playbook).into_iter().enumerate() {
+        let pointer = Pointer { place: turn.place, index, stratum: source.stratum() };
+        if let Some(Sampled { decision_id, at, ripe_at, .. }) =
+            source.decision(store, customer, playbook).await?
+        {
+            found.push(Candidate { pointer, level: level_of(&decision_id), at, ripe_at });
+        }
+    }
+    let is_step = |news: &OfferNews| match news {
+        OfferNews::Decided(decided) => decided.direction == Direction::Outbound,
+        OfferNews::Reached { is_yes, .. } => *is_yes,
+    };
+    if playbook.learning.model() == ModelChoice::Central && news_of(turn, playbook).iter().any(is_step) {
+        let pointer = Pointer { place: turn.place, index: 0, stratum: Stratum::Histories };
+        let at = Timestamp::from_ms(turn.place.at_us / 1_000);
+        // Salted: the hash of the id alone picks the shard.
+        found.push(Candidate { pointer, level: level_of(&format!("history/{customer}")), at, ripe_at: at });
+    }
+    Ok(found)
+}
+
+/// The sources of a turn. Their order does not depend on the playbook.
+#[must_use]
+pub fn sources_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<Source> {
+    let facts: Vec<ToldFact<ShowingFact>> = decode(&turn.body, &turn.personal).unwrap_or_default();
+    let id_of = |fact: &ToldFact<ShowingFact>| fact.personal.as_ref()?.decision_id.clone();
+    let mut sources = Vec::new();
+    for change in outcome_changes(&turn.body).unwrap_or_default() {
+        let about_offer = facts.iter().filter(|fact| fact.body.first_offer() == Some(&change.offer));
+        let (id, [shown, _, accepted]) = (about_offer.filter_map(id_of).next(), change.outcomes.signed());
+        if let Some((decision_id, at)) = id.clone().zip(change.showing.decided_at).filter(|_| shown > 0) {
+            let direction = if change.showing.is_outbound { Direction::Outbound } else { Direction::Inbound };
+            let ripe_at = ripe(playbook, &change.offer, &change.channel, direction, at);
+            sources.push(Source::Decision(Sampled {
+                decision_id,
+                offer: Some(change.offer.clone()),
+                at,
+                ripe_at,
+            }));
+        }
+        if accepted > 0 {
+            sources.push(Source::Accepted(change, id));
+        }
+    }
+    for fact in &facts {
+        let ShowingFact { withheld_offer, channel, counts, .. } = &fact.body;
+        if let (Some(offer), Some(channel), Some(decision_id)) = (withheld_offer, channel, id_of(fact)) {
+            let ripe_at = ripe(playbook, offer, channel, fact.body.direction(), fact.at);
+            sources.push(Source::Decision(Sampled { decision_id, offer: None, at: fact.at, ripe_at }));
+        }
+        // An outcome that adds to no report follows no exposure.
+        if fact.kind == "outcome" && !counts.is_empty() {
+            sources.push(Source::Outcome(fact.at));
+        }
+    }
+    sources
+}
+
+impl Source {
+    fn stratum(&self) -> Stratum {
+        match self {
+            Source::Decision(_) => Stratum::Decisions,
+            Source::Accepted(..) => Stratum::Accepted,
+            Source::Outcome(_) => Stratum::Outcomes,
+        }
+    }
+
+    /// The decision that it is about. That is the first of several that presented the same offer.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub async fn decision(
+        self,
+        store: &dyn Store,
+        customer: &str,
+        playbook: &Playbook,
+    ) -> Result<Option<Sampled>, StoreError> {
+        let by_id =
+            async |id: &str| Ok::<_, StoreError>(logged(store, customer, id).await?.map(|(_, row)| row));
+        let first_offer = |row: &LoggedDecision| row.decision.items.first().map(|item| item.offer.clone());
+        let row = match self {
+            Source::Decision(sampled) => return Ok(Some(sampled)),
+            Source::Accepted(change, id) => {
+                let (Some(id), Some(at)) = (id, change.showing.decided_at) else { return Ok(None) };
+                let mut row = by_id(&id).await?;
+                if !change.showing.is_outbound && row.as_ref().is_none_or(|row| row.decision.at != at) {
+                    let mut then = latest(store, customer, at, at).await?.into_iter();
+                    row = then.find(|row| {
+                        row.decision.channel == change.channel
+                            && first_offer(row).as_ref() == Some(&change.offer)
+                    });
+                }
+                row.filter(|row| first_offer(row).as_ref() == Some(&change.offer))
+            }
+            Source::Outcome(at) => {
+                let rows = latest(store, customer, at.plus_ms(-OUTCOME_WINDOW_MS), at).await?.into_iter();
+                let rows = rows.filter(|row| first_offer(row).is_some() || row.decision.ghost.is_some());
+                rows.reduce(|later, earlier| {
+                    let is_repeat = first_offer(&later) == first_offer(&earlier)
+                        && later.decision.channel == earlier.decision.channel
+                        && later.decision.at.since_ms(earlier.decision.at) < DECISION_STANDS_MS;
+                    if is_repeat { earlier } else { later }
+                })
+            }
+        };
+        let first = row
+            .as_ref()
+            .and_then(|row| row.decision.lineage.as_ref())
+            .map(|lineage| lineage.decision_id.clone());
+        let row = match first {
+            Some(id) => by_id(&id).await?,
+            None => row,
+        };
+        Ok(row.and_then(|row| {
+            let (decision, offer) = (&row.decision, first_offer(&row));
+            let ripe_at = ripe(
+                playbook,
+                offer.as_ref().or(decision.ghost.as_ref())?,
+                &decision.channel,
+                decision.direction,
+                decision.at,
+            );
+            Some(Sampled { decision_id: decision.decision_id.clone(), offer, at: decision.at, ripe_at })
+        }))
+    }
+}
+
+fn ripe(playbook: &Playbook, offer: &str, channel: &str, direction: Direction, at: Timestamp) -> Timestamp {
+    playbook.offer(offer).map_or(at, |offer| ripe_at(offer, channel, direction, at))
+}
+
+/// A customer's latest decisions between two times, both included; newest first.
+async fn latest(
+    store: &dyn Store,
+    customer: &str,
+    from: Timestamp,
+    to: Timestamp,
+) -> Result<Vec<LoggedDecision>, StoreError> {
+    let page = Page { from_ms: from.ms(), to_ms: to.ms() + 1, after: None, rows_max: DECISIONS_MAX };
+    let rows = store.decisions(&customer_key(customer), page).await?;
+    Ok(rows.iter().filter_map(|row| LoggedDecision::decode(&row.body).ok()).collect())
+}
