@@ -107,5 +107,5 @@ class Cluster:
         return wait_until("the cluster has settled", lambda: all(node.is_settled(len(self.nodes)) for node in self.nodes))
 
     def write_playbook(self, playbook: object) -> None:
-        self.playbook.mkdir()
+        self.playbook.mkdir(exist_ok=True)
         (self.playbook / "playbook.yaml").write_text(json.dumps(playbook, indent=1))

@@ -27,7 +27,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 /// Wakes the jobs that read the totals, after a round. No record has this key.
 pub(crate) const MERGED: &str = "counts-merged";
 /// The interval of a job that is woken by changes.
-pub(crate) const UNWOKEN_EVERY: Duration = Duration::from_secs(3_600);
+pub(crate) const UNWOKEN_EVERY: Duration = Duration::from_secs(60);
 
 /// The jobs that count a log, and that merge.
 const COUNTER: &str = "results";

@@ -87,7 +87,8 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
             }
             following.check_tiers(&logged, &tried_at).await;
             followed?;
-            is_stale |= is_woken_within(job, TICK).await;
+            is_woken_within(job, TICK).await;
+            is_stale |= job.record_may_have_changed();
         }
     });
 }
@@ -239,7 +240,8 @@ impl<'a> Learning<'a> {
             if self.is_due(job) && !self.publish(&active).await? {
                 break;
             }
-            is_stale |= is_woken_within(job, TICK).await;
+            is_woken_within(job, TICK).await;
+            is_stale |= job.record_may_have_changed();
         }
         Ok(())
     }

@@ -195,6 +195,10 @@ impl FeedRun<'_> {
                 Delivery::Taken => {
                     self.facts_max = (self.facts_max * 2).min(FACTS_MAX);
                     *pause = self.sender.pause();
+                    // Lets facts gather: each batch costs a compare-and-set of the position.
+                    if self.batch.is_empty() && self.reader.is_at_end() {
+                        self.look_around().await?;
+                    }
                 }
                 Delivery::Refused { count, .. } if count > 1 => self.facts_max = count / 2,
                 Delivery::Refused { why, .. } => return Err(Interruption::Stopped(self.refusal(&why))),
