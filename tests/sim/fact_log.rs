@@ -31,7 +31,7 @@ fn counts_of_fifty_nodes_equal_a_recount_through_kills_partitions_and_a_slow_sto
 
 /// Few nodes meet each other's faults more often. `RAPPORT_SIM_SEEDS=FROM..TO` replaces the seeds.
 #[test]
-fn counts_of_few_nodes_equal_a_recount_under_many_seeds() {
+fn counts_of_few_nodes_equal_a_recount_in_a_long_series() {
     let fresh = RandomState::new().build_hasher().finish() >> 16;
     for seed in crate::seeds_asked_for().map_or_else(|| vec![0, 1, 2, 3, 4, fresh], Vec::from_iter) {
         println!("again: RAPPORT_SIM_SEEDS={seed}..{} ./tests/run --test sim counts_of_few", seed + 1);
