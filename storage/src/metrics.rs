@@ -53,7 +53,7 @@ pub fn describe() {
 }
 
 pub(crate) fn count_cql_request(table: &str, kind: &'static str) {
-    counter!(CQL_REQUESTS, "table" => table.to_owned(), "kind" => kind).increment(1);
+    counter!(CQL_REQUESTS, "kind" => kind, "table" => table.to_owned()).increment(1);
 }
 
 pub(crate) fn count_cql_rows(table: &str, rows: usize, bytes: usize) {

@@ -108,7 +108,7 @@ impl Leases {
         Arc::new(Leases { store, ownership, uptime, state: Mutex::default(), has_sold_out: false.into() })
     }
 
-    /// The totals over all customers that are known to be used up. Every decision is told of them.
+    /// The totals over all customers that are known to be used up. Every decision receives them.
     pub fn sold_out(&self) -> Vec<UnitsLeft> {
         if !self.has_sold_out.load(Ordering::Relaxed) {
             return Vec::new();

@@ -3,7 +3,7 @@
 //! The node that is responsible for a log adds up its new facts to a [`Delta`](delta::Delta), and submits that as one row. One node,
 //! the [`merger`], adds the deltas of all logs to the stored totals, in numbered rounds, and publishes the table of outcome counts
 //! that all nodes decide by. A log has one delta in flight, which starts at the log's merged position. So a delta is merged once,
-//! whoever computed it and however often it was submitted. Leaves out what is made of the counts.
+//! whichever node computed it and however often it was submitted. Leaves out what is made of the counts.
 
 pub mod delta;
 pub mod merger;

@@ -253,7 +253,7 @@ impl<'a> Learning<'a> {
         self.news > 0 && (enough && waited >= self.pause || job.is_awaited())
     }
 
-    /// Learns from the sample as it was read last; false: somebody else has learned, and this has to begin anew.
+    /// Learns from the sample as it was read last; false: another node has published, and this one has to start over.
     async fn publish(&mut self, active: &Active) -> Result<bool, StoreError> {
         let began = Instant::now();
         (self.learned, self.news) = (self.entries.iter().map(|entry| entry.pointer).collect(), 0);

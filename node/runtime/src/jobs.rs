@@ -109,7 +109,7 @@ impl Job {
         Job { phase, ..self }
     }
 
-    /// For [`Jobs::per_key`]: an instance runs on each ready node that lists its key, whoever owns that.
+    /// For [`Jobs::per_key`]: an instance runs on each ready node that lists its key, regardless of the owner.
     #[must_use]
     pub fn local(self) -> Job {
         Job { is_local: true, ..self }

@@ -119,7 +119,7 @@ pub async fn holder_at(core: &Core, address: &str) -> Result<CustomerId, Problem
 
 /// The fingerprints that a message may be stored under: its own, and the one it had if it was first reported without its time.
 ///
-/// A message without an id or a time may be meant anew on another day.
+/// A message without an id or a time may be a new one on another day.
 #[must_use]
 pub fn fingerprints(message: &Json, now: Timestamp) -> (String, Option<String>) {
     let attributes = || message.as_object().into_iter().flatten();

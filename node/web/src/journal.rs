@@ -79,7 +79,7 @@ pub async fn begin_erasure(core: &Core, ids: &[CustomerId]) -> Result<Vec<Name>,
     Ok(hashes)
 }
 
-/// Marks the ids with these hashes as erased in this store. A replay then spares whoever has registered under one of them since.
+/// Marks the ids with these hashes as erased in this store. A replay then spares a customer who has registered under one of them since.
 ///
 /// # Errors
 /// Those of the store.

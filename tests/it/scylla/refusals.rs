@@ -81,7 +81,7 @@ fn a_keyspace_of_somebody_else_is_neither_served_from_nor_migrated() {
     let refused = migrate(&server, &theirs);
     assert_eq!(refused.exit_code, 1);
     says(&refused.stderr, &[&theirs, "not all of its tables are ours", "another keyspace"]);
-    says(&refused_node(&server, &theirs), &[&theirs, "not all of its tables are ours"]);
+    says(&refused_node(&server, &theirs), &[&theirs, "rapport store migrate"]);
     cql.run(&format!("DROP KEYSPACE {theirs}"));
     cql.run(&format!("DROP KEYSPACE {ours}"));
 

@@ -1,7 +1,7 @@
 //! Adds submitted deltas to the totals, exactly once.
 //!
 //! A round is fixed by one compare-and-set, of its [`Plan`]. It then rewrites the affected rows with plain writes whose version is its
-//! number, and skips rows that already have that version. A round is planned only when the one before is complete. So whoever applies
+//! number, and skips rows that already have that version. A round is planned only when the one before is complete. So any node that applies
 //! a round, however often and however late, writes the same sums, and a successor completes the round that a crash interrupted.
 
 use super::delta::{Delta, Stretch, inbox};
@@ -48,11 +48,11 @@ pub enum Merged {
     Nothing,
     /// A round is complete.
     Round,
-    /// Another merger has planned a round: begin anew.
+    /// Another merger has planned a round: start over.
     Superseded,
 }
 
-/// A merger at work. After an error, begin anew.
+/// A merger at work. After an error, start over.
 pub struct Merger {
     store: Arc<dyn Store>,
     reports_days: u32,
@@ -87,7 +87,7 @@ impl Merger {
         let mut merger = Merger { store, reports_days, revision, progress, buckets };
         let Some(plan) = plan else {
             merger.set_up(zone, now).await?;
-            // Begins anew, because another merger may have set up the totals.
+            // Starts over, because another merger may have set up the totals.
             return Box::pin(Merger::begin(merger.store, reports_days, zone, now)).await;
         };
         if merger.progress.round + 1 == plan.round {
@@ -105,7 +105,7 @@ impl Merger {
         Ok(Some(merger))
     }
 
-    /// Runs a round with the deltas that wait. The logs are told that the next one follows after `pause`.
+    /// Runs a round with the deltas that wait. The logs learn that the next one follows after `pause`.
     ///
     /// # Errors
     /// Those of the store.

@@ -1,4 +1,4 @@
-//! The table of outcome counts that decisions go by: the merger publishes it, and every node fetches it by its id when told.
+//! The table of outcome counts that decisions go by: the merger publishes it, and every node fetches it by its id when notified.
 
 use super::merger::Merger;
 use super::{TICK, UNWOKEN_EVERY, is_woken_within};

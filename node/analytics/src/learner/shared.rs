@@ -1,4 +1,4 @@
-//! What learners and nodes share: the document that names the table in force, and the tables themselves.
+//! What learners and nodes share: the document that names the active table, and the tables themselves.
 
 use actors::learning::InteractionTable;
 use actors::serving::tables::Chain;

@@ -1,4 +1,4 @@
-//! Every fact counts once, whoever counts, whoever merges and whatever fails.
+//! Every fact counts once, whichever nodes count and merge, and whatever fails.
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 

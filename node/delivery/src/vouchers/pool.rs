@@ -249,7 +249,7 @@ impl StoredPool<'_> {
             }
         }
         self.write_codes(&codes).await?;
-        // Whoever has deleted chunks under this node's eyes has committed before.
+        // A node that deleted chunks meanwhile had committed before.
         self.document().replace(&mut Revision::default(), &state).await?;
         for number in (0..chunks).rev() {
             chunk(number).delete().await?;

@@ -155,7 +155,7 @@ impl Log {
         Ok(())
     }
 
-    /// Moves the numbered records of release 0.1 into rows. Several nodes may do so at once: whoever deletes records has written the head.
+    /// Moves the numbered records of release 0.1 into rows. Several nodes may do so at once: one that deletes records has written the head.
     async fn migrate(&self) -> Result<(), StoreError> {
         let record =
             |number: u64| Document::with_format(&*self.store, &format!("catalogue/{number}"), Format::TEXT);
