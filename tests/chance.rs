@@ -7,7 +7,6 @@ pub struct Chance(u64);
 
 impl Chance {
     /// With the throws that this seed names.
-    #[must_use]
     pub fn of(seed: u64) -> Self {
         Chance(seed)
     }
@@ -16,7 +15,6 @@ impl Chance {
     ///
     /// # Panics
     /// When the variable holds something else than a whole number.
-    #[must_use]
     pub fn of_this_run(story: &str) -> Self {
         let seed = match std::env::var("RAPPORT_TEST_SEED") {
             Ok(text) => text.parse().expect("RAPPORT_TEST_SEED is a whole number"),

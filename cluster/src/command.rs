@@ -51,7 +51,6 @@ pub enum Command {
 
 impl Command {
     /// Whether what it changes is news to an operator, and not a shard on its way to where the plan wants it.
-    #[must_use]
     pub fn shapes(&self) -> bool {
         match self {
             Command::Admit(_) | Command::Ready { .. } | Command::Lost { .. } | Command::Operator { .. } => {

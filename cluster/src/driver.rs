@@ -119,25 +119,21 @@ impl Driver {
     }
 
     /// This node's lease. Ended here; renewed by who carries out [`Effects::lease_until_ms`].
-    #[must_use]
     pub fn lease(&self) -> Arc<Lease> {
         Arc::clone(&self.lease)
     }
 
     /// This start.
-    #[must_use]
     pub fn incarnation(&self) -> Incarnation {
         self.own.incarnation
     }
 
     /// Whether this node leads, as far as it knows.
-    #[must_use]
     pub fn leads(&self) -> bool {
         self.leading.is_some()
     }
 
     /// What this node knows.
-    #[must_use]
     pub fn view(&self) -> View {
         let leader = self.replica.as_ref().and_then(Replica::leader);
         View {
@@ -463,7 +459,6 @@ impl Driver {
     }
 
     /// This node's name.
-    #[must_use]
     pub fn node(&self) -> &NodeId {
         &self.options.node
     }

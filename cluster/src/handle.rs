@@ -70,7 +70,6 @@ impl Shared {
 
 impl Handle {
     /// A view for `node` with what was agreed elsewhere and never changes.
-    #[must_use]
     pub fn new(node: NodeId, placement: Placement, lease: Lease) -> Self {
         let view = View::alone(node, placement);
         Handle::with(view, Arc::new(lease), Policy::default(), None)
@@ -84,32 +83,27 @@ impl Handle {
     }
 
     /// What the driver keeps up to date.
-    #[must_use]
     pub fn shared(&self) -> Arc<Shared> {
         Arc::clone(&self.shared)
     }
 
     /// This node.
-    #[must_use]
     pub fn node(&self) -> &NodeId {
         &self.node
     }
 
     /// Into how many shards the keys are cut. What the options say until the node is a member, then what was agreed at
     /// the cluster's birth.
-    #[must_use]
     pub fn shard_count(&self) -> ShardCount {
         self.latest().state.placement.shard_count()
     }
 
     /// Whether there is no cluster: nothing has to be agreed, and nothing can be.
-    #[must_use]
     pub fn decides_alone(&self) -> bool {
         self.shared.intake.is_none()
     }
 
     /// Everything this node knows, at one moment.
-    #[must_use]
     pub fn view(&self) -> Arc<View> {
         Arc::clone(&self.latest())
     }
@@ -120,51 +114,43 @@ impl Handle {
     }
 
     /// Where a key belongs.
-    #[must_use]
     pub fn route(&self, key: u64) -> Route {
         Route::of(key, &self.latest().state.placement)
     }
 
     /// Where a shard is; `None` when there is no such shard.
-    #[must_use]
     pub fn route_of(&self, shard: ShardId) -> Option<Route> {
         Route::to(shard, &self.latest().state.placement)
     }
 
     /// Where a member is reached; `None` when it is none.
-    #[must_use]
     pub fn address(&self, node: &NodeId) -> Option<String> {
         self.view().state.members.get(node).map(|member| member.address.clone())
     }
 
     /// The epoch under which this node owns the shard; `None` when another does.
-    #[must_use]
     pub fn owned(&self, shard: ShardId) -> Option<Epoch> {
         self.latest().state.placement.owned(shard, &self.node)
     }
 
     /// Whether this node owns the shard under exactly this epoch and its lease has not run out: what is checked between a
     /// save and its reply.
-    #[must_use]
     pub fn holds(&self, shard: ShardId, epoch: Epoch, now_ms: u64) -> bool {
         // The lease first: a renewed one is told only after the view it was granted with, so whoever sees it sees that view.
         self.lease.held_at(now_ms) && self.owned(shard) == Some(epoch)
     }
 
     /// This node's lease.
-    #[must_use]
     pub fn lease(&self) -> &Lease {
         &self.lease
     }
 
     /// What was agreed about owners.
-    #[must_use]
     pub fn placement(&self) -> Arc<Placement> {
         Arc::clone(&self.latest().state.placement)
     }
 
     /// Whether this node belongs to the cluster.
-    #[must_use]
     pub fn standing(&self) -> Standing {
         self.view().standing.clone()
     }
@@ -175,7 +161,6 @@ impl Handle {
     }
 
     /// Tells from now on what this node has to do about its shards.
-    #[must_use]
     pub fn watch(&self) -> Watch {
         Watch { handle: self.clone(), seen: None }
     }
@@ -202,13 +187,11 @@ impl Handle {
     }
 
     /// The cluster in this node's view.
-    #[must_use]
     pub fn status(&self) -> Status {
         self.view().status()
     }
 
     /// What the planner would do about this node's view, and the version of that view.
-    #[must_use]
     pub fn plan(&self) -> (u64, Plan) {
         self.view().plan(&self.policy)
     }

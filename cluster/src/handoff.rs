@@ -47,7 +47,6 @@ pub enum OwnershipChange {
 /// What `me` has to do to get from one placement to a later one; `None` before it has seen any.
 ///
 /// Compares only the two, so placements in between may be missed.
-#[must_use]
 pub fn changes(before: Option<&Placement>, after: &Placement, me: &NodeId) -> Vec<OwnershipChange> {
     let mut changes = Vec::new();
     for (shard, owner, epoch) in after.owners() {

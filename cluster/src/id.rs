@@ -12,7 +12,6 @@ pub struct NodeId(Arc<str>);
 
 impl NodeId {
     /// `None` when the name does not have the form above.
-    #[must_use]
     pub fn new(name: &str) -> Option<Self> {
         let fits = (1..=64).contains(&name.len())
             && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte));
@@ -20,7 +19,6 @@ impl NodeId {
     }
 
     /// The name.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -56,7 +54,6 @@ impl Epoch {
     pub const MAX: Epoch = Epoch((1 << 20) - 1);
 
     /// The next owner's epoch; `None` when they are used up.
-    #[must_use]
     pub fn next(self) -> Option<Epoch> {
         (self < Epoch::MAX).then_some(Epoch(self.0 + 1))
     }
@@ -69,7 +66,6 @@ pub struct ClusterId(pub u64);
 
 impl ClusterId {
     /// The number of a cluster that is known by a text; never 0, which is nobody's.
-    #[must_use]
     pub fn named(text: &str) -> ClusterId {
         ClusterId(xxh3_64(text.as_bytes()).max(1))
     }
@@ -113,19 +109,16 @@ impl ShardCount {
     pub const MAX: u32 = 65_536;
 
     /// `None` unless a power of two within 1 and [`ShardCount::MAX`].
-    #[must_use]
     pub fn new(count: u32) -> Option<Self> {
         (count.is_power_of_two() && count <= Self::MAX).then_some(ShardCount(count))
     }
 
     /// The number of shards.
-    #[must_use]
     pub fn get(self) -> u32 {
         self.0
     }
 
     /// The shard a key belongs to: the key's highest bits, so that twice as many shards only ever split one.
-    #[must_use]
     pub fn shard_of(self, key: u64) -> ShardId {
         let bits = self.0.trailing_zeros();
         ShardId(if bits == 0 { 0 } else { (key >> (64 - bits)) as u32 })

@@ -21,19 +21,16 @@ pub struct Lease {
 
 impl Lease {
     /// A lease that has to be renewed before `until_ms`.
-    #[must_use]
     pub fn until(until_ms: u64, drift_margin_ms: u64) -> Self {
         Lease { until_ms: AtomicU64::new(until_ms), drift_margin_ms }
     }
 
     /// The lease of a node that shares its shards with nobody: nobody waits for it to end.
-    #[must_use]
     pub fn unshared() -> Self {
         Lease::until(u64::MAX, 0)
     }
 
     /// Whether the node may still act as an owner.
-    #[must_use]
     pub fn held_at(&self, now_ms: u64) -> bool {
         now_ms.saturating_add(self.drift_margin_ms) < self.until_ms.load(Ordering::Acquire)
     }
@@ -79,13 +76,11 @@ struct LastRenewal {
 
 impl LeaseBook {
     /// The book of a leader elected at `now_ms`.
-    #[must_use]
     pub fn begin(terms: LeaseTerms, now_ms: u64) -> LeaseBook {
         LeaseBook { terms, heard: BTreeMap::new(), leads_since_ms: now_ms }
     }
 
     /// Notes that a node asked for its lease. `false` when it must not get one.
-    #[must_use]
     pub fn on_renewal(&mut self, node: &NodeId, incarnation: Incarnation, now_ms: u64) -> bool {
         let heard = self.heard.entry(node.clone()).or_insert(LastRenewal {
             incarnation,
@@ -125,7 +120,6 @@ impl LeaseBook {
     }
 
     /// Whether a member's loss may be agreed any moment: it must not be granted anything.
-    #[must_use]
     pub fn condemned(&self, node: &NodeId, incarnation: Incarnation) -> bool {
         self.heard.get(node).is_some_and(|heard| heard.condemned && heard.incarnation == incarnation)
     }
@@ -142,7 +136,6 @@ impl LeaseBook {
     }
 
     /// How long ago a member was heard, milliseconds; since the election when never.
-    #[must_use]
     pub fn silent_ms(&self, node: &NodeId, now_ms: u64) -> u64 {
         let at_ms = self.heard.get(node).map_or(self.leads_since_ms, |heard| heard.at_ms);
         now_ms.saturating_sub(at_ms)

@@ -60,7 +60,6 @@ pub struct Running {
 
 impl Running {
     /// Where messages of other nodes go in.
-    #[must_use]
     pub fn inbox(&self) -> Inbox {
         Inbox { queue: self.queue.clone() }
     }

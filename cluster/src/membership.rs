@@ -23,7 +23,6 @@ pub enum Phase {
 
 impl Phase {
     /// The word for it.
-    #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Phase::Joining => "joining",
@@ -35,7 +34,6 @@ impl Phase {
     }
 
     /// Whether the member is believed to run.
-    #[must_use]
     pub fn is_up(self) -> bool {
         matches!(self, Phase::Joining | Phase::Active | Phase::Draining)
     }
@@ -62,7 +60,6 @@ pub struct Member {
 
 impl Member {
     /// Whether shards may be given to it.
-    #[must_use]
     pub fn takes_shards(&self) -> bool {
         self.phase == Phase::Active && !self.cordoned
     }
@@ -81,7 +78,6 @@ impl Membership {
     pub const MAX: usize = 1_024;
 
     /// A member by its name.
-    #[must_use]
     pub fn get(&self, node: &NodeId) -> Option<&Member> {
         self.members.get(node)
     }
@@ -92,7 +88,6 @@ impl Membership {
     }
 
     /// A member by raft's number.
-    #[must_use]
     pub fn by_peer(&self, peer: PeerId) -> Option<(&NodeId, &Member)> {
         self.members.iter().find(|(_, member)| member.peer == peer)
     }
@@ -105,7 +100,6 @@ impl Membership {
     }
 
     /// How many members are known.
-    #[must_use]
     pub fn count(&self) -> usize {
         self.members.len()
     }
@@ -134,7 +128,6 @@ impl Membership {
 /// An even number would not survive more failures than the odd one below it. Those that vote already go on, the leader
 /// before others; a lost one is replaced as soon as another member runs; among the rest, zones that have no voter
 /// come first, then the oldest members.
-#[must_use]
 pub fn voters_wanted(
     members: &Membership,
     voting: &BTreeSet<PeerId>,

@@ -81,7 +81,6 @@ impl Default for Timings {
 
 impl Timings {
     /// The terms of leases.
-    #[must_use]
     pub fn lease_terms(&self) -> LeaseTerms {
         LeaseTerms { lease_ms: self.lease_ms, margin_ms: self.margin_ms }
     }

@@ -35,7 +35,6 @@ struct Slot(u16, u32);
 
 impl Placement {
     /// Every shard belongs to one node, under one epoch.
-    #[must_use]
     pub fn all_on(node: &NodeId, epoch: Epoch, shard_count: ShardCount) -> Self {
         let slot = Slot(0, small(epoch));
         Placement {
@@ -48,26 +47,22 @@ impl Placement {
     }
 
     /// Into how many shards the keys are cut.
-    #[must_use]
     pub fn shard_count(&self) -> ShardCount {
         self.shard_count
     }
 
     /// The owner of a shard; `None` when there is no such shard.
-    #[must_use]
     pub fn owner(&self, shard: ShardId) -> Option<Owner> {
         let slot = self.slots.get(shard.0 as usize)?;
         Some(Owner { node: self.node(*slot).clone(), epoch: Epoch(u64::from(slot.1)) })
     }
 
     /// The epoch of a shard; `None` when there is no such shard.
-    #[must_use]
     pub fn epoch(&self, shard: ShardId) -> Option<Epoch> {
         self.slots.get(shard.0 as usize).map(|slot| Epoch(u64::from(slot.1)))
     }
 
     /// The epoch under which `node` owns the shard; `None` when another does.
-    #[must_use]
     pub fn owned(&self, shard: ShardId, node: &NodeId) -> Option<Epoch> {
         let slot = self.slots.get(shard.0 as usize)?;
         (self.node(*slot) == node).then_some(Epoch(u64::from(slot.1)))
@@ -80,20 +75,17 @@ impl Placement {
     }
 
     /// How many shards a node owns.
-    #[must_use]
     pub fn owned_by(&self, node: &NodeId) -> usize {
         let Some(at) = self.nodes.iter().position(|known| known == node) else { return 0 };
         self.slots.iter().filter(|slot| usize::from(slot.0) == at).count()
     }
 
     /// Shards on their way from their owner to another node.
-    #[must_use]
     pub fn handovers(&self) -> &BTreeMap<ShardId, NodeId> {
         &self.handovers
     }
 
     /// Shards that an operator wants to stay where they are.
-    #[must_use]
     pub fn paused(&self) -> &BTreeSet<ShardId> {
         &self.paused
     }

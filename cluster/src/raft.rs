@@ -234,43 +234,36 @@ impl Replica {
     }
 
     /// Whether this member leads, as far as it knows.
-    #[must_use]
     pub fn leads(&self) -> bool {
         self.node.raft.state == StateRole::Leader
     }
 
     /// Whether this member leads and has seen everything that was agreed before it did.
-    #[must_use]
     pub fn leads_and_knows(&self) -> bool {
         self.leads() && self.node.raft.apply_to_current_term()
     }
 
     /// Who leads, as far as this member knows.
-    #[must_use]
     pub fn leader(&self) -> Option<PeerId> {
         Some(self.node.raft.leader_id).filter(|leader| *leader != 0).map(PeerId)
     }
 
     /// The current term.
-    #[must_use]
     pub fn term(&self) -> u64 {
         self.node.raft.term
     }
 
     /// The last index of the log: a proposal that was just taken is there.
-    #[must_use]
     pub fn last_index(&self) -> u64 {
         self.node.raft.raft_log.last_index()
     }
 
     /// Up to where what was agreed has been handed out.
-    #[must_use]
     pub fn applied(&self) -> u64 {
         self.node.raft.raft_log.applied()
     }
 
     /// Who votes and who learns.
-    #[must_use]
     pub fn roles(&self) -> Roles {
         let state = self.node.raft.prs().conf().to_conf_state();
         let peers = |ids: &[u64]| ids.iter().copied().map(PeerId).collect::<BTreeSet<_>>();
@@ -283,7 +276,6 @@ impl Replica {
     }
 
     /// Members that the leader has heard of recently enough.
-    #[must_use]
     pub fn caught_up(&self, peer: PeerId) -> bool {
         let progress = self.node.raft.prs().get(peer.0);
         progress.is_some_and(|progress| progress.recent_active && progress.matched >= self.applied())
@@ -339,7 +331,6 @@ impl Replica {
     }
 
     /// Whether the log has grown so much, or another member so far behind, that [`Replica::compact`] should be called.
-    #[must_use]
     pub fn wants_snapshot(&self) -> bool {
         let store = self.node.store();
         let behind = store.take_wanted() && store.snapshot_index() < self.applied();

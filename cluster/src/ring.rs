@@ -20,7 +20,6 @@ struct Point {
 
 impl Ring {
     /// A ring of these nodes; their order does not matter.
-    #[must_use]
     pub fn of(nodes: &[NodeId]) -> Self {
         let mut ring = HashRing::new();
         for node in nodes {
@@ -30,13 +29,11 @@ impl Ring {
     }
 
     /// The node proposed for a shard; `None` on an empty ring.
-    #[must_use]
     pub fn propose(&self, shard: ShardId) -> Option<&NodeId> {
         self.0.get(&shard).map(|point| &point.node)
     }
 
     /// The node proposed for each shard, in order; empty for an empty ring.
-    #[must_use]
     pub fn propose_all(&self, shard_count: ShardCount) -> Vec<&NodeId> {
         (0..shard_count.get()).filter_map(|shard| self.propose(ShardId(shard))).collect()
     }

@@ -16,14 +16,12 @@ pub struct Route {
 
 impl Route {
     /// The route of a key under a placement.
-    #[must_use]
     pub fn of(key: u64, placement: &Placement) -> Route {
         let shard = placement.shard_count().shard_of(key);
         Route::to(shard, placement).expect("a placement has an owner for every shard of its count")
     }
 
     /// The route to a shard; `None` when there is no such shard.
-    #[must_use]
     pub fn to(shard: ShardId, placement: &Placement) -> Option<Route> {
         placement.owner(shard).map(|owner| Route { shard, node: owner.node, epoch: owner.epoch })
     }

@@ -42,7 +42,6 @@ pub struct State {
 
 impl State {
     /// The state of a cluster that is born on one node, which owns every shard.
-    #[must_use]
     pub fn born(cluster: ClusterId, shard_count: ShardCount, first: &Admission) -> State {
         let mut members = Membership::default();
         let peer = members.next_peer();
@@ -60,7 +59,6 @@ impl State {
     }
 
     /// What a node holds before it has heard anything: nobody it knows owns anything.
-    #[must_use]
     pub fn unknown(shard_count: ShardCount) -> State {
         let nobody = NodeId::new("nobody").expect("a name");
         State {

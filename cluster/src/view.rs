@@ -66,7 +66,6 @@ pub struct Down {
 
 impl View {
     /// The view of a node that was told everything from outside and agrees with nobody.
-    #[must_use]
     pub fn alone(node: NodeId, placement: Placement) -> View {
         let mut members = Membership::default();
         let peer = members.next_peer();
@@ -103,7 +102,6 @@ impl View {
     }
 
     /// The view told to an operator.
-    #[must_use]
     pub fn status(&self) -> Status {
         let State { members, placement, voters, .. } = &*self.state;
         let mut counts: BTreeMap<&NodeId, usize> = BTreeMap::new();
@@ -149,7 +147,6 @@ impl View {
     }
 
     /// What the planner would do about this view.
-    #[must_use]
     pub fn plan(&self, policy: &Policy) -> (u64, Plan) {
         let State { members, placement, frozen, version, .. } = &*self.state;
         (*version, plan(Situation { members, placement, frozen: *frozen, policy }))
@@ -249,13 +246,11 @@ pub struct Handover {
 
 impl Status {
     /// A member by its name.
-    #[must_use]
     pub fn member(&self, node: &NodeId) -> Option<&MemberStatus> {
         self.members.iter().find(|member| member.node == *node)
     }
 
     /// A member by raft's number.
-    #[must_use]
     pub fn by_peer(&self, peer: PeerId) -> Option<&MemberStatus> {
         self.members.iter().find(|member| member.member.peer == peer)
     }

@@ -23,7 +23,6 @@ pub struct TestClock(Arc<AtomicI64>);
 
 impl TestClock {
     /// A clock that shows this time.
-    #[must_use]
     pub fn at(now: Timestamp) -> TestClock {
         TestClock(Arc::new(AtomicI64::new(now.ms())))
     }
@@ -34,7 +33,6 @@ impl TestClock {
     }
 
     /// The clock as nodes read it.
-    #[must_use]
     pub fn clock(&self) -> Clock {
         let now_ms = Arc::clone(&self.0);
         Arc::new(move || Timestamp::from_ms(now_ms.load(Ordering::Acquire)))
@@ -83,7 +81,6 @@ impl TestCluster {
     }
 
     /// A node's address in the peer network.
-    #[must_use]
     pub fn peer_address(number: usize) -> String {
         format!("n{number}:7080")
     }

@@ -174,7 +174,6 @@ impl Node {
     }
 
     /// Where HTTP is answered.
-    #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
     }

@@ -120,7 +120,6 @@ pub type TokenRange = RangeInclusive<i64>;
 ///
 /// # Panics
 /// If `parts` is 0.
-#[must_use]
 pub fn token_range(part: usize, parts: usize) -> TokenRange {
     let start = |part: usize| i128::from(i64::MIN) + ((part as i128) << 64) / parts as i128;
     start(part) as i64..=(start(part + 1) - 1) as i64
@@ -132,19 +131,16 @@ pub struct WalkPlace(pub(crate) String);
 
 impl WalkPlace {
     /// The place as text, to go on with later.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
     /// Its token; `None` for text that no store wrote.
-    #[must_use]
     pub fn token(&self) -> Option<i64> {
         self.0.parse().ok()
     }
 
     /// The share of all customers that lies before it, between 0 and 1.
-    #[must_use]
     pub fn share(&self) -> Option<f64> {
         Some((self.token()? as f64 - i64::MIN as f64) / 2f64.powi(64))
     }

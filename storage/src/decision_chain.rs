@@ -31,7 +31,6 @@ pub struct ChainLink {
 
 impl ChainLink {
     /// The body to store for a row at `at_ms`.
-    #[must_use]
     pub fn body(self, at_ms: i64, frame: &[u8]) -> Arc<[u8]> {
         let mut body = Vec::with_capacity(frame.len() + 16);
         body.extend(MARKER);

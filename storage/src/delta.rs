@@ -26,14 +26,12 @@ const STRIDE_BYTES: usize = 256;
 const RESULT_BYTES_MAX: usize = 64 << 20;
 
 /// The change that makes `after` out of `before`.
-#[must_use]
 pub fn diff(before: &[u8], after: &[u8]) -> Vec<u8> {
     diff_within(before, after, usize::MAX).unwrap_or_default()
 }
 
 /// The change that makes `after` out of `before`, unless it would be longer than `bytes_max`: that is given up as soon as it
 /// shows.
-#[must_use]
 pub fn diff_within(before: &[u8], after: &[u8], bytes_max: usize) -> Option<Vec<u8>> {
     let mut places = Places::of(before);
     let mut change = Vec::with_capacity(256);
@@ -63,7 +61,6 @@ pub fn diff_within(before: &[u8], after: &[u8], bytes_max: usize) -> Option<Vec<
 }
 
 /// Makes the result out of `before` and a change; `None` when the change is damaged or belongs to other bytes.
-#[must_use]
 pub fn apply(before: &[u8], change: &[u8]) -> Option<Vec<u8>> {
     let mut rest = change;
     let len = usize::try_from(take(&mut rest)?).ok().filter(|len| *len <= RESULT_BYTES_MAX)?;

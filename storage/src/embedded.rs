@@ -173,7 +173,6 @@ impl Embedded {
     }
 
     /// Whether bytes of an erased customer may be left in the file. The answer outlives a restart.
-    #[must_use]
     pub fn may_hold_traces(&self) -> bool {
         self.marker.is_set()
     }

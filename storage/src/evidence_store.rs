@@ -35,7 +35,6 @@ pub trait EvidenceStore: Send + Sync {
 }
 
 /// The partition that holds one part of an earlier release's counts after a transfer between stores.
-#[must_use]
 pub fn released_partition(part: u32) -> String {
     format!("outcomes/released/{part}")
 }

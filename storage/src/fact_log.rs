@@ -23,13 +23,11 @@ impl OwnerCheck {
     }
 
     /// A shard that nobody else can get.
-    #[must_use]
     pub fn always() -> OwnerCheck {
         OwnerCheck::new(|| true)
     }
 
     /// Whether no other owner can have read the customer before now.
-    #[must_use]
     pub fn holds(&self) -> bool {
         (self.0)()
     }
@@ -65,7 +63,6 @@ pub struct FactPlace {
 
 impl FactPlace {
     /// Up to where a reader of all logs who has come to this place has read one log.
-    #[must_use]
     pub fn position_in(self, log: u32) -> i64 {
         self.at_us.saturating_sub(i64::from(log > self.log))
     }
@@ -112,13 +109,11 @@ pub struct LogInfo {
 
 impl LogInfo {
     /// The key by which work on a log is placed on a node.
-    #[must_use]
     pub fn key(log: u32) -> String {
         format!("log:{log}")
     }
 
     /// The node that consumes the log: its writer while that owns shards, and else a successor.
-    #[must_use]
     pub fn consumer(&self, cluster: &dyn LogCluster) -> String {
         let writer = self.writer.clone().filter(|node| cluster.is_serving(node));
         writer.unwrap_or_else(|| cluster.owner(&LogInfo::key(self.log)))

@@ -27,7 +27,6 @@ pub struct Record {
 
 impl Record {
     /// Whether it counts as deleted. Stores have no clock and remove records late, so the reader of a record with a TTL checks this.
-    #[must_use]
     pub fn is_expired(&self, now_ms: i64) -> bool {
         self.expires_at_ms.is_some_and(|at_ms| at_ms <= now_ms)
     }
@@ -44,7 +43,6 @@ pub struct Ttl {
 
 impl Ttl {
     /// When it ends.
-    #[must_use]
     pub fn expires_at_ms(self) -> i64 {
         self.now_ms.saturating_add(self.duration_ms)
     }

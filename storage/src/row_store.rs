@@ -32,7 +32,6 @@ pub struct Row {
 
 impl Row {
     /// Whether it counts as deleted.
-    #[must_use]
     pub fn is_expired(&self, now_ms: i64) -> bool {
         self.expires_at_ms.is_some_and(|at_ms| at_ms <= now_ms)
     }
@@ -55,13 +54,11 @@ pub struct RowRange<'a> {
 
 impl<'a> RowRange<'a> {
     /// A whole partition.
-    #[must_use]
     pub fn all(partition: &'a str) -> Self {
         RowRange { partition, from: "", to: None, descending: false, limit: usize::MAX }
     }
 
     /// The row with this key.
-    #[must_use]
     pub fn one(partition: &'a str, key: &'a str) -> Self {
         RowRange { partition, from: key, to: Some(ONLY_FROM), descending: false, limit: 1 }
     }
@@ -96,7 +93,6 @@ pub trait RowStore: Send + Sync {
 }
 
 /// The partition of the rows that belong to a customer.
-#[must_use]
 pub fn customer_partition(id: &str) -> String {
     format!("customer/{id}")
 }

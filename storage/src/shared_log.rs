@@ -45,13 +45,11 @@ impl Segment {
     const OFFSET: i64 = 1 << 32;
 
     /// The hourly segment with this place.
-    #[must_use]
     pub fn hour_of(at_us: i64) -> Segment {
         Segment(at_us.div_euclid(HOUR_US))
     }
 
     /// No row of the segment lies before this place.
-    #[must_use]
     pub fn start_us(self) -> i64 {
         if self.is_hourly() { self.0 * HOUR_US } else { self.0 - Self::OFFSET }
     }
@@ -108,7 +106,6 @@ pub struct Head {
 
 impl Head {
     /// Of two heads of a log, the one with the higher version counts.
-    #[must_use]
     pub fn version(&self) -> i64 {
         i64::from(self.term) << 32 | i64::from(self.sequence)
     }
@@ -219,7 +216,6 @@ pub struct SharedLog<'a> {
 
 impl<'a> SharedLog<'a> {
     /// A process's state together with its store.
-    #[must_use]
     pub fn new(state: &'a LogState, store: &'a dyn LogStore) -> Self {
         SharedLog { state, store }
     }

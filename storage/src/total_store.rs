@@ -45,7 +45,6 @@ pub trait TotalStore: Send + Sync {
 }
 
 /// How many of the units can be granted: the one rule, for every store that compares before it sets.
-#[must_use]
 pub fn grantable(granted: u64, lease: &TotalLease) -> u64 {
     lease.units.min(lease.limit.saturating_sub(granted))
 }

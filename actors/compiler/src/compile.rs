@@ -142,7 +142,6 @@ fn name_typography(mistake: &mut Diagnostic) {
 
 /// The id of the playbook that these files make; `None` when they can't be read as one. Whether it is valid is not
 /// looked at, which takes most of [`compile`]'s time.
-#[must_use]
 pub fn id_of(files: &[(String, String)]) -> Option<Name> {
     let mut findings = Findings::of_stored();
     let nodes = text::read_all(files, &mut findings);

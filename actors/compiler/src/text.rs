@@ -63,7 +63,6 @@ pub enum NodeKind {
 
 impl Node {
     /// The kind of value in words, for messages.
-    #[must_use]
     pub fn word(&self) -> &'static str {
         match self.kind {
             NodeKind::Null => "nothing",
@@ -100,7 +99,6 @@ const DIAGNOSTICS_MAX: usize = 1000;
 
 impl Findings {
     /// For a playbook that is stored already and has to open: a word that names nothing is a mistake in what is written now.
-    #[must_use]
     pub fn of_stored() -> Findings {
         Findings { unknown_words: Severity::Warning, ..Findings::default() }
     }
@@ -112,7 +110,6 @@ impl Findings {
     }
 
     /// Whether only errors are of interest.
-    #[must_use]
     pub fn is_sifting(&self) -> bool {
         self.is_sifting
     }
@@ -160,7 +157,6 @@ impl Findings {
     }
 
     /// Nothing found yet in the same files: for somebody who looks at a part of them.
-    #[must_use]
     pub fn apart(&self) -> Findings {
         let (is_sifting, unknown_words) = (self.is_sifting, self.unknown_words);
         Findings { files: self.files.clone(), is_sifting, unknown_words, ..Findings::default() }
@@ -172,19 +168,16 @@ impl Findings {
     }
 
     /// Whether there is an error.
-    #[must_use]
     pub fn has_errors(&self) -> bool {
         self.error_count > 0
     }
 
     /// Whether no more errors are listed: the playbook is refused, and what costs time to find can be left.
-    #[must_use]
     pub fn is_full(&self) -> bool {
         self.error_count >= DIAGNOSTICS_MAX && !self.is_sifting
     }
 
     /// Whether no more advice is listed, or none is told.
-    #[must_use]
     pub fn has_advised_enough(&self) -> bool {
         self.is_sifting || self.has_errors() || self.advice.len() >= DIAGNOSTICS_MAX
     }

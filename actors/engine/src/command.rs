@@ -144,7 +144,6 @@ pub enum Command {
 impl Command {
     /// Whether the command may be given again when nobody knows whether it was followed: it only asks, or it carries what
     /// makes a second one change nothing (ids, its own times, or being a step).
-    #[must_use]
     pub fn is_repeatable(&self) -> bool {
         match self {
             Command::Events(_) | Command::PutConsents(_) | Command::Identity(_) => true,
@@ -316,7 +315,6 @@ pub struct Receipt {
 
 impl Customer {
     /// Follows one command. [`Command::Erase`] is not for the customer: there is nobody left to answer ([`entry`]).
-    #[must_use]
     pub fn apply(&mut self, command: &Command, turn: Turn<'_>) -> Outcome {
         let swept_on = *self.swept_on;
         match command {

@@ -132,13 +132,11 @@ pub struct Customer {
 
 impl Customer {
     /// The customer's id.
-    #[must_use]
     pub fn id(&self) -> &str {
         self.id.as_str()
     }
 
     /// The same as a [`CustomerId`].
-    #[must_use]
     pub fn customer_id(&self) -> &CustomerId {
         &self.id
     }
@@ -249,7 +247,6 @@ impl Customer {
     }
 
     /// The tag's value if rules may use it: declared, there, not stale, and on a lawful basis that is in force.
-    #[must_use]
     pub fn fresh_tag(&self, number: TagNumber, playbook: &Playbook, now: Timestamp) -> Option<&TagValue> {
         let Some(tag) = playbook.tags.get(&number) else { return self.list_tag(number, playbook) };
         let entry = self.tags.get(number)?;
@@ -257,7 +254,6 @@ impl Customer {
     }
 
     /// Whether the tag adds up months of which one or more had no event: nobody knows whether nothing was used then, or not told.
-    #[must_use]
     pub fn lacks_a_month(&self, number: TagNumber, playbook: &Playbook, now: Timestamp) -> bool {
         let derived = playbook.tags.get(&number).and_then(|tag| tag.derived.as_ref());
         derived.is_some_and(|derived| {
@@ -267,19 +263,16 @@ impl Customer {
     }
 
     /// Orders to other systems.
-    #[must_use]
     pub fn orders(&self) -> &Orders {
         &self.billing.orders
     }
 
     /// Whether the customer owns the product.
-    #[must_use]
     pub fn owns(&self, product: &str) -> bool {
         self.products.contains(product)
     }
 
     /// The zone of the customer's calendar: the customer's own, else the tenant's.
-    #[must_use]
     pub fn zone(&self, playbook: &Playbook, now: Timestamp) -> jiff::tz::TimeZone {
         let own = playbook.tenant.zone_tag.and_then(|number| self.fresh_tag(number, playbook, now));
         let named = match own {
@@ -375,7 +368,6 @@ impl Customer {
 }
 
 /// Whether a value is too old to be used. A stale tag is a missing tag.
-#[must_use]
 pub fn is_stale(age_max_ms: Option<i64>, as_of: Timestamp, now: Timestamp) -> bool {
     age_max_ms.is_some_and(|age_max_ms| now.since_ms(as_of) > age_max_ms)
 }

@@ -180,7 +180,6 @@ pub trait Ranker {
 }
 
 /// Decides. The same customer, playbook, request and moment give the same bytes, everywhere and for ever (I11).
-#[must_use]
 pub fn decide(
     customer: &Customer,
     playbook: &Playbook,
@@ -191,7 +190,6 @@ pub fn decide(
 }
 
 /// Decides in a given way.
-#[must_use]
 pub fn decide_by(
     way: &mut impl Ranker,
     customer: &Customer,

@@ -23,7 +23,6 @@ pub struct ShortenedUrls {
 
 impl ShortenedUrls {
     /// Those in the content of the offer or journey `about`.
-    #[must_use]
     pub fn of(content: &Value, about: &Name, active: &Active) -> Self {
         let mut urls = BTreeSet::new();
         each_text(&mut content.clone(), "", &mut |field, text| {
@@ -41,7 +40,6 @@ impl ShortenedUrls {
 }
 
 /// The content with the short link in place of each of these URLs.
-#[must_use]
 pub fn with_links(content: &Value, short_links: &HashMap<String, String>) -> Value {
     let mut content = content.clone();
     each_text(&mut content, "", &mut |field, text| {
@@ -55,7 +53,6 @@ pub fn with_links(content: &Value, short_links: &HashMap<String, String>) -> Val
 }
 
 /// The parts that an offer's content is charged for as it leaves. `link_chars` is the length of a short link; 0: there are none.
-#[must_use]
 pub fn parts_sent(channel: &str, content: &Value, offer: &Name, link_chars: u16, active: &Active) -> u32 {
     if link_chars == 0 || !is_text_message(channel) {
         return parts_paid(channel, content) as u32;

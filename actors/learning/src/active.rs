@@ -43,7 +43,6 @@ const FORMER_MAX: usize = 4_096;
 
 impl Active {
     /// A playbook with its priors as they are written.
-    #[must_use]
     pub fn new(playbook: Arc<Playbook>, learning_since: Timestamp) -> Self {
         let effects_fault = playbook.objective.window_ms().map(|_| RungFault::Missing);
         let learned = LearnedRungs::default().instead_of(None, effects_fault);
@@ -62,7 +61,6 @@ impl Active {
     }
 
     /// The journey that a customer goes by; `None`: nobody knows that version any more.
-    #[must_use]
     #[inline]
     pub fn journey(&self, id: &Name, version: &Name) -> Option<&Arc<Journey>> {
         let current = self.playbook.journeys.get(id).filter(|journey| journey.version == *version);
@@ -128,13 +126,11 @@ pub struct ActivePlaybook(Arc<RwLock<Active>>);
 
 impl ActivePlaybook {
     /// Begins with `active` in force.
-    #[must_use]
     pub fn new(active: Active) -> Self {
         ActivePlaybook(Arc::new(RwLock::new(active)))
     }
 
     /// The playbook in force. A turn asks once and keeps it to its end.
-    #[must_use]
     #[inline]
     pub fn current(&self) -> Active {
         self.0.read().unwrap_or_else(std::sync::PoisonError::into_inner).clone()

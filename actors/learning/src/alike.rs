@@ -44,7 +44,6 @@ struct HeadCount {
 
 impl Likeness {
     /// What sets these apart; `None`: nothing but chance.
-    #[must_use]
     pub fn find(people: &[Compared]) -> Option<Likeness> {
         let known: Vec<Known<'_>> = people.iter().map(|one| (None, &one.tags[..])).collect();
         let mut found = Likeness { traits: traits_of(&known, QUESTIONS_MAX), groups: Vec::new() };
@@ -63,7 +62,6 @@ impl Likeness {
     }
 
     /// Whether somebody is alike.
-    #[must_use]
     pub fn holds(&self, one: &Compared) -> bool {
         let answers = self.ask(one);
         self.groups.iter().any(|group| gives(&answers, group))
@@ -80,7 +78,6 @@ impl Likeness {
     }
 
     /// The same in the language of rules.
-    #[must_use]
     pub fn rule(&self, dictionary: &Dictionary) -> String {
         let condition = |(tag, test, wanted): (TagNumber, &TagTest, bool)| {
             let id = dictionary.id(tag).map_or("", |id| id);

@@ -34,7 +34,6 @@ pub struct Showing {
 impl Showing {
     /// When silence counts for an offer shown at `at` that can be answered for `within_ms`: the same for the showing and for
     /// what is said of it later.
-    #[must_use]
     pub fn silent_at(at: Timestamp, within_ms: i64) -> Timestamp {
         let step = (within_ms / TIME_PARTS).max(TIME_STEP_MS_MIN);
         Timestamp::from_ms((at.ms() + within_ms).div_euclid(step).saturating_add(1).saturating_mul(step))
@@ -78,27 +77,23 @@ impl Audience {
     }
 
     /// When silence counts next.
-    #[must_use]
     pub fn next_silence(&self) -> Option<Timestamp> {
         self.awaited.keys().next().map(|at| Timestamp::from_ms(*at))
     }
 
     /// Showings that may still be answered, and how many of them were accepted already.
-    #[must_use]
     pub fn awaited(&self) -> (u64, u64) {
         let sum = self.awaited.values().fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
         (sum.0.max(0) as u64, sum.1.clamp(0, sum.0.max(0)) as u64)
     }
 
     /// Whether it says no more than the counts do.
-    #[must_use]
     pub fn is_plain(&self) -> bool {
         *self == Audience::default()
     }
 
     /// Two customers that stand for all `shown`: what affinities add to the log-odds of each, and the share that each stands for.
     /// They have the mean, the spread and the skew of all; where affinities take only two values, they are these.
-    #[must_use]
     pub fn two_for_all(&self, shown: u64) -> [(f64, f64); 2] {
         if shown == 0 || self.leans == [0; 3] {
             return [(0.0, 1.0), (0.0, 0.0)];

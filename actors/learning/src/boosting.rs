@@ -21,7 +21,6 @@ impl Answers {
     }
 
     /// Whether a question is answered with yes.
-    #[must_use]
     pub fn has(&self, question: u16) -> bool {
         self.0[usize::from(question) / WORD] >> (usize::from(question) % WORD) & 1 == 1
     }
@@ -96,7 +95,6 @@ pub struct Tree(Vec<TreeNode>);
 
 impl Tree {
     /// Grows a tree that explains as much of `rest` as it can. There are so many questions.
-    #[must_use]
     pub fn grow(rows: &[Answers], rest: &[Rest], questions: usize, growth: Growth) -> Tree {
         let leaf = |sum: Rest| {
             let value = growth.rate * sum.slope / (sum.curvature + growth.ridge);
@@ -133,7 +131,6 @@ impl Tree {
     }
 
     /// What it says of a row.
-    #[must_use]
     pub fn value(&self, row: &Answers) -> f64 {
         let mut node = self.0[0];
         while node.no > 0 {
@@ -154,7 +151,6 @@ impl Tree {
     }
 
     /// Whether it was grown for so many questions and leads from its root to leaves alone: a table may come from anywhere.
-    #[must_use]
     pub fn is_sound(&self, questions: usize) -> bool {
         let leads_on = |(ix, node): (usize, &TreeNode)| {
             let (no, question) = (usize::from(node.no), usize::from(node.question));

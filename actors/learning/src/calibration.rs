@@ -39,7 +39,6 @@ impl Calibration {
     }
 
     /// The expected calibration error: the mean distance between predicted and observed rates.
-    #[must_use]
     pub fn error(&self) -> Option<f64> {
         let outcomes: u64 = self.0.iter().map(|band| band.outcomes).sum();
         let distances = self.0.iter().map(|band| band.outcomes as f64 * (band.told - band.seen).abs());

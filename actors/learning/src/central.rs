@@ -99,7 +99,6 @@ struct ActionFamilies(Vec<Name>);
 
 impl CentralPolicy {
     /// Learns and judges; `None`: the steps are too few.
-    #[must_use]
     pub fn learn(mut pairs: Vec<OccasionPair<'_>>, now: Timestamp) -> Option<CentralPolicy> {
         if pairs.len() < STEPS_MIN {
             return None;
@@ -144,7 +143,6 @@ impl CentralPolicy {
     }
 
     /// The place of the option that is worth most, now and later together; `None`: to say nothing is.
-    #[must_use]
     pub fn choose(&self, state: &Answers, options: &[Sendable]) -> Option<usize> {
         let later = self.later.of(state);
         let worths = options.iter().map(|one| one.priority + later[self.families.action(one)]).enumerate();
@@ -153,7 +151,6 @@ impl CentralPolicy {
     }
 
     /// Whether what came from a store can be used.
-    #[must_use]
     pub fn is_sound(&self) -> bool {
         self.traits.len() <= 2 * FEATURES_MAX
             && self.later.is_sound(self.traits.len(), self.families.actions())

@@ -25,31 +25,26 @@ pub struct Outcomes {
 
 impl Outcomes {
     /// Counts as they are added up: a contact that was sent and then failed takes its one back.
-    #[must_use]
     pub fn new(shown: i64, clicked: i64, accepted: i64) -> Self {
         Outcomes { shown, clicked, accepted }
     }
 
     /// Shown as the top recommendation.
-    #[must_use]
     pub fn shown(self) -> u64 {
         self.shown.max(0) as u64
     }
 
     /// Of those, followed; never more than were shown.
-    #[must_use]
     pub fn clicked(self) -> u64 {
         self.clicked.clamp(0, self.shown.max(0)) as u64
     }
 
     /// Of those, accepted; never more than were shown.
-    #[must_use]
     pub fn accepted(self) -> u64 {
         self.accepted.clamp(0, self.shown.max(0)) as u64
     }
 
     /// What was added since `before`.
-    #[must_use]
     pub fn since(self, before: Outcomes) -> Outcomes {
         let negated = Outcomes::new(
             before.shown.wrapping_neg(),
@@ -60,13 +55,11 @@ impl Outcomes {
     }
 
     /// Shown, clicked, accepted, as they are added up.
-    #[must_use]
     pub fn signed(self) -> [i64; 3] {
         [self.shown, self.clicked, self.accepted]
     }
 
     /// Whether there is nothing in it.
-    #[must_use]
     pub fn is_zero(self) -> bool {
         self == Outcomes::default()
     }
@@ -128,7 +121,6 @@ impl OutcomeCounts {
     }
 
     /// Splits the counts by bucket. The first bucket takes the number of changes; an unaffected bucket is left out.
-    #[must_use]
     pub fn into_buckets(self) -> BTreeMap<usize, OutcomeCounts> {
         let bucket = |offer: &Name| (xxhash_rust::xxh3::xxh3_64(offer.as_bytes()) % BUCKETS as u64) as usize;
         let mut buckets: BTreeMap<usize, OutcomeCounts> = BTreeMap::new();
@@ -181,13 +173,11 @@ impl OutcomeCounts {
     }
 
     /// When silence counts next.
-    #[must_use]
     pub fn next_silence(&self) -> Option<Timestamp> {
         self.audiences.values().filter_map(Audience::next_silence).min()
     }
 
     /// What is counted of an offer in a channel.
-    #[must_use]
     pub fn of(&self, offer: &str, channel: &str) -> Outcomes {
         self.pairs.get(&(offer.into(), channel.into())).copied().unwrap_or_default()
     }
@@ -205,25 +195,21 @@ impl OutcomeCounts {
     }
 
     /// Pairs counted.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.pairs.len()
     }
 
     /// Changes counted, ever.
-    #[must_use]
     pub fn changes(&self) -> u64 {
         self.changes
     }
 
     /// Whether nothing is counted.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.pairs.is_empty()
     }
 
     /// The counts as bytes; equal counts have equal bytes.
-    #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let rows: Vec<(&Name, &Name, &Outcomes)> =
             self.pairs.iter().map(|((offer, channel), outcomes)| (offer, channel, outcomes)).collect();

@@ -15,7 +15,6 @@ const AHEAD_MAX: usize = 96;
 const BYTES_MAX: usize = 256 << 20;
 
 /// The difference of `whole` from `base`, which is stored under this name.
-#[must_use]
 pub fn difference(name: &str, base: &[u8], whole: &[u8]) -> Vec<u8> {
     let mut out = vec![MARK];
     write_length(&mut out, name.len());
@@ -35,7 +34,6 @@ pub fn difference(name: &str, base: &[u8], whole: &[u8]) -> Vec<u8> {
 }
 
 /// The name of the table that a difference is from; `None`: this is a whole table.
-#[must_use]
 pub fn base_of(stored: &[u8]) -> Option<&str> {
     let (mark, mut rest) = stored.split_first()?;
     let length = (*mark == MARK).then(|| read_length(&mut rest))??;

@@ -48,7 +48,6 @@ struct Side {
 
 impl Drift {
     /// Fits the rows, observed at `times`, with weights for their age, and again if they show a new change. Also returns the changes.
-    #[must_use]
     pub fn fit(&self, rows: &[Row<'_>], times: &[Timestamp], loss: Loss) -> (Regression, Drift) {
         let oldest = times.iter().min();
         let mut drift = Drift(self.0.iter().filter(|change| Some(&change.at) > oldest).copied().collect());
@@ -70,7 +69,6 @@ impl Drift {
     }
 
     /// The weight for its age of each of the examples that were observed at these times.
-    #[must_use]
     pub fn weights(&self, times: &[Timestamp]) -> Vec<f64> {
         let (Some(oldest), Some(newest)) = (times.iter().min(), times.iter().max()) else {
             return Vec::new();
@@ -80,7 +78,6 @@ impl Drift {
     }
 
     /// How much of an example the changes since have left.
-    #[must_use]
     pub fn kept(&self, at: Timestamp) -> f64 {
         self.0
             .iter()
@@ -91,13 +88,11 @@ impl Drift {
     }
 
     /// When the latest change happened.
-    #[must_use]
     pub fn changed_at(&self) -> Option<Timestamp> {
         self.0.last().map(|change| change.at)
     }
 
     /// Whether it has a later change than an earlier model had.
-    #[must_use]
     pub fn has_changed_since(&self, before: &Drift) -> bool {
         self.changed_at() > before.changed_at()
     }

@@ -54,7 +54,6 @@ pub struct Experience<'a> {
 
 impl<'a> Experience<'a> {
     /// Steps whose states answer so many questions. Actions are numbered from 0, up to [`ACTIONS_MAX`].
-    #[must_use]
     pub fn of(steps: &'a [Transition], questions: usize, actions: usize) -> Self {
         let (mut states, mut known) = (Vec::new(), HashMap::new());
         let mut number = |state: Answers| {
@@ -69,7 +68,6 @@ impl<'a> Experience<'a> {
     }
 
     /// What actions are worth when the best are taken after them. Each step ahead counts `discount` times the one before.
-    #[must_use]
     pub fn iterate(&self, discount: f64) -> ActionValues {
         self.evaluate(discount, None)
     }
@@ -78,7 +76,6 @@ impl<'a> Experience<'a> {
     ///
     /// The values of [`Experience::iterate`] are too high for that: it picks the actions whose errors are largest, and each round adds
     /// that again. So a policy is learned from each half of the steps and evaluated on the other (cross-fitting).
-    #[must_use]
     pub fn cross_fitted_values(&self, discount: f64, states: &[Answers]) -> Vec<f64> {
         let mut halves = [Vec::new(), Vec::new()];
         for (step, at) in self.steps.iter().zip(0_u64..) {
@@ -164,14 +161,12 @@ impl<'a> Experience<'a> {
 
 impl ActionValues {
     /// The number of each action in a state.
-    #[must_use]
     pub fn of(&self, state: &Answers) -> Vec<f64> {
         let shared = self.mean + sum_of(&self.shared, state);
         self.own.iter().map(|trees| shared + sum_of(trees, state)).collect()
     }
 
     /// Whether what came from a store is for so many questions and actions.
-    #[must_use]
     pub fn is_sound(&self, questions: usize, actions: usize) -> bool {
         let mut trees = self.own.iter().flatten().chain(&self.shared);
         self.own.len() == actions && trees.all(|tree| tree.is_sound(questions))
@@ -179,7 +174,6 @@ impl ActionValues {
 }
 
 /// The best of the actions that have a bit in `open`, and its worth.
-#[must_use]
 pub fn best(worths: &[f64], open: u64) -> (usize, f64) {
     let possible = worths.iter().copied().enumerate().filter(|(action, _)| open >> action & 1 == 1);
     possible.max_by(|a, b| a.1.total_cmp(&b.1)).unwrap_or_default()

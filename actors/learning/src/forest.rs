@@ -48,7 +48,6 @@ pub type OfferAnswers = SmallVec<[u16; 3]>;
 
 impl Forest {
     /// Learns from the features that are known to be relevant, and from some others, which may matter only together.
-    #[must_use]
     pub fn learn(lessons: &[&Lesson], relevant: &[Trait], drift: &Drift) -> Forest {
         let known: Vec<_> = lessons.iter().map(|lesson| (Some(&lesson.channel), &lesson.tags[..])).collect();
         let others = traits_of(&known, OTHERS_MAX).into_iter().filter(|one| !relevant.contains(one));
@@ -102,13 +101,11 @@ impl Forest {
     }
 
     /// What an offer answers with yes.
-    #[must_use]
     pub fn offer_features(&self, offer: &Offer) -> OfferAnswers {
         self.ask(&offer.id, &offer.family, &offer.group)
     }
 
     /// What is added to the log-odds for a customer and an offer.
-    #[must_use]
     pub fn value(&self, answers: &Answers) -> f64 {
         self.trees.iter().map(|tree| tree.value(answers)).sum()
     }
@@ -129,7 +126,6 @@ impl Forest {
     }
 
     /// Whether a table that came from a store can be used.
-    #[must_use]
     pub fn is_sound(&self) -> bool {
         let questions = self.questions();
         questions <= QUESTIONS_MAX && self.trees.iter().all(|tree| tree.is_sound(questions))

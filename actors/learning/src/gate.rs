@@ -139,7 +139,6 @@ pub struct Gate {
 
 impl Gate {
     /// Goes on from how it stood.
-    #[must_use]
     pub fn new(leads: bool) -> Gate {
         let (gains, rewards) = (Sums::default(), Sums::default());
         Gate { unit: 1.0, gains, rewards, constants: BTreeMap::new(), rankings: Default::default(), leads }
@@ -193,7 +192,6 @@ impl Gate {
     }
 
     /// How well the tier predicts now.
-    #[must_use]
     pub fn accuracy(&self) -> Accuracy {
         let is_enough = self.gains.count(self.unit) >= 3.0 * REPORTED_MIN;
         let [auc_below, auc] = self.rankings.each_ref().map(|ranking| ranking.auc(self.unit));
@@ -201,7 +199,6 @@ impl Gate {
     }
 
     /// How the second rung stands now.
-    #[must_use]
     pub fn standing(&self) -> Standing {
         Standing {
             leads: self.leads,

@@ -58,7 +58,6 @@ pub struct InteractionBody {
 
 impl InteractionTable {
     /// Learns the weights alone. A node learns all tiers, by [`Training`](crate::training::Training).
-    #[must_use]
     pub fn learn(
         lessons: &[&Lesson],
         outcomes: u64,
@@ -71,7 +70,6 @@ impl InteractionTable {
     }
 
     /// Freezes weights, and the rungs above.
-    #[must_use]
     pub fn freeze(body: InteractionBody, upper: UpperRungs) -> InteractionTable {
         let mut bytes = msgpack::to_vec(&body);
         if upper != UpperRungs::default() {
@@ -106,13 +104,11 @@ impl InteractionTable {
     }
 
     /// SHA-256 of the bytes, hexadecimal.
-    #[must_use]
     pub fn id(&self) -> &Name {
         &self.id
     }
 
     /// The table's bytes.
-    #[must_use]
     pub fn bytes(&self) -> &[u8] {
         &self.bytes
     }
@@ -196,7 +192,6 @@ fn stored(linear: &Linear) -> (i32, Vec<i16>) {
 }
 
 /// A kept weight as log-odds.
-#[must_use]
 pub fn log_odds(weight: impl Into<f64>) -> f64 {
     weight.into() / STEPS
 }

@@ -45,7 +45,6 @@ impl ArmCounts {
     }
 
     /// The share of the customers dealt that accepted.
-    #[must_use]
     pub fn acceptance(&self) -> f64 {
         if self.dealt == 0 { 0.0 } else { self.accepted as f64 / self.dealt as f64 }
     }
@@ -64,7 +63,6 @@ pub struct Lift {
 
 impl Lift {
     /// What `arm` gained over `control` in acceptances; `None`: too few have accepted to tell.
-    #[must_use]
     pub fn of(arm: &ArmCounts, control: &ArmCounts) -> Option<Lift> {
         let enough = |counts: &ArmCounts| counts.accepted >= SUCCESSES_MIN && counts.accepted <= counts.dealt;
         if !enough(arm) || !enough(control) {
@@ -78,7 +76,6 @@ impl Lift {
     }
 
     /// In a word: `better`, `worse`, or `not_told_apart` from chance.
-    #[must_use]
     pub fn verdict(&self) -> &'static str {
         match (self.from > 0.0, self.to < 0.0) {
             (true, _) => "better",

@@ -52,7 +52,6 @@ pub struct HeldAnswers {
 
 impl OfferModel {
     /// Lays out what a scorer needs of a table for a playbook.
-    #[must_use]
     pub fn new(playbook: &Playbook, table: Arc<InteractionTable>, scorer: Scorer) -> OfferModel {
         let (rows, row_of) = weight_rows(playbook, &table.body);
         let added = |touchpoint: &Touchpoint| WeightRow {
@@ -70,19 +69,16 @@ impl OfferModel {
     }
 
     /// The table that it was made of.
-    #[must_use]
     pub fn table(&self) -> &Arc<InteractionTable> {
         &self.table
     }
 
     /// Which rung it is.
-    #[must_use]
     pub fn scorer(&self) -> Scorer {
         self.scorer
     }
 
     /// Outcomes that it knows of a channel.
-    #[must_use]
     #[inline]
     pub fn outcomes(&self, channel: &str) -> u64 {
         let touchpoint = || self.table.upper.touchpoints.get(channel).map_or(0, |one| one.outcomes);
@@ -90,14 +86,12 @@ impl OfferModel {
     }
 
     /// Outcomes that it knows of an offer, if its table says so.
-    #[must_use]
     #[inline]
     pub fn outcomes_of(&self, offer_ix: usize) -> Option<u32> {
         self.outcomes_of.get(offer_ix).copied()
     }
 
     /// What a customer answers.
-    #[must_use]
     pub fn held<'a>(&self, channel: &str, tag: impl FnMut(TagNumber) -> Option<&'a TagValue>) -> HeldAnswers {
         match self.forest() {
             Some(forest) => {
@@ -140,7 +134,6 @@ impl OfferModel {
     }
 
     /// The log-odds that an offer starts from in a channel: what the playbook says, and what was learned whoever the customer is.
-    #[must_use]
     pub fn start(&self, offer: &Offer, offer_ix: usize, channel: &str, held: &HeldAnswers) -> f64 {
         let written = logit(offer.prior_in(channel));
         if let Some(forest) = self.forest() {

@@ -15,7 +15,6 @@ pub const RESCORED_MAX: usize = 80;
 const TRIES: usize = 3;
 
 /// How long the model takes.
-#[must_use]
 #[allow(
     clippy::disallowed_methods,
     reason = "what is slow is a matter of this machine, not of the customer's time"

@@ -43,7 +43,6 @@ pub struct LearnedRungs {
 
 impl LearnedRungs {
     /// Lays out what a table holds for a playbook.
-    #[must_use]
     pub fn new(playbook: &Playbook, table: &Arc<InteractionTable>, scorer: Scorer) -> LearnedRungs {
         let is_learned = scorer != Scorer::Bayes;
         let steers = playbook.learning.model() == ModelChoice::Central
@@ -69,7 +68,6 @@ impl LearnedRungs {
 
 impl PriorTable {
     /// The playbook's priors as they are written.
-    #[must_use]
     pub fn written(playbook: &Playbook) -> PriorTable {
         let offers = &playbook.offers;
         let channels: BTreeSet<&Name> =
@@ -84,7 +82,6 @@ impl PriorTable {
     }
 
     /// The playbook's priors, moved by evidence if the playbook learns. Evidence of offers it does not have is left out.
-    #[must_use]
     pub fn learned(playbook: &Playbook, table: &EvidenceTable) -> PriorTable {
         let mut priors = PriorTable::written(playbook);
         let Some(strength) = playbook.learning.strength().filter(|_| !table.counts().is_empty()) else {
@@ -106,20 +103,17 @@ impl PriorTable {
     }
 
     /// The learned rungs.
-    #[must_use]
     pub fn learned_tiers(&self) -> &LearnedRungs {
         &self.learned
     }
 
     /// The model that scores the best again; `None`: the first rung decides.
-    #[must_use]
     #[inline]
     pub fn model(&self) -> Option<&Arc<OfferModel>> {
         self.learned.model.as_ref()
     }
 
     /// Whether a rung decides: one of them scores, and the central policy may stand above it.
-    #[must_use]
     pub fn decides_by(&self, rung: ModelChoice) -> bool {
         match rung {
             ModelChoice::Central => self.central().is_some(),
@@ -128,27 +122,23 @@ impl PriorTable {
     }
 
     /// The central policy, if it has a say.
-    #[must_use]
     #[inline]
     pub fn central(&self) -> Option<&CentralPolicy> {
         self.learned.central.as_ref()?.upper.central.as_ref()
     }
 
     /// The incremental model, if it ranks marketing.
-    #[must_use]
     #[inline]
     pub fn effects(&self) -> Option<&EffectModel> {
         self.learned.effects.as_ref()?.upper.effects.as_ref()
     }
 
     /// Why it does not, though the playbook asks for it.
-    #[must_use]
     pub fn effects_fault(&self) -> Option<RungFault> {
         self.learned.effects_fault
     }
 
     /// The models that would decide and what is wrong with them, as decisions log it.
-    #[must_use]
     pub fn fallback_text(&self) -> Option<Name> {
         let effects =
             self.effects_fault().map(|fault| Name::from(format!("incremental is {}", fault.word())));
@@ -157,34 +147,29 @@ impl PriorTable {
     }
 
     /// How decisions name the learned rungs; `None`: the first rung alone decides.
-    #[must_use]
     #[inline]
     pub fn learned_name(&self) -> Option<&Name> {
         self.learned.name.as_ref()
     }
 
     /// The first rung that would decide, were it well.
-    #[must_use]
     pub fn fallback(&self) -> Option<Fallback> {
         self.learned.fallback
     }
 
     /// The evidence that moved them; `None`: they are as written.
-    #[must_use]
     #[inline]
     pub fn evidence(&self) -> Option<&Name> {
         self.evidence.as_ref()
     }
 
     /// One channel's priors, by the offer's place in the playbook.
-    #[must_use]
     #[inline]
     pub fn column(&self, channel: &str) -> &[f64] {
         self.columns.get(channel).unwrap_or(&self.other)
     }
 
     /// The prior's log-odds of the offer at `offer_ix` of the playbook.
-    #[must_use]
     #[inline]
     pub fn prior_logit(&self, offer_ix: usize, channel: &str) -> f64 {
         self.column(channel)[offer_ix]

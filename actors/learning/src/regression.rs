@@ -72,13 +72,11 @@ pub struct Regression {
 
 impl Regression {
     /// Time and memory grow with rows times tags, up to a fixed bound, however many pools there are.
-    #[must_use]
     pub fn fit(rows: &[Row<'_>], loss: Loss) -> Regression {
         if rows.is_empty() { Regression::default() } else { solver::fit(rows, loss) }
     }
 
     /// The function for the rows of these pools, with a weight for every feature.
-    #[must_use]
     pub fn sum(&self, pools: Pools<'_>) -> Linear {
         let mut sum = self.shared.clone();
         self.pools
@@ -92,7 +90,6 @@ impl Regression {
 
 impl Linear {
     /// Its value for a customer who has these features.
-    #[must_use]
     pub fn value(&self, held: &[u16]) -> f64 {
         self.start + held.iter().filter_map(|one| self.weights.get(usize::from(*one))).sum::<f64>()
     }

@@ -40,7 +40,6 @@ impl RungFault {
         [RungFault::Missing, RungFault::Broken, RungFault::Slow, RungFault::Drifting];
 
     /// The word used in answers and metrics.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             RungFault::Missing => "missing",
@@ -62,7 +61,6 @@ pub struct Fallback {
 
 impl Fallback {
     /// As decisions remember it.
-    #[must_use]
     pub fn text(self) -> Name {
         format!("{} is {}", self.rung.word(), self.fault.word()).into()
     }
@@ -72,7 +70,6 @@ impl Scorer {
     const ALL: [Scorer; 4] = [Scorer::Bayes, Scorer::Interactions, Scorer::Touchpoint, Scorer::Trees];
 
     /// The rung that it is.
-    #[must_use]
     pub fn rung(self) -> ModelChoice {
         match self {
             Scorer::Bayes => ModelChoice::Bayes,
@@ -84,7 +81,6 @@ impl Scorer {
 
     /// What decides by a choice and a table: the highest rung that is well; and the first that is not. `fault` is that of the table as a
     /// whole.
-    #[must_use]
     pub fn choose(
         choice: ModelChoice,
         table: Option<&InteractionTable>,
@@ -127,7 +123,6 @@ impl Scorer {
     }
 
     /// How decisions name a table and the rung of it that they were scored by. The table's id alone stands for `interactions`.
-    #[must_use]
     pub fn name(self, table: &str) -> Name {
         match self {
             Scorer::Interactions => table.into(),
@@ -136,7 +131,6 @@ impl Scorer {
     }
 
     /// Reads such a name: the table's id, and which rung of it.
-    #[must_use]
     #[inline]
     pub fn read(name: &str) -> (&str, Scorer) {
         let (id, word) = name.split_once('/').unwrap_or((name, ""));

@@ -23,7 +23,6 @@ const FEW_NEWS_WAIT_MS: u64 = 15_000;
 const BYTES_PER_MS_MAX: u64 = 40;
 
 /// Whether a new table is due: `since_ms` after the last one of `bytes`, with `changes` counted of which `news` are not in it.
-#[must_use]
 pub fn table_is_due(since_ms: u64, news: u64, changes: u64, bytes: u64) -> bool {
     let is_worth_it = news >= MANY_NEWS || changes <= FIRST_CHANGES || since_ms >= FEW_NEWS_WAIT_MS;
     let enough = is_worth_it && news as f64 >= changes as f64 * NEWS_SHARE;
@@ -39,20 +38,17 @@ pub const BETWEEN_MODELS: Duration = Duration::from_secs(1);
 pub const MANY_EXAMPLES: u64 = 10_000;
 
 /// How long to wait after a round of training that took so long: it takes a fifth of the time at most.
-#[must_use]
 pub fn pause_after_training(took: Duration) -> Duration {
     BETWEEN_MODELS.max(took * 4)
 }
 
 /// Whether a sample of `size` entries, of which `news` are new, is worth learning from: at 2 %, or at any after a while.
-#[must_use]
 pub fn is_worth_training(news: u64, size: u64, waited: Duration) -> bool {
     let waits_max = Duration::from_secs(if size < MANY_EXAMPLES { 5 } else { 24 * 3_600 });
     news > 0 && (news * 50 >= size || waited >= waits_max)
 }
 
 /// How long to wait before a sample of `size` entries is read again.
-#[must_use]
 pub fn pause_after_reading(size: u64) -> Duration {
     Duration::from_secs(if size < MANY_EXAMPLES { 1 } else { (size / 2_000).min(60) })
 }

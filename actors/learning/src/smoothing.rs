@@ -20,13 +20,11 @@ const HALVINGS: usize = 26;
 const LOGIT_MAX: f64 = 30.0;
 
 /// The rate that is told after what was seen. `expected` within (0, 1) and `strength` above 0 give a probability.
-#[must_use]
 pub fn smoothed(expected: f64, strength: f64, seen: Outcomes) -> f64 {
     (expected * strength + seen.accepted() as f64) / (strength + seen.shown() as f64)
 }
 
 /// The log-odds of the learned prior.
-#[must_use]
 pub fn learned_logit(prior: f64, strength: f64, counts: PairCounts<'_>) -> f64 {
     let PairCounts { outcomes, audience } = counts;
     let Some(audience) = audience else { return logit(smoothed(prior, strength, outcomes)) };

@@ -18,7 +18,6 @@ pub struct EvidenceTable {
 
 impl EvidenceTable {
     /// Freezes counts.
-    #[must_use]
     pub fn freeze(counts: OutcomeCounts) -> EvidenceTable {
         let bytes = counts.encode();
         EvidenceTable { id: content_id(&bytes), counts, bytes }
@@ -40,26 +39,22 @@ impl EvidenceTable {
     }
 
     /// SHA-256 of the bytes, hexadecimal.
-    #[must_use]
     pub fn id(&self) -> &Name {
         &self.id
     }
 
     /// What is counted.
-    #[must_use]
     pub fn counts(&self) -> &OutcomeCounts {
         &self.counts
     }
 
     /// The table's bytes.
-    #[must_use]
     pub fn bytes(&self) -> &[u8] {
         &self.bytes
     }
 }
 
 /// SHA-256 of a table's bytes, hexadecimal: what decisions name it by.
-#[must_use]
 pub fn content_id(bytes: &[u8]) -> Name {
     hex::encode(Sha256::digest(bytes)).into()
 }

@@ -48,7 +48,6 @@ pub struct Gates {
 
 impl Training<'_> {
     /// Learns the table. After a change in customers' behaviour the gates start over: they have judged models that are gone.
-    #[must_use]
     pub fn run(self, gates: &mut Gates) -> InteractionTable {
         let Training { lessons, outcomes, before, playbook, now, upper } = self;
         let all: Vec<&Lesson> = lessons.iter().collect();
@@ -94,7 +93,6 @@ impl Training<'_> {
 
 impl Gates {
     /// Goes on from the last table. `interactions` begins as the equal of `bayes`; the others have to prove themselves.
-    #[must_use]
     pub fn new(table: Option<&InteractionTable>) -> Gates {
         let upper = table.map_or_else(UpperStandings::default, |table| table.upper.standings);
         Gates {
@@ -116,7 +114,6 @@ impl Gates {
 }
 
 /// The tiers of a table, laid out for a playbook.
-#[must_use]
 pub fn lay_out(playbook: &Playbook, table: &Arc<InteractionTable>) -> Vec<Arc<OfferModel>> {
     let is_there = |scorer: &Scorer| *scorer != Scorer::Trees || table.upper.forest.is_some();
     let model = |scorer| Arc::new(OfferModel::new(playbook, Arc::clone(table), scorer));

@@ -83,7 +83,6 @@ pub fn held<'a>(
 }
 
 /// The same of tags that are sorted by number.
-#[must_use]
 pub fn held_of(traits: &[Trait], channel: &str, tags: &[(TagNumber, TagValue)]) -> ActiveFeatures {
     held(traits, channel, |tag| Some(&tags[tags.binary_search_by_key(&tag, |one| one.0).ok()?].1))
 }
@@ -127,7 +126,6 @@ pub(crate) fn side_min(customers: usize) -> usize {
 }
 
 /// The features that split these customers most evenly, for models that have no single outcome to select them by.
-#[must_use]
 pub fn traits_of(customers: &[Known<'_>], traits_max: usize) -> Vec<Trait> {
     let Survey { customers: all, channels: mut found, values } = survey(customers);
     for (tag, values) in values {

@@ -103,7 +103,6 @@ pub struct EffectModel {
 impl EffectModel {
     /// Learns and evaluates. A model starts to lead when the trials show an effect, and stops when it does worse than contacting
     /// everybody.
-    #[must_use]
     pub fn learn(trials: &[TrialExample], before: Option<&EffectModel>, now: Timestamp) -> EffectModel {
         let treated = trials.iter().filter(|one| one.is_treated).count() as u64;
         let examined: BTreeSet<TagNumber> =
@@ -164,26 +163,22 @@ impl EffectModel {
     }
 
     /// Whether there are [`TRIALS_MIN`] of both kinds, and [`OUTCOMES_MIN`].
-    #[must_use]
     pub fn has_enough_trials(&self) -> bool {
         self.treated.min(self.untreated) >= TRIALS_MIN && self.with_outcome >= OUTCOMES_MIN
     }
 
     /// Why it does not decide; `None`: it does.
-    #[must_use]
     pub fn fault(&self) -> Option<RungFault> {
         (!self.leads).then(|| if self.gain.is_negative() { RungFault::Drifting } else { RungFault::Missing })
     }
 
     /// Whether what came from a store can be used.
-    #[must_use]
     pub fn is_sound(&self) -> bool {
         self.rules.is_sound() && self.without_tags.is_sound()
     }
 }
 
 /// The table to publish: a `new` one or else the one `before`, with these effects. `None`: nothing has changed.
-#[must_use]
 pub fn with_effects(
     new: Option<InteractionTable>,
     before: Option<&InteractionTable>,
@@ -209,7 +204,6 @@ impl Estimate {
     }
 
     /// The 95 % confidence interval.
-    #[must_use]
     pub fn interval(self) -> [f64; 2] {
         [self.mean - Z * self.error, self.mean + Z * self.error]
     }

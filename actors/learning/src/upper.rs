@@ -77,7 +77,6 @@ pub struct UpperStandings {
 
 impl UpperRungs {
     /// Whether what came from a store can be used with so many questions.
-    #[must_use]
     pub fn is_sound(&self, questions: usize) -> bool {
         self.touchpoints.values().all(|touchpoint| touchpoint.weights.len() == questions)
             && self.forest.as_ref().is_none_or(Forest::is_sound)

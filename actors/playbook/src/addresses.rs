@@ -33,7 +33,6 @@ impl AddressKind {
 
     /// The form in which addresses of this kind are compared: E.164, or lower case. `country` is that of national numbers.
     /// `None`: the text is no such address.
-    #[must_use]
     pub fn normalize(self, written: &str, country: Option<&str>) -> Option<String> {
         match self {
             AddressKind::Email => email_spelling(written.trim()),
@@ -70,7 +69,6 @@ pub struct Blocklist {
 
 impl Blocklist {
     /// Whether it applies to messages of this purpose on this channel.
-    #[must_use]
     pub fn covers(&self, channel: &Name, purpose: &str) -> bool {
         let is_of_purpose = match self.purposes.is_empty() {
             true => needs_consent(purpose),
@@ -82,13 +80,11 @@ impl Blocklist {
 
 impl Playbook {
     /// Where a channel finds addresses.
-    #[must_use]
     pub fn address_source(&self, channel: &str) -> Option<AddressSource> {
         self.channels.get(channel)?.to
     }
 
     /// The country of customers' numbers without a calling code: that of `aliases`, or else of the first blocklist with one.
-    #[must_use]
     pub fn phone_country(&self) -> Option<&str> {
         let of_aliases = self.aliases.iter().find_map(|kind| match kind {
             AliasKind::Phone { country } => Some(&**country),
@@ -98,7 +94,6 @@ impl Playbook {
     }
 
     /// The form in which an address is compared, and its kind. Other addresses, such as push tokens, stay as they are.
-    #[must_use]
     pub fn normalize_address(&self, written: &str) -> (String, Option<AddressKind>) {
         let as_kind = |(_, kind): (&str, AddressKind)| {
             Some((kind.normalize(written, self.phone_country())?, Some(kind)))

@@ -44,14 +44,12 @@ pub enum Affinity {
 }
 
 /// The strength of a curve for a value: `clamp((x - center) / scale, -4, 4) - mean_logit`; `None`: the value is no number.
-#[must_use]
 #[inline]
 pub fn strength(value: &TagValue, center: f64, scale: f64, mean_logit: f64) -> Option<f64> {
     Some(((number(value)? - center) / scale).clamp(-4.0, 4.0) - mean_logit)
 }
 
 /// A value as a number, if it is one. Whole numbers beyond 2^53 are rounded.
-#[must_use]
 pub fn number(value: &TagValue) -> Option<f64> {
     match value {
         TagValue::Int(int) => Some(*int as f64),
@@ -61,7 +59,6 @@ pub fn number(value: &TagValue) -> Option<f64> {
 }
 
 /// Log-odds of a probability, natural logarithm.
-#[must_use]
 #[inline]
 pub fn logit(p: f64) -> f64 {
     let p = p.clamp(PROBABILITY_MIN, 1.0 - PROBABILITY_MIN);

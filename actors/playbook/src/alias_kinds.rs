@@ -25,7 +25,6 @@ pub enum AliasKind {
 
 impl AliasKind {
     /// The one spelling of an id; `None` when it is not of this kind.
-    #[must_use]
     pub fn spelling(&self, id: &str) -> Option<String> {
         match self {
             AliasKind::Email => email_spelling(id),
@@ -36,14 +35,12 @@ impl AliasKind {
 
 impl Playbook {
     /// The one spelling of an id, if it is of a declared kind.
-    #[must_use]
     pub fn spelling(&self, id: &str) -> Option<String> {
         self.aliases.iter().find_map(|kind| kind.spelling(id))
     }
 }
 
 /// Whether phone numbers of a country can be read.
-#[must_use]
 pub fn is_country(code: &str) -> bool {
     phonelib::country_by_code(code).is_some_and(|country| country.code == code)
 }

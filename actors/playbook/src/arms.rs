@@ -24,7 +24,6 @@ mod seed {
 }
 
 /// The customer's bucket under a salt, 0 to 9,999: `hash(salt, customer) mod 10000`.
-#[must_use]
 #[inline]
 pub fn bucket(salt: &str, customer: &str) -> u64 {
     draw(salt, customer, seed::BUCKET)
@@ -36,14 +35,12 @@ fn draw(salt: &str, customer: &str, seed: u64) -> u64 {
 }
 
 /// The first control group for everything that the customer is in.
-#[must_use]
 #[inline]
 pub fn held_out<'a>(holdouts: &'a [Holdout], customer: &str) -> Option<&'a Holdout> {
     holdouts.iter().find(|holdout| holdout.matches.is_none() && is_in(holdout, customer))
 }
 
 /// Whether the customer was dealt to a control group.
-#[must_use]
 #[inline]
 pub fn is_in(holdout: &Holdout, customer: &str) -> bool {
     bucket(&holdout.salt, customer) < u64::from(holdout.buckets)
@@ -61,7 +58,6 @@ pub struct AssignedArm<'a> {
 /// The first experiment that the customer takes part in, of those that are open to it. Who takes part and in which arm are two draws: a larger ramp lets
 /// more customers in and moves nobody to another arm. Control groups come first: who is held out, of
 /// whatever, takes part in nothing.
-#[must_use]
 pub fn dealt<'a>(
     experiments: &'a [Experiment],
     customer: &str,
@@ -79,7 +75,6 @@ pub fn dealt<'a>(
 }
 
 /// The same for a customer who may be in a control group: whoever is, of whatever, is dealt nothing.
-#[must_use]
 pub fn takes_part<'a>(
     holdouts: &[Holdout],
     experiments: &'a [Experiment],
@@ -91,7 +86,6 @@ pub fn takes_part<'a>(
 }
 
 /// The share of exploring decisions at `now`: a straight line from `start` to `steady` over the ramp.
-#[must_use]
 #[inline]
 pub fn explore_share(explore: Explore, learning_since: Timestamp, now: Timestamp) -> f64 {
     let elapsed = now.since_ms(learning_since).max(0) as f64;
@@ -101,7 +95,6 @@ pub fn explore_share(explore: Explore, learning_since: Timestamp, now: Timestamp
 
 /// The place (counted from 0) of the candidate that an exploring decision puts first; `None` when this decision does not
 /// explore. Drawn from the decision's id, evenly over `pool` candidates.
-#[must_use]
 #[inline]
 pub fn explored(decision_id: &str, share: f64, pool: usize) -> Option<usize> {
     if pool == 0 || !explores(decision_id, share) {
@@ -111,41 +104,35 @@ pub fn explored(decision_id: &str, share: f64, pool: usize) -> Option<usize> {
 }
 
 /// Whether a decision explores.
-#[must_use]
 #[inline]
 pub fn explores(decision_id: &str, share: f64) -> bool {
     unit(decision_id, seed::EXPLORE) < share
 }
 
 /// Whether a decision is among the share that does the opposite of what a model says.
-#[must_use]
 #[inline]
 pub fn is_contrary(decision_id: &str, share: f64) -> bool {
     unit(decision_id, seed::CONTRARY) < share
 }
 
 /// The number of the customer's period of this length. Periods begin at a different time for each customer.
-#[must_use]
 pub fn period(customer: &str, length_ms: i64, at: Timestamp) -> i64 {
     (at.ms() + (unit(customer, seed::PERIOD) * length_ms as f64) as i64).div_euclid(length_ms)
 }
 
 /// In [0, 1): which of the best an exploring decision tries.
-#[must_use]
 #[inline]
 pub fn drawn_place(decision_id: &str) -> f64 {
     unit(decision_id, seed::PICK)
 }
 
 /// In [0, 1): whether an exploring decision tries any offer that may be shown.
-#[must_use]
 #[inline]
 pub fn drawn_for_any(decision_id: &str) -> f64 {
     unit(decision_id, seed::FOR_ANY)
 }
 
 /// Which of so many offers that may be shown that one is; there is at least one.
-#[must_use]
 #[inline]
 pub fn drawn_any(decision_id: &str, offers: usize) -> usize {
     ((unit(decision_id, seed::ANY) * offers as f64) as usize).min(offers.saturating_sub(1))
@@ -153,7 +140,6 @@ pub fn drawn_any(decision_id: &str, offers: usize) -> usize {
 
 /// The probability with which the candidate at place `best` of the best list (counted from 0) is shown at place `shown`,
 /// over all decision ids: with probability `share` a candidate drawn evenly from `pool` moves to the front.
-#[must_use]
 pub fn shown_probability(best: usize, shown: usize, share: f64, pool: usize) -> f64 {
     if pool == 0 {
         return 1.0;
@@ -171,7 +157,6 @@ pub fn shown_probability(best: usize, shown: usize, share: f64, pool: usize) -> 
 }
 
 /// Breaks ties of priority: the order is total and equal on every node.
-#[must_use]
 #[inline]
 pub fn tie_break(offer: &str, customer: &str) -> u64 {
     xxh3_64_with_seed(customer.as_bytes(), xxh3_64_with_seed(offer.as_bytes(), seed::TIE))
@@ -196,7 +181,6 @@ pub enum Arm {
 
 impl Arm {
     /// The word used in answers.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             Arm::Optimised => "optimised",

@@ -41,7 +41,6 @@ pub enum Audience {
 
 impl Audience {
     /// The reserved tag of a list.
-    #[must_use]
     pub fn list_tag(&self) -> Option<TagNumber> {
         match self {
             Audience::Rule { .. } => None,

@@ -45,7 +45,6 @@ pub struct Adapter {
 
 impl Adapter {
     /// Whether an attempt that may have been sent is the last one.
-    #[must_use]
     pub fn is_at_most_once(&self) -> bool {
         self.delivery == Guarantee::AtMostOnce
     }

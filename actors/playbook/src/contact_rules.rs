@@ -96,7 +96,6 @@ pub struct Suppress {
 
 impl Suppress {
     /// Whether the rule counts a word of this one.
-    #[must_use]
     #[inline]
     pub fn hears(&self, by: crate::base::response::ResponseBy) -> bool {
         self.by.is_none_or(|one| one == by)
@@ -120,7 +119,6 @@ pub enum SuppressScope {
 
 impl SuppressScope {
     /// The word used in playbooks and answers.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             SuppressScope::Offer => "offer",

@@ -29,7 +29,6 @@ mod kind {
 
 impl Contents {
     /// Packs contents.
-    #[must_use]
     pub fn of<'a>(contents: impl IntoIterator<Item = (&'a str, &'a Value)>) -> Self {
         let mut bytes = Vec::new();
         for (channel, content) in contents {
@@ -43,7 +42,6 @@ impl Contents {
     }
 
     /// The content of a channel.
-    #[must_use]
     #[inline]
     pub fn get(&self, channel: &str) -> Option<Content<'_>> {
         self.parts().find(|(name, _)| *name == channel).map(|(_, content)| content)
@@ -55,7 +53,6 @@ impl Contents {
     }
 
     /// Whether some text may have a placeholder; `false` is certain.
-    #[must_use]
     #[inline]
     pub fn may_have_placeholders(&self) -> bool {
         has_braces(&self.0)
@@ -89,27 +86,23 @@ pub struct Content<'a>(Packed<'a>);
 
 impl<'a> Content<'a> {
     /// The content as it was written.
-    #[must_use]
     pub fn value(self) -> Value {
         self.filled(&mut |_, text| text.to_owned())
     }
 
     /// The content with every text replaced by what is made of its field's name and the text.
-    #[must_use]
     pub fn filled(self, made_of: &mut impl FnMut(&str, &str) -> String) -> Value {
         let Content(mut packed) = self;
         packed.value("", made_of)
     }
 
     /// Whether some text may have a placeholder; `false` is certain.
-    #[must_use]
     #[inline]
     pub fn may_have_placeholders(self) -> bool {
         has_braces(self.0.0)
     }
 
     /// The text of a field, where the content has fields.
-    #[must_use]
     pub fn text_at(self, field: &str) -> Option<&'a str> {
         let Content(mut packed) = self;
         if packed.byte() != kind::MAP {

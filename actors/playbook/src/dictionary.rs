@@ -41,7 +41,6 @@ impl TagKind {
         [TagKind::Int, TagKind::Number, TagKind::Bool, TagKind::Enum, TagKind::Text, TagKind::Time];
 
     /// The word used in playbooks.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             TagKind::Int => "int",
@@ -123,34 +122,29 @@ pub enum DictionaryError {
 
 impl Dictionary {
     /// The number of the tag with this id and type.
-    #[must_use]
     #[inline]
     pub fn number(&self, id: &str, kind: TagKind) -> Option<TagNumber> {
         self.by_id.get(id)?.iter().copied().find(|tag| self.kind(*tag) == Some(kind))
     }
 
     /// The id of a tag.
-    #[must_use]
     #[inline]
     pub fn id(&self, tag: TagNumber) -> Option<&Name> {
         Some(&self.entry(tag)?.id)
     }
 
     /// The type of a tag.
-    #[must_use]
     #[inline]
     pub fn kind(&self, tag: TagNumber) -> Option<TagKind> {
         Some(self.entry(tag)?.kind)
     }
 
     /// The number of a value of an enum tag.
-    #[must_use]
     pub fn enum_value(&self, tag: TagNumber, text: &str) -> Option<u16> {
         self.enums.get(&tag)?.get(text).copied()
     }
 
     /// The number of the value that a rule or a caller means: `'Prepaid'` is `prepaid`, unless both are values.
-    #[must_use]
     pub fn enum_value_meant(&self, tag: TagNumber, text: &str) -> Option<u16> {
         self.enum_value(tag, text).or_else(|| {
             let key = word_key(text);
@@ -159,27 +153,23 @@ impl Dictionary {
     }
 
     /// The value of an enum tag with this number.
-    #[must_use]
     #[inline]
     pub fn enum_text(&self, tag: TagNumber, value: u16) -> Option<&Name> {
         self.entry(tag)?.values.get(usize::from(value))
     }
 
     /// All values an enum tag ever had, by number.
-    #[must_use]
     pub fn enum_values(&self, tag: TagNumber) -> &[Name] {
         self.entry(tag).map_or(&[], |entry| &entry.values)
     }
 
     /// How many tags there ever were.
-    #[must_use]
     #[inline]
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
     /// Whether there never was a tag.
-    #[must_use]
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
@@ -201,7 +191,6 @@ impl Dictionary {
     }
 
     /// MessagePack of the entries in the order of their numbers.
-    #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         msgpack::to_vec(&self.entries)
     }

@@ -26,7 +26,6 @@ pub enum TextFormat {
 
 impl TextFormat {
     /// The format of a text in a field of this name.
-    #[must_use]
     pub fn of(field: &str, text: &str) -> TextFormat {
         let is_markup = |(at, _): (usize, &str)| {
             MARKUP

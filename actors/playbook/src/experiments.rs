@@ -70,7 +70,6 @@ pub enum Measure {
 
 impl Measure {
     /// The word used in playbooks and answers.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             Measure::Rate => "rate",
@@ -93,7 +92,6 @@ pub enum StopRule {
 
 impl Experiment {
     /// Whether its arms differ in texts alone. Then only customers who are presented one of those texts count.
-    #[must_use]
     pub fn is_content_test(&self) -> bool {
         let ranks_as_usual =
             |arm: &ExperimentArm| arm.explore.is_none() && arm.list.is_empty() && arm.levers.is_empty();
@@ -101,7 +99,6 @@ impl Experiment {
     }
 
     /// The share of those who take part that is dealt to an arm.
-    #[must_use]
     #[inline]
     pub fn share_of(&self, arm: &str) -> Option<f64> {
         let place = self.arms.iter().position(|one| *one.id == *arm)?;

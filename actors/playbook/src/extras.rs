@@ -81,7 +81,6 @@ pub struct AnswerTimes {
 
 impl AnswerTimes {
     /// The time in a channel; `None`: as long as any offer.
-    #[must_use]
     #[inline]
     pub fn in_channel(&self, channel: &str) -> Option<i64> {
         let own = self.by_channel.iter().find(|(name, _)| **name == *channel);
@@ -91,7 +90,6 @@ impl AnswerTimes {
 
 impl Extras {
     /// Whether some stage before the score asks about any of it.
-    #[must_use]
     pub fn are_asked(&self) -> bool {
         let Extras {
             campaign: _,
@@ -169,7 +167,6 @@ const EARTH_RADIUS_M: f64 = 6_371_008.8;
 
 impl OfferPlace {
     /// Great-circle distance in metres (haversine formula).
-    #[must_use]
     #[inline]
     pub fn distance_m(&self, lat: f64, lon: f64) -> f64 {
         let (from, to) = (lat.to_radians(), self.lat.to_radians());

@@ -27,7 +27,6 @@ pub const FACT_KINDS: [&str; 14] = [
 pub const JOURNAL_KINDS: [&str; 4] = ["erasure", "revocation", "blocklist", "voucher"];
 
 /// Whether one of the feeds lists a kind of facts by name.
-#[must_use]
 pub fn is_listed(feeds: &[Feed], kind: &str) -> bool {
     feeds.iter().any(|feed| feed.types.iter().any(|listed| **listed == *kind))
 }
@@ -55,7 +54,6 @@ pub struct Feed {
 
 impl Feed {
     /// The kinds that it gets; empty: all. A Parquet feed always gets erasures, or its warehouse would keep erased customers.
-    #[must_use]
     pub fn kinds(&self) -> Vec<Name> {
         let erasure = self.parquet_every_ms.filter(|_| !self.types.is_empty()).map(|_| "erasure".into());
         self.types.iter().cloned().chain(erasure).collect()

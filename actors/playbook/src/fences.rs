@@ -49,7 +49,6 @@ pub struct Fences {
 
 impl Fence {
     /// How far from the centre one has left, metres.
-    #[must_use]
     pub fn leave_m(&self) -> f64 {
         self.place.within_m * LEAVE_TIMES + LEAVE_SLACK_M
     }
@@ -57,7 +56,6 @@ impl Fence {
 
 impl Fences {
     /// Lays the fences into the grid.
-    #[must_use]
     pub fn new(all: Vec<Fence>) -> Self {
         let mut levels: [HashMap<(i32, i32), Vec<u32>>; LEVELS] = Default::default();
         for (ix, fence) in all.iter().enumerate() {
@@ -78,19 +76,16 @@ impl Fences {
     }
 
     /// How many fences there are.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.all.len()
     }
 
     /// Whether there are none.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.all.is_empty()
     }
 
     /// The fences around a spot, of one kind or of any, nearest first.
-    #[must_use]
     pub fn around(&self, lat: f64, lon: f64, group: Option<&str>) -> Vec<NearbyFence<'_>> {
         let near = |ix: u32| {
             let fence = &self.all[ix as usize];

@@ -43,7 +43,6 @@ pub const PRICE: &str = "price";
 pub const OF_THE_PLAN: [&str; 2] = ["volume", "price"];
 
 /// Whether a formula of the offer reads the offer's plan, so that it differs from the same formula elsewhere.
-#[must_use]
 pub fn reads_the_plan(formula: &Formula, offer: &Offer) -> bool {
     let has_plan = offer.extras.as_ref().is_some_and(|extras| extras.price_plan.is_some());
     has_plan && formula.reads_context().iter().any(|path| OF_THE_PLAN.contains(&&**path))

@@ -30,7 +30,6 @@ pub struct ValueRange {
 
 impl ValueRange {
     /// Whether a value is in it. What is no number has no range.
-    #[must_use]
     pub fn holds(self, value: &TagValue) -> bool {
         number(value).is_none_or(|number| (self.from..=self.to).contains(&number))
     }

@@ -35,7 +35,6 @@ pub struct HttpChannel {
 
 impl HttpChannel {
     /// The preset `kind: webhook`: the message is posted as JSON, and any 2xx status is a success.
-    #[must_use]
     pub fn webhook(url: Name) -> Self {
         HttpChannel {
             method: "POST",
@@ -71,7 +70,6 @@ impl HttpChannel {
     }
 
     /// Whether the channel's secret is a credential. Otherwise it signs the body.
-    #[must_use]
     pub fn sends_secret(&self) -> bool {
         self.auth.is_some() || self.placeholders().any(|name| name == "secret")
     }
@@ -186,7 +184,6 @@ pub enum Escape {
 
 impl Template {
     /// Reads a template; `None`: a placeholder is not closed.
-    #[must_use]
     pub fn parse(text: &str, syntax: Syntax) -> Option<Template> {
         let mut before = String::new();
         let segment = |piece| match piece {
@@ -207,7 +204,6 @@ impl Template {
 
 impl Syntax {
     /// The syntax of a body with this content type.
-    #[must_use]
     pub fn of_content_type(content_type: &str) -> Syntax {
         match content_type.to_ascii_lowercase().split(';').next().unwrap_or_default() {
             essence if essence.contains("json") => Syntax::Json,

@@ -62,7 +62,6 @@ pub struct OfferIndex {
 
 impl OfferIndex {
     /// Indexes the offers of a playbook and the affinities of each.
-    #[must_use]
     pub fn of(playbook: &Playbook, affinities: &[Vec<Affinity>]) -> OfferIndex {
         let offers = playbook.offers.as_slice();
         let caps = playbook.caps.iter().map(|cap| &cap.matches);
@@ -95,7 +94,6 @@ impl OfferIndex {
     }
 
     /// Bytes on the heap.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.frames.bytes()
             + self.contacts.bytes()

@@ -24,7 +24,6 @@ pub struct JourneyCatalogue {
 
 impl JourneyCatalogue {
     /// Takes journeys in, by whatever they are entered.
-    #[must_use]
     pub fn of(list: Vec<Journey>) -> Self {
         let mut journeys = JourneyCatalogue {
             list: list.into_iter().map(Arc::new).collect(),
@@ -56,14 +55,12 @@ impl JourneyCatalogue {
     }
 
     /// One of them by its id.
-    #[must_use]
     pub fn get(&self, id: &str) -> Option<&Arc<Journey>> {
         let ix = self.list.binary_search_by(|journey| (*journey.id).cmp(id)).ok()?;
         self.list.get(ix)
     }
 
     /// Whether a change of this tag may let somebody in.
-    #[must_use]
     pub fn listens_to(&self, tag: TagNumber) -> bool {
         self.by_tag.contains_key(&tag)
     }
@@ -74,7 +71,6 @@ impl JourneyCatalogue {
     }
 
     /// Those that a change of one of these tags, or of what is owned, may let somebody into; each once, sorted by id.
-    #[must_use]
     pub fn on_change(&self, tags: &[TagNumber], products: bool) -> Vec<&Arc<Journey>> {
         let mut found: Vec<usize> =
             tags.iter().filter_map(|tag| self.by_tag.get(tag)).flatten().copied().collect();
@@ -87,7 +83,6 @@ impl JourneyCatalogue {
     }
 
     /// Whether there are none.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.list.is_empty()
     }
@@ -122,19 +117,16 @@ pub struct Journey {
 
 impl Journey {
     /// A step by its id.
-    #[must_use]
     pub fn step(&self, id: &str) -> Option<&JourneyStep> {
         self.steps.iter().find(|step| *step.id == *id)
     }
 
     /// Whether its use case reaches the customer.
-    #[must_use]
     pub fn lets_in(&self, customer: &str) -> bool {
         self.use_case.as_ref().is_none_or(|use_case| use_case.lets_in(customer))
     }
 
     /// Whether it reads tags whatever was consented to.
-    #[must_use]
     pub fn is_service(&self) -> bool {
         matches!(&*self.purpose, "service" | "regulatory")
     }
@@ -155,7 +147,6 @@ pub struct JourneyEntry {
 
 impl JourneyEntry {
     /// Whether what happened then is history now.
-    #[must_use]
     pub fn is_history(&self, happened_at: Timestamp, now: Timestamp) -> bool {
         now.since_ms(happened_at) > self.within_ms
     }

@@ -37,7 +37,6 @@ impl Ground {
     ];
 
     /// As playbooks name it.
-    #[must_use]
     pub fn word(self) -> &'static str {
         Ground::WORDS.iter().find(|(_, ground)| *ground == self).map_or("", |(word, _)| word)
     }
@@ -56,7 +55,6 @@ pub struct LawfulBasis {
 
 impl LawfulBasis {
     /// Whether an offer of this purpose may read the tag.
-    #[must_use]
     pub fn serves(&self, purpose: &str) -> bool {
         self.purposes.is_empty() || self.purposes.iter().any(|one| **one == *purpose)
     }
@@ -76,14 +74,12 @@ pub struct DefaultBases(pub Vec<(Name, Ground)>);
 
 impl DefaultBases {
     /// The basis of a purpose; `None`: it needs consent.
-    #[must_use]
     pub fn of(&self, purpose: &str) -> Option<Ground> {
         self.0.iter().find(|(known, _)| is_same_word(known, purpose)).map(|(_, ground)| *ground)
     }
 }
 
 /// Service and regulatory messages need no consent; every other purpose does.
-#[must_use]
 pub fn needs_consent(purpose: &str) -> bool {
     !matches!(purpose, "service" | "regulatory")
 }

@@ -19,7 +19,6 @@ impl Layer {
     pub const ALL: [Layer; 3] = [Layer::Eligible, Layer::Applicable, Layer::Suitable];
 
     /// The layer's rule for an offer.
-    #[must_use]
     #[inline]
     pub fn rule(self, offer: &Offer) -> Option<&Rule> {
         match self {

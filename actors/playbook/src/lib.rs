@@ -253,19 +253,16 @@ pub struct Tag {
 
 impl Tag {
     /// Whether learning may read it. What is learned serves offers of every purpose, and moments in time repeat for nobody.
-    #[must_use]
     pub fn teaches(&self) -> bool {
         self.learn && !self.private && self.kind != TagKind::Time && self.purposes().is_empty()
     }
 
     /// The purposes that alone may read it; empty: all may.
-    #[must_use]
     pub fn purposes(&self) -> &[Name] {
         self.basis.as_ref().map_or(&[], |basis| &basis.purposes)
     }
 
     /// Which values it may have; `None`: all of its type.
-    #[must_use]
     #[inline]
     pub fn range(&self) -> Option<ValueRange> {
         self.governance.as_ref()?.range
@@ -309,7 +306,6 @@ pub enum Objective {
 
 impl Objective {
     /// How long the outcomes of a contact are observed; `None` unless the objective is incremental.
-    #[must_use]
     #[inline]
     pub fn window_ms(self) -> Option<i64> {
         match self {
@@ -349,7 +345,6 @@ impl ModelChoice {
     ];
 
     /// The word used in playbooks.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             ModelChoice::Auto => "auto",
@@ -364,7 +359,6 @@ impl ModelChoice {
 
 impl Learning {
     /// The strength of a prior; `None` when priors stay.
-    #[must_use]
     pub fn strength(self) -> Option<f64> {
         match self {
             Learning::Frozen => None,
@@ -373,7 +367,6 @@ impl Learning {
     }
 
     /// Which rung decides.
-    #[must_use]
     pub fn model(self) -> ModelChoice {
         match self {
             Learning::Frozen => ModelChoice::Bayes,
@@ -384,34 +377,29 @@ impl Learning {
 
 impl Playbook {
     /// The offer with this id.
-    #[must_use]
     #[inline]
     pub fn offer(&self, id: &str) -> Option<&Offer> {
         self.offer_ix(id).map(|ix| &self.offers[ix])
     }
 
     /// Whether its author wrote an offer with this id.
-    #[must_use]
     pub fn writes_offer(&self, id: &str) -> bool {
         self.offer(id).is_some() && !self.added.taken.contains(id)
     }
 
     /// The place of the offer with this id among all offers.
-    #[must_use]
     #[inline]
     pub fn offer_ix(&self, id: &str) -> Option<usize> {
         self.index.ids.find(&self.offers, id)
     }
 
     /// Who carries the messages of a channel, where the playbook says so.
-    #[must_use]
     #[inline]
     pub fn provider(&self, channel: &str) -> Option<&Name> {
         self.channels.get(channel)?.provider.as_ref()
     }
 
     /// How a channel's messages leave, or instructions to billing, or orders for a code; `None`: they don't.
-    #[must_use]
     #[inline]
     pub fn adapter(&self, channel: &str) -> Option<&Adapter> {
         match channel {
@@ -430,13 +418,11 @@ impl Playbook {
     }
 
     /// Whether learning may read a tag.
-    #[must_use]
     pub fn teaches(&self, tag: TagNumber) -> bool {
         self.tags.get(&tag).is_some_and(Tag::teaches)
     }
 
     /// What a rule that is compiled later, such as a run's segment, may name.
-    #[must_use]
     pub fn scope(&self) -> rules::Scope<'_> {
         let mut scope = rules::Scope::of_tags(&self.dictionary, self.tags.values());
         self.audiences.iter().for_each(|(id, audience)| scope.add_audience(id, audience));
@@ -444,14 +430,12 @@ impl Playbook {
     }
 
     /// Whether a tag is the reserved one of a list audience.
-    #[must_use]
     pub fn is_list_tag(&self, tag: TagNumber) -> bool {
         let list = self.dictionary.id(tag).and_then(|id| id.strip_prefix(audiences::TAG_PREFIX));
         list.and_then(|id| self.audiences.get(id)?.list_tag()).is_some()
     }
 
     /// A declared tag by its id.
-    #[must_use]
     #[inline]
     pub fn tag(&self, id: &str) -> Option<&Tag> {
         self.tags.get(self.tag_numbers.get(id)?)

@@ -49,7 +49,6 @@ pub struct Pause {
 
 impl Pause {
     /// Whether offers of this purpose rest while the pause lasts.
-    #[must_use]
     pub fn rests(&self, purpose: &str) -> bool {
         match self.purposes.is_empty() {
             true => !matches!(purpose, "service" | "regulatory"),

@@ -80,7 +80,6 @@ pub enum TreePoint {
 
 impl ModelInput {
     /// The input `TAG`, or `TAG=VALUE`; `None` if that gives no number.
-    #[must_use]
     pub fn new(tag: &Tag, value: Option<&str>, dictionary: &Dictionary) -> Option<ModelInput> {
         let equals = match (tag.kind, value) {
             (TagKind::Int | TagKind::Number, None) => None,
@@ -155,7 +154,6 @@ impl ModelTree {
     }
 
     /// Splits on the longest way to a leaf. One with many categories counts as several.
-    #[must_use]
     pub fn depth(&self) -> usize {
         let mut depths = vec![0; self.0.len()];
         for (at, (point, right)) in self.0.iter().enumerate().filter(|(_, (_, right))| *right > 0) {

@@ -51,7 +51,6 @@ impl OfferKind {
     ];
 
     /// The word used in playbooks and answers.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             OfferKind::Offer => "offer",
@@ -64,7 +63,6 @@ impl OfferKind {
     }
 
     /// The same word as a name that is made once.
-    #[must_use]
     #[inline]
     pub fn name(self) -> Name {
         static NAMES: LazyLock<[Name; 6]> = LazyLock::new(|| OfferKind::ALL.map(|kind| kind.word().into()));
@@ -125,20 +123,17 @@ pub struct Validity {
 
 impl Validity {
     /// From the first moment until the first one after it; `None`: open.
-    #[must_use]
     pub fn new(from: Option<Timestamp>, to: Option<Timestamp>) -> Self {
         Validity { from: from.unwrap_or(Timestamp::MIN), to: to.unwrap_or(Timestamp::MAX) }
     }
 
     /// Its first moment, if it has one.
-    #[must_use]
     #[inline]
     pub fn from(self) -> Option<Timestamp> {
         Some(self.from).filter(|from| *from != Timestamp::MIN)
     }
 
     /// The first moment after it, if it ends.
-    #[must_use]
     #[inline]
     pub fn to(self) -> Option<Timestamp> {
         Some(self.to).filter(|to| *to != Timestamp::MAX)
@@ -147,62 +142,53 @@ impl Validity {
 
 impl Offer {
     /// The exclusive calendar entry it belongs to.
-    #[must_use]
     #[inline]
     pub fn campaign(&self) -> Option<&Name> {
         self.extras.as_ref()?.campaign.as_ref()
     }
 
     /// The partner that it is of; `None`: it is our own.
-    #[must_use]
     #[inline]
     pub fn partner(&self) -> Option<&str> {
         self.owner.strip_prefix("partner:")
     }
 
     /// The plan that it makes for each customer.
-    #[must_use]
     #[inline]
     pub fn price_plan(&self) -> Option<&Arc<PricePlan>> {
         self.extras.as_ref()?.price_plan.as_ref()
     }
 
     /// The use case it is rolled out with.
-    #[must_use]
     #[inline]
     pub fn use_case(&self) -> Option<&UseCase> {
         self.extras.as_ref()?.use_case.as_ref()
     }
 
     /// The order that leaves when it is accepted.
-    #[must_use]
     #[inline]
     pub fn order(&self) -> Option<&Name> {
         self.extras.as_ref()?.order.as_ref()
     }
 
     /// The events that accept it; `None`: a reply does.
-    #[must_use]
     pub fn accepted_by(&self) -> Option<&crate::extras::AcceptedBy> {
         self.extras.as_ref()?.accepted_by.as_deref()
     }
 
     /// Whether both make a customer the same plan.
-    #[must_use]
     pub fn makes_same_plan(&self, other: &Offer) -> bool {
         let plans = self.price_plan().zip(other.price_plan());
         plans.is_some_and(|(one, other)| one.id == other.id)
     }
 
     /// How long it can be answered in a channel; `None`: the playbook does not say.
-    #[must_use]
     #[inline]
     pub fn answer_within_ms(&self, channel: &str) -> Option<i64> {
         self.extras.as_ref()?.answer_within.in_channel(channel)
     }
 
     /// The prior as written for a channel, else for any.
-    #[must_use]
     #[inline]
     pub fn prior_in(&self, channel: &str) -> f64 {
         let own = self.prior.iter().find(|(name, _)| **name == *channel);
@@ -210,7 +196,6 @@ impl Offer {
     }
 
     /// L = 1 + lever / 100.
-    #[must_use]
     pub fn lever_factor(&self) -> f64 {
         1.0 + self.lever / 100.0
     }

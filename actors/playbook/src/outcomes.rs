@@ -67,7 +67,6 @@ pub enum SurveyScore {
 
 impl SurveyScore {
     /// What one answer adds, of 100.
-    #[must_use]
     pub fn of(self, answer: f64) -> f64 {
         match self {
             SurveyScore::Nps if answer >= 9.0 => 100.0,
@@ -80,25 +79,21 @@ impl SurveyScore {
 
 impl ResultRules {
     /// The outcome with this id.
-    #[must_use]
     pub fn outcome(&self, id: &str) -> Option<&CountedEvent> {
         self.outcomes.iter().find(|outcome| *outcome.id == *id)
     }
 
     /// What a contact costs. Showing an offer to a customer who comes to us is free.
-    #[must_use]
     pub fn contact_cost(&self, channel: &str, direction: Direction) -> f64 {
         self.contact_costs.get(channel).copied().filter(|_| direction == Direction::Outbound).unwrap_or(0.0)
     }
 
     /// The shortest time in which an outcome counts: decisions no farther apart are one stretch for all of them.
-    #[must_use]
     pub fn within_ms_min(&self) -> i64 {
         self.outcomes.iter().map(|outcome| outcome.within_ms).min().unwrap_or(WITHIN_MS)
     }
 
     /// How long after an exposure costs count, and responses in an experiment: as long as any outcome, and at least 30 days.
-    #[must_use]
     pub fn response_window_ms(&self) -> i64 {
         self.outcomes.iter().map(|outcome| outcome.within_ms).fold(WITHIN_MS, i64::max)
     }

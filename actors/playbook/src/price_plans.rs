@@ -72,7 +72,6 @@ const NEAR: f64 = 1e-9;
 
 impl BoundedNumber {
     /// The amount in parts; `None` when it lies outside and such plans are refused.
-    #[must_use]
     pub fn parts_of(&self, exact: f64) -> Option<i64> {
         let steps = exact * 10f64.powi(i32::from(self.decimals)) / self.step as f64;
         let rounded = match self.rounding {
@@ -90,14 +89,12 @@ impl BoundedNumber {
     }
 
     /// So many parts in the unit: the double nearest to the decimal number.
-    #[must_use]
     pub fn in_unit(&self, parts: i64) -> f64 {
         in_unit(parts, self.decimals)
     }
 }
 
 /// So many parts of 10^-decimals: the double nearest to the decimal number.
-#[must_use]
 pub fn in_unit(parts: i64, decimals: u8) -> f64 {
     parts as f64 / 10f64.powi(i32::from(decimals))
 }
@@ -112,7 +109,6 @@ fn settled(number: f64, grain: f64) -> f64 {
 }
 
 /// Decimals of a currency's smallest part (ISO 4217); two for those not listed.
-#[must_use]
 pub fn currency_decimals(currency: &str) -> u8 {
     match currency {
         "BIF" | "CLP" | "DJF" | "GNF" | "ISK" | "JPY" | "KMF" | "KRW" | "PYG" | "RWF" | "UGX" | "UYI"
@@ -124,13 +120,11 @@ pub fn currency_decimals(currency: &str) -> u8 {
 }
 
 /// A number as whole parts with the fewest decimals, at most `decimals_max`; `None` when it has more.
-#[must_use]
 pub fn parts_with_decimals(number: f64, decimals_max: u8) -> Option<(i64, u8)> {
     (0..=decimals_max).find_map(|decimals| Some((exact_parts(number, decimals)?, decimals)))
 }
 
 /// A number as whole parts of 10^-decimals; `None` when it is no whole count of them, or too many.
-#[must_use]
 pub fn exact_parts(number: f64, decimals: u8) -> Option<i64> {
     let parts = number * 10f64.powi(i32::from(decimals));
     let whole = parts.round();

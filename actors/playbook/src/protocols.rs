@@ -35,7 +35,6 @@ pub struct SmppAccount {
 
 impl SmppAccount {
     /// Identifies the account: `system_id@host:port`.
-    #[must_use]
     pub fn id(&self) -> String {
         format!("{}@{}:{}", self.system_id, self.host, self.port)
     }
@@ -64,7 +63,6 @@ pub enum Alphabet {
 }
 
 /// The tag of an optional SMPP parameter, written as `0x1400` or `5120`.
-#[must_use]
 pub fn tlv_tag(written: &str) -> Option<u16> {
     written.strip_prefix("0x").map_or_else(|| written.parse(), |hex| u16::from_str_radix(hex, 16)).ok()
 }
@@ -104,7 +102,6 @@ pub struct Mailbox {
 
 impl Mailbox {
     /// Reads `news@telco.example` or `Telco <news@telco.example>`.
-    #[must_use]
     pub fn parse(written: &str) -> Option<Mailbox> {
         let written = written.trim();
         let (name, address) =
@@ -118,7 +115,6 @@ impl Mailbox {
     }
 
     /// The part after the `@`.
-    #[must_use]
     pub fn domain(&self) -> &str {
         self.address.rsplit('@').next().unwrap_or_default()
     }

@@ -26,7 +26,6 @@ pub enum Meaning {
 
 impl Meaning {
     /// The word used in answers and events.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             Meaning::Stop => "stop",
@@ -60,7 +59,6 @@ impl Replies {
 
     /// What a text means to somebody who speaks this language: as the playbook declares it, else whether it asks to stop, or to start
     /// again, as people usually do.
-    #[must_use]
     pub fn meaning(&self, text: &str, language: Option<&str>) -> Meaning {
         match self.declared(text, language) {
             Meaning::Unknown if usual_words::asks_to_stop(text, |phrase| self.stops(phrase)) => Meaning::Stop,
@@ -93,7 +91,6 @@ impl Replies {
 }
 
 /// A text without case, accents, and whatever stands around its words: `« Arrêtez ! »` is `arretez`.
-#[must_use]
 pub fn folded(text: &str) -> String {
     let bare: String = text.chars().flat_map(char::to_lowercase).flat_map(plain).collect();
     let words = bare.split_whitespace().map(|word| word.trim_matches(|c: char| !c.is_alphanumeric()));

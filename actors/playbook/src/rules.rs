@@ -71,7 +71,6 @@ pub enum Scalar<'a> {
 
 impl<'a> Scalar<'a> {
     /// A loose value as a rule sees it; lists, objects and null are nothing to compare.
-    #[must_use]
     pub fn of(value: &'a Value) -> Option<Scalar<'a>> {
         match value {
             Value::Bool(value) => Some(Scalar::Bool(*value)),
@@ -114,7 +113,6 @@ pub struct Scope<'a> {
 
 impl<'a> Scope<'a> {
     /// No tags yet: only `c.*` and functions.
-    #[must_use]
     pub fn new(dictionary: &'a Dictionary) -> Self {
         Scope {
             dictionary,
@@ -126,7 +124,6 @@ impl<'a> Scope<'a> {
     }
 
     /// All of these tags, private ones as such.
-    #[must_use]
     pub fn of_tags(dictionary: &'a Dictionary, tags: impl IntoIterator<Item = &'a Tag>) -> Self {
         tags.into_iter().fold(Scope::new(dictionary), |scope, tag| match tag.private {
             true => scope.with_private_tag(&tag.id, tag.kind),
@@ -162,7 +159,6 @@ impl<'a> Scope<'a> {
     }
 
     /// The same scope in the updates of an event: adds `data.<field>` and `event.time`.
-    #[must_use]
     pub fn with_data(&self, data: &'a BTreeMap<Name, DataField>) -> Scope<'a> {
         Scope { data: Some(data), ..self.clone() }
     }
@@ -253,13 +249,11 @@ impl Rule {
     }
 
     /// Whether the rule holds; `None`: unknown, a tag or field it needs is missing.
-    #[must_use]
     pub fn holds(&self, facts: &impl Facts) -> Option<bool> {
         self.0.code.holds(facts)
     }
 
     /// Whether the rule holds, and if not, why. Costs nothing more than [`Rule::holds`] when it does.
-    #[must_use]
     pub fn check(&self, facts: &impl Facts, dictionary: &Dictionary) -> Verdict {
         match self.holds(facts) {
             Some(true) => Verdict::Pass,
@@ -272,13 +266,11 @@ impl Rule {
     }
 
     /// Comparisons of one tag each, all of which must hold.
-    #[must_use]
     pub fn predicates(&self) -> &[Predicate] {
         &self.0.code.predicates
     }
 
     /// Whether [`Rule::predicates`] say all there is to the rule.
-    #[must_use]
     pub fn is_flat(&self) -> bool {
         self.0.code.rest.is_none()
     }
@@ -301,35 +293,30 @@ impl Rule {
     }
 
     /// Paths below `c.` the rule reads, each once.
-    #[must_use]
     #[inline]
     pub fn reads_context(&self) -> &[Name] {
         self.0.about.context()
     }
 
     /// Whether the rule asks what the customer owns.
-    #[must_use]
     #[inline]
     pub fn reads_products(&self) -> bool {
         self.0.about.reads.as_ref().is_some_and(|reads| reads.products)
     }
 
     /// Whether the rule asks how the customer responded.
-    #[must_use]
     #[inline]
     pub fn reads_responses(&self) -> bool {
         self.0.about.reads.as_ref().is_some_and(|reads| reads.responses)
     }
 
     /// Whether the rule reads products or responses, which our own offers change.
-    #[must_use]
     #[inline]
     pub fn reads_history(&self) -> bool {
         self.reads_products() || self.reads_responses()
     }
 
     /// Whether the rule reads tags or responses, which takes consent to profiling.
-    #[must_use]
     #[inline]
     pub fn is_profiling(&self) -> bool {
         self.reads_tags().next().is_some() || self.reads_responses()
@@ -337,7 +324,6 @@ impl Rule {
 
     /// Whether the rule asks what a customer lacks, as `!has(t.x)` and `!owns('x')` do: nobody can say that of one who can't be
     /// read.
-    #[must_use]
     #[inline]
     pub fn asks_for_gaps(&self) -> bool {
         let mut asks =
@@ -348,14 +334,12 @@ impl Rule {
     }
 
     /// Whether the rule holds for nobody without the tag.
-    #[must_use]
     pub fn demands(&self, tag: TagNumber) -> bool {
         let demands = |one: &Predicate| one.tag == tag && !matches!(one.test, Test::AbsentOr(_));
         self.predicates().iter().any(demands) || self.rest().is_some_and(|rest| rest.demands(tag, true))
     }
 
     /// Whether the rule asks what time it is.
-    #[must_use]
     #[inline]
     pub fn reads_clock(&self) -> bool {
         let mut is_read = false;
@@ -367,13 +351,11 @@ impl Rule {
     }
 
     /// The rule as its author wrote it. Not for agents: it may name private tags.
-    #[must_use]
     pub fn text(&self) -> &str {
         &self.0.about.text
     }
 
     /// The rule for everybody: where it reads a private tag, only that it does.
-    #[must_use]
     #[inline]
     pub fn public_text(&self) -> &str {
         if self.0.about.private().is_empty() { self.text() } else { explain::A_PRIVATE_CONDITION }
@@ -428,7 +410,6 @@ impl Formula {
     }
 
     /// The formula's number, always finite; `None` when something is missing or divided by zero.
-    #[must_use]
     pub fn value(&self, facts: &impl Facts) -> Option<f64> {
         match self.0.code.scalar(facts)? {
             Scalar::Int(int) => Some(int as f64),
@@ -438,13 +419,11 @@ impl Formula {
     }
 
     /// The formula's value; an enum tag's value is its text. `None` when something is missing or divided by zero.
-    #[must_use]
     pub fn scalar<'a>(&'a self, facts: &'a impl Facts) -> Option<Scalar<'a>> {
         self.0.code.scalar(facts)
     }
 
     /// The formula's number where it reads nothing; `None`: it depends on what it reads, or can't be computed.
-    #[must_use]
     pub fn constant(&self) -> Option<f64> {
         let mut reads = false;
         self.0.code.visit(&mut |part| reads |= part.is_read());
@@ -457,14 +436,12 @@ impl Formula {
     }
 
     /// Paths below `c.` the formula reads, each once.
-    #[must_use]
     #[inline]
     pub fn reads_context(&self) -> &[Name] {
         self.0.about.context()
     }
 
     /// Fields of the event that the formula reads.
-    #[must_use]
     pub fn reads_data(&self) -> Vec<Name> {
         let mut fields = Vec::new();
         self.0.code.visit(&mut |part| {
@@ -476,20 +453,17 @@ impl Formula {
     }
 
     /// The formula as its author wrote it. Not for agents: it may name private tags.
-    #[must_use]
     pub fn text(&self) -> &str {
         &self.0.about.text
     }
 
     /// The formula for everybody: where it reads a private tag, only that it does.
-    #[must_use]
     #[inline]
     pub fn public_text(&self) -> &str {
         if self.reads_private() { "a formula over a private tag" } else { self.text() }
     }
 
     /// Whether the formula reads a private tag, so that what it comes to may tell that tag.
-    #[must_use]
     #[inline]
     pub fn reads_private(&self) -> bool {
         !self.0.about.private().is_empty()

@@ -63,7 +63,6 @@ pub struct BrokerAccess {
 
 impl BrokerAccess {
     /// Whether the client needs OpenSSL: for TLS, or for SCRAM.
-    #[must_use]
     pub fn needs_openssl(&self) -> bool {
         self.tls || self.user.as_ref().is_some_and(|user| user.mechanism != Mechanism::Plain)
     }
@@ -98,7 +97,6 @@ impl Mechanism {
     ];
 
     /// Kafka's name.
-    #[must_use]
     pub fn word(self) -> &'static str {
         Mechanism::ALL.iter().find(|(_, known)| *known == self).map_or("", |(word, _)| word)
     }

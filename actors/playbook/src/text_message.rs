@@ -24,7 +24,6 @@ pub struct TextMessageLength {
 
 impl TextMessageLength {
     /// The length of a text as it is sent.
-    #[must_use]
     pub fn of(text: &str) -> Self {
         let rare_letter = text.chars().find(|letter| !BASIC.contains(*letter) && !DOUBLE.contains(*letter));
         let coding = if rare_letter.is_some() { Coding::Ucs2 } else { Coding::Gsm };
@@ -33,7 +32,6 @@ impl TextMessageLength {
     }
 
     /// Characters that go into one message, where it has such a letter, or none.
-    #[must_use]
     pub fn alone_max(rare_letter: Option<char>) -> usize {
         if rare_letter.is_some() { 70 } else { 160 }
     }
@@ -78,7 +76,6 @@ impl Coding {
 }
 
 /// How many messages are paid for when a content leaves by a channel; one where it is no text message.
-#[must_use]
 pub fn parts_paid(channel: &str, content: &Value) -> usize {
     match is_text_message(channel) {
         true => TextMessageLength::of(&text_message(content, |text| text.to_owned())).parts,
@@ -87,7 +84,6 @@ pub fn parts_paid(channel: &str, content: &Value) -> usize {
 }
 
 /// `sms`, and what is called after it, such as `sms-premium`.
-#[must_use]
 pub fn is_text_message(channel: &str) -> bool {
     let mut words = channel.split(|letter: char| !letter.is_alphanumeric());
     words.any(|word| word.eq_ignore_ascii_case("sms"))

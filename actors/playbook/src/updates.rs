@@ -106,7 +106,6 @@ pub struct Update {
 
 impl Playbook {
     /// The way in which events count on to a plain number tag, if there is only one and nothing else changes it.
-    #[must_use]
     pub fn only_folding(&self, tag: TagNumber) -> Option<Folding> {
         let changes = self.events.values().flat_map(|event| &event.updates).map(|update| &update.change);
         let mut foldings =
@@ -130,7 +129,6 @@ impl Update {
 
 impl EventChange {
     /// The tag in which something is noted; removals note nothing.
-    #[must_use]
     #[inline]
     pub fn noted(&self) -> Option<TagNumber> {
         match self {

@@ -29,7 +29,6 @@ impl RolloutStage {
     pub const ALL: [RolloutStage; 3] = [RolloutStage::Draft, RolloutStage::Pilot, RolloutStage::Scale];
 
     /// The word used in playbooks.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             RolloutStage::Draft => "draft",
@@ -39,7 +38,6 @@ impl RolloutStage {
     }
 
     /// Whether the next playbook may have a use case at this stage that is at `before` now; `None`: it is new.
-    #[must_use]
     pub fn may_follow(self, before: Option<RolloutStage>) -> bool {
         match before {
             None | Some(RolloutStage::Draft) => self <= RolloutStage::Pilot,
@@ -63,14 +61,12 @@ pub struct UseCase {
 
 impl UseCase {
     /// Whether the customer is let in.
-    #[must_use]
     pub fn lets_in(&self, customer: &str) -> bool {
         self.upto_bucket >= BUCKETS || bucket(&format!("use case {}", self.id), customer) < self.upto_bucket
     }
 }
 
 /// Use cases that would skip a stage if `next` came into force after `before`: each with what to do instead.
-#[must_use]
 pub fn skipped(before: &Playbook, next: &Playbook) -> Vec<String> {
     let wave_before = |id: &Name| before.use_cases.iter().find(|one| one.id == *id).map(|one| one.wave);
     let skips = |one: &&UseCase| !one.wave.may_follow(wave_before(&one.id));

@@ -72,7 +72,6 @@ impl WordList {
     }
 
     /// The word as the playbook writes it.
-    #[must_use]
     #[inline]
     pub fn find(&self, written: &str) -> Option<&Name> {
         let spellings = self.words.get(&*word_key(written))?;
@@ -80,21 +79,18 @@ impl WordList {
     }
 
     /// The word as the playbook writes it; as it was written, where the playbook has no such word.
-    #[must_use]
     #[inline]
     pub fn spelt(&self, written: &Name) -> Name {
         Name::clone(self.find(written).unwrap_or(written))
     }
 
     /// Whether the word names nothing.
-    #[must_use]
     #[inline]
     pub fn lacks(&self, written: &str) -> bool {
         self.is_closed && self.find(written).is_none()
     }
 
     /// What to write instead of a word that names nothing.
-    #[must_use]
     pub fn suggestion(&self, written: &str) -> String {
         let words = || self.iter().filter(|word| !word.is_empty());
         match nearest(written, words()) {
@@ -138,7 +134,6 @@ impl Vocabulary {
     }
 
     /// A consent in the playbook's words, as far as it has them.
-    #[must_use]
     pub fn consent(&self, said: &ConsentRecord) -> ConsentRecord {
         let channel = match is_same_word(&said.channel, ANY_CHANNEL) {
             true => ANY_CHANNEL.into(),
@@ -148,7 +143,6 @@ impl Vocabulary {
     }
 
     /// Why a yes can't be taken: nobody knows to what.
-    #[must_use]
     pub fn objection_to(&self, said: &ConsentRecord) -> Option<CommandError> {
         if said.state != ConsentState::Granted {
             None
@@ -161,7 +155,6 @@ impl Vocabulary {
 
     /// What a no says that names no purpose or no channel of the playbook: no to each that it could have meant. Purposes of which
     /// `beside` it something else is said by their names are not among them.
-    #[must_use]
     pub fn meanings(&self, said: &ConsentRecord, beside: &[ConsentRecord]) -> Vec<ConsentRecord> {
         let means_every = EVERY_CHANNEL.contains(&&*word_key(&said.channel));
         let lacks_purpose = self.purposes.lacks(&said.purpose);

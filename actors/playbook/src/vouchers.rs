@@ -19,20 +19,17 @@ pub struct VoucherPool {
 
 impl VoucherPool {
     /// Whether operators are to add codes.
-    #[must_use]
     pub fn is_low(&self, left: u64) -> bool {
         left == 0 || left < self.warn_below
     }
 }
 
 /// The channel by which codes of a pool are ordered.
-#[must_use]
 pub fn channel_of(pool: &str) -> String {
     format!("{CHANNEL}{pool}")
 }
 
 /// The pool that a channel stands for.
-#[must_use]
 pub fn pool_of(channel: &str) -> Option<&str> {
     channel.strip_prefix(CHANNEL)
 }

@@ -45,19 +45,16 @@ pub struct Uptime(Arc<dyn Fn() -> u64 + Send + Sync>);
 
 impl Uptime {
     /// Told by this.
-    #[must_use]
     pub fn new(ms: impl Fn() -> u64 + Send + Sync + 'static) -> Self {
         Uptime(Arc::new(ms))
     }
 
     /// The system's, from a moment on.
-    #[must_use]
     pub fn since(began: Instant) -> Self {
         Uptime::new(move || began.elapsed().as_millis() as u64)
     }
 
     /// What it says now.
-    #[must_use]
     pub fn ms(&self) -> u64 {
         (self.0)()
     }
@@ -76,7 +73,6 @@ pub struct MessageSink(Arc<dyn Fn(OutboundMessage, u64) + Send + Sync>);
 
 impl MessageSink {
     /// Messages leave by this.
-    #[must_use]
     pub fn new(take: impl Fn(OutboundMessage, u64) + Send + Sync + 'static) -> Self {
         MessageSink(Arc::new(take))
     }

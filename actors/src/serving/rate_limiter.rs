@@ -33,19 +33,16 @@ pub struct Allowance {
 
 impl RateLimiter {
     /// A limiter without credit at time zero.
-    #[must_use]
     pub fn new(burst: Duration) -> Self {
         RateLimiter { burst_ns: nanos(burst), next_ns: AtomicI64::new(0) }
     }
 
     /// A limiter that has its whole burst available at time zero.
-    #[must_use]
     pub fn full(burst: Duration) -> Self {
         RateLimiter { burst_ns: nanos(burst), next_ns: AtomicI64::new(-nanos(burst)) }
     }
 
     /// The time until the next free slot, without taking it.
-    #[must_use]
     pub fn delay(&self, now: Duration) -> Duration {
         duration(self.next_ns.load(Ordering::Acquire) - nanos(now))
     }

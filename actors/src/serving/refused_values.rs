@@ -17,7 +17,6 @@ impl RefusedValues {
     }
 
     /// All counts.
-    #[must_use]
     pub fn counts(&self) -> HashMap<TagNumber, u64> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }

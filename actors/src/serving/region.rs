@@ -72,7 +72,6 @@ pub struct Residency {
 
 impl Region {
     /// Sets a region up. Must be called on a thread with an actix system; starts its own arbiters.
-    #[must_use]
     pub fn start(
         options: RegionOptions,
         store: Arc<dyn Store>,
@@ -233,7 +232,6 @@ impl Region {
     }
 
     /// How much is in memory now.
-    #[must_use]
     pub fn residency(&self) -> Residency {
         Residency {
             customers: self.shared.resident_customers.load(Ordering::Relaxed),
@@ -243,7 +241,6 @@ impl Region {
     }
 
     /// Values that tags refused since the start.
-    #[must_use]
     pub fn refused_values(&self) -> &RefusedValues {
         &self.shared.refused_values
     }

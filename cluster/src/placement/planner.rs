@@ -103,7 +103,6 @@ impl fmt::Display for Note {
 }
 
 /// What should move. The same situation gives the same plan on every node.
-#[must_use]
 pub fn plan(situation: Situation<'_>) -> Plan {
     let takers: Vec<&NodeId> =
         situation.members.iter().filter(|(_, member)| member.takes_shards()).map(|(node, _)| node).collect();

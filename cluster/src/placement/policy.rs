@@ -31,7 +31,6 @@ pub struct Band {
 
 impl Policy {
     /// Within the slack of even, and never narrower than whole shards allow.
-    #[must_use]
     pub fn band(&self, shards: usize, nodes: usize) -> Band {
         let nodes = nodes.max(1);
         let slack = self.slack_percent.min(100) as usize;

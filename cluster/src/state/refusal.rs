@@ -206,7 +206,6 @@ pub enum Refusal {
 
 impl Refusal {
     /// A short name for programs.
-    #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
             Refusal::UsedId { .. } => "used_id",
@@ -240,7 +239,6 @@ impl Refusal {
     }
 
     /// Whether the same may be asked again, of this node or another, without anybody doing anything first.
-    #[must_use]
     pub fn retryable(&self) -> bool {
         matches!(
             self,

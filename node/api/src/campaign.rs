@@ -130,7 +130,6 @@ pub struct CampaignAsk {
 }
 
 /// The rule for the customers of an audience for whom a segment's rule holds.
-#[must_use]
 pub fn audience_rule(audience: Option<&str>, segment: Option<&str>) -> Option<String> {
     match (audience, segment) {
         (Some(audience), Some(segment)) => Some(format!("in_audience('{audience}') && ({segment})")),
@@ -228,7 +227,6 @@ impl CampaignBody {
 
 impl ReachBody {
     /// A campaign run for the same audience and offers, with the default schedule.
-    #[must_use]
     pub fn into_campaign(self, run: String) -> CampaignBody {
         let ReachBody { segment, audience, channel, purpose, offers, use_case, .. } = self;
         CampaignBody {
@@ -469,7 +467,6 @@ impl ReachPage {
     }
 
     /// As JSON.
-    #[must_use]
     pub fn of(
         reach: Reach,
         not_looked_at: u64,

@@ -203,7 +203,6 @@ impl Clocks {
 
 impl AgreedAnswer {
     /// What a node knows at a moment.
-    #[must_use]
     pub fn at(clocks: Clocks, status: &Status) -> Self {
         AgreedAnswer {
             cluster: status.cluster.to_string(),
@@ -265,7 +264,6 @@ impl From<&Handover> for HandoverAnswer {
 
 impl MovePlanAnswer {
     /// A plan made of the view of `node`.
-    #[must_use]
     pub fn of(node: &NodeId, version: u64, plan: &Plan) -> Self {
         let answer = |one: &PlannedMove| MoveAnswer {
             shard: one.shard.0,
@@ -284,7 +282,6 @@ impl MovePlanAnswer {
 
 impl ShardsAnswer {
     /// The shards in the view of `node`; only those of `owner` when one is given.
-    #[must_use]
     pub fn of(node: &NodeId, version: u64, placement: &Placement, owner: Option<&str>) -> Self {
         let answer = |(shard, owner, epoch): (ShardId, &NodeId, cluster::Epoch)| ShardAnswer {
             shard: shard.0,

@@ -111,7 +111,6 @@ pub struct ConsentAnswer {
 
 impl ConsentAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(record: &ConsentRecord) -> Self {
         ConsentAnswer {
             purpose: record.purpose.clone(),
@@ -178,7 +177,6 @@ pub struct StandingNoAnswer {
 
 impl StandingNoAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(record: &ConsentRecord) -> Self {
         let ConsentAnswer { purpose, channel, state, at, .. } = ConsentAnswer::of(record);
         let detail =

@@ -6,7 +6,6 @@ use crate::limits::FieldError;
 use storage::WalkPlace;
 
 /// The cursor behind a row, by the row's time and id.
-#[must_use]
 pub fn write_row_cursor(at_ms: i64, id: &str) -> String {
     encode_hex(&format!("{at_ms}:{id}"))
 }
@@ -22,7 +21,6 @@ pub fn read_row_cursor(cursor: &str) -> Result<(i64, String), FieldError> {
 }
 
 /// The cursor of a place in a scan of all customers, with a checksum that tells our cursors from others.
-#[must_use]
 pub fn write_scan_cursor(place: &WalkPlace) -> String {
     let text = place.as_str();
     encode_hex(&format!("{:08x}{text}", checksum(text)))
@@ -60,13 +58,11 @@ fn bad_cursor() -> FieldError {
 }
 
 /// Text in hexadecimal.
-#[must_use]
 pub fn encode_hex(text: &str) -> String {
     hex::encode(text)
 }
 
 /// Text from hexadecimal.
-#[must_use]
 pub fn decode_hex(text: &str) -> Option<String> {
     String::from_utf8(hex::decode(text).ok()?).ok()
 }

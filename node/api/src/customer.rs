@@ -231,7 +231,6 @@ pub struct OpenDecisionAnswer {
 
 impl CustomerAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(view: &CustomerView, revision: u64) -> Self {
         CustomerAnswer {
             customer: view.customer.as_str().to_owned(),
@@ -290,20 +289,17 @@ impl TagAnswer {
 
 impl ContactAnswer {
     /// Whether it was shown to a customer who came to us, rather than sent.
-    #[must_use]
     pub fn is_inbound(&self) -> bool {
         self.direction.as_deref() == Some(Direction::Inbound.word())
     }
 
     /// The response to this contact, or else the last later response to the same offer.
-    #[must_use]
     pub fn response<'a>(&'a self, answers: &'a [GivenAnswer]) -> Option<&'a str> {
         let later = answers.iter().rfind(|one| one.offer == self.offer && one.at >= self.at);
         self.answer.as_deref().or(later.map(|one| &*one.answer))
     }
 
     /// As JSON.
-    #[must_use]
     pub fn of(contact: &ContactView) -> Self {
         ContactAnswer {
             contact_id: contact.contact_id.clone(),

@@ -327,7 +327,6 @@ pub struct EarlierContactAnswer {
 
 impl DecisionAnswer {
     /// A customer's decision for the wire.
-    #[must_use]
     pub fn of(customer: &CustomerId, decision: &Decision) -> Self {
         DecisionAnswer {
             decision_id: decision.decision_id.clone(),
@@ -367,7 +366,6 @@ const FALLBACK: &str = "fallback";
 
 impl DecisionAnswer {
     /// A decision that could not be taken in time, and that nobody remembers.
-    #[must_use]
     pub fn without_turn(customer: &CustomerId, decision: &Decision) -> Self {
         DecisionAnswer { basis: FALLBACK.into(), ..DecisionAnswer::of(customer, decision) }
     }
@@ -432,7 +430,6 @@ impl WithheldAnswer {
 
 impl EarlierContactAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(telling: &Telling) -> Self {
         EarlierContactAnswer { channel: telling.channel.clone(), at: Time(telling.at) }
     }

@@ -223,7 +223,6 @@ impl CloudEvent {
 }
 
 /// Whether a media type is JSON, whatever its parameters and letters.
-#[must_use]
 pub fn is_json(kind: &str) -> bool {
     let kind = kind.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
     matches!(&*kind, "application/json" | "text/json") || kind.ends_with("+json")

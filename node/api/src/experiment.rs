@@ -84,13 +84,11 @@ pub struct ReportProgress {
 
 impl ReportProgress {
     /// Nothing yet, for so many arms.
-    #[must_use]
     pub fn begin(arms: usize) -> Self {
         ReportProgress { arms: vec![ArmCounts::default(); arms], ..ReportProgress::default() }
     }
 
     /// What a cursor holds, for so many arms; `None`: it is none of ours.
-    #[must_use]
     pub fn read(cursor: &str, arms: usize) -> Option<Self> {
         let progress: ReportProgress = serde_json::from_str(&decode_hex(cursor)?).ok()?;
         let place = progress.place.as_deref().map(read_place);
@@ -98,13 +96,11 @@ impl ReportProgress {
     }
 
     /// Where the scan goes on.
-    #[must_use]
     pub fn place(&self) -> Option<WalkPlace> {
         self.place.clone().map(WalkPlace::from)
     }
 
     /// The report, and the cursor that goes on at `next`.
-    #[must_use]
     pub fn report(
         mut self,
         experiment: &Experiment,

@@ -147,7 +147,6 @@ pub struct ContributionAnswer {
 
 impl ExplanationAnswer {
     /// As JSON; with `offer`, only what became of that one, `None` when the playbook has no such offer.
-    #[must_use]
     pub fn of(
         customer: &CustomerId,
         request: &DecisionRequest,
@@ -198,7 +197,6 @@ impl CandidateAnswer {
 
 impl CapAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(cap: &CapUse) -> Self {
         CapAnswer {
             id: cap.id.clone(),

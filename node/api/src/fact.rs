@@ -122,7 +122,6 @@ impl FactsQuery {
 
 impl WantedFacts {
     /// These kinds, by their words; all when none is named. A word that names none is passed over.
-    #[must_use]
     pub fn of(kinds: &[Name]) -> Self {
         let known = FactKind::ALL.iter().map(|kind| kind.word());
         let chosen = known.filter(|word| kinds.iter().any(|kind| **kind == **word)).collect();
@@ -130,7 +129,6 @@ impl WantedFacts {
     }
 
     /// Whether no kind is left out.
-    #[must_use]
     pub fn is_all(&self) -> bool {
         self.0.is_none()
     }
@@ -142,19 +140,16 @@ impl WantedFacts {
 
 impl FactPosition {
     /// Behind all facts of the turns up to here.
-    #[must_use]
     pub fn behind(place: FactPlace) -> Self {
         FactPosition { place, read: 0 }
     }
 
     /// When the turn was that was read last.
-    #[must_use]
     pub fn at(self) -> Timestamp {
         Timestamp::from_ms(self.place.at_us / 1_000)
     }
 
     /// As callers get it: letters that nobody reads a meaning into.
-    #[must_use]
     pub fn text(self) -> String {
         let FactPosition { place, read } = self;
         let text = format!("{:x}.{:x}.{read:x}", place.at_us, place.log);
@@ -181,7 +176,6 @@ impl FactPosition {
     }
 
     /// From where the store has to read: the turn itself once more, when some of its facts are left.
-    #[must_use]
     pub fn after(self) -> FactPlace {
         match (self.read, self.place) {
             (0, place) => place,

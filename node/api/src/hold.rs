@@ -129,7 +129,6 @@ pub struct HoldAnswer {
 
 impl HoldAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(hold: &Hold) -> Self {
         HoldAnswer {
             hold: hold.id(),
@@ -184,7 +183,6 @@ pub struct HoldsAnswer {
 
 impl HoldsAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(holds: &Holds) -> Self {
         HoldsAnswer { holds: holds.iter().map(HoldAnswer::of).collect() }
     }

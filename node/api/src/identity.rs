@@ -54,7 +54,6 @@ pub struct ErasureRequest {
 
 impl LinkAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(link: &Link) -> Self {
         LinkAnswer {
             alias: link.alias.as_str().to_owned(),
@@ -67,7 +66,6 @@ impl LinkAnswer {
 }
 
 /// The ids that stand for the customer for certain.
-#[must_use]
 pub fn in_force(links: &[Link]) -> Vec<String> {
     let active = links.iter().filter(|link| link.state == LinkState::Active);
     active.map(|link| link.alias.as_str().to_owned()).collect()
@@ -180,7 +178,6 @@ pub struct MergedAnswer {
 
 impl MergedAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(merge: &MergeView) -> Self {
         MergedAnswer {
             merge_id: merge.merge_id.clone(),

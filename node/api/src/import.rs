@@ -70,7 +70,6 @@ pub struct ContactLine {
 
 impl ContactLine {
     /// Whose contact, and the contact.
-    #[must_use]
     pub fn split(self) -> (String, ContactReport) {
         let ContactLine { customer, source, id, campaign, channel, purpose, at, line } = self;
         (customer, ContactReport { source, id, campaign, channel, purpose, at, line })
@@ -106,7 +105,6 @@ pub struct ConsentLine {
 
 impl ConsentLine {
     /// Whose consent, and the consent.
-    #[must_use]
     pub fn split(self) -> (String, ConsentBody) {
         let ConsentLine {
             customer,

@@ -77,7 +77,6 @@ pub struct JourneyPositionAnswer {
 
 impl JourneyPositionAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(customer: &str, instance: &JourneyInstance) -> Self {
         let (version, step) = (Name::clone(&instance.version), Name::clone(&instance.step));
         JourneyPositionAnswer { customer: customer.to_owned(), version, step, since: Time(instance.since) }

@@ -25,7 +25,6 @@ pub const VALUES_MAX: usize = 256 << 10;
 const MESSAGE_BYTES_MAX: usize = 1024;
 
 /// A message without its middle, if it is too long: whoever sends a book need not read it again.
-#[must_use]
 pub fn shortened(mut message: String) -> String {
     if message.len() > MESSAGE_BYTES_MAX {
         let start = message.floor_char_boundary(MESSAGE_BYTES_MAX / 2);
@@ -47,7 +46,6 @@ pub struct FieldError {
 
 impl FieldError {
     /// `detail` names the field.
-    #[must_use]
     pub fn new(code: &'static str, detail: impl Into<String>) -> Self {
         FieldError { code, detail: detail.into() }
     }

@@ -3,7 +3,6 @@
 use serde_json::{Map, Value as Json, json};
 
 /// A resource with the changes of a JSON merge patch. Its id and address stay.
-#[must_use]
 pub fn merged(mut resource: Json, patch: &Map<String, Json>) -> Json {
     for (name, value) in patch.iter().filter(|(name, _)| !matches!(name.as_str(), "id" | "href")) {
         merge(&mut resource, name, value);

@@ -132,7 +132,6 @@ impl MessageTest {
 }
 
 /// The word for a result, and its reason.
-#[must_use]
 pub fn told(result: DispatchResult) -> (&'static str, Option<String>) {
     match result {
         DispatchResult::Sent => ("sent", None),

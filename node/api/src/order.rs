@@ -46,7 +46,6 @@ pub struct OrderBody {
 
 impl OrderBody {
     /// As JSON.
-    #[must_use]
     pub fn of(message: &OutboundMessage, order: &Order) -> Self {
         let field = |(name, value): &(Name, _)| (name.clone(), value::to_json(value));
         OrderBody {
@@ -111,13 +110,11 @@ impl OrderResult {
     }
 
     /// The answer of a pool of vouchers.
-    #[must_use]
     pub fn gives(code: &str) -> Vec<u8> {
         serde_json::json!({ "state": "done", "code": code }).to_string().into_bytes()
     }
 
     /// What a system says in its very answer; `None`: only that it has taken the order. Whatever else the answer holds is its own.
-    #[must_use]
     pub fn in_answer(answer: &[u8], order_id: &str) -> Option<OrderReport> {
         #[derive(Deserialize)]
         struct Answer {
@@ -205,7 +202,6 @@ pub struct OrderAnswer {
 
 impl OrderAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(order: &Order) -> Self {
         OrderAnswer {
             order_id: order.key.clone(),

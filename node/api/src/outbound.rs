@@ -55,7 +55,6 @@ pub struct MessageBody {
 
 impl MessageBody {
     /// As JSON.
-    #[must_use]
     pub fn of(message: &OutboundMessage) -> Self {
         MessageBody {
             contact_id: message.contact_id.clone(),
@@ -77,7 +76,6 @@ impl MessageBody {
     }
 
     /// A message that is only tried out.
-    #[must_use]
     pub fn of_test(message: &OutboundMessage, filled_for: &CustomerId) -> Self {
         let body = MessageBody::of(message);
         let (to, filled_for) = (Some(body.customer.clone()), Some(filled_for.as_str().to_owned()));
@@ -101,7 +99,6 @@ pub struct InstructionBody {
 
 impl InstructionBody {
     /// As JSON.
-    #[must_use]
     pub fn of(message: &OutboundMessage, instruction: &Instruction) -> Self {
         InstructionBody {
             key: message.contact_id.clone(),
@@ -172,7 +169,6 @@ pub struct UnsentAnswer {
 
 impl OutboxAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(outbox: &Outbox) -> Self {
         let waiting = |one: &WaitingMessage| WaitingAnswer {
             contact_id: one.contact_id.clone(),
@@ -197,7 +193,6 @@ impl OutboxAnswer {
 
 impl UnsentAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(one: &UnsentMessage) -> Self {
         UnsentAnswer {
             contact_id: one.contact_id.clone(),

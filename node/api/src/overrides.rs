@@ -93,7 +93,6 @@ pub struct OverrideAnswer {
 
 impl OverrideAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(one: &Override) -> Self {
         OverrideAnswer {
             offer: one.offer.clone(),

@@ -3,7 +3,6 @@
 //! A code that is not here is told as it is: a newer node may know more than whoever reads its answer.
 
 /// What a customer answered.
-#[must_use]
 pub fn answer(answer: &str) -> String {
     let words = match answer {
         "accepted" => "accepted",
@@ -18,7 +17,6 @@ pub fn answer(answer: &str) -> String {
 }
 
 /// Why offers were held back.
-#[must_use]
 pub fn reason(code: &str) -> String {
     let words = match code {
         "channel" => "not available on this channel",
@@ -88,7 +86,6 @@ pub fn reason(code: &str) -> String {
 }
 
 /// Why a message has not left.
-#[must_use]
 pub fn waiting(reason: &str) -> String {
     let words = match reason {
         "gateway_down" => "the gateway is down",
@@ -105,7 +102,6 @@ pub fn waiting(reason: &str) -> String {
 }
 
 /// What became of a message.
-#[must_use]
 pub fn step(event: &str) -> String {
     let words = match event {
         "not_taken" => "not accepted by the gateway",
@@ -120,7 +116,6 @@ pub fn step(event: &str) -> String {
 }
 
 /// Which list a decision gave.
-#[must_use]
 pub fn arm(arm: &str) -> &str {
     match arm {
         "optimised" => "the best list",
@@ -131,7 +126,6 @@ pub fn arm(arm: &str) -> &str {
 }
 
 /// What a decision was based on.
-#[must_use]
 pub fn basis(basis: &str) -> &str {
     match basis {
         "full" => "everything known",

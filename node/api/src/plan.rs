@@ -49,7 +49,6 @@ pub struct PlanAnswer {
 
 impl PlanAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(terms: &PlanTerms) -> Self {
         PlanAnswer {
             instance: terms.instance.clone(),
@@ -90,7 +89,6 @@ pub struct IssuedAnswer {
 
 impl IssuedAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(issued: &Issued) -> Self {
         IssuedAnswer {
             plan: PlanAnswer::of(&issued.terms),
@@ -138,7 +136,6 @@ pub struct BillingAnswer {
 
 impl BillingAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(state: BillingState) -> Option<Self> {
         let BillingState { waiting, attempts, last_error } = state;
         (waiting > 0).then_some(BillingAnswer { waiting, attempts, last_error })
@@ -163,7 +160,6 @@ pub struct RateAnswer {
 
 impl RateAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(rate: &Rate<'_>) -> Self {
         let (reason, since) = match rate.plan {
             Ok(_) => (None, None),
@@ -265,7 +261,6 @@ pub struct LedgerEntryAnswer {
 
 impl LedgerEntryAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(customer: &CustomerId, entry: &LedgerEntry) -> Self {
         let (word, instance, plan, reason) = match entry {
             LedgerEntry::Issued(issued) => {

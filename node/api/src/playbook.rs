@@ -192,7 +192,6 @@ pub struct MistakeAnswer {
 
 impl MistakeAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(mistake: &Diagnostic) -> Self {
         MistakeAnswer {
             severity: match mistake.severity {
@@ -325,7 +324,6 @@ pub struct OfferSummary {
 
 impl PlaybookSummary {
     /// As JSON.
-    #[must_use]
     pub fn of(playbook: &Playbook, written: Source, active: bool) -> Self {
         let mut tags: Vec<_> = playbook.tag_numbers.keys().map(ToString::to_string).collect();
         let mut events: Vec<_> = playbook.events.keys().map(ToString::to_string).collect();

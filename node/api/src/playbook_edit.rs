@@ -115,13 +115,11 @@ pub struct Rejection {
 
 impl ItemEdit {
     /// Adds an item.
-    #[must_use]
     pub fn create(section: &str, id: &str, item: Json) -> Self {
         ItemEdit { action: EditAction::Create, ..ItemEdit::replace(section, id, item) }
     }
 
     /// Replaces an item, or adds it.
-    #[must_use]
     pub fn replace(section: &str, id: &str, mut item: Json) -> Self {
         if let Some(fields) = item.as_object_mut() {
             fields.insert("id".to_owned(), id.into());
@@ -130,7 +128,6 @@ impl ItemEdit {
     }
 
     /// Removes an item.
-    #[must_use]
     pub fn remove(section: &str, id: &str) -> Self {
         ItemEdit { section: section.to_owned(), id: id.to_owned(), action: EditAction::Remove, item: None }
     }

@@ -246,7 +246,6 @@ pub struct OfferAnswer {
 
 impl FindingAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(finding: &Finding) -> Self {
         FindingAnswer {
             severity: finding.severity.word().into(),
@@ -259,7 +258,6 @@ impl FindingAnswer {
 
 impl UnderservedAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(report: &CoverageReport) -> Self {
         let reason = |(code, customers)| UnderservedReason { code, customers };
         let rule = |Exclusion { offer, code, rule, customers }| UnderservedRule {
@@ -278,7 +276,6 @@ impl UnderservedAnswer {
 
 impl TagGroupsAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(tag: &TagGroups) -> Self {
         let group = |(value, group): &(Option<String>, Group)| {
             let rate = |offer: &Name| {
@@ -312,7 +309,6 @@ impl TagGroupsAnswer {
 
 impl OfferAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(offer: &Name, count: &OfferCount) -> Self {
         let [eligible, applicable, suitable] = count.holds;
         OfferAnswer {
@@ -332,7 +328,6 @@ impl OfferAnswer {
 
 impl CalendarMeetingAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(meeting: &CalendarMeeting, playbook: &Playbook) -> Self {
         let name = |place: usize| Name::clone(&playbook.calendar[place].id);
         CalendarMeetingAnswer {

@@ -64,7 +64,6 @@ pub struct RecentEvent {
 
 impl RecentEvent {
     /// An event that could not be read.
-    #[must_use]
     pub fn unread(at: Time, node: &str, id: Option<String>, code: &str, detail: &str) -> Self {
         let (code, detail) = (Some(code.to_owned()), Some(shortened(detail.to_owned())));
         RecentEvent { at, node: node.to_owned(), id, kind: None, customer: None, code, detail }

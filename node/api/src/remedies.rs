@@ -335,7 +335,6 @@ pub const CHANGES: &[&str] = &[
 ];
 
 /// Every code that an answer can have, once.
-#[must_use]
 pub fn all_codes() -> BTreeSet<&'static str> {
     let refused = [REQUEST, DATA, DECISION, PLAN, IDENTITY, OPERATION, FAULT].into_iter().flatten();
     refused.map(|(code, _)| *code).chain(CALLS.iter().chain(CHANGES).copied()).collect()

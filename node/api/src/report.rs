@@ -417,7 +417,6 @@ impl From<Share> for ShareAnswer {
 
 impl ShareAnswer {
     /// So many of all; `None` when there are none. A count beyond `all` is capped: what began on one day may end on the next.
-    #[must_use]
     pub fn of(count: u64, all: u64) -> Option<Self> {
         (all > 0).then(|| Share { count: count.min(all), all }.into())
     }

@@ -83,14 +83,12 @@ pub enum ByWord {
 
 impl ResponseReport {
     /// A response that does not name its subject yet.
-    #[must_use]
     pub fn of(response: ResponseWord) -> Self {
         let named = ResponseReport::for_offer("", "", response, String::new());
         ResponseReport { decision_id: None, offer: None, response_id: None, ..named }
     }
 
     /// A response to one offer of a decision. `response_id` makes it safe to repeat.
-    #[must_use]
     pub fn for_offer(decision_id: &str, offer: &str, response: ResponseWord, response_id: String) -> Self {
         ResponseReport {
             contact_id: None,
@@ -268,7 +266,6 @@ pub struct ObjectionAnswer {
 
 impl ClearanceAnswer {
     /// As JSON.
-    #[must_use]
     pub fn of(contact_id: String, objections: &[Objection]) -> Self {
         let reason = |one: &Objection| ObjectionAnswer {
             code: one.code,

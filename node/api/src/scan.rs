@@ -68,7 +68,6 @@ pub struct ScanPage {
 
 impl ScanPage {
     /// A page of all customers.
-    #[must_use]
     pub fn of_all(after: Option<WalkPlace>, rows_max: usize) -> ScanPage {
         ScanPage { tokens: token_range(0, 1), after, rows_max }
     }

@@ -37,7 +37,6 @@ impl<'a> SegmentEnvelope<'a> {
     }
 
     /// The key of SDKs that send none in a header.
-    #[must_use]
     pub fn write_key(&self) -> Option<String> {
         serde_json::from_str(self.write_key?.get()).ok()
     }
@@ -45,7 +44,6 @@ impl<'a> SegmentEnvelope<'a> {
 
 /// Turns what SDKs send as JSON into JSON. Half a surrogate pair and invalid UTF-8 become U+FFFD, an unescaped control character
 /// a blank. `NaN` and infinite numbers become `{}`, which holds no value: `null` would unset a tag.
-#[must_use]
 pub fn repaired(body: &[u8]) -> Vec<u8> {
     let text = String::from_utf8_lossy(body);
     let (mut rest, mut out) = (text.as_bytes(), Vec::with_capacity(text.len()));

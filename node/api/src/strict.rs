@@ -51,7 +51,6 @@ pub fn object<'a, T: Deserialize<'a>>(text: &'a [u8], within: &str) -> Result<T,
 }
 
 /// Bytes as an object, for whoever need not know what is wrong: to say so takes longer than to read.
-#[must_use]
 pub fn object_if_right<'a, T: Deserialize<'a>>(text: &'a [u8]) -> Option<T> {
     let is_list = text.trim_ascii_start().first() == Some(&b'[');
     if is_list { None } else { serde_json::from_slice(text).ok() }

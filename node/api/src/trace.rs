@@ -81,7 +81,6 @@ pub struct TraceStepAnswer {
 
 impl TracedMessage {
     /// What its contact says of it.
-    #[must_use]
     pub fn of(contact: &Contact, now: actors::Timestamp) -> Self {
         let from = match &*contact.kind {
             MESSAGE => "journey",
@@ -111,7 +110,6 @@ impl TracedMessage {
 
 impl TraceStepAnswer {
     /// The steps that were noted, and what was heard of the contact beside them.
-    #[must_use]
     pub fn all(noted: &[TraceStep], contact: Option<&Contact>) -> Vec<Self> {
         let mut steps: Vec<Self> = noted.iter().map(TraceStepAnswer::of).collect();
         steps.sort_by_key(|step| step.at.map(|at| at.0));

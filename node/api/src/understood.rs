@@ -34,7 +34,6 @@ impl UnderstoodWord {
     }
 
     /// Those of a question. One that is refused is told by its refusal.
-    #[must_use]
     pub fn in_question(asked: &DecisionRequest, words: &Vocabulary) -> Vec<Self> {
         let Ok(understood) = words.question(asked) else { return Vec::new() };
         let channel = Self::differing("channel", &asked.channel, &understood.channel);
@@ -44,7 +43,6 @@ impl UnderstoodWord {
     }
 
     /// Those of consents, each field with its place in the list.
-    #[must_use]
     pub fn in_consents(said: &[ConsentRecord], words: &Vocabulary) -> Vec<Self> {
         let mut found = Vec::new();
         for (place, record) in said.iter().enumerate() {
@@ -62,7 +60,6 @@ impl UnderstoodWord {
     }
 
     /// Those of a contact that another tool made.
-    #[must_use]
     pub fn in_contact(told: &ExternalContact, words: &Vocabulary) -> Vec<Self> {
         let fields =
             [("channel", &told.channel, &words.channels), ("purpose", &told.purpose, &words.purposes)];

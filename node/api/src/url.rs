@@ -7,13 +7,11 @@ use serde::Serialize;
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'~');
 
 /// Percent-encodes text, so that it stays one path segment or one query value.
-#[must_use]
 pub fn encode(text: &str) -> String {
     utf8_percent_encode(text, ENCODED).to_string()
 }
 
 /// `/v1/customers/{id}`, followed by `rest`.
-#[must_use]
 pub fn customer_path(id: &str, rest: &str) -> String {
     format!("/v1/customers/{}{rest}", encode(id))
 }
@@ -22,7 +20,6 @@ pub fn customer_path(id: &str, rest: &str) -> String {
 ///
 /// # Panics
 /// `query` is not a flat struct, as every query type of the API is.
-#[must_use]
 pub fn with_query(path: &str, query: &impl Serialize) -> String {
     let query = serde_urlencoded::to_string(query).expect("a query is a flat struct");
     if query.is_empty() { path.to_owned() } else { format!("{path}?{query}") }

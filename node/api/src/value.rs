@@ -4,7 +4,6 @@ use actors::Value;
 use serde_json::{Number, Value as Json};
 
 /// The JSON for a value.
-#[must_use]
 pub fn to_json(value: &Value) -> Json {
     match value {
         Value::Null => Json::Null,
@@ -20,20 +19,17 @@ pub fn to_json(value: &Value) -> Json {
 }
 
 /// The value under a key of a foreign document, or else at a path with dots between its steps. Null counts as absent.
-#[must_use]
 pub fn at_path<'a>(json: &'a Json, path: &str) -> Option<&'a Json> {
     let step = |json: &'a Json, key: &str| json.get(key).or_else(|| json.get(key.parse::<usize>().ok()?));
     json.get(path).or_else(|| path.split('.').try_fold(json, step)).filter(|value| !value.is_null())
 }
 
 /// The same as [text](plain_text).
-#[must_use]
 pub fn text_at(json: &Json, path: &str) -> Option<String> {
     at_path(json, path).map(plain_text)
 }
 
 /// A string without its quotes, a whole number without a fraction, and anything else as JSON.
-#[must_use]
 pub fn plain_text(json: &Json) -> String {
     match json {
         Json::String(text) => text.clone(),

@@ -66,7 +66,6 @@ pub struct WaitingDispatch {
 
 impl WaitingDispatch {
     /// As JSON.
-    #[must_use]
     pub fn of(customer: &str, pending: PendingDispatch) -> Self {
         WaitingDispatch {
             customer: customer.to_owned(),

@@ -10,7 +10,6 @@ use std::borrow::Cow;
 pub type Word = Cow<'static, str>;
 
 /// How a variant of an enum is written in JSON.
-#[must_use]
 pub fn word_of(variant: impl Serialize) -> String {
     serde_json::to_string(&variant).unwrap_or_default().replace('"', "")
 }

@@ -199,7 +199,6 @@ impl AskOutcome {
     }
 
     /// Who is named because nothing was decided.
-    #[must_use]
     pub fn rejected(&self) -> Option<&RejectedCustomer> {
         match self {
             AskOutcome::Refused(rejected) | AskOutcome::Failed(rejected) => Some(rejected),

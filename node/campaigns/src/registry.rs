@@ -58,7 +58,6 @@ pub struct RunRegistry(Arc<dyn Store>);
 
 impl RunRegistry {
     /// Those of this store.
-    #[must_use]
     pub fn new(store: Arc<dyn Store>) -> Self {
         RunRegistry(store)
     }

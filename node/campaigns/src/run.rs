@@ -74,7 +74,6 @@ pub struct RunPace {
 
 impl RunPace {
     /// What is said now, and for the rest what was said before.
-    #[must_use]
     pub fn or(self, before: &RunPace) -> RunPace {
         let start =
             if self.starts_at.is_some_and(|at| Some(at) != before.starts_at) { &self } else { before };
@@ -94,7 +93,6 @@ impl RunPace {
     }
 
     /// The time between two rounds; `None`: there is one round.
-    #[must_use]
     pub fn interval(&self) -> Option<Interval> {
         self.every_months.map(Interval::Months).or(self.every_ms.map(Interval::Fixed))
     }
@@ -141,7 +139,6 @@ pub enum RunEnd {
 
 impl RunEnd {
     /// The word used in answers.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             RunEnd::Done => "done",
@@ -193,7 +190,6 @@ impl RunCounts {
     }
 
     /// As the sums of a scan.
-    #[must_use]
     pub fn into_sums(mut self) -> Sums {
         let mut sums: Sums =
             self.by_name().into_iter().map(|(name, count)| (name.to_owned(), *count)).collect();
@@ -315,7 +311,6 @@ pub enum RunStep {
 
 impl CampaignRun {
     /// A run that begins now, or at its time.
-    #[must_use]
     pub fn new(run: String, question: RunQuestion, pace: RunPace, now: Timestamp) -> Self {
         let pace = pace.or(&RunPace { per_second: PER_SECOND, ..RunPace::default() });
         let planned_at = pace.starts_at.unwrap_or(now);
@@ -394,7 +389,6 @@ impl CampaignRun {
     }
 
     /// What to do now.
-    #[must_use]
     pub fn next_step(&self, now: Timestamp, playbook: &Playbook) -> RunStep {
         let zone = &playbook.tenant.zone;
         match self.state {
@@ -421,7 +415,6 @@ impl CampaignRun {
     }
 
     /// The hold that it waits for: on the run, on everything, on its channel, or on an offer that it names.
-    #[must_use]
     pub fn hold<'a>(&self, holds: &'a Holds, playbook: &Playbook) -> Option<&'a Hold> {
         if holds.is_empty() {
             return None;
@@ -446,7 +439,6 @@ impl CampaignRun {
     }
 
     /// The planned start of the next round that has not begun.
-    #[must_use]
     pub fn next_start(&self, now: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
         let next = if self.has_begun() { self.planned_after(now, zone)? } else { self.round_at };
         Some(next)
@@ -471,7 +463,6 @@ impl CampaignRun {
     }
 
     /// The id of the scan under way.
-    #[must_use]
     pub fn scan_id(&self) -> Option<String> {
         let pass = if self.pass?.is_ranking { "rank" } else { "send" };
         Some(format!("campaign:{}:{}:{pass}", self.run, self.round))
@@ -530,7 +521,6 @@ impl CampaignRun {
     }
 
     /// When its customers stop sending for it.
-    #[must_use]
     pub fn deadline(&self) -> Option<RunDeadline> {
         let at = self.pace.ends_at.into_iter().chain(self.stopped_at).min()?;
         let cancellation = self.is_cancelled.then(|| Hold {
@@ -554,7 +544,6 @@ impl CampaignRun {
     }
 
     /// The id under which a customer is asked in this round. The first round has that of earlier releases.
-    #[must_use]
     pub fn request_id(&self, customer: &str) -> String {
         match self.round {
             1 => format!("campaign:{}:{customer}", self.run),
@@ -563,7 +552,6 @@ impl CampaignRun {
     }
 
     /// The decision request for a customer, without its ids.
-    #[must_use]
     pub fn request(&self, member: &Member) -> DecisionRequest {
         let limit = |parts: u64| u32::try_from(parts).unwrap_or(u32::MAX);
         let uncharged = self.uncharged_parts.unwrap_or(0);
@@ -586,13 +574,11 @@ impl CampaignRun {
     }
 
     /// The total that its messages are charged to.
-    #[must_use]
     pub fn budget_total(&self) -> Name {
         format!("run:{}", self.run).into()
     }
 
     /// The command's contents, if it enters a journey.
-    #[must_use]
     pub fn entry(&self) -> Option<RunEntry> {
         Some(RunEntry { journey: self.question.journey.clone()?, since: self.round_at })
     }

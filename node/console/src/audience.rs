@@ -44,7 +44,6 @@ pub fn configure(pages: &mut web::ServiceConfig) {
 }
 
 /// The ids and titles of the audiences that are not archived, by title.
-#[must_use]
 pub fn choices(visit: &Visit) -> Vec<(String, String)> {
     let labels = visit.teller.playbook().into_iter().flat_map(|playbook| &playbook.audience_labels);
     let active = labels.filter(|(_, label)| !label.archived);
@@ -54,19 +53,16 @@ pub fn choices(visit: &Visit) -> Vec<(String, String)> {
 }
 
 /// An audience's title, or else its id.
-#[must_use]
 pub fn title(visit: &Visit, id: &str) -> String {
     visit.teller.playbook().map_or_else(|| id.to_owned(), |playbook| title_in(playbook, id))
 }
 
 /// The same in a given playbook.
-#[must_use]
 pub fn title_in(playbook: &Playbook, id: &str) -> String {
     playbook.audience_labels.get(id).and_then(|label| label.title.as_deref()).unwrap_or(id).to_owned()
 }
 
 /// The address of an audience's page.
-#[must_use]
 pub fn path(id: &str) -> String {
     format!("{PAGES}/audiences/id/{}", encode(id))
 }

@@ -16,7 +16,6 @@ pub struct Point {
 }
 
 /// A column for each point. Put the same figures in a table, for those who can't see it.
-#[must_use]
 pub fn columns(title: &str, points: &[Point], format: &dyn Fn(f64) -> String) -> Markup {
     let values = points.iter().flat_map(|point| point.interval.into_iter().flatten().chain([point.value]));
     let ticks = ticks(values.fold([0.0, 0.0], |[low, high], value| [value.min(low), value.max(high)]));
@@ -48,7 +47,6 @@ pub fn columns(title: &str, points: &[Point], format: &dyn Fn(f64) -> String) ->
 }
 
 /// Labelled pairs of percentages, horizontal first, around the diagonal on which both are equal.
-#[must_use]
 pub fn agreement([across, up]: [&str; 2], dots: &[(String, [f64; 2])]) -> Markup {
     let ticks = ticks([0.0, dots.iter().flat_map(|dot| dot.1).fold(0.0, f64::max)]);
     let top = ticks[ticks.len() - 1];
@@ -74,7 +72,6 @@ pub fn agreement([across, up]: [&str; 2], dots: &[(String, [f64; 2])]) -> Markup
 }
 
 /// A confidence interval around a line at zero, with a dot at the estimate. `class` colours it.
-#[must_use]
 pub fn interval(value: f64, [low, high]: [f64; 2], class: &str) -> Markup {
     let reach = low.abs().max(high.abs()).max(f64::MIN_POSITIVE);
     let x = |value: f64| at(0.5 + 0.46 * value / reach);
@@ -88,7 +85,6 @@ pub fn interval(value: f64, [low, high]: [f64; 2], class: &str) -> Markup {
 }
 
 /// A bar for each step, with its share of the step before.
-#[must_use]
 pub fn funnel(steps: &[(&str, u64)]) -> Markup {
     let row = |(place, (label, count)): (usize, &(&str, u64))| {
         let before =

@@ -24,7 +24,6 @@ pub struct Formatter {
 
 impl Formatter {
     /// At this moment, in milliseconds since 1970.
-    #[must_use]
     pub fn new(now_ms: i64, playbook: Option<Arc<Playbook>>) -> Self {
         let zone = playbook.as_ref().map_or(TimeZone::UTC, |playbook| playbook.tenant.zone.clone());
         let now = Timestamp::from_millisecond(now_ms).unwrap_or(Timestamp::UNIX_EPOCH).to_zoned(zone);
@@ -32,25 +31,21 @@ impl Formatter {
     }
 
     /// The playbook in force, for its words.
-    #[must_use]
     pub fn playbook(&self) -> Option<&Playbook> {
         self.playbook.as_deref()
     }
 
     /// This moment.
-    #[must_use]
     pub fn now(&self) -> &Zoned {
         &self.now
     }
 
     /// A moment as people say it: the hour of today, the day of another. The exact one stands in the title.
-    #[must_use]
     pub fn moment(&self, at: impl Into<Option<Time>>) -> Markup {
         self.moment_as(at.into(), "%H:%M")
     }
 
     /// The same to the second, where things follow each other fast.
-    #[must_use]
     pub fn second(&self, at: impl Into<Option<Time>>) -> Markup {
         self.moment_as(at.into(), "%H:%M:%S")
     }
@@ -68,7 +63,6 @@ impl Formatter {
     }
 
     /// How long ago a moment was, or how far ahead it is.
-    #[must_use]
     pub fn distance(&self, at: Time) -> String {
         let seconds = at.0.to_jiff().as_second() - self.now.timestamp().as_second();
         match (span(seconds.abs()), seconds) {
@@ -79,34 +73,29 @@ impl Formatter {
     }
 
     /// An amount in the tenant's money.
-    #[must_use]
     pub fn money(&self, amount: f64) -> String {
         let currency = self.playbook().map_or("", |playbook| &playbook.tenant.currency);
         format!("{currency} {}", decimals(amount, 2)).trim().to_owned()
     }
 
     /// What a tag is called.
-    #[must_use]
     pub fn tag(&self, id: &str) -> String {
         let tag = self.playbook().and_then(|playbook| playbook.tag(id));
         tag.map_or_else(|| plain(id), |tag| tag.text.to_string())
     }
 
     /// An offer's title in the active playbook.
-    #[must_use]
     pub fn offer(&self, id: &str) -> String {
         let offer = self.playbook().and_then(|playbook| playbook.offer(id));
         offer.map_or_else(|| plain(id), |offer| offer.title.to_string())
     }
 
     /// The title that an answer gives an offer, or else that of the playbook.
-    #[must_use]
     pub fn titled(&self, id: &str, title: Option<&str>) -> String {
         title.filter(|title| !title.is_empty()).map_or_else(|| self.offer(id), str::to_owned)
     }
 
     /// A tag's value.
-    #[must_use]
     pub fn value(&self, value: &Json) -> Markup {
         match value {
             Json::Null => html! { "unknown" },
@@ -129,7 +118,6 @@ fn is_moment(text: &str) -> bool {
 }
 
 /// A length of time in its largest unit.
-#[must_use]
 pub fn span(seconds: i64) -> String {
     let (count, unit) = match seconds {
         ..HOUR_S => (seconds / MINUTE_S, "minute"),
@@ -140,7 +128,6 @@ pub fn span(seconds: i64) -> String {
 }
 
 /// A channel as people call it.
-#[must_use]
 pub fn channel(id: &str) -> String {
     match id {
         "sms" => "SMS".to_owned(),
@@ -157,14 +144,12 @@ pub fn channel(id: &str) -> String {
 }
 
 /// An id as words.
-#[must_use]
 pub fn plain(id: &str) -> String {
     let word = |word: &str| if CAPITALS.contains(&word) { word.to_uppercase() } else { word.to_owned() };
     id.split(['_', '-', ' ']).map(word).collect::<Vec<_>>().join(" ")
 }
 
 /// A number with its thousands apart: `1,234,567`.
-#[must_use]
 pub fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let groups = digits.as_bytes().rchunks(3).rev().map(|group| String::from_utf8_lossy(group));
@@ -172,7 +157,6 @@ pub fn grouped(number: u64) -> String {
 }
 
 /// A number with so many decimals, and its thousands apart.
-#[must_use]
 pub fn decimals(number: f64, places: usize) -> String {
     let written = format!("{:.places$}", number.abs());
     let (whole, rest) = written.split_once('.').unwrap_or((&written, ""));
@@ -184,20 +168,17 @@ pub fn decimals(number: f64, places: usize) -> String {
 }
 
 /// A number as short as it can be told without losing what counts.
-#[must_use]
 pub fn written(number: f64) -> String {
     let places = if number.fract().abs() < 0.005 { 0 } else { 2 };
     decimals(number, places)
 }
 
 /// `1 day`, `2 days`
-#[must_use]
 pub fn many(count: u64, one: &str) -> String {
     format!("{} {one}{}", grouped(count), if count == 1 { "" } else { "s" })
 }
 
 /// A share in percent.
-#[must_use]
 pub fn percent(share: f64) -> String {
     let places = if (share * 100.0).abs() < 10.0 { 1 } else { 0 };
     // A sign never stands alone on a line.
@@ -205,20 +186,17 @@ pub fn percent(share: f64) -> String {
 }
 
 /// Text whose first letter is a capital.
-#[must_use]
 pub fn sentence(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }
 
 /// A sentence with what stands in backticks as code.
-#[must_use]
 pub fn marked(text: &str) -> Markup {
     html! { @for (place, part) in text.split('`').enumerate() { @if place % 2 == 1 { code { (part) } } @else { (part) } } }
 }
 
 /// A text for customers with `…` for what is filled in for each.
-#[must_use]
 pub fn unfilled(text: &str) -> String {
     let mut parts = text.split("{{");
     let first = parts.next().unwrap_or_default().to_owned();

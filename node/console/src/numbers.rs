@@ -37,7 +37,6 @@ pub fn parse_whole(text: &str) -> Result<i64, String> {
 }
 
 /// A number as the value of an input, such that [`parse`] reads it back.
-#[must_use]
 pub fn editable(number: f64) -> String {
     let text = number.to_string();
     if readings(&text)[1].is_some_and(|other| other != number) { text + "0" } else { text }

@@ -65,7 +65,6 @@ pub struct PageClient {
 
 impl PageClient {
     /// For whoever sent the request for a page.
-    #[must_use]
     pub fn new(api: Rc<OwnApi>, core: web::Data<Core>, caller: Caller, page: HttpRequest) -> Self {
         PageClient { api, core, caller, page }
     }
@@ -170,19 +169,16 @@ pub struct ApiRefusal {
 
 impl ApiRefusal {
     /// A fault of this program.
-    #[must_use]
     pub fn ours(detail: &str) -> Self {
         Problem::ours("internal", detail).into()
     }
 
     /// What is wrong, and what to do.
-    #[must_use]
     pub fn detail(&self) -> &str {
         &self.answer.detail
     }
 
     /// Whether the reader's role may not ask this.
-    #[must_use]
     pub fn is_forbidden(&self) -> bool {
         self.status == StatusCode::FORBIDDEN
     }

@@ -52,7 +52,6 @@ pub fn configure(pages: &mut web::ServiceConfig) {
 }
 
 /// The page of a report, by the API's word for its kind.
-#[must_use]
 pub fn address(kind: &str, id: &str) -> String {
     match kind {
         "experiment" => format!("{PAGES}/experiments/id/{}", encode(id)),

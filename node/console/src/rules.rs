@@ -26,13 +26,11 @@ pub fn configure(pages: &mut web::ServiceConfig) {
 }
 
 /// A rule in plain words. Text that is no rule is returned as it is.
-#[must_use]
 pub fn sentence(visit: &Visit, rule: &str) -> String {
     Terms::of(visit).map_or_else(|| rule.to_owned(), |terms| terms.sentence(rule))
 }
 
 /// The sentence, with the code folded below it.
-#[must_use]
 pub fn describe(visit: &Visit, rule: &str) -> Markup {
     html! {
         bdi { (sentence(visit, rule)) }
@@ -43,7 +41,6 @@ pub fn describe(visit: &Visit, rule: &str) -> Markup {
 }
 
 /// False for the text that the API returns in the place of a rule over a private tag.
-#[must_use]
 pub fn is_rule(text: &str) -> bool {
     parse(text).is_ok()
 }
@@ -70,7 +67,6 @@ enum Input {
 
 impl RuleField {
     /// A stored rule, or none.
-    #[must_use]
     pub fn new(visit: &Visit, name: &str, rule: &str) -> RuleField {
         let rule = rule.trim();
         let mut field = RuleField {
@@ -87,7 +83,6 @@ impl RuleField {
     }
 
     /// The rule of a submitted form, after the builder's own button has been applied.
-    #[must_use]
     pub fn read(visit: &Visit, name: &str, form: &Form) -> RuleField {
         let own = |key: &str| form.text(&format!("{name}.{key}")).to_owned();
         let mode = own("mode");
@@ -113,7 +108,6 @@ impl RuleField {
     }
 
     /// Whether one of the builder's buttons submitted the form, which is then shown again and not saved.
-    #[must_use]
     pub fn is_editing(&self) -> bool {
         !self.action.is_empty()
     }
@@ -127,7 +121,6 @@ impl RuleField {
     }
 
     /// The builder and the rule's sentence.
-    #[must_use]
     pub fn show(&self, visit: &Visit, legend: &str) -> Markup {
         self.with_summary(visit, legend, "summary", &self.summary(visit))
     }

@@ -18,13 +18,11 @@ pub struct Looked {
 
 impl Looked {
     /// Whether nobody is left.
-    #[must_use]
     pub fn is_all(self) -> bool {
         self.share == Some(1.0)
     }
 
     /// How many people there are of whom so many were seen.
-    #[must_use]
     pub fn people(self, seen: u64) -> String {
         let people = |count: u64| {
             if count == 1 { "1 person".to_owned() } else { format!("{} people", grouped(count)) }

@@ -77,7 +77,6 @@ impl Visit {
     }
 
     /// Whether the reader has a right.
-    #[must_use]
     pub fn may(&self, right: Right) -> bool {
         self.caller.may(right)
     }
@@ -91,7 +90,6 @@ impl Visit {
     }
 
     /// A page within the frame, below the message that [`Visit::done`] has left.
-    #[must_use]
     pub fn page(&self, title: &str, place: Place, body: &Markup) -> HttpResponse {
         let Some(message) = cookie(self.request.headers(), NOTICE).and_then(request::percent_decoded) else {
             return self.answer(&layout::page(self, title, place, body));
@@ -101,7 +99,6 @@ impl Visit {
     }
 
     /// The same with the status 422 if the form has errors.
-    #[must_use]
     pub fn form_page(&self, title: &str, place: Place, body: &Markup, form: &Form) -> HttpResponse {
         let mut response = self.page(title, place, body);
         if !form.is_valid() {
@@ -111,7 +108,6 @@ impl Visit {
     }
 
     /// Asks before an action. The answer posts the same form to the same address, and then [`Form::is_confirmed`].
-    #[must_use]
     pub fn confirm(&self, form: &Form, place: Place, step: &Confirm<'_>) -> HttpResponse {
         let body = html! {
             form.card.dialog method="post" action=(self.request.uri().path_and_query().map_or("", |own| own.as_str())) {
@@ -131,14 +127,12 @@ impl Visit {
     }
 
     /// Redirects after a change. The next page shows the message, once.
-    #[must_use]
     pub fn done(&self, path: &str, message: &str) -> HttpResponse {
         let message: String = message.chars().take(NOTICE_CHARS_MAX).collect();
         self.with_cookie(NOTICE, &encode(&message), layout::lead_to(path))
     }
 
     /// A page or a part of one as it is, unless the reader has asked for one of its tables as a file.
-    #[must_use]
     pub fn answer(&self, page: &Markup) -> HttpResponse {
         if let Some((name, csv)) = self.csv.take() {
             return HttpResponse::Ok()
@@ -159,7 +153,6 @@ impl Visit {
     }
 
     /// An empty value removes the cookie.
-    #[must_use]
     pub fn with_cookie(&self, name: &str, value: &str, mut response: HttpResponse) -> HttpResponse {
         if let Ok(cookie) = set_cookie(name, value, self.is_encrypted()).parse() {
             response.headers_mut().append(SET_COOKIE, cookie);
@@ -168,13 +161,11 @@ impl Visit {
     }
 
     /// The query of the request.
-    #[must_use]
     pub fn query(&self) -> Form {
         Form::from_query(self.request.query_string())
     }
 
     /// A form of one button, which posts `fields`.
-    #[must_use]
     pub fn button(&self, action: &str, label: &str, class: &str, fields: &[(&str, &str)]) -> Markup {
         html! {
             form.inline method="post" action=(action) {
@@ -186,13 +177,11 @@ impl Visit {
     }
 
     /// Whether the reader's browser speaks TLS.
-    #[must_use]
     pub fn is_encrypted(&self) -> bool {
         is_encrypted(self.request.head(), self.core.options.http_tls_certificate.is_some())
     }
 
     /// What every form of ours holds beside its own fields.
-    #[must_use]
     pub fn form_fields(&self) -> Markup {
         let once = new_secret().unwrap_or_default();
         html! {

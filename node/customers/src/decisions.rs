@@ -83,7 +83,6 @@ pub struct DecisionReply {
 
 impl DecisionReply {
     /// The answer to the caller.
-    #[must_use]
     pub fn response(&self, core: &Core, mask: &TagMask) -> HttpResponse {
         let understood = self.understood.clone();
         let answer = with_titles(core, mask.decision(DecisionAnswer::of(&self.customer, &self.decision)));
@@ -97,7 +96,6 @@ impl DecisionReply {
 }
 
 /// The answer with the titles that its offers have in the playbook in force.
-#[must_use]
 pub fn with_titles(core: &Core, answer: DecisionAnswer) -> DecisionAnswer {
     match core.node.playbook() {
         Some(active) => answer.with_titles(&active.playbook),
@@ -106,7 +104,6 @@ pub fn with_titles(core: &Core, answer: DecisionAnswer) -> DecisionAnswer {
 }
 
 /// Words of a question that the playbook spells in another way.
-#[must_use]
 pub fn understood_words(core: &Core, question: &DecisionRequest) -> Vec<UnderstoodWord> {
     let active = core.node.playbook();
     let words = active.map(|active| UnderstoodWord::in_question(question, &active.playbook.vocabulary));

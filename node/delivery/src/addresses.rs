@@ -105,7 +105,6 @@ impl Addresses {
     }
 
     /// Those of a node.
-    #[must_use]
     pub fn of(core: &Core) -> &Addresses {
         core.state::<Arc<Addresses>>()
     }

@@ -139,7 +139,6 @@ impl Gateway {
     }
 
     /// The state of the gateways of the active playbook's channels.
-    #[must_use]
     pub fn statuses(core: &Core) -> BTreeMap<Name, GatewayStatus> {
         let health = &core.state::<Gateway>().health;
         core.node.playbook().map_or_else(BTreeMap::new, |it| health.statuses(&it.playbook, (core.clock)()))

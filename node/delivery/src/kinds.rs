@@ -90,13 +90,11 @@ pub struct Outgoing<'a> {
 
 impl Outgoing<'_> {
     /// Whether it is a test message.
-    #[must_use]
     pub fn is_test(&self) -> bool {
         self.queued.trial.is_some()
     }
 
     /// How long the attempt may take.
-    #[must_use]
     pub fn timeout(&self) -> Duration {
         Duration::from_millis(u64::try_from(self.adapter.timeout_ms).unwrap_or(1))
     }

@@ -78,7 +78,6 @@ struct HeldLease {
 
 impl VoucherPools {
     /// The pools in this store, for the node with this name.
-    #[must_use]
     pub fn new(store: Arc<dyn Store>, node: &str, clock: Clock) -> Self {
         VoucherPools { store, node: node.to_owned(), clock, local: Arc::default() }
     }

@@ -51,7 +51,6 @@ pub struct FeedFailure {
 
 impl FeedFailure {
     /// When the first of these attempts failed.
-    #[must_use]
     pub fn since(&self) -> Timestamp {
         Timestamp::from_ms(self.since_ms)
     }
@@ -59,7 +58,6 @@ impl FeedFailure {
 
 impl FeedState {
     /// Goes on behind a fact, without a trouble.
-    #[must_use]
     pub fn after(position: Option<FactPosition>) -> Self {
         FeedState { after: position.map(FactPosition::text), ..FeedState::default() }
     }
@@ -94,19 +92,16 @@ pub async fn read(
 }
 
 /// The stored state of a feed, or of one of its logs.
-#[must_use]
 pub fn document<'a>(store: &'a dyn Store, feed: &str, log: Option<u32>) -> Document<'a, FeedState> {
     Document::new(store, &log.map_or_else(|| reader_name(feed), |log| log_reader_name(feed, log)))
 }
 
 /// Under which name the store keeps a feed's state.
-#[must_use]
 pub fn reader_name(feed: &str) -> String {
     format!("feed:{feed}")
 }
 
 /// The same for one log of a parallel feed.
-#[must_use]
 pub fn log_reader_name(feed: &str, log: u32) -> String {
     format!("feed:{feed}:log:{log}")
 }

@@ -67,7 +67,6 @@ pub struct Hub {
 }
 
 /// The names of the events that an API tells; none: there is no such API.
-#[must_use]
 pub fn event_types(api: &str) -> Vec<String> {
     let told = TOLD.iter().filter(|(known, ..)| *known == api);
     told.flat_map(|(_, resource, changes)| changes.iter().map(move |what| format!("{resource}{what}Event")))
@@ -109,20 +108,17 @@ pub async fn remove(store: &dyn Store, api: Option<&str>, id: &str) -> Result<Op
 
 impl Hub {
     /// Its callback as lists and the audit show it.
-    #[must_use]
     pub fn address(&self) -> String {
         allowlist::address(&self.feed().reach)
     }
 
     /// Where its feed resumes. The stored position may be that of an earlier hub in the same slot.
-    #[must_use]
     pub fn resume_at(&self, stored: Option<FactPosition>) -> Option<FactPosition> {
         let since = self.since.map(|since| FactPlace { at_us: since.ms() * 1_000, log: 0 });
         if since > stored.map(FactPosition::after) { since.map(FactPosition::behind) } else { stored }
     }
 
     /// The same to the sender of facts.
-    #[must_use]
     pub fn feed(&self) -> Feed {
         let kind = self.facts().map(|(_, kind)| kind.into());
         Feed {
@@ -150,7 +146,6 @@ impl Hub {
     }
 
     /// Whether it is also told of what is no fact ([`crate::notices`]).
-    #[must_use]
     pub fn gets_notices(&self) -> bool {
         !matches!(self.facts(), Some((_, "decision" | "consent")))
     }
@@ -180,7 +175,6 @@ impl Hub {
 }
 
 /// What is posted to a hub: an event with its id and time, about a resource of a kind.
-#[must_use]
 pub fn notification((id, at): (&str, Timestamp), event_type: &str, (kind, resource): (&str, &Json)) -> Json {
     json!({
         "eventId": id,
@@ -192,7 +186,6 @@ pub fn notification((id, at): (&str, Timestamp), event_type: &str, (kind, resour
 }
 
 /// The state of a contact as that of a message.
-#[must_use]
 pub fn message_state(state: &str) -> &'static str {
     match state {
         "reserved" => "inProgress",
@@ -203,7 +196,6 @@ pub fn message_state(state: &str) -> &'static str {
 }
 
 /// Text as a part of an address.
-#[must_use]
 pub fn percent_encoded(text: &str) -> String {
     const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
     utf8_percent_encode(text, RESERVED).to_string()

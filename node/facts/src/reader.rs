@@ -41,7 +41,6 @@ pub enum FactReadError {
 
 impl FactReader {
     /// One that goes on behind `position`, or begins with the first fact that is kept.
-    #[must_use]
     pub fn new(store: Arc<dyn Store>, position: Option<FactPosition>, wanted: WantedFacts) -> Self {
         FactReader {
             store,
@@ -67,26 +66,22 @@ impl FactReader {
     }
 
     /// Whether the last read found no turn.
-    #[must_use]
     pub fn is_at_end(&self) -> bool {
         self.is_at_end
     }
 
     /// Since when later facts cannot be read, if that is for longer than usual.
-    #[must_use]
     pub fn stalled_since(&self, now: Timestamp) -> Option<Timestamp> {
         let watermark = self.watermark_us.map(|at_us| Timestamp::from_ms(at_us / 1_000));
         watermark.filter(|watermark| now.since_ms(*watermark) > STALLED_AFTER_MS)
     }
 
     /// How many turns to read for so many facts, so that few are read in vain.
-    #[must_use]
     pub fn turns_for(&self, facts: usize) -> usize {
         if self.wanted.is_all() { facts } else { usize::MAX }
     }
 
     /// How far it has come; `None`: it has seen nothing yet.
-    #[must_use]
     pub fn position(&self) -> Option<FactPosition> {
         self.position
     }

@@ -70,7 +70,6 @@ impl BegunBody {
     }
 
     /// Its lines, as they come.
-    #[must_use]
     pub fn lines(self, core: &Core) -> LineReader {
         LineReader::continuing(self.body, Some(self.begun), &core.options, &core.waiting_bytes)
     }
@@ -210,7 +209,6 @@ impl KeptBody {
     }
 
     /// Whether it is so long that its rows take a while.
-    #[must_use]
     pub fn is_long(&self) -> bool {
         matches!(self.place, BodyPlace::Disk(..))
     }

@@ -100,7 +100,6 @@ impl ImportRows {
     }
 
     /// Only the rows whose first lines, counted from 1, are in this range.
-    #[must_use]
     pub fn within(self, lines: Range<u64>) -> ImportRows {
         let is_within = move |row: &RowRead| match row {
             Ok(Ok(line)) => lines.contains(&(line.index + 1)),

@@ -62,13 +62,11 @@ pub struct LineReader {
 
 impl LineReader {
     /// Reads `payload`; lines longer than `line_bytes_max` are skipped and reported.
-    #[must_use]
     pub fn new(payload: web::Payload, options: &NodeOptions, waiting: &Arc<WaitingBytes>) -> Self {
         LineReader::continuing(ArrivingBody::stream(payload, options), None, options, waiting)
     }
 
     /// Reads on in a body that has `begun`.
-    #[must_use]
     pub fn continuing(
         body: ArrivingBody,
         begun: Option<Bytes>,
@@ -203,7 +201,6 @@ fn sort_lines<F: LineFormat>(
 }
 
 /// The lines of bytes that are all there.
-#[must_use]
 pub fn split_lines(bytes: &[u8], line_bytes_max: usize) -> Vec<Line> {
     let (mut splitter, mut lines) = (LineSplitter::new(line_bytes_max), Vec::new());
     splitter.push(bytes, &mut lines);

@@ -60,7 +60,6 @@ struct KeptEvents {
 
 impl RecentEvents {
     /// Nothing yet.
-    #[must_use]
     pub fn new(node: &str) -> Self {
         RecentEvents {
             node: node.to_owned(),

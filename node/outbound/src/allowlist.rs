@@ -47,7 +47,6 @@ pub enum Refusal {
 
 impl Allowlist {
     /// From the options, whose lists are separated by commas.
-    #[must_use]
     pub fn new(data_dir: &Path, paths: &str, hosts: &str) -> Allowlist {
         Allowlist {
             data_dir: data_dir.to_owned(),
@@ -64,7 +63,6 @@ impl Allowlist {
     }
 
     /// The places of a destination. Reads the file system.
-    #[must_use]
     pub fn places(&self, destination: &Destination) -> Vec<Place> {
         match destination {
             Destination::File { path } => vec![self.file(path)],
@@ -110,7 +108,6 @@ impl Allowlist {
     }
 
     /// Whether a playbook's path leads to one of the node's own files. Reads the file system.
-    #[must_use]
     pub fn is_own_file(&self, path: &str) -> bool {
         self.check(&self.file(path)) == Err(Refusal::OwnFile)
     }
@@ -132,7 +129,6 @@ impl Allowlist {
 
 impl Place {
     /// The host that the HTTP client would call. A URL that it can't call has an empty one.
-    #[must_use]
     pub fn of_url(url: &str) -> Place {
         let endpoint = url.parse().ok().and_then(|url| Endpoint::of(&url));
         endpoint.map_or(Place::Host(String::new(), 0), |endpoint| Place::Host(endpoint.host, endpoint.port))
@@ -151,7 +147,6 @@ impl fmt::Display for Place {
 
 impl Refusal {
     /// What is wrong with the place, and the fix.
-    #[must_use]
     pub fn explain(self) -> (&'static str, &'static str) {
         match self {
             Refusal::OwnFile => ("is one of the node's own files", "choose another path"),
@@ -165,7 +160,6 @@ impl Refusal {
 }
 
 /// A destination as logs and lists show it: a URL without the user, password and query, which may be secrets.
-#[must_use]
 pub fn address(destination: &Destination) -> String {
     match destination {
         Destination::File { path } => path.to_string(),

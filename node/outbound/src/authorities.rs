@@ -45,7 +45,6 @@ impl Authorities {
     }
 
     /// All of them.
-    #[must_use]
     pub fn certificates(&self) -> &[CertificateDer<'static>] {
         &self.0
     }
@@ -61,7 +60,6 @@ impl Authorities {
     }
 
     /// Which channels of a playbook can't send because nobody is trusted, and what to do about it.
-    #[must_use]
     pub fn warning(&self, playbook: &Playbook) -> Option<String> {
         let channels = https_channels(playbook);
         (self.0.is_empty() && !channels.is_empty()).then(|| {

@@ -17,7 +17,6 @@ static WRITING: Mutex<()> = Mutex::new(());
 const ERASED: &str = "{\"erased\":true";
 
 /// Adds a line, after all that were added before.
-#[must_use]
 pub fn append_line(path: &Path, body: &[u8]) -> DispatchResult {
     let _alone = WRITING.lock().unwrap_or_else(PoisonError::into_inner);
     let why = |error: io::Error| format!("{}: {error}", path.display());
@@ -33,7 +32,6 @@ pub fn append_line(path: &Path, body: &[u8]) -> DispatchResult {
 
 /// Adds whole lines, after all that were added before. What a torn line left at the end is cut off: its reader may have waited for the rest,
 /// and all of it comes again.
-#[must_use]
 pub fn append_whole_lines(path: &Path, lines: &[u8]) -> DispatchResult {
     let _alone = WRITING.lock().unwrap_or_else(PoisonError::into_inner);
     let append = || {

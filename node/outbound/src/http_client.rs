@@ -76,7 +76,6 @@ struct IdleConnection {
 
 impl HttpClient {
     /// A client that trusts only these certificate authorities.
-    #[must_use]
     pub fn new(authorities: &Authorities, proxies: Proxies) -> Self {
         HttpClient { tls: authorities.tls_connector(), proxies, idle: Mutex::default() }
     }

@@ -43,13 +43,11 @@ pub struct Kafka;
 #[cfg(not(feature = "kafka"))]
 impl Kafka {
     /// Needs no authorities.
-    #[must_use]
     pub fn new(_: Option<&std::path::Path>) -> Kafka {
         Kafka
     }
 
     /// Sends nothing, and says why. A playbook comes here that a node with Kafka accepted.
-    #[must_use]
     pub fn send(
         &self,
         _topic: &Topic<'_>,

@@ -67,13 +67,11 @@ struct Values {
 
 impl Column {
     /// A column outside any struct.
-    #[must_use]
     pub fn new(name: &str, kind: ColumnKind) -> Column {
         Column { parent: None, name: name.to_owned(), kind }
     }
 
     /// Its value in a row.
-    #[must_use]
     pub fn of<'a>(&self, row: &'a Json) -> &'a Json {
         &self.parent.map_or(row, |parent| &row[parent])[&self.name]
     }
@@ -81,7 +79,6 @@ impl Column {
 
 impl RowGroup {
     /// Without rows.
-    #[must_use]
     pub fn new(columns: &[Column]) -> RowGroup {
         RowGroup { columns: columns.iter().map(|_| Values::default()).collect(), size_bytes: 0 }
     }
@@ -94,7 +91,6 @@ impl RowGroup {
     }
 
     /// Whether it should be written now.
-    #[must_use]
     pub fn is_full(&self) -> bool {
         self.size_bytes >= ROW_GROUP_BYTES
     }

@@ -30,7 +30,6 @@ pub struct Proxies {
 
 impl Proxies {
     /// The proxies of this process's environment.
-    #[must_use]
     pub fn from_env() -> Self {
         Proxies::read(|name| std::env::var(name).ok())
     }

@@ -19,7 +19,6 @@ pub fn of_channel(channel: &str, secrets_dir: Option<&Path>) -> Result<Option<Ve
 }
 
 /// Says where a secret belongs that [`of_channel`] did not find.
-#[must_use]
 pub fn missing(name: &str) -> String {
     format!(
         "a secret is missing: set {}, or write the file {name} in channel_secrets_dir",

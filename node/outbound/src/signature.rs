@@ -8,7 +8,6 @@ use base64::prelude::{BASE64_STANDARD, BASE64_STANDARD_NO_PAD, Engine};
 use ring::hmac::{Context, HMAC_SHA256, Key, Tag};
 
 /// The value of the signature's header: `v1=` and 64 hexadecimal digits, over `TIME.BODY`.
-#[must_use]
 pub fn sign(secret: &[u8], time: &str, body: &[u8]) -> String {
     let secret = match &standard_keys(secret)[..] {
         [(first, _), _, ..] => *first,
@@ -19,7 +18,6 @@ pub fn sign(secret: &[u8], time: &str, body: &[u8]) -> String {
 }
 
 /// The value of `webhook-signature`, over `ID.SECONDS.BODY`. A secret of another form than `whsec_BASE64` is the key as it is.
-#[must_use]
 pub fn sign_standard(secret: &[u8], id: &str, seconds: &str, body: &[u8]) -> String {
     let sign = |key: &[u8]| {
         let mac = hmac_sha256(key, &[id.as_bytes(), b".", seconds.as_bytes(), b".", body]);
@@ -40,7 +38,6 @@ fn standard_keys(secret: &[u8]) -> Vec<(&[u8], Vec<u8>)> {
 }
 
 /// HMAC-SHA-256 of the concatenated parts.
-#[must_use]
 pub fn hmac_sha256(secret: &[u8], parts: &[&[u8]]) -> Tag {
     let mut context = Context::with_key(&Key::new(HMAC_SHA256, secret));
     parts.iter().for_each(|part| context.update(part));

@@ -16,7 +16,6 @@ pub struct Connector(TlsConnector);
 
 impl Connector {
     /// One that trusts only these authorities.
-    #[must_use]
     pub fn new(authorities: &Authorities) -> Self {
         Connector(authorities.tls_connector())
     }

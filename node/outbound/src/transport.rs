@@ -29,13 +29,11 @@ pub struct TransportSettings {
 
 impl TransportSettings {
     /// With the proxies that the environment names, which are logged.
-    #[must_use]
     pub fn new(options: GatewayOptions) -> Self {
         TransportSettings { options, proxies: Proxies::from_env() }
     }
 
     /// What these were made of.
-    #[must_use]
     pub fn options(&self) -> &GatewayOptions {
         &self.options
     }
@@ -51,7 +49,6 @@ pub struct Transport {
 
 impl Transport {
     /// Connects with the first attempt.
-    #[must_use]
     pub fn new(settings: Arc<TransportSettings>) -> Self {
         let http = HttpClient::new(&settings.options.authorities, settings.proxies.clone());
         let kafka = Arc::new(Kafka::new(settings.options.authorities_file.as_deref()));
@@ -59,7 +56,6 @@ impl Transport {
     }
 
     /// The node's settings.
-    #[must_use]
     pub fn options(&self) -> &GatewayOptions {
         &self.settings.options
     }

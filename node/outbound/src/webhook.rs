@@ -36,7 +36,6 @@ pub(crate) async fn send(
 
 /// What a status says of the message. A status that is about the gateway rather than the message (a wrong
 /// address, a wrong secret) is for the operator to mend, so the message is tried again.
-#[must_use]
 pub fn result_of_status(status: u16, headers: &HeaderMap, now: Timestamp) -> DispatchResult {
     let why = format!("the gateway answered {status}");
     match status {
@@ -51,14 +50,12 @@ pub fn result_of_status(status: u16, headers: &HeaderMap, now: Timestamp) -> Dis
 }
 
 /// `Retry-After` in seconds; a date is not read.
-#[must_use]
 pub fn retry_after(headers: &HeaderMap, now: Timestamp) -> Option<Timestamp> {
     let seconds: i64 = headers.get("retry-after")?.to_str().ok()?.trim().parse().ok()?;
     Some(now.plus_ms(seconds.clamp(0, RETRY_AFTER_S_MAX) * 1000))
 }
 
 /// What an error says of the message: without a connection nothing of it has left.
-#[must_use]
 pub fn result_of_error(error: &HttpError) -> DispatchResult {
     let not_sent = |why| DispatchResult::NotSent { why, not_before: None };
     let doubtful = |why| DispatchResult::Doubtful { why };

@@ -84,13 +84,11 @@ pub struct Approvals {
 
 impl Approvals {
     /// How many more people have to approve a playbook: nobody, where it was in force before.
-    #[must_use]
     pub fn missing(&self, id: &str) -> usize {
         if self.was_in_force.contains(id) { 0 } else { self.missing_if_new(id) }
     }
 
     /// The same for a new playbook that takes over this one's approvals.
-    #[must_use]
     pub fn missing_if_new(&self, id: &str) -> usize {
         if self.needed == 0 {
             return 0;
@@ -102,7 +100,6 @@ impl Approvals {
     }
 
     /// Who handed a playbook in and approved it, as far as that is known.
-    #[must_use]
     pub fn people(&self, id: &str) -> Option<&HandedIn> {
         self.handed_in.get(id)
     }
@@ -240,7 +237,6 @@ impl Playbooks {
 }
 
 /// How many people are waited for, as in a sentence.
-#[must_use]
 pub fn who_has_to(missing: usize) -> String {
     match missing {
         1 => "somebody else approves it".to_owned(),
@@ -249,7 +245,6 @@ pub fn who_has_to(missing: usize) -> String {
 }
 
 /// As much of a playbook's id as people type.
-#[must_use]
 pub fn beginning(id: &str) -> String {
     id.chars().take(12).collect()
 }

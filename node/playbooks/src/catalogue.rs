@@ -40,7 +40,6 @@ pub struct Catalogue {
 
 impl Catalogue {
     /// Reads nothing yet.
-    #[must_use]
     pub fn new(store: Arc<dyn Store>, clock: Clock) -> Self {
         Catalogue { log: Log { store, clock }, known: Mutex::default() }
     }

@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 const NAMED_MAX: usize = 5;
 
 /// Parts that differ, each with the ids of what is new, changed or gone: `offers: data-m, data-xl`.
-#[must_use]
 pub fn difference(one: &Json, other: &Json) -> Vec<String> {
     let (Some(one), Some(other)) = (one.as_object(), other.as_object()) else { return Vec::new() };
     let keys = one.keys().chain(other.keys().filter(|key| !one.contains_key(*key)));
@@ -20,7 +19,6 @@ fn part(key: &str, one: Option<&Json>, other: Option<&Json>) -> String {
 }
 
 /// Ids of the items of a list that are new, changed or gone.
-#[must_use]
 pub fn changed_items<'a>(one: &'a Json, other: &'a Json) -> Vec<&'a str> {
     let (one, other) = (by_id(one), by_id(other));
     let ids: BTreeSet<&str> = one.keys().chain(other.keys()).copied().collect();
@@ -53,7 +51,6 @@ pub enum Loss {
 }
 
 /// Parts in which `next` loses what `newer` changed in `known`, each with its ids.
-#[must_use]
 pub fn undone(known: &Json, newer: &Json, next: &Json, loss: Loss) -> Vec<String> {
     let told = |key: &str| {
         let part = [known, newer, next].map(|document| &document[key]);

@@ -27,7 +27,6 @@ pub struct Directory {
 
 impl Directory {
     /// A sentence that names what is not read, if there is anything.
-    #[must_use]
     pub fn ignored_note(&self) -> Option<String> {
         let why = "a playbook's files end in .yaml, .yml or .json and are not hidden";
         (!self.ignored.is_empty()).then(|| format!("not read: {} ({why})", self.ignored.join(", ")))

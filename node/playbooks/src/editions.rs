@@ -17,20 +17,17 @@ use std::sync::Arc;
 use tracing::warn;
 
 /// The id of the playbook as its author wrote it.
-#[must_use]
 pub fn written_id(id: &str) -> &str {
     id.split_once('.').filter(|_| edition_in(id).is_some()).map_or(id, |(written, _)| written)
 }
 
 /// The edition of the catalogue that an id names.
-#[must_use]
 pub fn edition_in(id: &str) -> Option<u64> {
     id.split_once('.')?.1.parse().ok()
 }
 
 impl Playbooks {
     /// The offers that no playbook owns.
-    #[must_use]
     pub fn catalogue(&self) -> &Catalogue {
         &self.catalogue
     }

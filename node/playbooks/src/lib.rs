@@ -195,7 +195,6 @@ pub struct Playbooks {
 
 impl Playbooks {
     /// The playbooks of a store.
-    #[must_use]
     pub fn new(store: Arc<dyn Store>, clock: Clock) -> Self {
         Playbooks {
             catalogue: Catalogue::new(Arc::clone(&store), Arc::clone(&clock)),
@@ -379,7 +378,6 @@ impl Playbooks {
 }
 
 /// Mistakes for people, one a line.
-#[must_use]
 pub fn list_mistakes(mistakes: &[Diagnostic]) -> String {
     mistakes.iter().map(Diagnostic::to_string).collect::<Vec<_>>().join("\n")
 }

@@ -11,7 +11,6 @@ const LOOK_MAX: Duration = Duration::from_secs(1);
 const NO_FILE: &str = "/dev/null";
 
 /// A patch that makes `after` of `before`; empty when they are the same.
-#[must_use]
 pub fn patch(before: &PlaybookFiles, after: &PlaybookFiles) -> String {
     let [old, new] = [before, after]
         .map(|files| files.iter().map(|(name, text)| (&**name, &**text)).collect::<BTreeMap<_, _>>());

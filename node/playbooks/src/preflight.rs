@@ -96,7 +96,6 @@ struct DecisionCost {
 
 impl Preflights {
     /// Begins one; `None`: another is at work. Must be called within an actix system.
-    #[must_use]
     pub fn begin(
         &self,
         active: Active,
@@ -120,7 +119,6 @@ impl Preflights {
     }
 
     /// The one at work, or the last one.
-    #[must_use]
     pub fn last(&self) -> Option<Arc<PreflightRun>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -161,19 +159,16 @@ impl PreflightRun {
     }
 
     /// Customers looked at so far.
-    #[must_use]
     pub fn scanned(&self) -> u64 {
         self.scanned.load(Ordering::Relaxed)
     }
 
     /// Customers whose snapshot could not be read.
-    #[must_use]
     pub fn unreadable(&self) -> u64 {
         self.unreadable.load(Ordering::Relaxed)
     }
 
     /// How it ended; `None`: it is at work.
-    #[must_use]
     pub fn ended(&self) -> Option<PreflightEnd> {
         self.ended.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -185,7 +180,6 @@ impl PreflightRun {
 }
 
 /// A playbook as it would decide if it were activated now, with what this node has learned.
-#[must_use]
 pub fn as_if_active(core: &Core, playbook: Arc<Playbook>) -> Active {
     let Some(current) = core.node.playbook() else { return Active::new(playbook, (core.clock)()) };
     let active =

@@ -33,7 +33,6 @@ pub(crate) fn find_price(value: &Json, price: f64, path: &str, found: &mut Vec<S
 }
 
 /// The text with the price placeholder wherever it names this price.
-#[must_use]
 pub fn with_placeholder(text: &str, price: f64) -> String {
     let mut text = text.to_owned();
     for span in mentions(&text, price).into_iter().rev() {

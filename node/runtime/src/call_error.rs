@@ -88,51 +88,43 @@ const NOT_NOW: Advice = Advice {
 
 impl CallError {
     /// For programs: one of a closed list.
-    #[must_use]
     pub fn code(&self) -> &'static str {
         self.advice().code
     }
 
     /// The status of an HTTP answer that tells of the error.
-    #[must_use]
     pub fn http_status(&self) -> u16 {
         self.advice().http_status
     }
 
     /// Whether the call has changed anything.
-    #[must_use]
     pub fn applied(&self) -> Applied {
         self.advice().applied
     }
 
     /// Whether an operator has to act before the same call can succeed.
-    #[must_use]
     pub fn needs_operator(&self) -> bool {
         matches!(self, CallError::Turn(TurnError::Corrupt(_)))
     }
 
     /// Whether the router may send the same call again at once: it was not applied, or a second time changes
     /// nothing.
-    #[must_use]
     pub fn is_safe_to_retry(&self, command: &Command) -> bool {
         let Advice { is_short, applied, .. } = self.advice();
         is_short && (applied == Applied::No || command.is_repeatable())
     }
 
     /// When the caller may send the call again, in milliseconds.
-    #[must_use]
     pub fn retry_after_ms(&self) -> Option<u64> {
         self.advice().retry_after_ms
     }
 
     /// What the caller has to do.
-    #[must_use]
     pub fn duty(&self) -> &'static str {
         self.advice().duty
     }
 
     /// What helps when the error keeps coming back: sentences for whoever runs the node.
-    #[must_use]
     pub fn remedy(&self) -> &'static str {
         self.advice().remedy
     }

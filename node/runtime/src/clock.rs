@@ -20,7 +20,6 @@ const LEAP_LASTS_MS: i64 = 60_000;
 /// Small corrections never make time go backwards: it stands still until the system's clock has caught up. A leap of
 /// the system's clock is not followed at once, in either direction: what is booked in another month stays there. Time
 /// goes on as it did, and follows when the leap has lasted for a minute.
-#[must_use]
 pub fn wall() -> Clock {
     let uptime = uptime();
     steady(move || Reading { system_ms: system_ms(), uptime_ms: uptime.ms() as i64 })
@@ -34,7 +33,6 @@ const COUNTS_IN_SLEEP: ClockId = ClockId::Monotonic;
 
 /// The clock of leases: milliseconds from now on, those in which the machine is suspended included. Others do
 /// not wait for a node that sleeps, so it must not wake up with a lease that looks young.
-#[must_use]
 pub fn uptime() -> Uptime {
     let now_ms = || {
         let now = clock_gettime(COUNTS_IN_SLEEP);

@@ -66,25 +66,21 @@ pub struct Checkpoint {
 
 impl Checkpoint {
     /// All logs are consumed up to and including this place.
-    #[must_use]
     pub fn at(place: Option<FactPlace>) -> Self {
         Checkpoint { all_logs: place, ahead: BTreeMap::new() }
     }
 
     /// Up to where all logs are consumed.
-    #[must_use]
     pub fn place(&self) -> Option<FactPlace> {
         self.all_logs
     }
 
     /// Up to where one log is consumed.
-    #[must_use]
     pub fn position_in(&self, log: u32) -> Option<i64> {
         self.all_logs.max(self.ahead.get(&log).copied()).map(|place| place.position_in(log))
     }
 
     /// Whether the turn at this place has been consumed.
-    #[must_use]
     pub fn covers(&self, place: FactPlace) -> bool {
         Some(place) <= self.all_logs.max(self.ahead.get(&place.log).copied())
     }
@@ -147,13 +143,11 @@ pub struct Consumer {
 
 impl Consumer {
     /// A consumer that resumes after a checkpoint.
-    #[must_use]
     pub fn new(name: &'static str, checkpoint: Checkpoint) -> Self {
         Consumer { name, log: None, checkpoint, has_gap: false, watermark_us: None, reporting: None }
     }
 
     /// A consumer of one log that resumes after a position in it; `None`: from the first fact that is kept.
-    #[must_use]
     pub fn of_log(name: &'static str, log: u32, after_us: Option<i64>) -> Self {
         let ahead = after_us.map(|at_us| (log, FactPlace { at_us, log })).into_iter().collect();
         Consumer { log: Some(log), ..Consumer::new(name, Checkpoint { all_logs: None, ahead }) }
@@ -166,25 +160,21 @@ impl Consumer {
     }
 
     /// For a consumer [of one log](Consumer::of_log): its checkpoint. It stands still while no facts are written.
-    #[must_use]
     pub fn position_us(&self) -> Option<i64> {
         self.checkpoint.position_in(self.log?)
     }
 
     /// The time from which facts could not be read yet at the last poll, in microseconds; `None`: all could.
-    #[must_use]
     pub fn watermark_us(&self) -> Option<i64> {
         self.watermark_us
     }
 
     /// Covers all turns returned so far.
-    #[must_use]
     pub fn checkpoint(&self) -> &Checkpoint {
         &self.checkpoint
     }
 
     /// Whether retention has removed facts before this consumer read them.
-    #[must_use]
     pub fn has_gap(&self) -> bool {
         self.has_gap
     }

@@ -21,7 +21,6 @@ pub struct Environment {
 
 impl Environment {
     /// The system's clocks, the configured store, and TCP.
-    #[must_use]
     pub fn system() -> Environment {
         Environment { clock: clock::wall(), uptime: clock::uptime(), store: None, network: None }
     }

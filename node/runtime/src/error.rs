@@ -65,13 +65,11 @@ pub enum NodeError {
 
 impl NodeError {
     /// The system refused a thread, a runtime or something like it.
-    #[must_use]
     pub fn system(what: &'static str, error: &dyn std::fmt::Display) -> NodeError {
         NodeError::System { what, detail: error.to_string() }
     }
 
     /// An address can't be listened on.
-    #[must_use]
     pub fn not_listening(flag: &'static str, address: &str, error: &std::io::Error) -> NodeError {
         NodeError::Listen { flag, address: address.to_owned(), detail: error.to_string() }
     }

@@ -37,13 +37,11 @@ pub type JobResult<T = ()> = Result<T, Box<dyn std::error::Error>>;
 type JobFn = Rc<dyn Fn(JobContext) -> LocalBoxFuture<'static, JobResult>>;
 
 /// The node that runs the work with this key: the owner of the shard that the key hashes to.
-#[must_use]
 pub fn owner(key: &str, ownership: &Handle) -> Route {
     ownership.route(CustomerId::hash_of(key))
 }
 
 /// Whether this node is the [`owner`] of a key.
-#[must_use]
 pub fn is_owner(key: &str, ownership: &Handle) -> bool {
     owner(key, ownership).node == *ownership.node()
 }
@@ -76,7 +74,6 @@ pub struct Job {
 impl Job {
     /// A job that works in passes, with at most `interval` between them. It ends a pass by returning `Ok`, or by calling
     /// [`JobContext::idle`] if it keeps state from one pass to the next.
-    #[must_use]
     pub fn periodic(name: &'static str, interval: Duration) -> Job {
         let retry = interval.clamp(RETRY_RANGE.0, RETRY_RANGE.1);
         Job { interval: Some(interval), retry, ..Job::continuous(name) }
@@ -84,7 +81,6 @@ impl Job {
 
     /// A job that waits for its own input, such as a queue. It is finished when it returns `Ok`, and [`Jobs::catch_up`] does not wait
     /// for it.
-    #[must_use]
     pub fn continuous(name: &'static str) -> Job {
         let (retry, phase) = (RETRY_RANGE.0, StopPhase::AfterHandover);
         Job { name, interval: None, retry, record: None, phase, drains: false, is_local: false }
@@ -137,13 +133,11 @@ impl JobContext {
 
     /// Whether the [watched](Job::watching) record is to be read again: at the start, after a notification or a failure, and once a
     /// minute, in case a notification was lost. Says so once for each reason.
-    #[must_use]
     pub fn record_may_have_changed(&self) -> bool {
         self.instance.take_change()
     }
 
     /// Whether a caller of [`Jobs::catch_up`] waits for this pass. A job that defers writes does them now.
-    #[must_use]
     pub fn is_awaited(&self) -> bool {
         self.instance.is_awaited()
     }
@@ -159,7 +153,6 @@ impl JobContext {
     }
 
     /// The epoch under which this node owns the job's key; 0 for a job that runs on every node.
-    #[must_use]
     pub fn epoch(&self) -> u64 {
         self.epoch
     }
@@ -268,7 +261,6 @@ impl Jobs {
     }
 
     /// The state of every job, by name and key.
-    #[must_use]
     pub fn statuses(&self) -> Vec<JobAnswer> {
         let mut statuses: Vec<JobAnswer> =
             self.instances().iter().map(|instance| instance.status()).collect();
@@ -277,7 +269,6 @@ impl Jobs {
     }
 
     /// A summary without keys or error messages, fit for callers who have no token.
-    #[must_use]
     pub fn health(&self) -> JobsHealth {
         let failing = self.statuses().into_iter().filter(|job| job.state == JobState::Failing);
         let failing: BTreeSet<String> = failing.map(|job| job.name).collect();

@@ -380,25 +380,21 @@ impl NodeOptions {
     }
 
     /// A config file with every key at its default, commented out, and what it is for.
-    #[must_use]
     pub fn sample() -> String {
         keys::sample()
     }
 
     /// Whether its options speak of other nodes.
-    #[must_use]
     pub fn wants_others(&self) -> bool {
         self.peer.is_some() || self.peer_address.is_some()
     }
 
     /// Whether this node is to be a member of a cluster.
-    #[must_use]
     pub fn is_member(&self) -> bool {
         self.peer.is_some() && self.store == StoreKind::Scylla
     }
 
     /// The address outside loopback at which other nodes reach this one without TLS, unless the operator allows that.
-    #[must_use]
     pub fn exposed_peer_address(&self) -> Option<&str> {
         let is_loopback = |address: &str| {
             let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
@@ -419,7 +415,6 @@ impl NodeOptions {
     }
 
     /// How the store over CQL is reached.
-    #[must_use]
     pub fn scylla_options(&self) -> ScyllaOptions {
         let hosts = self.scylla.split(',').map(|host| host.trim().to_owned()).collect();
         let identity = self.scylla_tls_certificate.clone().zip(self.scylla_tls_key.clone());
@@ -444,14 +439,12 @@ impl NodeOptions {
     }
 
     /// The addresses of other nodes to join by: this node's own is left out, so that all nodes may be given the same list.
-    #[must_use]
     pub fn joins(&self) -> Vec<String> {
         let others = self.join_list().filter(|host| Some(*host) != self.own_address());
         others.map(str::to_owned).collect()
     }
 
     /// The node that founds the cluster when there is none; `None`: this one.
-    #[must_use]
     pub fn founder(&self) -> Option<&str> {
         self.join_list().next().filter(|first| Some(*first) != self.own_address())
     }

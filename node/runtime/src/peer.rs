@@ -170,13 +170,11 @@ impl Peers {
     }
 
     /// Where this node listens for others; `None` without TCP.
-    #[must_use]
     pub fn address(&self) -> Option<SocketAddr> {
         self.address
     }
 
     /// This node's side of every handshake.
-    #[must_use]
     pub fn handshake(&self) -> &Handshake {
         &self.context.handshake
     }
@@ -292,7 +290,6 @@ impl Peers {
     }
 
     /// The certificates by which this node talks to others; `None`: it does so without.
-    #[must_use]
     pub fn tls(&self) -> Option<&Tls> {
         self.context.tls.as_ref()
     }

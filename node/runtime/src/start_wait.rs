@@ -36,7 +36,6 @@ impl StartWait {
     }
 
     /// The reason noted last; empty before the first.
-    #[must_use]
     pub fn reason(&self) -> String {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).reason.clone()
     }

@@ -55,7 +55,6 @@ impl Background {
     }
 
     /// Where HTTP is answered.
-    #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
     }

@@ -12,7 +12,6 @@ pub struct Cells {
 impl Cells {
     /// Cuts a record into its cells; `None` when a quote is opened and never closed. A quote within a cell that does not begin
     /// with one is a character like others. Blanks before a quote don't count.
-    #[must_use]
     pub fn split(record: &str, separator: char) -> Option<Cells> {
         let mut cells = Cells { text: String::with_capacity(record.len()), ends: Vec::new() };
         let mut rest = Some(record);
@@ -23,7 +22,6 @@ impl Cells {
     }
 
     /// What follows the first `count` cells of a record.
-    #[must_use]
     pub fn after(record: &str, separator: char, count: usize) -> &str {
         let (mut cells, mut rest) = (Cells::default(), record);
         for _ in 0..count {
@@ -62,13 +60,11 @@ impl Cells {
     }
 
     /// How many there are.
-    #[must_use]
     pub fn count(&self) -> usize {
         self.ends.len()
     }
 
     /// A cell by its place; empty when there is none.
-    #[must_use]
     pub fn get(&self, place: usize) -> &str {
         let begin =
             place.checked_sub(1).map_or(0, |before| self.ends.get(before).copied().unwrap_or_default());
@@ -81,14 +77,12 @@ impl Cells {
     }
 
     /// How many there are up to the last that is not empty.
-    #[must_use]
     pub fn filled_width(&self) -> usize {
         (0..self.count()).rev().find(|place| !self.get(*place).trim().is_empty()).map_or(0, |last| last + 1)
     }
 }
 
 /// A cell as it stands in a table: in quotes where it needs them.
-#[must_use]
 pub fn quoted(cell: &str, separator: char) -> String {
     let needs_quotes =
         cell.contains([separator, '"', '\n', '\r']) || cell.starts_with(' ') || cell.ends_with(' ');
@@ -96,7 +90,6 @@ pub fn quoted(cell: &str, separator: char) -> String {
 }
 
 /// A JSON array as one line of CSV. Text that a spreadsheet would take for a formula is made text.
-#[must_use]
 pub fn csv_line(row: &Value) -> String {
     let cell = |value: &Value| match value {
         Value::Null => String::new(),

@@ -31,7 +31,6 @@ pub struct TableSubject {
 
 impl TableSubject {
     /// What rows of consents get that don't say it: a list of customers is one of those who said no.
-    #[must_use]
     pub fn opt_out(source: String, at: String) -> Vec<(&'static str, String)> {
         let said = [("purpose", "marketing"), ("channel", "any"), ("state", "withdrawn")];
         let said = said.map(|(field, value)| (field, value.to_owned()));
@@ -173,7 +172,6 @@ impl ColumnPlan {
     }
 
     /// A record as one line of JSON, or why not.
-    #[must_use]
     pub fn row(&self, line: u64, cells: &Cells, written: String) -> Row {
         let customer =
             Some(bare_id(cells.get(self.customer))).filter(|id| !is_no_value(id)).unwrap_or_default();
@@ -201,7 +199,6 @@ impl ColumnPlan {
     }
 
     /// Whether a record is a consent that forbids something. Without a column of states all are.
-    #[must_use]
     pub fn is_opt_out(&self, cells: &Cells) -> bool {
         let forbids = |column: &PlannedColumn| match column.read(cells.get(column.place), &self.truths) {
             Ok(CellValue::Text(state)) => is_opt_out(&state),
@@ -355,25 +352,21 @@ impl PlannedColumn {
     }
 
     /// Whether its cells tell how numbers are written.
-    #[must_use]
     pub fn has_numbers(&self) -> bool {
         self.is_parsed() && matches!(self.kind, FieldKind::Int | FieldKind::Number)
     }
 
     /// Whether its cells tell how days are written.
-    #[must_use]
     pub fn has_days(&self) -> bool {
         self.is_parsed() && matches!(self.kind, FieldKind::Time | FieldKind::Day)
     }
 
     /// A cell as a time.
-    #[must_use]
     pub fn time(&self, cell: &str) -> Option<WrittenTime> {
         if self.is_order_open { DateStyle::either(cell) } else { self.dates.parse(cell) }
     }
 
     /// A cell as a number that is written so.
-    #[must_use]
     pub fn number<'a>(&self, cell: &'a str, decimal: Decimal) -> Option<Cow<'a, str>> {
         if self.kind == FieldKind::Int { read_whole(cell, decimal) } else { read_number(cell, decimal) }
     }

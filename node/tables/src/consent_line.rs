@@ -11,13 +11,11 @@ use serde_json::{Map, Value};
 pub const UTC_ASSUMED: &str = "utc_assumed";
 
 /// Whether a state, in the word of the API, forbids something.
-#[must_use]
 pub fn is_opt_out(state: &str) -> bool {
     matches!(state, "withdrawn" | "denied")
 }
 
 /// Whether a customer can have said something at this time. Databases and spreadsheets write earlier ones for "no date".
-#[must_use]
 pub fn is_plausible(at: Timestamp) -> bool {
     at.ms() > CONSENT_AT_MS_MIN
 }

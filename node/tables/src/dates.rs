@@ -15,13 +15,11 @@ pub struct WrittenTime {
 
 impl WrittenTime {
     /// The moment, with this zone in the place of a missing offset.
-    #[must_use]
     pub fn in_zone(self, zone: Option<&TimeZone>) -> Timestamp {
         zone.filter(|_| !self.has_offset).map_or(self.as_utc, |zone| self.as_utc.same_clock_time_in(zone))
     }
 
     /// Whether it is a date alone. Databases and pandas write those with the time 00:00.
-    #[must_use]
     pub fn is_date(self) -> bool {
         !self.has_offset && self.as_utc.ms() % DAY_MS == 0
     }
@@ -51,7 +49,6 @@ const MONTHS: [&str; 12] =
 
 impl DateStyle {
     /// By a pattern such as `DD.MM.YYYY`; what it says of hours is not looked at.
-    #[must_use]
     pub fn named(pattern: &str) -> Option<DateStyle> {
         let day = pattern.split([' ', 'T']).next()?.to_ascii_uppercase();
         let parts: Vec<&str> = day.split(['.', '/', '-']).collect();
@@ -66,13 +63,11 @@ impl DateStyle {
     }
 
     /// A moment, in UTC unless it has an offset; `None` when it is none that is written so.
-    #[must_use]
     pub fn read(self, cell: &str) -> Option<Timestamp> {
         self.parse(cell).map(|time| time.as_utc)
     }
 
     /// A time whose day and month can't be mistaken for each other.
-    #[must_use]
     pub fn either(cell: &str) -> Option<WrittenTime> {
         match [DateOrder::DayFirst, DateOrder::MonthFirst]
             .map(|order| DateStyle { order, short_years: false }.parse(cell))
@@ -83,7 +78,6 @@ impl DateStyle {
     }
 
     /// A time with or without an offset; `None` when it is none that is written so.
-    #[must_use]
     pub fn parse(self, cell: &str) -> Option<WrittenTime> {
         let expanded = expand_compact(cell);
         let cell = expanded.as_deref().unwrap_or(cell);

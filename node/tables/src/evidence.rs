@@ -55,7 +55,6 @@ impl Evidence {
     }
 
     /// What is left.
-    #[must_use]
     pub fn verdict(&self) -> Verdict {
         match (&self.first, &self.second, &self.ambiguous) {
             (Some(_), Some(_), _) => Verdict::Mixed,
@@ -67,13 +66,11 @@ impl Evidence {
     }
 
     /// A cell that is something else in the second way.
-    #[must_use]
     pub fn ambiguous(&self) -> Option<&str> {
         self.ambiguous.as_ref().map(|example| example.cell.as_str())
     }
 
     /// The cells that leave the choice open.
-    #[must_use]
     pub fn told(&self) -> String {
         let examples = match self.verdict() {
             Verdict::Mixed => [&self.first, &self.second],

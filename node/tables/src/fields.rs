@@ -48,7 +48,6 @@ pub enum FieldKind {
 
 impl FieldKind {
     /// Of a tag, or of a field of an event's data.
-    #[must_use]
     pub fn of_tag(kind: TagKind) -> FieldKind {
         match kind {
             TagKind::Int => FieldKind::Int,
@@ -60,7 +59,6 @@ impl FieldKind {
     }
 
     /// What is expected, for people.
-    #[must_use]
     pub fn told(self) -> &'static str {
         match self {
             FieldKind::Text => "a text",
@@ -77,7 +75,6 @@ impl FieldKind {
 
 impl RowKind {
     /// The field with the id that a row is about: the customer's, or the offer's.
-    #[must_use]
     pub fn customer_field(self) -> &'static str {
         match self {
             RowKind::Events => "subject",
@@ -89,13 +86,11 @@ impl RowKind {
     }
 
     /// Whether one column is a whole table of the kind. Such lists often come without a header.
-    #[must_use]
     pub fn may_be_list(self) -> bool {
         !matches!(self, RowKind::Tags | RowKind::Events | RowKind::Contacts)
     }
 
     /// Fields that every row of the kind can have, beside the customer.
-    #[must_use]
     pub fn own_fields(self) -> &'static [(&'static str, FieldKind)] {
         use FieldKind::{Consent, Day, Id, Number, Text, Time};
         match self {
@@ -139,7 +134,6 @@ impl RowKind {
 }
 
 /// The form that all spellings of a column's name share: `First Name`, `first_name`.
-#[must_use]
 pub fn name_key(name: &str) -> String {
     word_key(name).chars().filter(|letter| !matches!(letter, '_' | '-')).collect()
 }
@@ -154,7 +148,6 @@ pub struct FieldList {
 
 impl FieldList {
     /// A field by its name; of several spellings the one that is written so.
-    #[must_use]
     pub fn find(&self, written: &str) -> Option<(&str, FieldKind)> {
         let known = self.kinds.get_key_value(written);
         let known = known.or_else(|| self.kinds.get_key_value(self.spelt.get(&name_key(written))?.as_ref()?));
@@ -162,7 +155,6 @@ impl FieldList {
     }
 
     /// Fields of what events carry. One that is a number in one event and a text in another is read as a text.
-    #[must_use]
     pub fn of_events(fields: impl Iterator<Item = (String, FieldKind)>) -> FieldList {
         let mut kinds: BTreeMap<String, FieldKind> = BTreeMap::new();
         for (name, kind) in fields {

@@ -23,7 +23,6 @@ pub struct FileLine {
 
 impl FileLine {
     /// Nothing but spaces.
-    #[must_use]
     pub fn is_blank(&self) -> bool {
         !self.cut && self.bytes.iter().all(u8::is_ascii_whitespace)
     }
@@ -66,7 +65,6 @@ pub struct FileLines {
 
 impl FileLines {
     /// Begins with line 1; each ends in `end`.
-    #[must_use]
     pub fn new(reader: Box<dyn BufRead + Send>, end: u8, translated_from: Option<&'static str>) -> Self {
         FileLines { reader, number: 0, end, translated_from }
     }

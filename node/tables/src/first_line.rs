@@ -88,7 +88,6 @@ pub fn looks_like_value(cell: &str) -> bool {
 }
 
 /// Whether a cell has several words, one of them of three letters or more and nothing else.
-#[must_use]
 pub fn is_prose(cell: &str) -> bool {
     let is_word = |word: &str| {
         let word = word.trim_end_matches([':', ',', '.']);

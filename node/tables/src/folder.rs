@@ -34,7 +34,6 @@ pub fn reading(source: &FolderSource, playbook: &Playbook) -> Result<(Mapping, T
 }
 
 /// The errors in the mappings of a playbook's folder sources. `files` give them their lines.
-#[must_use]
 pub fn check_mappings(playbook: &Playbook, files: &[(String, String)]) -> Vec<Diagnostic> {
     let diagnose = |source: &FolderSource| {
         let what = format!("mapping of source {}: {}", source.id, reading(source, playbook).err()?);

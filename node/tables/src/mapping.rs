@@ -95,7 +95,6 @@ pub enum CellType {
 
 impl ValueColumn {
     /// Cells that are read as their target's type.
-    #[must_use]
     pub fn of(target: &str) -> ValueColumn {
         ValueColumn { target: target.to_owned(), values: None, empty: Empty::Skip, kind: CellType::OfTarget }
     }
@@ -169,7 +168,6 @@ impl Mapping {
     }
 
     /// The name by which the mapping lists a column of the file, whose spelling may be another.
-    #[must_use]
     pub fn name_of<'a>(&'a self, column: &'a str) -> &'a str {
         let listed = || self.columns.iter().flat_map(|columns| columns.keys()).chain(&self.customer);
         let spelt = || listed().find(|name| !column.is_empty() && name_key(name) == name_key(column));
@@ -177,7 +175,6 @@ impl Mapping {
     }
 
     /// Whether nothing has to be found out about the spelling of a table: its rows can be read as they come.
-    #[must_use]
     pub fn says_how_it_is_written(&self) -> bool {
         self.encoding.is_some() && self.separator.is_some() && self.decimal.is_some() && self.dates.is_some()
     }

@@ -16,7 +16,6 @@ pub enum Decimal {
 
 impl Decimal {
     /// By its sign.
-    #[must_use]
     pub fn named(sign: &str) -> Option<Decimal> {
         match sign {
             "." => Some(Decimal::Point),
@@ -35,7 +34,6 @@ impl Decimal {
 }
 
 /// A number as programs write it; `None` when it is none that is written so.
-#[must_use]
 pub fn read_number(cell: &str, decimal: Decimal) -> Option<Cow<'_, str>> {
     if is_plain(cell, decimal) {
         return Some(Cow::Borrowed(cell));
@@ -70,7 +68,6 @@ pub fn read_number(cell: &str, decimal: Decimal) -> Option<Cow<'_, str>> {
 }
 
 /// The same for a whole number.
-#[must_use]
 pub fn read_whole(cell: &str, decimal: Decimal) -> Option<Cow<'_, str>> {
     let is_whole = |number: &str| {
         number.parse::<i64>().is_ok() || number.parse::<f64>().is_ok_and(|number| number.fract() == 0.0)

@@ -51,7 +51,6 @@ impl Reject {
 }
 
 /// Names the customer, or rejects the row.
-#[must_use]
 pub fn ready(line: u64, customer: Option<&str>, json: Vec<u8>) -> Row {
     let Some(id) = customer.and_then(CustomerId::new) else {
         let detail = "no customer id of 1 to 128 bytes without control characters";
@@ -64,7 +63,6 @@ pub fn ready(line: u64, customer: Option<&str>, json: Vec<u8>) -> Row {
 }
 
 /// What to do about an id that a spreadsheet or a program took for a number.
-#[must_use]
 pub fn lost_digits(id: &str) -> String {
     format!(
         "the id `{id}` was converted to a number and lost its original form; save its column as text, and \

@@ -75,7 +75,6 @@ impl Table {
     }
 
     /// Whether its text came in another encoding than UTF-8.
-    #[must_use]
     pub fn was_translated(&self) -> bool {
         self.text.is_translated()
     }

@@ -124,7 +124,6 @@ impl TableForm {
     }
 
     /// The records of the same lines.
-    #[must_use]
     pub fn records(&self, lines: FileLines) -> TableReader {
         TableReader { form: self.clone(), lines, given_back: VecDeque::new() }
     }

@@ -34,7 +34,6 @@ pub struct TextForm {
 }
 
 /// The encoding of this name, as people and programs write it.
-#[must_use]
 pub fn encoding_named(name: &str) -> Option<&'static Encoding> {
     let name = name.trim().to_ascii_lowercase();
     let label = match name.as_str() {
@@ -69,19 +68,16 @@ impl TextForm {
     }
 
     /// Plain text in UTF-8, for what can be read only once.
-    #[must_use]
     pub fn plain() -> TextForm {
         TextForm { encoding: UTF_8, example: None, is_packed: false, line_end: b'\n' }
     }
 
     /// Whether the text is in another encoding than UTF-8.
-    #[must_use]
     pub fn is_translated(&self) -> bool {
         self.encoding != UTF_8
     }
 
     /// The lines of the same bytes.
-    #[must_use]
     pub fn lines(&self, bytes: Box<dyn Read + Send>) -> FileLines {
         let text = self.translate(unpack(bytes, self.is_packed));
         let translated_from = self.is_translated().then(|| self.encoding.name());
@@ -166,7 +162,6 @@ pub fn check_unpacked(reopen: &Reopen<'_>, bytes_max: u64) -> Result<(), TableEr
 }
 
 /// As much of a text as a message has room for.
-#[must_use]
 pub fn shown(text: &str) -> String {
     const LETTERS_MAX: usize = 60;
     match text.char_indices().nth(LETTERS_MAX) {

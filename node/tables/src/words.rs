@@ -57,7 +57,6 @@ const NO: [&str; 19] = [
 
 /// A cell without what was written around its value: blanks, and what keeps a spreadsheet from taking it for a number or a formula,
 /// as in `="0170"` and `'+49170`.
-#[must_use]
 pub fn unwrapped(cell: &str) -> &str {
     let cell = cell.trim_matches(is_blank);
     let between = |open: &str, close: &str| cell.strip_prefix(open)?.strip_suffix(close);
@@ -72,7 +71,6 @@ pub fn unwrapped(cell: &str) -> &str {
 }
 
 /// An id or a code without any of the marks by which export tools protect it from spreadsheets: `'A-17`, `` `0170 ``, `="'A-17'"`.
-#[must_use]
 pub fn bare_id(cell: &str) -> &str {
     let mut id = unwrapped(cell);
     while let Some(mark) = id.chars().next().filter(|mark| "'\"`´‘’“„=".contains(*mark)) {
@@ -89,19 +87,16 @@ fn is_blank(letter: char) -> bool {
 }
 
 /// Whether a cell has no value, whatever it is about.
-#[must_use]
 pub fn is_nothing(cell: &str) -> bool {
     cell.is_empty() || NOTHING.contains(&cell)
 }
 
 /// Whether a cell has no value where a number, a time or a yes or no is expected.
-#[must_use]
 pub fn is_no_value(cell: &str) -> bool {
     is_nothing(cell) || NO_VALUE.contains(&cell)
 }
 
 /// Whether the first cell of a row says that sums follow, as spreadsheets have them below a table.
-#[must_use]
 pub fn is_total(cell: &str) -> bool {
     ["total", "totals", "grand total", "sum", "summe", "gesamt", "gesamtsumme", "somme", "suma", "totale"]
         .iter()
@@ -109,7 +104,6 @@ pub fn is_total(cell: &str) -> bool {
 }
 
 /// Whether an id was taken for a number and is no longer what it was: `4.91703E+11`, `49170001.0`, `49,170,001`.
-#[must_use]
 pub fn was_taken_for_number(id: &str) -> bool {
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     if !id.starts_with(|first: char| first.is_ascii_digit()) {
@@ -142,7 +136,6 @@ pub struct TruthWords {
 
 impl TruthWords {
     /// Yes or no; `None` for other words.
-    #[must_use]
     pub fn read(&self, cell: &str) -> Option<bool> {
         let among = |words: &[String]| words.iter().any(|word| is_same_word(word, cell));
         let usual = |named: &[String], usual: &[&str]| {
@@ -159,7 +152,6 @@ impl TruthWords {
 }
 
 /// What a cell says of a consent, in the word of the API: a yes, a no, or as it stands.
-#[must_use]
 pub fn consent_state<'a>(cell: &'a str, words: &TruthWords) -> &'a str {
     let is_one_of = |known: &[&str]| known.iter().any(|word| is_same_word(word, cell));
     if let Some(state) =

@@ -23,7 +23,6 @@ const OF_PAGE: HeaderName = HeaderName::from_static("x-result-count");
 const ADDRESS_BYTES_MAX: usize = 2_000;
 
 /// One resource.
-#[must_use]
 pub fn one(resource: &Json, query: &ResourceQuery) -> HttpResponse {
     reply::json(&filter::told(resource, query))
 }
@@ -41,7 +40,6 @@ pub fn found(
 }
 
 /// A resource that was made.
-#[must_use]
 pub fn created(resource: &Json) -> HttpResponse {
     let mut response = reply::json(resource);
     *response.status_mut() = StatusCode::CREATED;
@@ -52,7 +50,6 @@ pub fn created(resource: &Json) -> HttpResponse {
 }
 
 /// A resource after a change: all of it to whoever may read it, else what the caller has sent.
-#[must_use]
 pub fn changed(resource: &Json, patch: &Map<String, Json>, may_read: bool) -> HttpResponse {
     let is_told = |name: &String| may_read || name == "id" || name == "href" || patch.contains_key(name);
     let attributes = resource.as_object().into_iter().flatten().filter(|(name, _)| is_told(name));
@@ -61,7 +58,6 @@ pub fn changed(resource: &Json, patch: &Map<String, Json>, may_read: bool) -> Ht
 }
 
 /// Those of the resources that the query asks for, each once.
-#[must_use]
 pub fn list(request: &HttpRequest, query: &ResourceQuery, mut resources: Vec<Json>) -> HttpResponse {
     let mut ids = HashSet::new();
     resources.retain(|one| ids.insert(one["id"].to_string()));
@@ -70,7 +66,6 @@ pub fn list(request: &HttpRequest, query: &ResourceQuery, mut resources: Vec<Jso
 }
 
 /// A page of a list that has so many resources. 206 says that there are more, to a client that asks for pages.
-#[must_use]
 pub fn page(request: &HttpRequest, query: &ResourceQuery, page: &[Json], total: usize) -> HttpResponse {
     let mut response = reply::json(&page);
     let headers = response.headers_mut();
@@ -156,7 +151,6 @@ pub fn event_about(
 }
 
 /// A notification was taken.
-#[must_use]
 pub fn heard(event_id: &str) -> HttpResponse {
     let mut response = reply::json(&json!({"id": event_id, "callback": ""}));
     *response.status_mut() = StatusCode::CREATED;
@@ -164,7 +158,6 @@ pub fn heard(event_id: &str) -> HttpResponse {
 }
 
 /// Errors to clients of these routes have the attributes that they look for, beside our own.
-#[must_use]
 pub fn with_reason(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> {
     let is_problem = response.status().is_client_error() || response.status().is_server_error();
     if !is_problem || !response.request().path().starts_with(ROOT) {
@@ -195,7 +188,6 @@ fn in_their_words(problem: &Json, status: StatusCode) -> Option<Json> {
 }
 
 /// There is no such resource.
-#[must_use]
 pub fn missing(what: &str, id: &str) -> Problem {
     Problem::missing("unknown_resource", format!("there is no {what} {id}"))
 }

@@ -81,20 +81,17 @@ pub fn time_of(profile: &Map<String, Json>, name: &str) -> Result<Option<Time>, 
 }
 
 /// Whether the profile's status is one that permits nothing.
-#[must_use]
 pub fn has_ended_status(profile: &Map<String, Json>) -> bool {
     profile.get("status").is_some_and(|status| is_among(status, &ENDED))
 }
 
 /// Whether the profile permits nothing, by its status or its end date.
-#[must_use]
 pub fn has_ended(profile: &Map<String, Json>, now: Timestamp) -> bool {
     has_ended_status(profile)
         || time_of(profile, "endDateTime").is_ok_and(|end| end.is_some_and(|end| end.0 <= now))
 }
 
 /// Purpose and channel of a characteristic, if the playbook has words for them.
-#[must_use]
 pub fn meaning(words: &Vocabulary, characteristic: &Json) -> Option<(Name, Name)> {
     let name = characteristic["name"].as_str()?;
     if let Some(purpose) = words.purposes.find(name) {
@@ -115,7 +112,6 @@ fn answer(value: &Json) -> Option<bool> {
 }
 
 /// The profile with the consents as they are now, in the words of whoever said them.
-#[must_use]
 pub fn as_it_stands(mut profile: Json, words: &Vocabulary, records: &[ConsentRecord]) -> Json {
     for one in profile.get_mut(CHARACTERISTICS).and_then(Json::as_array_mut).into_iter().flatten() {
         let meant = meaning(words, one);
@@ -134,7 +130,6 @@ pub fn as_it_stands(mut profile: Json, words: &Vocabulary, records: &[ConsentRec
 }
 
 /// A consent that was told by another door.
-#[must_use]
 pub fn characteristic(record: &ConsentRecord) -> Json {
     let name = if *record.channel == *ANY_CHANNEL { &record.purpose } else { &record.channel };
     json!({
@@ -146,7 +141,6 @@ pub fn characteristic(record: &ConsentRecord) -> Json {
 }
 
 /// The records as they count now: a yes that has ended is none.
-#[must_use]
 pub fn as_of(now: Timestamp, mut records: Vec<ConsentRecord>) -> Vec<ConsentRecord> {
     for record in &mut records {
         if record.state == ConsentState::Granted && record.expires_at.is_some_and(|end| end <= now) {
@@ -157,7 +151,6 @@ pub fn as_of(now: Timestamp, mut records: Vec<ConsentRecord>) -> Vec<ConsentReco
 }
 
 /// Whether two characteristics are one, in whatever spelling.
-#[must_use]
 pub fn same_name(one: &Json, other: &Json) -> bool {
     one["name"].as_str().zip(other["name"].as_str()).is_some_and(|(one, other)| is_same_word(one, other))
 }

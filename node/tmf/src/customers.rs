@@ -170,7 +170,6 @@ pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpR
 }
 
 /// The entry of the index by party, for a customer whose id is not its party's.
-#[must_use]
 pub fn index_of(customer: &Json) -> Option<String> {
     let party = ids::party(customer.get("engagedParty"), "engagedParty").ok()??;
     (customer["id"] != party.as_str()).then(|| digest(party.as_str()))

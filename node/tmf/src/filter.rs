@@ -6,7 +6,6 @@ use serde_json::{Map, Value as Json};
 use std::cmp::Ordering;
 
 /// The page that is asked for, and how many resources there are on all pages. Of the others no more than needed stay in memory.
-#[must_use]
 pub fn page(resources: impl IntoIterator<Item = Json>, query: &ResourceQuery) -> (Vec<Json>, usize) {
     let end = query.offset.saturating_add(query.limit);
     let keep_first = |found: &mut Vec<Json>| {
@@ -30,7 +29,6 @@ pub fn page(resources: impl IntoIterator<Item = Json>, query: &ResourceQuery) ->
 }
 
 /// The resource with the attributes that are asked for; id and href are always told.
-#[must_use]
 pub fn told(resource: &Json, query: &ResourceQuery) -> Json {
     let Some(fields) = &query.fields else { return resource.clone() };
     let always = [["id".to_owned()], ["href".to_owned()]];

@@ -51,7 +51,6 @@ pub fn address_in<'a>(body: &'a Map<String, Json>, attribute: &str) -> Result<&'
 }
 
 /// The id of something that belongs to a customer.
-#[must_use]
 pub fn of_customer(customer: &CustomerId, name: &str) -> String {
     format!("{}.{name}", customer.as_str())
 }
@@ -64,14 +63,12 @@ pub fn fingerprint<'a>(attributes: impl Iterator<Item = (&'a String, &'a Json)>)
 }
 
 /// Whose a resource is, and its name with the customer.
-#[must_use]
 pub fn owner(id: &str) -> Option<(CustomerId, &str)> {
     let (customer, name) = id.rsplit_once('.')?;
     Some((CustomerId::new(customer)?, name))
 }
 
 /// The customer whom a path names, for the audit.
-#[must_use]
 pub fn customer_in(path: &str) -> Option<CustomerId> {
     let parts: Vec<&str> = path.strip_prefix(ROOT)?.split('/').collect();
     let [api, _, resource, id] = parts[..] else { return None };
@@ -84,14 +81,12 @@ pub fn customer_in(path: &str) -> Option<CustomerId> {
 }
 
 /// Scheme and host, as the client knows them.
-#[must_use]
 pub fn origin(request: &HttpRequest) -> String {
     let connection = request.connection_info();
     format!("{}://{}", connection.scheme(), connection.host())
 }
 
 /// The address of a resource.
-#[must_use]
 pub fn href(request: &HttpRequest, collection: &str, id: &str) -> String {
     format!("{}{ROOT}{collection}/{}", origin(request), percent_encoded(id))
 }
@@ -119,7 +114,6 @@ pub fn party(reference: Option<&Json>, attribute: &str) -> Result<Option<Custome
 }
 
 /// A reference to a customer.
-#[must_use]
 pub fn reference(customer: &CustomerId) -> Json {
     json!({"id": customer.as_str(), "role": "Customer", "@referredType": "Customer"})
 }

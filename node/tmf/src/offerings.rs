@@ -54,7 +54,6 @@ impl CatalogueView {
     }
 
     /// The page that a query asks for, and how many there are on all pages.
-    #[must_use]
     pub fn page(&self, query: &ResourceQuery) -> (Vec<Json>, usize) {
         let sent =
             self.edition.entries(self.kind).map(|entry| &entry.id).filter(|id| self.sent(id).is_some());
@@ -70,13 +69,11 @@ impl CatalogueView {
     }
 
     /// One resource.
-    #[must_use]
     pub fn find(&self, id: &str) -> Option<Json> {
         (self.sent(id).is_some() || self.written_ids().any(|known| **known == *id)).then(|| self.resource(id))
     }
 
     /// A resource with its address.
-    #[must_use]
     pub fn addressed(&self, mut resource: Json) -> Json {
         let id = percent_encoded(resource["id"].as_str().unwrap_or_default());
         resource["href"] = json!(format!("{}{id}", self.address));
@@ -170,13 +167,11 @@ impl CatalogueView {
 }
 
 /// Where the resources of a kind are.
-#[must_use]
 pub fn collection(kind: ResourceKind) -> String {
     format!("{}/v4/{}", ids::CATALOGUE, kind.word())
 }
 
 /// What a product costs.
-#[must_use]
 pub fn product_price(price: f64, currency: &str) -> Json {
     json!({
         "name": "price",

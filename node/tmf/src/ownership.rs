@@ -61,13 +61,11 @@ pub fn customer_of(product: &Json) -> Result<Option<CustomerId>, Problem> {
 }
 
 /// The offering of a product.
-#[must_use]
 pub fn offering_of(product: &Json) -> Option<&str> {
     product["productOffering"]["id"].as_str().filter(|id| *id != NO_OFFERING)
 }
 
 /// Whether a product was deleted, or will never be in use again.
-#[must_use]
 pub fn has_ended(product: &Json) -> bool {
     matches!(status_of(product), "terminated" | "cancelled" | "aborted")
 }

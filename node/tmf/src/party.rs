@@ -43,14 +43,12 @@ impl Party {
     }
 
     /// Who holds a new resource.
-    #[must_use]
     pub fn holder(&self) -> CustomerId {
         self.ids[0].clone()
     }
 }
 
 /// An id in the spelling under which new customers are kept.
-#[must_use]
 pub fn spelled(core: &Core, id: &CustomerId) -> CustomerId {
     core.node.playbook().and_then(|active| other_spelling(&active.playbook, id)).unwrap_or_else(|| id.clone())
 }

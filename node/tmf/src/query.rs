@@ -105,7 +105,6 @@ impl ResourceQuery {
     }
 
     /// The values that an attribute may have; none: the query leaves it open.
-    #[must_use]
     pub fn wanted(&self, name: &str) -> &[String] {
         let path = path(name);
         let equal = |one: &&Condition| one.comparison == Comparison::Equal && one.path == path;

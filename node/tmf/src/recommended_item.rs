@@ -8,7 +8,6 @@ use node_web::Core;
 use serde_json::{Value as Json, json};
 
 /// The offers of a decision, best first.
-#[must_use]
 pub fn recommended_items(request: &HttpRequest, core: &Core, answer: &DecisionAnswer) -> Vec<Json> {
     let active = core.node.playbook();
     let currency = active.as_ref().map_or("EUR", |active| &*active.playbook.tenant.currency);

@@ -120,7 +120,6 @@ pub async fn holder_at(core: &Core, address: &str) -> Result<CustomerId, Problem
 /// The fingerprints that a message may be stored under: its own, and the one it had if it was first reported without its time.
 ///
 /// A message without an id or a time may be a new one on another day.
-#[must_use]
 pub fn fingerprints(message: &Json, now: Timestamp) -> (String, Option<String>) {
     let attributes = || message.as_object().into_iter().flatten();
     if !message["id"].is_null() {
@@ -142,7 +141,6 @@ pub fn fingerprints(message: &Json, now: Timestamp) -> (String, Option<String>) 
 }
 
 /// The id of the contact that a message with this fingerprint is for each of its receivers.
-#[must_use]
 pub fn contact_id(message: &Json, fingerprint: &str) -> String {
     external_contact_id(&source(message), fingerprint)
 }
@@ -189,7 +187,6 @@ fn text(json: &Json) -> Option<String> {
 }
 
 /// When a message was sent, or will be.
-#[must_use]
 pub fn sent_at(message: &Json) -> Option<Timestamp> {
     ["sendTime", "scheduledSendTime"].iter().find_map(|name| Timestamp::parse(message.get(name)?.as_str()?))
 }

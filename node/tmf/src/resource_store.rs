@@ -87,7 +87,6 @@ pub struct Resource {
 
 impl Resource {
     /// One without an index.
-    #[must_use]
     pub fn new(holder: CustomerId, name: &str, at_ms: i64, body: Json) -> Self {
         let (name, events) = (name.to_owned(), Vec::new());
         let (index, fingerprint, listed) = (None, None, None);
@@ -107,7 +106,6 @@ impl Resource {
     }
 
     /// Whether it has not been deleted.
-    #[must_use]
     pub fn exists(&self) -> bool {
         !self.body.is_null()
     }
@@ -118,13 +116,11 @@ impl Resource {
 }
 
 /// The holder of what belongs to no known customer, by a name such as an address.
-#[must_use]
 pub fn nobody(name: &str) -> CustomerId {
     CustomerId::new(&format!("{NOBODY}{}", digest(name))).expect("a short id")
 }
 
 /// Whether a holder is not made up.
-#[must_use]
 pub fn is_customer(holder: &CustomerId) -> bool {
     !holder.as_str().starts_with(NOBODY)
 }

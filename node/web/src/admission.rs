@@ -146,7 +146,6 @@ pub async fn identify(core: &Core, secret: &str) -> Result<Arc<KnownToken>, Toke
 }
 
 /// Says how many calls are left, where they are counted, and ends an answer that goes on when its token is revoked.
-#[must_use]
 pub fn complete(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> {
     let (caller, allowance) = {
         let extensions = response.request().extensions();

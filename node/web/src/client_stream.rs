@@ -52,7 +52,6 @@ impl ClientStream {
     }
 
     /// The connection as the system knows it.
-    #[must_use]
     pub fn tcp(&self) -> &TcpStream {
         match &self.stream {
             ClientSocket::Plain(socket) => socket,

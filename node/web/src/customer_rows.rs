@@ -45,14 +45,12 @@ impl PagedRow for DecisionRow {
 
 impl CustomerRows {
     /// The rows of a customer, those of merged customers included.
-    #[must_use]
     pub fn of_customer(view: &CustomerView) -> Self {
         let merged = view.links.iter().filter(|link| link.merged).map(|link| link.alias.clone());
         CustomerRows { ids: std::iter::once(view.customer.clone()).chain(merged).collect() }
     }
 
     /// The rows under several ids.
-    #[must_use]
     pub fn of_ids(ids: Vec<CustomerId>) -> Self {
         CustomerRows { ids }
     }
@@ -86,7 +84,6 @@ impl CustomerRows {
     }
 
     /// The rows under one id alone.
-    #[must_use]
     pub fn of_id(id: CustomerId) -> Self {
         CustomerRows { ids: vec![id] }
     }
@@ -148,14 +145,12 @@ fn merge_pages<R: PagedRow>(pages: Vec<Vec<R>>, rows_max: usize) -> RowPage<R> {
 const ROWS_AT_ONCE: usize = 100;
 
 /// The first page of all of the past.
-#[must_use]
 pub fn first_page() -> Page {
     let last = Timestamp::from_ms(i64::MAX).ms();
     Page { from_ms: i64::MIN, to_ms: last, after: None, rows_max: ROWS_AT_ONCE }
 }
 
 /// Under which a customer is stored.
-#[must_use]
 pub fn key(customer: &CustomerId) -> CustomerKey {
     CustomerKey { hash: customer.hash64(), id: customer.to_arc() }
 }

@@ -124,13 +124,11 @@ fn no_gzip() -> PayloadError {
 }
 
 /// Whether a body ended because it was no gzip, though its sender says so.
-#[must_use]
 pub fn is_no_gzip(error: &PayloadError) -> bool {
     matches!(error, PayloadError::Io(error) if error.kind() == io::ErrorKind::InvalidData)
 }
 
 /// Compresses an answer for a caller who asks for it.
-#[must_use]
 pub fn compress_answer(
     accepted: Option<AcceptEncoding>,
     response: ServiceResponse<BoxBody>,

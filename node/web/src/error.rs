@@ -30,26 +30,22 @@ pub struct Problem {
 
 impl Problem {
     /// A problem. `code` is one of a closed list; `detail` says what to do.
-    #[must_use]
     pub fn new(status: StatusCode, code: &'static str, detail: impl Into<String>) -> Self {
         let (mistakes, rejected) = (Vec::new(), Vec::new());
         Problem { status, code, detail: detail.into(), retry_after_s: None, mistakes, rejected }
     }
 
     /// The request is wrong: the caller mends it.
-    #[must_use]
     pub fn bad(code: &'static str, detail: impl Into<String>) -> Self {
         Problem::new(StatusCode::BAD_REQUEST, code, detail)
     }
 
     /// There is no such thing.
-    #[must_use]
     pub fn missing(code: &'static str, detail: impl Into<String>) -> Self {
         Problem::new(StatusCode::NOT_FOUND, code, detail)
     }
 
     /// Something that an operator has to look at. Logged, since the caller can do nothing.
-    #[must_use]
     pub fn ours(code: &'static str, detail: impl Into<String>) -> Self {
         let detail = detail.into();
         error!(code, detail, "answered with a server error");
@@ -57,7 +53,6 @@ impl Problem {
     }
 
     /// There is no room for the line of a stream with this number. Those before it were applied or rejected.
-    #[must_use]
     pub fn cut_short(error: TurnError, line: u64) -> Self {
         let error = CallError::from(error);
         let detail = format!("{error}; the lines before line {line} were accepted, send the others again");
@@ -66,7 +61,6 @@ impl Problem {
     }
 
     /// Some events of a batch have to be mended.
-    #[must_use]
     pub fn refused_events(answer: EventsAnswer) -> Self {
         let EventsAnswer { accepted, duplicate, rejected_count, mut rejected, found: _ } = answer;
         rejected.sort_by_key(|event| event.index);
@@ -91,13 +85,11 @@ impl Problem {
     }
 
     /// For programs: one of a closed list.
-    #[must_use]
     pub fn code(&self) -> &'static str {
         self.code
     }
 
     /// Whether the same request may succeed later, without anybody mending it.
-    #[must_use]
     pub fn passes_by_itself(&self) -> bool {
         matches!(self.status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS)
     }
@@ -108,13 +100,11 @@ impl Problem {
     }
 
     /// Its HTTP status.
-    #[must_use]
     pub fn status(&self) -> StatusCode {
         self.status
     }
 
     /// The problem document.
-    #[must_use]
     pub fn answer(&self) -> ProblemAnswer {
         ProblemAnswer {
             kind: "about:blank".into(),
@@ -128,13 +118,11 @@ impl Problem {
     }
 
     /// The same as JSON.
-    #[must_use]
     pub fn body(&self) -> Vec<u8> {
         serde_json::to_vec(&self.answer()).unwrap_or_default()
     }
 
     /// The same as a response.
-    #[must_use]
     pub fn response(&self) -> HttpResponse {
         let mut response = HttpResponse::build(self.status);
         response.content_type("application/problem+json");

@@ -95,7 +95,6 @@ impl States {
     ///
     /// # Panics
     /// If no feature has added one: the process lacks a feature that another one depends on.
-    #[must_use]
     pub fn get<T: Any>(&self) -> &T {
         let found = self.0.iter().find_map(|state| state.downcast_ref());
         found.unwrap_or_else(|| panic!("no feature provides {}", type_name::<T>()))

@@ -29,13 +29,11 @@ pub struct JournalKey<'a>(pub &'a str);
 
 impl JournalKey<'_> {
     /// The keyed hash of a customer's id: 128 bits in hexadecimal.
-    #[must_use]
     pub fn hash(self, id: &str) -> Name {
         keyed_hash(self.0.as_bytes(), id)
     }
 
     /// Tells keys apart without revealing them. No customer has the empty id.
-    #[must_use]
     pub fn id(self) -> Name {
         self.hash("")[..8].into()
     }
@@ -54,7 +52,6 @@ impl SubjectKey {
     }
 
     /// The `subject_hash` of an id.
-    #[must_use]
     pub fn hash(&self, id: &str) -> Name {
         keyed_hash(&self.0, id)
     }
@@ -65,7 +62,6 @@ fn keyed_hash(key: &[u8], id: &str) -> Name {
 }
 
 /// Whether facts of this kind are recorded.
-#[must_use]
 pub fn is_kept(router: &Router, kind: FactKind) -> bool {
     router.node().playbook().is_some_and(|active| is_listed(&active.playbook.feeds, kind.word()))
 }

@@ -186,7 +186,6 @@ impl Core {
     }
 
     /// A feature's state: see [`States::get`].
-    #[must_use]
     pub fn state<T: Any>(&self) -> &T {
         self.states.get()
     }
@@ -204,7 +203,6 @@ impl Core {
     }
 
     /// Requests whose response has not begun yet.
-    #[must_use]
     pub fn requests_in_flight(&self) -> usize {
         self.requests_in_flight.load(Ordering::Acquire)
     }
@@ -262,7 +260,6 @@ impl Core {
 }
 
 /// Where a node with these options may write and call.
-#[must_use]
 pub fn allowlist(options: &NodeOptions) -> Allowlist {
     Allowlist::new(&options.data_dir, &options.allowed_paths, &options.allowed_hosts)
         .protecting(options.own_files())

@@ -14,7 +14,6 @@ pub struct LongWork {
 
 impl LongWork {
     /// As many pieces side by side as there are threads that serve customers.
-    #[must_use]
     pub fn new(options: &NodeOptions) -> Self {
         LongWork { places: Arc::new(Semaphore::new(options.thread_count.min(Semaphore::MAX_PERMITS))) }
     }

@@ -28,26 +28,22 @@ pub struct TagMask {
 
 impl TagMask {
     /// The mask for this caller.
-    #[must_use]
     pub fn of(caller: Caller, playbook: Option<Arc<Playbook>>) -> Self {
         TagMask { playbook, caller }
     }
 
     /// The mask for the sender of a request, by the active playbook.
-    #[must_use]
     pub fn of_request(request: &HttpRequest, core: &Core) -> Self {
         let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Nobody);
         TagMask::of(caller, core.node.playbook().map(|active| active.playbook))
     }
 
     /// Whether there is anything that the caller may not see.
-    #[must_use]
     pub fn hides_something(&self) -> bool {
         self.tags().any(|tag| self.hides(tag))
     }
 
     /// Takes the values of hidden tags out of a view.
-    #[must_use]
     pub fn apply(&self, mut answer: CustomerAnswer) -> CustomerAnswer {
         for tag in self.tags().filter(|tag| self.hides(tag)) {
             if let Some(shown) = answer.tags.get_mut(&tag.id) {
@@ -58,7 +54,6 @@ impl TagMask {
     }
 
     /// Whether an example of a segment may hold this tag's value.
-    #[must_use]
     pub fn shows_in_example(&self, tag: &Tag) -> bool {
         !tag.private && (!is_identifying(tag) || self.caller.may(Right::List))
     }
@@ -78,7 +73,6 @@ impl TagMask {
     }
 
     /// Whether the caller may not see this tag. A partner sees only those that the playbook grants it, and no private one.
-    #[must_use]
     pub fn hides(&self, tag: &Tag) -> bool {
         if let Some(name) = self.caller.partner() {
             let mut partners = self.playbook.iter().flat_map(|playbook| &playbook.partners);
@@ -89,7 +83,6 @@ impl TagMask {
     }
 
     /// The same for a tag of a draft, which can't unhide what the active playbook hides.
-    #[must_use]
     pub fn hides_in_draft(&self, tag: &Tag) -> bool {
         self.hides(tag) || self.declared(std::iter::once(tag.number)).any(|tag| self.hides(tag))
     }

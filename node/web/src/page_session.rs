@@ -25,7 +25,6 @@ const REFRESH: &str = "rapport_refresh";
 pub struct ProviderOutage(pub String);
 
 /// The session of a request, if it has a refresh token: as it was refreshed, or else as the cookies have it.
-#[must_use]
 pub fn refreshable(request: &HttpRequest) -> Option<Session> {
     let refreshed = request.extensions().get::<Session>().cloned();
     refreshed.or_else(|| {
@@ -83,13 +82,11 @@ pub(crate) fn set_cookies(response: &mut ServiceResponse, has_tls: bool) {
 }
 
 /// Whether a path leads to a page.
-#[must_use]
 pub fn is_page(path: &str) -> bool {
     path.strip_prefix(PAGES).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// The value of a cookie.
-#[must_use]
 pub fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     let lines = headers.get_all(COOKIE).filter_map(|line| line.to_str().ok());
     let pairs = lines.flat_map(|line| line.split(';')).filter_map(|pair| pair.trim().split_once('='));
@@ -98,7 +95,6 @@ pub fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
 
 /// A cookie for the pages, as a header sets it; an empty value removes it. Links from elsewhere bring it along, forms and frames of
 /// other sites do not.
-#[must_use]
 pub fn set_cookie(name: &str, value: &str, is_encrypted: bool) -> String {
     let secure = if is_encrypted { "; Secure" } else { "" };
     let end = if value.is_empty() { "; Max-Age=0" } else { "" };
@@ -106,7 +102,6 @@ pub fn set_cookie(name: &str, value: &str, is_encrypted: bool) -> String {
 }
 
 /// Whether the reader's browser speaks TLS, with this node or with a proxy before it.
-#[must_use]
 pub fn is_encrypted(head: &RequestHead, has_tls: bool) -> bool {
     let told = head.headers().get("x-forwarded-proto").and_then(|proto| proto.to_str().ok());
     has_tls || told.is_some_and(|proto| proto.split(',').next().is_some_and(|first| first.trim() == "https"))

@@ -34,7 +34,6 @@ pub struct RowWrites<'a> {
 
 impl<'a> RowWrites<'a> {
     /// Writes that replace rows up to the version `known`, whatever the nodes' clocks say.
-    #[must_use]
     pub fn new(core: &'a Core, known: i64) -> Self {
         RowWrites {
             core,
@@ -149,13 +148,11 @@ pub async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), StoreError> {
 }
 
 /// Stands for a text in a key or in the name of a partition, which outlast a deletion as tombstones.
-#[must_use]
 pub fn digest(text: &str) -> String {
     hex::encode(&ring::digest::digest(&SHA256, text.as_bytes()).as_ref()[..16])
 }
 
 /// The value of a row.
-#[must_use]
 pub fn encode(value: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(value).expect("plain data")
 }
@@ -177,7 +174,6 @@ pub struct Upgrade {
 
 impl Upgrade {
     /// One that is recorded under this key.
-    #[must_use]
     pub fn new(marker: &'static str) -> Self {
         Upgrade { marker, done: OnceCell::new() }
     }

@@ -30,13 +30,11 @@ pub struct Origin {
 
 impl Origin {
     /// The customer's saved turns so far.
-    #[must_use]
     pub fn revision(self) -> u64 {
         self.revision
     }
 
     /// The epoch of the shard's owner.
-    #[must_use]
     pub fn epoch(self) -> u64 {
         self.epoch
     }
@@ -49,13 +47,11 @@ impl From<&Answer> for Origin {
 }
 
 /// A body in JSON.
-#[must_use]
 pub fn json(body: &impl Serialize) -> HttpResponse {
     json_bytes(serde_json::to_vec(body))
 }
 
 /// A body that was written as JSON elsewhere.
-#[must_use]
 pub fn json_bytes(written: serde_json::Result<Vec<u8>>) -> HttpResponse {
     match written {
         Ok(bytes) => HttpResponse::Ok()
@@ -66,13 +62,11 @@ pub fn json_bytes(written: serde_json::Result<Vec<u8>>) -> HttpResponse {
 }
 
 /// A customer's answer in JSON.
-#[must_use]
 pub fn customer_json(origin: Origin, body: &impl Serialize) -> HttpResponse {
     with_origin(origin, json(body))
 }
 
 /// A response that says where a customer's answer came from.
-#[must_use]
 pub fn with_origin(origin: Origin, mut response: HttpResponse) -> HttpResponse {
     let numbers = [(SHARD, u64::from(origin.shard)), (EPOCH, origin.epoch), (REVISION, origin.revision)];
     for (name, number) in numbers {
@@ -82,7 +76,6 @@ pub fn with_origin(origin: Origin, mut response: HttpResponse) -> HttpResponse {
 }
 
 /// The head of an answer: what `HEAD` gets of what `GET` would get.
-#[must_use]
 pub fn without_body(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> {
     response.map_body(|head, body| {
         if let BodySize::Sized(bytes) = body.size() {
@@ -95,7 +88,6 @@ pub fn without_body(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBo
 }
 
 /// The customer replied to another command than the one it was given: a fault of this program.
-#[must_use]
 pub fn unexpected_reply() -> Problem {
     Problem::ours("internal", "the customer replied to another command than the one it was given")
 }

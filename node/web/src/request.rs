@@ -42,7 +42,6 @@ pub struct ArrivingBody {
 
 impl ArrivingBody {
     /// A body that is read piece by piece, and may take as long as it likes.
-    #[must_use]
     pub fn stream(payload: web::Payload, options: &NodeOptions) -> Self {
         ArrivingBody { payload, pace: Pace::new(Duration::from_millis(options.stall_ms)), until: None }
     }
@@ -229,7 +228,6 @@ fn disk_problem(error: &io::Error) -> Problem {
 }
 
 /// Text without the mark that some systems put before UTF-8.
-#[must_use]
 pub fn without_mark(mut text: Bytes) -> Bytes {
     if text.starts_with(BYTE_ORDER_MARK) {
         text.advance(BYTE_ORDER_MARK.len());
@@ -365,7 +363,6 @@ impl From<JsonError> for Problem {
 }
 
 /// Whether bytes were no JSON, or JSON of another shape.
-#[must_use]
 pub fn json_code(error: &JsonError) -> &'static str {
     if error.is_malformed { "bad_json" } else { "bad_request" }
 }
@@ -416,7 +413,6 @@ fn segment(request: &HttpRequest, place: usize) -> Option<String> {
 }
 
 /// Text with its `%XX` read; `None` when one is not two hexadecimal digits, or the result is no UTF-8.
-#[must_use]
 pub fn percent_decoded(text: &str) -> Option<String> {
     // The library passes a malformed escape through unchanged.
     let is_escape =
@@ -426,7 +422,6 @@ pub fn percent_decoded(text: &str) -> Option<String> {
 }
 
 /// The header `Idempotency-Key`, with or without quotes. It stands in for an id that the body leaves out, and is checked as that.
-#[must_use]
 pub fn idempotency_key(request: &HttpRequest) -> Option<String> {
     let key = String::from_utf8_lossy(request.headers().get("idempotency-key")?.as_bytes());
     Some(key.trim().trim_matches('"').to_owned()).filter(|key| !key.is_empty())

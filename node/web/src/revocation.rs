@@ -35,7 +35,6 @@ pub fn end_body(request: &mut ServiceRequest, token: &Arc<KnownToken>) {
 }
 
 /// Breaks an answer off that is written while it is read.
-#[must_use]
 pub fn end_answer(response: ServiceResponse<BoxBody>, token: &Arc<KnownToken>) -> ServiceResponse<BoxBody> {
     response.map_body(|_, body| match body.size() {
         BodySize::Stream => BoxBody::new(RevocableAnswer { body, token: Arc::clone(token) }),

@@ -32,7 +32,6 @@ pub enum Method {
 
 impl Method {
     /// As in the request line.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             Method::Get => "GET",
@@ -185,7 +184,6 @@ pub struct RouteTable {
 
 impl RouteTable {
     /// Joins the routes of these features, in their order.
-    #[must_use]
     pub fn new(features: &'static [Feature]) -> RouteTable {
         let routes = || features.iter().flat_map(|feature| feature.routes);
         RouteTable {
@@ -200,7 +198,6 @@ impl RouteTable {
     }
 
     /// The features.
-    #[must_use]
     pub fn features(&self) -> &'static [Feature] {
         self.features
     }

@@ -75,7 +75,6 @@ pub async fn fold_page<S: Send + 'static>(
 
 /// A stored customer. `None` for an alias, whose customer has a row of its own, and for a customer that can't
 /// be read: a preflight counts those.
-#[must_use]
 pub fn open_customer(id: &str, stored: &StoredCustomer) -> Option<Customer> {
     let id = CustomerId::new(id)?;
     let snapshot = Snapshot::check_entry(Arc::clone(&stored.snapshot)).ok()?;

@@ -17,7 +17,6 @@ pub const SMALL_BYTES: usize = 64 << 10;
 const PACE_BYTES: usize = 16 << 10;
 
 /// The largest body that may carry a playbook: as a text in JSON a playbook is longer than by itself, twice at most.
-#[must_use]
 pub fn playbook_body_bytes_max(options: &NodeOptions) -> usize {
     options.playbook_bytes_max.saturating_mul(2)
 }
@@ -32,7 +31,6 @@ pub struct WaitingBytes {
 
 impl WaitingBytes {
     /// None yet. There is always room for the largest body, whatever `waiting_bytes_max` says.
-    #[must_use]
     pub fn new(options: &NodeOptions) -> Self {
         let largest = options.body_bytes_max.max(playbook_body_bytes_max(options));
         let needed = largest.saturating_add(largest / 3).saturating_add(SMALL_BYTES);
@@ -44,13 +42,11 @@ impl WaitingBytes {
     }
 
     /// Whether there is room for one more body or answer of this size.
-    #[must_use]
     pub fn has_room(&self, bytes: usize) -> bool {
         self.count.load(Ordering::Acquire).saturating_add(bytes) <= self.share(bytes)
     }
 
     /// What a caller hears for whom there is no room.
-    #[must_use]
     pub fn overloaded(&self) -> TurnError {
         let what = "the buffer memory for requests and responses is full because of slow clients";
         TurnError::Overloaded { what, retry_after_ms: self.retry_after_ms }
@@ -70,13 +66,11 @@ pub struct HeldBytes {
 
 impl HeldBytes {
     /// None yet.
-    #[must_use]
     pub fn none(waiting: &Arc<WaitingBytes>) -> Self {
         HeldBytes { waiting: Arc::clone(waiting), bytes: 0 }
     }
 
     /// How many.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.bytes
     }
@@ -123,13 +117,11 @@ pub struct Pace {
 
 impl Pace {
     /// Begins.
-    #[must_use]
     pub fn new(patience: Duration) -> Self {
         Pace { patience, waited: Duration::ZERO, bytes: 0 }
     }
 
     /// How much longer the node waits.
-    #[must_use]
     pub fn left(&self) -> Duration {
         self.patience.saturating_sub(self.waited)
     }

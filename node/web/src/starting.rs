@@ -27,13 +27,11 @@ pub struct StartGate {
 
 impl StartGate {
     /// A gate that is closed.
-    #[must_use]
     pub fn new(node: HeaderValue, wait: StartWait) -> Self {
         StartGate { core: Arc::default(), wait, node }
     }
 
     /// The node's name, for every answer.
-    #[must_use]
     pub fn node(&self) -> HeaderValue {
         self.node.clone()
     }
@@ -59,7 +57,6 @@ pub struct ThreadGate {
 
 impl ThreadGate {
     /// Has no core yet.
-    #[must_use]
     pub fn new(gate: StartGate) -> Self {
         ThreadGate { gate, core: OnceCell::new() }
     }

@@ -28,7 +28,6 @@ pub struct Signs(BTreeMap<String, i64>);
 
 impl Signs {
     /// A member that has given a sign since `before`.
-    #[must_use]
     pub fn newer_than(&self, before: &Signs) -> Option<&str> {
         let (node, _) = self.0.iter().find(|(node, at)| before.0.get(*node) != Some(at))?;
         Some(node)

@@ -24,7 +24,6 @@ const TURNS_AT_ONCE: usize = 64;
 
 impl SharedLog<'_> {
     /// The turns of the own log that are in doubt.
-    #[must_use]
     pub fn count_in_doubt(self) -> usize {
         self.with_own(|own| own.in_doubt().count()).unwrap_or(0)
     }

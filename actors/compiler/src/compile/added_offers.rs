@@ -18,7 +18,6 @@ const ADDED: u32 = 1;
 const ROUNDS_MAX: usize = 4;
 
 /// Where everything of the added offer with this place in the list has to stand.
-#[must_use]
 pub fn position_of(place: usize) -> FilePosition {
     FilePosition { file: ADDED, line: u32::try_from(place).unwrap_or(u32::MAX) }
 }

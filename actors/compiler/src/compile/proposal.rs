@@ -70,7 +70,6 @@ pub fn propose(
 }
 
 /// Whether the offers of a partner in a playbook are these, whatever their order.
-#[must_use]
 pub fn is_in_force(partner: &str, in_force: &Source, files: &[(String, String)]) -> bool {
     let mut findings = Findings::of_stored();
     let nodes = text::read_all(files, &mut findings);

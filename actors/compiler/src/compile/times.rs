@@ -63,7 +63,6 @@ pub fn duration(text: &Text, about: &str, findings: &mut Findings) -> Option<i64
 }
 
 /// `7d` in milliseconds; `None`: it is no duration.
-#[must_use]
 pub fn duration_ms(text: &str) -> Option<i64> {
     let text = text.trim();
     let unit_at = text.len() - text.chars().next_back()?.len_utf8();
@@ -165,7 +164,6 @@ pub fn span(text: &Text, about: &str, look_up: &mut LookUp<'_>) -> Option<(u16, 
 }
 
 /// `09:00-18:00` in minutes after midnight; `None`: it is no stretch of a day.
-#[must_use]
 pub fn span_minutes(text: &str) -> Option<(u16, u16)> {
     let (from, to) = text.split_once('-')?;
     let (from, to) = (minute_of_day(from)?, minute_of_day(to)?);

@@ -62,7 +62,6 @@ impl<'a> Fields<'a> {
     }
 
     /// Where the map begins.
-    #[must_use]
     pub fn at(&self) -> FilePosition {
         self.at
     }
@@ -279,7 +278,6 @@ impl<'a> Fields<'a> {
     }
 
     /// A node as a loose value.
-    #[must_use]
     pub fn loose(&self, node: &Node) -> Value {
         match &node.kind {
             NodeKind::Null => Value::Null,

@@ -175,7 +175,6 @@ fn name(kind: NodeKind) -> Option<String> {
 }
 
 /// What an unquoted scalar means: the core schema of YAML 1.2.2, section 10.3.2.
-#[must_use]
 pub fn plain(text: &str) -> NodeKind {
     match text {
         "" | "~" | "null" | "Null" | "NULL" => return NodeKind::Null,

@@ -30,7 +30,6 @@ pub enum MembershipChange {
 
 impl Customer {
     /// The number of the last load of a list that named the customer; `None`: it is no member.
-    #[must_use]
     pub fn listed_by(&self, tag: TagNumber) -> Option<i64> {
         match self.tags.get(tag)?.value {
             TagValue::Int(load) => Some(load),
@@ -39,7 +38,6 @@ impl Customer {
     }
 
     /// The ids of the lists that the customer is on.
-    #[must_use]
     pub fn lists(&self, playbook: &Playbook) -> Vec<Name> {
         let is_on = |audience: &Audience| audience.list_tag().and_then(|tag| self.listed_by(tag)).is_some();
         playbook.audiences.iter().filter(|(_, audience)| is_on(audience)).map(|(id, _)| id.clone()).collect()

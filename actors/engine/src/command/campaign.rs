@@ -40,7 +40,6 @@ pub struct Forecast {
 
 impl Customer {
     /// Evaluates a run's request without taking a decision. Knows nothing of blocklists and totals.
-    #[must_use]
     pub fn forecast(&self, question: &DecisionRequest, active: &Active, now: Timestamp) -> Forecast {
         let decide = |question: &DecisionRequest, now| {
             let turn = Turn { active, now, before: &[], left: &[], addresses: None };

@@ -55,7 +55,6 @@ impl Customer {
 
     /// Whether anything but opt-outs is known of the customer, and it is no anonymous visitor. An opt-out for an unknown id may have been
     /// meant for somebody else.
-    #[must_use]
     pub fn is_known(&self) -> bool {
         if self.is_visitor() {
             return false;

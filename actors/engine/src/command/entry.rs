@@ -38,7 +38,6 @@ pub enum EntryAfter {
 
 impl StoredEntry {
     /// What is kept under the id.
-    #[must_use]
     pub fn open(id: &CustomerId, kept: &Snapshot) -> StoredEntry {
         match kept.bytes().first() {
             Some(&ALIAS_VERSION) => StoredEntry::Alias(

@@ -57,7 +57,6 @@ impl Customer {
     }
 
     /// Until when our own contacts keep the customer engaged; `None`: not now. Service messages engage nobody.
-    #[must_use]
     pub fn engaged_until(&self, playbook: &Playbook, now: Timestamp) -> Option<Timestamp> {
         let engaged_for_ms = playbook.off_limits.as_ref()?.engaged_for_ms;
         let ours = self.contacts.about(|contact| {
@@ -77,7 +76,6 @@ impl Customer {
 }
 
 /// Our id for the contact that has this id in that tool.
-#[must_use]
 pub fn external_contact_id(source: &str, id: &str) -> String {
     format!("x-{:032x}", xxhash_rust::xxh3::xxh3_128(format!("{source}\n{id}").as_bytes()))
 }

@@ -67,7 +67,6 @@ pub struct BlocklistEntries {
 
 impl JournalRecord {
     /// The kind of its fact.
-    #[must_use]
     pub fn kind(&self) -> FactKind {
         match self {
             JournalRecord::Erasure(_) => FactKind::Erasure,
@@ -77,7 +76,6 @@ impl JournalRecord {
     }
 
     /// The reserved entry that writes it.
-    #[must_use]
     pub fn entry(&self) -> CustomerId {
         let first = match self {
             JournalRecord::Erasure(erasure) => erasure.hashes.first().or(erasure.subject_hashes.first()),

@@ -467,7 +467,6 @@ pub struct Response {
 
 impl Response {
     /// What became of a contact, or what its customer says to it, where the node itself found that out.
-    #[must_use]
     pub fn to_contact(contact_id: &str, kind: ResponseKind, at: Timestamp) -> Response {
         Response {
             contact_id: Some(contact_id.to_owned()),

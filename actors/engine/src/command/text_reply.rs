@@ -369,7 +369,6 @@ pub struct TextOutcome {
 
 impl TextOutcome {
     /// A text that has changed nothing yet.
-    #[must_use]
     pub fn nothing(means: Meaning, matched: bool) -> Self {
         TextOutcome {
             means,

@@ -193,7 +193,6 @@ pub struct OpenDecision {
 
 impl Customer {
     /// Everything known, as it stands at `now`.
-    #[must_use]
     pub fn view(&self, playbook: &Playbook, now: Timestamp) -> CustomerView {
         let zone = self.zone(playbook, now);
         let sending = SendingSpan { from: now, until: now.plus_ms(CONTACT_LIVES_MS) };

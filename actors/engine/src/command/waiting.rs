@@ -47,7 +47,6 @@ pub enum WaitReason {
 
 impl WaitReason {
     /// The word used in answers.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             WaitReason::GatewayDown => "gateway_down",
@@ -63,7 +62,6 @@ impl WaitReason {
     }
 
     /// Whether it leaves as soon as its gateway takes it.
-    #[must_use]
     pub fn is_up_to_gateway(self) -> bool {
         matches!(self, WaitReason::GatewayDown | WaitReason::Retry | WaitReason::InHand)
     }
@@ -95,7 +93,6 @@ impl KeptBack {
     ];
 
     /// For people, and for [`KeptBack::of`].
-    #[must_use]
     pub fn sentence(self) -> &'static str {
         match self {
             KeptBack::GatewayFails => "the gateway has failed several times in a row",
@@ -107,7 +104,6 @@ impl KeptBack {
     }
 
     /// What a message's last error says; `None`: it is the gateway's.
-    #[must_use]
     pub fn of(last_error: &str) -> Option<Self> {
         KeptBack::ALL.into_iter().find(|one| one.sentence() == last_error)
     }
@@ -153,7 +149,6 @@ pub struct PendingDispatch {
 
 impl Customer {
     /// Everything that waits to leave to this customer, or to billing for it, in the order in which it was decided.
-    #[must_use]
     pub fn pending_dispatches(&self, playbook: &Playbook, now: Timestamp) -> Vec<PendingDispatch> {
         let messages = self.outbox.waiting().filter_map(|message| {
             // A message without its contact is dropped by its next turn.

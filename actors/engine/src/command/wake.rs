@@ -20,7 +20,6 @@ pub struct DueMoves {
 
 impl DueMoves {
     /// From what was due before a turn to what is due after it.
-    #[must_use]
     pub fn between(before: Option<Timestamp>, after: Option<Timestamp>) -> Self {
         if before == after {
             return DueMoves::default();
@@ -38,7 +37,6 @@ impl DueMoves {
     }
 
     /// Whether nothing moves.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.noted.is_none() && self.done.is_empty()
     }

@@ -30,13 +30,11 @@ pub struct UsedAddresses(pub Vec<UsedAddress>);
 
 impl UsedAddresses {
     /// Whether there are none.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Where the contact went that was reserved at this time.
-    #[must_use]
     pub fn of_contact(&self, channel: &str, reserved_at: Timestamp) -> Option<&str> {
         let used = self.0.iter().rfind(|one| *one.channel == *channel && one.since <= reserved_at)?;
         Some(&used.address)
@@ -73,7 +71,6 @@ pub struct Address {
 impl Customer {
     /// The customer's address on a channel with `to`. It needs no consent to profiling, and may be in a private tag. A value that
     /// one of the channel's blocklists could not be checked for is no address.
-    #[must_use]
     pub fn address(&self, channel: &Name, playbook: &Playbook, now: Timestamp) -> Option<Address> {
         let written = match playbook.address_source(channel)? {
             AddressSource::Tag(tag) => match self.fresh_tag(tag, playbook, now)? {

@@ -44,7 +44,6 @@ impl Customer {
     }
 
     /// When the customer wants its next turn; `None`: not by itself.
-    #[must_use]
     pub fn next_due(&self) -> Option<Timestamp> {
         earliest(&self.outbox, &self.journeys, &self.billing)
     }

@@ -40,7 +40,6 @@ pub(crate) struct Merged {
 
 impl Alias {
     /// The customer that it was before it was merged into another.
-    #[must_use]
     pub fn kept_customer(&self) -> Option<&[u8]> {
         self.merged.as_ref().map(|merged| &merged.kept[..]).filter(|kept| !kept.is_empty())
     }

@@ -60,7 +60,6 @@ pub struct BillingState {
 
 impl Instruction {
     /// The key under which it is sent, however often and by whomever.
-    #[must_use]
     pub fn key(&self) -> String {
         let text = format!("{}\n{}", self.holder.as_str(), self.entry.id());
         format!("b-{:032x}", xxhash_rust::xxh3::xxh3_128(text.as_bytes()))
@@ -69,31 +68,26 @@ impl Instruction {
 
 impl Billing {
     /// Whether nothing more fits in.
-    #[must_use]
     pub fn is_full(&self) -> bool {
         self.waiting.len() >= WAITING_MAX
     }
 
     /// Whether nothing waits.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
 
     /// When the first one wants its next attempt.
-    #[must_use]
     pub fn next_at(&self) -> Option<Timestamp> {
         self.waiting.first().map(|one| one.next_at)
     }
 
     /// What waits, in the order in which it is told.
-    #[must_use]
     pub fn waiting(&self) -> &[PendingInstruction] {
         &self.waiting
     }
 
     /// How far billing is behind.
-    #[must_use]
     pub fn state(&self) -> BillingState {
         let first = self.waiting.first();
         BillingState {

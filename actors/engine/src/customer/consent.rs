@@ -34,7 +34,6 @@ pub struct Consents {
 
 impl Consents {
     /// Whether messages of this purpose may go by this channel now.
-    #[must_use]
     pub fn permits(&self, purpose: &str, channel: &str, bases: &DefaultBases, now: Timestamp) -> bool {
         !needs_consent(purpose)
             || self.granted(purpose, channel, now)
@@ -42,31 +41,26 @@ impl Consents {
     }
 
     /// Whether tags may be used to decide.
-    #[must_use]
     pub fn permits_profiling(&self, channel: &str, bases: &DefaultBases, now: Timestamp) -> bool {
         self.permits(PROFILING, channel, bases, now)
     }
 
     /// Whether it may be noted where the customer is.
-    #[must_use]
     pub fn permits_location(&self, bases: &DefaultBases, now: Timestamp) -> bool {
         self.permits(LOCATION, ANY_CHANNEL, bases, now)
     }
 
     /// Whether what was consented to under this purpose, whatever the channel, may be kept and used.
-    #[must_use]
     pub fn permits_use(&self, purpose: &str, now: Timestamp) -> bool {
         self.granted(purpose, ANY_CHANNEL, now)
     }
 
     /// All records, oldest first.
-    #[must_use]
     pub fn history(&self) -> &[ConsentRecord] {
         &self.records
     }
 
     /// The record in force for each purpose and channel named so far, as recorded.
-    #[must_use]
     pub fn current(&self) -> Vec<ConsentRecord> {
         let mut current: Vec<ConsentRecord> = Vec::new();
         for record in &self.records {
@@ -81,7 +75,6 @@ impl Consents {
     }
 
     /// Whether a record adds something: one that is there already does not.
-    #[must_use]
     pub fn is_news(&self, record: &ConsentRecord) -> bool {
         !self.records.contains(record)
     }
@@ -95,7 +88,6 @@ impl Consents {
 
     /// The oldest no that stands against a yes without a time, and that the yes would undo if it counted from now on: a withdrawal, or
     /// what another source was told. Who repeats what was once granted has not asked the customer again.
-    #[must_use]
     pub fn standing_against(&self, undated: &ConsentRecord) -> Option<&ConsentRecord> {
         let may_undo = |no: &ConsentRecord| no.state == ConsentState::Denied && no.source == undated.source;
         let is_no = |one: &&ConsentRecord| {
@@ -122,7 +114,6 @@ impl Consents {
 
     /// What STOP took by this channel and nobody has decided on since: the grant of each purpose as it was. Where a default basis
     /// applied, the STOP itself stands for it.
-    #[must_use]
     pub fn taken_by_stop(&self, channel: &str, bases: &DefaultBases, now: Timestamp) -> Vec<&ConsentRecord> {
         let stops = self.records.iter().filter(|one| is_stop(one) && is_same_word(&one.channel, channel));
         let mut taken: Vec<&ConsentRecord> = Vec::new();
@@ -144,7 +135,6 @@ impl Consents {
     }
 
     /// The time of the latest grant that an opt-out has to end although it is dated after `now`: its sender's clock ran ahead.
-    #[must_use]
     pub fn grant_ahead_of(&self, opt_out: &ConsentRecord, now: Timestamp) -> Option<Timestamp> {
         let ahead = self.records.iter().filter(|one| one.state == ConsentState::Granted && one.at > now);
         let overlaps = |one: &ConsentRecord| {
@@ -157,7 +147,6 @@ impl Consents {
     }
 
     /// What a no means that was noted for a channel that the playbook does not have, and is not noted yet.
-    #[must_use]
     pub fn unheeded(&self, words: &Vocabulary) -> Vec<ConsentRecord> {
         let named = self.records.iter().filter(|record| !words.purposes.lacks(&record.purpose));
         named.flat_map(|record| words.meanings(record, &[])).filter(|meant| self.is_news(meant)).collect()
@@ -185,7 +174,6 @@ impl Consents {
     }
 
     /// Grants that are in force no more because it was not this customer who gave them.
-    #[must_use]
     pub fn given_back(&self) -> &[ConsentRecord] {
         &self.given_back
     }

@@ -126,20 +126,17 @@ pub struct ContactProgress {
 impl ContactProgress {
     /// Whether its slot is taken: until a receipt gives it back. A contact of which nothing is ever heard keeps its
     /// slot, so that a gateway without receipts can't lead to one message too many.
-    #[must_use]
     pub fn holds_slot(self) -> bool {
         !self.heard.gave_slot_back()
     }
 
     /// Whether the customer said yes to it.
-    #[must_use]
     pub fn accepted(self) -> bool {
         self.heard.has(ResponseKind::Accepted)
     }
 
     /// The stretch of time in which it was, or may yet be, sent: first and last moment. Only a receipt of the sending
     /// itself says when it was; any other says that it was sent by then.
-    #[must_use]
     pub fn span(self) -> (Timestamp, Timestamp) {
         let last = self.expires_at.plus_ms(-1).max(self.reserved_at);
         match self.sent_at {
@@ -220,7 +217,6 @@ impl From<&playbook::offer::Offer> for ContactSubject {
 
 impl Contact {
     /// Takes a slot.
-    #[must_use]
     pub fn reserve(reservation: Reservation, about: ContactSubject) -> Self {
         Contact {
             id: reservation.id,
@@ -246,7 +242,6 @@ impl Contact {
     }
 
     /// Who carries it: the channel's provider, or the channel itself.
-    #[must_use]
     pub fn provider(&self) -> &Name {
         self.provider.as_ref().unwrap_or(&self.channel)
     }
@@ -282,32 +277,27 @@ impl Contact {
     }
 
     /// How far it has come.
-    #[must_use]
     pub fn progress(&self) -> ContactProgress {
         let Contact { reserved_at, expires_at, sent_at, heard, .. } = *self;
         ContactProgress { reserved_at, expires_at, sent_at, heard }
     }
 
     /// Whether its slot is taken ([`ContactProgress::holds_slot`]).
-    #[must_use]
     pub fn holds_slot(&self) -> bool {
         self.progress().holds_slot()
     }
 
     /// Whether this was heard of it.
-    #[must_use]
     pub fn has_heard(&self, kind: ResponseKind) -> bool {
         self.heard.has(kind)
     }
 
     /// When it was, or may yet be, sent ([`ContactProgress::span`]).
-    #[must_use]
     pub fn span(&self) -> (Timestamp, Timestamp) {
         self.progress().span()
     }
 
     /// The furthest state reached.
-    #[must_use]
     pub fn state(&self, now: Timestamp) -> &'static str {
         use ResponseKind::{Accepted, Cancelled, Clicked, Delivered, Expired, Failed, Seen, Sent};
         let any = |kinds: &[ResponseKind]| kinds.iter().any(|kind| self.heard.has(*kind));
@@ -334,7 +324,6 @@ impl Contact {
 
     /// What it is as evidence of its offer: shown once it was sent, unless it never arrived. Where the playbook gives the
     /// offer a time to be answered, silence says nothing before that is over.
-    #[must_use]
     pub fn outcomes(&self) -> Outcomes {
         let one = |kind| i64::from(self.heard.has(kind));
         let shown = self.sent_at.is_some() && self.holds_slot() && self.silent_at().is_none();
@@ -342,7 +331,6 @@ impl Contact {
     }
 
     /// The contact for a person to read.
-    #[must_use]
     pub fn view(&self, now: Timestamp) -> ContactView {
         ContactView {
             contact_id: self.id.clone(),
@@ -363,13 +351,11 @@ impl Contact {
     }
 
     /// The contact as a row beside its customer.
-    #[must_use]
     pub fn to_row(&self) -> Vec<u8> {
         msgpack::to_vec(self)
     }
 
     /// Whether something shows that it reached the customer.
-    #[must_use]
     pub fn has_arrived(&self) -> bool {
         self.heard.arrived()
     }
@@ -393,7 +379,6 @@ pub struct Unit {
 
 impl Unit {
     /// Names the total and its window: no two windows share a name.
-    #[must_use]
     pub fn name(&self) -> Name {
         match (self.from, self.to) {
             (Some(from), Some(to)) => format!("{}@{}-{}", self.cap, from.ms(), to.ms()).into(),
@@ -402,13 +387,11 @@ impl Unit {
     }
 
     /// Whether it is of a cap that a few customers share, whose id is followed by the hash of what they share.
-    #[must_use]
     pub fn is_shared(&self) -> bool {
         self.cap.rsplit_once('/').is_some_and(|(_, hash)| hash.len() == 32)
     }
 
     /// Whether a contact sent in this stretch of time (first and last moment) counts in the window.
-    #[must_use]
     pub fn reached_by(&self, (first, last): (Timestamp, Timestamp)) -> bool {
         self.from.is_none_or(|from| last >= from) && self.to.is_none_or(|to| first < to)
     }

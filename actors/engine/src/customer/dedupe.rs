@@ -210,25 +210,21 @@ pub struct IdHash(u64);
 
 impl IdHash {
     /// The identity of an event: its source and id.
-    #[must_use]
     pub fn event(source: &str, id: &str) -> Self {
         IdHash::of(&["event", source, id])
     }
 
     /// The identity of a response.
-    #[must_use]
     pub fn response(id: &str) -> Self {
         IdHash::of(&["response", id])
     }
 
     /// The identity of a response without an id of its own: the same word about the same offer of the same decision.
-    #[must_use]
     pub fn nameless_response(decision_id: &str, offer: &str, word: &str) -> Self {
         IdHash::of(&["nameless", decision_id, offer, word])
     }
 
     /// The identity of a request for a decision.
-    #[must_use]
     pub fn request(id: &str) -> Self {
         IdHash::of(&["request", id])
     }
@@ -262,7 +258,6 @@ pub struct CallContents(u32);
 
 impl CallContents {
     /// Of these parts, in this order.
-    #[must_use]
     pub fn of(parts: &[&str]) -> Self {
         CallContents(hash_of(parts) as u32)
     }
@@ -281,7 +276,6 @@ pub enum UsedFor {
 
 impl RecentIds {
     /// Whether the event was heard before.
-    #[must_use]
     pub fn knows_event(&self, id: IdHash) -> bool {
         self.events.knows(id.0)
     }
@@ -292,7 +286,6 @@ impl RecentIds {
     }
 
     /// Whether the response was heard before.
-    #[must_use]
     pub fn knows_response(&self, id: IdHash) -> bool {
         self.responses.knows(id.0)
     }
@@ -303,7 +296,6 @@ impl RecentIds {
     }
 
     /// What came under an id that was heard before, of a response or a request.
-    #[must_use]
     pub fn used_for(&self, id: IdHash, contents: CallContents) -> UsedFor {
         let asked = id.with(contents);
         let is_of_id = |hash: u64| (hash ^ asked) & CONTENTS_OF == 0;
@@ -322,7 +314,6 @@ impl RecentIds {
     }
 
     /// The decision that answered a request before.
-    #[must_use]
     pub fn answer(&self, request: IdHash) -> Option<&str> {
         self.answered.iter().find(|(hash, _, _)| *hash == request.0).map(|(_, decision, _)| decision.as_str())
     }

@@ -169,7 +169,6 @@ impl Derivations {
     }
 
     /// The tag's value now and the time of the newest event in it; `None` while there is no value.
-    #[must_use]
     pub fn value(
         &self,
         tag: TagNumber,
@@ -189,7 +188,6 @@ impl Derivations {
     }
 
     /// Whether the tag is made of months of which one or more had no event.
-    #[must_use]
     pub fn lacks_a_month(&self, tag: TagNumber, derived: &Derived, present: &LocalNow) -> bool {
         match (self.parts.get(tag), derived) {
             (Some(DerivationState::Months(part)), Derived::Months(pick)) => {
@@ -200,7 +198,6 @@ impl Derivations {
     }
 
     /// Tags that say where the customer is.
-    #[must_use]
     pub fn place_tags(&self) -> Vec<TagNumber> {
         self.parts
             .iter()
@@ -215,19 +212,16 @@ impl Derivations {
     }
 
     /// The time of the newest event in the tag.
-    #[must_use]
     pub fn newest(&self, tag: TagNumber) -> Option<Timestamp> {
         self.parts.get(tag)?.newest()
     }
 
     /// Whether the tag moves with time.
-    #[must_use]
     pub fn moves(&self, tag: TagNumber) -> bool {
         self.parts.get(tag).is_some_and(|part| !matches!(part, DerivationState::Ledger(_)))
     }
 
     /// The tags that move with time.
-    #[must_use]
     pub fn moving_tags(&self) -> Vec<TagNumber> {
         self.parts
             .iter()
@@ -242,7 +236,6 @@ impl Derivations {
     }
 
     /// Whether both keep the same of the tag.
-    #[must_use]
     pub fn alike(&self, other: &Derivations, tag: TagNumber) -> bool {
         self.parts.get(tag) == other.parts.get(tag)
     }
@@ -274,7 +267,6 @@ impl Derivations {
 }
 
 /// The hash by which a thing is told from others; numbers that are equal are one thing.
-#[must_use]
 pub fn thing_hash(thing: Scalar<'_>) -> u64 {
     let number = |number: f64| xxh3_64(&[b"n".as_slice(), &(number + 0.0).to_bits().to_le_bytes()].concat());
     match thing {

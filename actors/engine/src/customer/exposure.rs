@@ -85,13 +85,11 @@ impl Exposures {
     }
 
     /// Whether hearing anything of an offer could be news.
-    #[must_use]
     pub fn knows(&self, offer: &str) -> bool {
         self.0.iter().any(|one| *one.offer == *offer)
     }
 
     /// The channel that showed an offer first; `None`: none did, or several.
-    #[must_use]
     pub fn only_channel(&self, offer: &str) -> Option<&Name> {
         let mut channels = self.0.iter().filter(|one| *one.offer == *offer).map(|one| &one.channel);
         channels.next().filter(|_| channels.next().is_none())
@@ -123,7 +121,6 @@ impl Exposures {
     }
 
     /// Whether nothing was shown.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -69,7 +69,6 @@ impl FactKind {
     ];
 
     /// The word of the API, which is stored as well.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             FactKind::Decision => "decision",
@@ -145,7 +144,6 @@ pub enum FactValue {
 
 impl FactFields {
     /// Nothing yet.
-    #[must_use]
     pub fn new() -> Self {
         FactFields::default()
     }
@@ -158,7 +156,6 @@ impl FactFields {
     }
 
     /// A text by its name.
-    #[must_use]
     pub fn text(&self, name: &str) -> Option<&Name> {
         self.0.iter().find_map(|(known, value)| match value {
             FactValue::Text(text) if *known == name => Some(text),
@@ -167,7 +164,6 @@ impl FactFields {
     }
 
     /// A list of names by its name.
-    #[must_use]
     pub fn names(&self, name: &str) -> Option<&[Name]> {
         self.0.iter().find_map(|(known, value)| match value {
             FactValue::Names(names) if *known == name => Some(&names[..]),
@@ -183,13 +179,11 @@ impl FactFields {
     }
 
     /// Whether this is there and true.
-    #[must_use]
     pub fn flag(&self, name: &str) -> bool {
         self.0.iter().any(|(known, value)| *known == name && *value == FactValue::Bool(true))
     }
 
     /// Adds a value where there is one. An empty text is none.
-    #[must_use]
     pub fn with_some(self, name: &'static str, value: Option<impl Into<FactValue>>) -> Self {
         match value.map(Into::into) {
             Some(FactValue::Text(text)) if text.is_empty() => self,
@@ -259,7 +253,6 @@ impl From<Vec<FactFields>> for FactValue {
 
 /// The facts of one turn as stored: what happened, and apart from it whose words and ids. Each is one MessagePack value: a list,
 /// or for a turn with a decision a byte string that holds the list packed.
-#[must_use]
 pub fn encode(facts: &[Fact]) -> (Vec<u8>, Vec<u8>) {
     if facts.iter().any(|fact| fact.kind == FactKind::Decision) {
         let wrap = |packed: Vec<u8>| msgpack::to_vec(Bytes::new(&packed));
@@ -276,7 +269,6 @@ pub fn append_revision(personal: &mut Vec<u8>, revision: u64) {
 }
 
 /// What [`append_revision`] added; `None` for an erased customer, and for a turn of the first releases.
-#[must_use]
 pub fn revision(personal: &[u8]) -> Option<u64> {
     let mut reader = msgpack::Reader::new(personal);
     reader.read::<serde::de::IgnoredAny>().and_then(|_| reader.read()).ok()

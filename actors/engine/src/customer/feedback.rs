@@ -56,7 +56,6 @@ impl Feedback {
     }
 
     /// All words, oldest first.
-    #[must_use]
     pub fn all(&self) -> &[AgentFeedback] {
         &self.words
     }

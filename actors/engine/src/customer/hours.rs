@@ -26,14 +26,12 @@ impl Hours {
     }
 
     /// Looks counted.
-    #[must_use]
     pub fn count(&self) -> u32 {
         self.looks.iter().map(|(_, looks)| u32::from(*looks)).sum()
     }
 
     /// The hours with looks, those with most in front; none while there are fewer than so many in all. An hour counts twice and its
     /// neighbours once, since nobody looks by the clock; of equal ones the earliest of the day comes first.
-    #[must_use]
     pub fn by_looks(&self, looks_min: u32) -> Vec<u8> {
         if self.looks.is_empty() || self.count() < looks_min {
             return Vec::new();

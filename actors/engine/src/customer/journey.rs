@@ -103,7 +103,6 @@ pub struct ChangedTags {
 
 impl ChangedTags {
     /// Whether nothing did.
-    #[must_use]
     pub fn is_still(&self) -> bool {
         self.tags.is_empty() && !self.products
     }
@@ -191,31 +190,26 @@ impl Journeys {
     }
 
     /// The last journey that found no room.
-    #[must_use]
     pub fn turned_away(&self) -> Option<&MissedJourney> {
         self.turned_away.as_ref()
     }
 
     /// Whether nothing is under way.
-    #[must_use]
     pub fn is_idle(&self) -> bool {
         self.under_way.is_empty()
     }
 
     /// When the first of them goes on by itself.
-    #[must_use]
     pub fn next_at(&self) -> Option<Timestamp> {
         self.under_way.iter().flat_map(|one| [one.due_at, one.asks_at]).flatten().min()
     }
 
     /// Whether some step offers this now.
-    #[must_use]
     pub fn offers(&self, offer: &str) -> bool {
         self.offering(offer).is_some()
     }
 
     /// The way whose step offers this now.
-    #[must_use]
     pub fn offering(&self, offer: &str) -> Option<&JourneyInstance> {
         self.under_way.iter().find(|one| one.offer.as_deref() == Some(offer))
     }

@@ -10,7 +10,6 @@ use playbook::{Playbook, Tag, TagNumber};
 
 impl Customer {
     /// Whether the tag's lawful basis is there now.
-    #[must_use]
     pub fn may_use(&self, tag: &Tag, now: Timestamp) -> bool {
         let consent = tag.basis.as_deref().and_then(|basis| basis.consent.as_deref());
         consent.is_none_or(|purpose| self.consents.permits_use(purpose, now))
@@ -28,7 +27,6 @@ impl Customer {
     }
 
     /// Tags whose lawful basis is not in force now.
-    #[must_use]
     pub fn barred(&self, playbook: &Playbook, now: Timestamp) -> Vec<TagNumber> {
         let barred =
             |number: &&TagNumber| playbook.tags.get(number).is_some_and(|tag| !self.may_use(tag, now));

@@ -71,7 +71,6 @@ pub struct Life(Option<Ordered<Option<InStage>, LifeMove>>);
 
 impl Life {
     /// The stage, if the customer was heard of.
-    #[must_use]
     pub fn stage(&self) -> Option<InStage> {
         self.0.as_ref()?.state()
     }
@@ -105,7 +104,6 @@ impl Life {
     }
 
     /// Both, every move in its place. Where the oldest moves of both are settled, the one with the newer move.
-    #[must_use]
     pub fn united(&self, other: &Life) -> Life {
         let (Some(ours), Some(theirs)) = (&self.0, &other.0) else {
             return if self.0.is_some() { self.clone() } else { other.clone() };

@@ -92,7 +92,6 @@ pub enum OrderState {
 
 impl OrderState {
     /// The word used in answers.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             OrderState::Waiting => "waiting",
@@ -127,13 +126,11 @@ impl From<&JourneyInstance> for JourneyWay {
 
 impl Order {
     /// Whether its result is not known yet.
-    #[must_use]
     pub fn is_open(&self) -> bool {
         matches!(self.state, OrderState::Waiting | OrderState::Taken)
     }
 
     /// When its result is known at the latest.
-    #[must_use]
     pub fn ends_by(&self) -> Timestamp {
         let last = if self.state == OrderState::Taken { self.changed_at } else { self.give_up_at };
         self.next_at.unwrap_or(last).max(last.plus_ms(self.report_within_ms.unwrap_or(0)))
@@ -157,13 +154,11 @@ pub struct Orders(Vec<Order>);
 
 impl Orders {
     /// All that are known, oldest first.
-    #[must_use]
     pub fn all(&self) -> &[Order] {
         &self.0
     }
 
     /// One of them by its key.
-    #[must_use]
     pub fn get(&self, key: &str) -> Option<&Order> {
         self.0.iter().find(|order| *order.key == *key)
     }
@@ -173,7 +168,6 @@ impl Orders {
     }
 
     /// The order that the acceptance of this offer of this decision made.
-    #[must_use]
     pub fn of_acceptance(&self, decision_id: &str, offer: &str) -> Option<&Order> {
         let is_of = |order: &&Order| {
             order.decision_id.as_deref() == Some(decision_id) && order.offer.as_deref() == Some(offer)
@@ -182,19 +176,16 @@ impl Orders {
     }
 
     /// The last order of this kind that a journey made or waits for.
-    #[must_use]
     pub fn of_journey(&self, way: &JourneyWay, order: &str) -> Option<&Order> {
         self.0.iter().rfind(|one| one.journey.as_ref() == Some(way) && *one.order == *order)
     }
 
     /// When the first of them wants a turn.
-    #[must_use]
     pub fn next_at(&self) -> Option<Timestamp> {
         self.0.iter().filter_map(|order| order.next_at).min()
     }
 
     /// Whether no more fit in.
-    #[must_use]
     pub fn are_full(&self) -> bool {
         self.0.iter().filter(|order| order.is_open()).count() >= OPEN_MAX
     }
@@ -207,7 +198,6 @@ impl Orders {
     }
 
     /// Whether there are results to forget.
-    #[must_use]
     pub fn has_old(&self, now: Timestamp) -> bool {
         self.0.iter().any(|order| order.is_old(now))
     }

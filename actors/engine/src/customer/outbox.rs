@@ -131,7 +131,6 @@ pub enum OutboundContent {
 
 impl Outbox {
     /// The earliest moment at which something in it wants a turn.
-    #[must_use]
     pub fn next_at(&self) -> Option<Timestamp> {
         let waiting = self.waiting.iter().map(|one| one.next_at);
         let deferred = self.deferred.iter().map(|one| one.next_at);
@@ -139,13 +138,11 @@ impl Outbox {
     }
 
     /// The earliest moment at which a message wants its next attempt.
-    #[must_use]
     pub fn next_message_at(&self) -> Option<Timestamp> {
         self.waiting.iter().map(|one| one.next_at).min()
     }
 
     /// Whether nothing more fits in.
-    #[must_use]
     pub fn is_full(&self) -> bool {
         self.waiting.len() + self.deferred.len() >= OUTBOX_MAX
     }
@@ -180,7 +177,6 @@ impl Outbox {
     }
 
     /// What was given up, oldest first.
-    #[must_use]
     pub fn unsent(&self) -> &[UnsentMessage] {
         &self.unsent
     }
@@ -192,14 +188,12 @@ impl Outbox {
     }
 
     /// Whether a message waits, or was given up and can be sent anew.
-    #[must_use]
     pub fn knows(&self, contact_id: &str) -> bool {
         let given_up = |one: &UnsentMessage| one.contact_id.as_deref() == Some(contact_id);
         self.message(contact_id).is_some() || self.unsent.iter().any(given_up)
     }
 
     /// A message that waits.
-    #[must_use]
     pub fn message(&self, contact_id: &str) -> Option<&WaitingMessage> {
         self.waiting.iter().find(|one| one.contact_id == contact_id)
     }
@@ -225,7 +219,6 @@ impl Outbox {
     }
 
     /// Answers that are awaited.
-    #[must_use]
     pub fn awaited(&self) -> &[AwaitedAnswer] {
         &self.awaited
     }
@@ -254,7 +247,6 @@ impl Outbox {
     }
 
     /// Whether a message waits that has certainly not been sent yet.
-    #[must_use]
     pub fn holds_back(&self, contact_id: &str) -> bool {
         self.message(contact_id).is_some_and(|message| !message.is_doubtful())
     }
@@ -305,7 +297,6 @@ impl Outbox {
     }
 
     /// Whether something was given up so long ago that nobody asks any more.
-    #[must_use]
     pub fn has_old(&self, now: Timestamp) -> bool {
         self.unsent.iter().any(|one| now.since_ms(one.at) > UNSENT_KEPT_MS)
     }
@@ -316,7 +307,6 @@ impl Outbox {
     }
 
     /// Whether nothing waits and nothing was given up.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         let Outbox { waiting, deferred, unsent, awaited } = self;
         waiting.is_empty() && deferred.is_empty() && unsent.is_empty() && awaited.is_empty()
@@ -337,13 +327,11 @@ impl WaitingMessage {
     }
 
     /// The campaign run that decided it.
-    #[must_use]
     pub fn run(&self) -> Option<&Name> {
         Some(&self.question.as_ref()?.run.as_ref()?.run)
     }
 
     /// Whether it may have been sent.
-    #[must_use]
     pub fn is_doubtful(&self) -> bool {
         self.standing != DeliveryState::NotSent
     }
@@ -351,7 +339,6 @@ impl WaitingMessage {
 
 /// From this attempt to the next: twice as long each time, up to the adapter's most, and up to a quarter more, so that
 /// what failed together does not come again together. Always the same for the same key and attempt.
-#[must_use]
 pub fn patience_ms(key: &str, attempt: u32, adapter: &Adapter) -> i64 {
     let doublings = attempt.saturating_sub(1).min(20);
     let base = adapter.retry_first_ms.saturating_mul(1 << doublings).min(adapter.retry_most_ms);

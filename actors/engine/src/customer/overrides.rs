@@ -25,7 +25,6 @@ pub enum OverrideAction {
 
 impl OverrideAction {
     /// The word of the API.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             OverrideAction::Pin => "pin",
@@ -57,7 +56,6 @@ pub struct Overrides(Vec<Override>);
 
 impl Overrides {
     /// All of them, those that are over included until the day's end.
-    #[must_use]
     pub fn all(&self) -> &[Override] {
         &self.0
     }

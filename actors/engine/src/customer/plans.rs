@@ -141,7 +141,6 @@ impl OfferedPlan {
 
 impl LedgerEntry {
     /// Unique within the customer; what it tells happens once, however often it is heard.
-    #[must_use]
     pub fn id(&self) -> String {
         match self {
             LedgerEntry::Issued(issued) => issued.terms.instance.to_string(),
@@ -150,7 +149,6 @@ impl LedgerEntry {
     }
 
     /// When it happened.
-    #[must_use]
     pub fn at(&self) -> Timestamp {
         match self {
             LedgerEntry::Issued(issued) => issued.accepted_at,
@@ -159,7 +157,6 @@ impl LedgerEntry {
     }
 
     /// The entry as a row beside its customer. Named fields: it is read for longer than most programs live.
-    #[must_use]
     pub fn to_row(&self) -> Vec<u8> {
         msgpack::to_vec_named(self)
     }
@@ -175,13 +172,11 @@ impl LedgerEntry {
 
 impl Issued {
     /// From when on it counts: what was accepted is never valid before.
-    #[must_use]
     pub fn begins_at(&self) -> Timestamp {
         self.terms.valid_from.max(self.accepted_at)
     }
 
     /// The first moment at which it counts no more, unless a newer one replaces it before.
-    #[must_use]
     pub fn ends_at(&self) -> Timestamp {
         self.cancelled_at.map_or(self.terms.valid_to, |at| at.min(self.terms.valid_to))
     }
@@ -201,7 +196,6 @@ impl Issued {
 }
 
 /// How to rate at a moment, by unit and line. Exact for every moment that `issued` is complete for, in whatever order it comes.
-#[must_use]
 pub fn rates<'a>(issued: impl IntoIterator<Item = &'a Issued>, at: Timestamp) -> Vec<Rate<'a>> {
     let mut kinds: BTreeMap<(&Name, Option<&Name>), Vec<&Issued>> = BTreeMap::new();
     for plan in issued.into_iter().filter(|plan| plan.ever_begins()) {
@@ -224,7 +218,6 @@ pub fn rates<'a>(issued: impl IntoIterator<Item = &'a Issued>, at: Timestamp) ->
 }
 
 /// The plans that a ledger's entries tell, in whatever order they come.
-#[must_use]
 pub fn issued_by(entries: impl IntoIterator<Item = LedgerEntry>) -> Vec<Issued> {
     let mut plans = Plans::default();
     let mut cancelled = Vec::new();
@@ -244,19 +237,16 @@ pub fn issued_by(entries: impl IntoIterator<Item = LedgerEntry>) -> Vec<Issued> 
 
 impl Plans {
     /// Issued plans that are still here, in the order of their beginnings.
-    #[must_use]
     pub fn issued(&self) -> &[Issued] {
         &self.issued
     }
 
     /// Since when [`Plans::issued`] is complete; `None`: from the beginning.
-    #[must_use]
     pub fn complete_since(&self) -> Option<Timestamp> {
         self.complete_since
     }
 
     /// Entries that the ledger holds under the customer's own id.
-    #[must_use]
     pub fn entered(&self) -> u64 {
         self.entered
     }
@@ -287,7 +277,6 @@ impl Plans {
     }
 
     /// Whether the plan that the decision told with the offer is issued; `None` when it told none that is known.
-    #[must_use]
     pub fn acceptance(&self, decision_id: &str, offer: &str) -> Option<Acceptance> {
         let terms = self.told_by(decision_id, offer)?;
         let issued = self.issued_for(terms);
@@ -307,7 +296,6 @@ impl Plans {
     }
 
     /// Until when the plan can be accepted that the decision told with the offer.
-    #[must_use]
     pub fn accept_until(&self, decision_id: &str, offer: &str) -> Option<Timestamp> {
         Some(self.told_by(decision_id, offer)?.accept_until)
     }
@@ -376,7 +364,6 @@ impl Plans {
     }
 
     /// Whether [`Plans::forget_old`] would drop something.
-    #[must_use]
     pub fn has_old(&self, now: Timestamp) -> bool {
         self.told.iter().any(|told| is_old(told, now))
     }
@@ -387,7 +374,6 @@ impl Plans {
     }
 
     /// The plan that the decision told with the offer, while it may be accepted.
-    #[must_use]
     pub fn told_by(&self, decision_id: &str, offer: &str) -> Option<&PlanTerms> {
         let told =
             self.told.iter().find(|told| told.tellings().any(|telling| telling == (decision_id, offer)));
@@ -500,7 +486,6 @@ pub struct PlanTerms {
 
 impl PlanTerms {
     /// What it costs, in the currency.
-    #[must_use]
     pub fn price(&self) -> f64 {
         in_unit(self.price_minor, self.price_decimals)
     }

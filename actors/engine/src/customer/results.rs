@@ -71,7 +71,6 @@ impl ReportKind {
     ];
 
     /// The word of the API.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             ReportKind::UseCase => "use_case",
@@ -102,7 +101,6 @@ pub struct AssignedGroup {
 
 impl AssignedGroup {
     /// A group of something that is no run.
-    #[must_use]
     pub fn new(kind: ReportKind, id: &Name, group: Name, chance: f64) -> Self {
         AssignedGroup { kind, id: Name::clone(id), group, chance, offer: None, round: 0 }
     }
@@ -160,7 +158,6 @@ pub struct Happening<'a> {
 
 impl<'a> Happening<'a> {
     /// Something that is only counted.
-    #[must_use]
     pub fn of(what: &'a Name) -> Self {
         Happening { what, amount: None, is_score: false, worth: 0.0 }
     }
@@ -168,14 +165,12 @@ impl<'a> Happening<'a> {
 
 impl Results {
     /// Whether [`Results::come`] would count the customer.
-    #[must_use]
     pub fn is_new(&self, dealt: &AssignedGroup) -> bool {
         let known = self.places.iter().find(|place| place.is(dealt.kind, &dealt.id, dealt.round));
         known.is_none_or(|known| known.gives_way_to(dealt))
     }
 
     /// Whether the customer counts in a group that is compared.
-    #[must_use]
     pub fn is_compared(&self, kind: ReportKind, id: &str) -> bool {
         self.places.iter().any(|place| place.is(kind, id, 0) && place.is_compared())
     }
@@ -230,7 +225,6 @@ impl Results {
     }
 
     /// The experiment that was decided in within so long a time before, and the customer's arm; of several the one decided in last.
-    #[must_use]
     pub fn experiment_at(
         &self,
         at: Timestamp,
@@ -257,19 +251,16 @@ impl Results {
     }
 
     /// The group in which the customer counts.
-    #[must_use]
     pub fn group(&self, kind: ReportKind, id: &str) -> Option<&Name> {
         self.places.iter().find(|place| place.is(kind, id, 0)).map(|place| &place.group)
     }
 
     /// How often this has happened there.
-    #[must_use]
     pub fn count(&self, kind: ReportKind, id: &str, what: &str) -> u32 {
         self.places.iter().find(|place| place.is(kind, id, 0)).map_or(0, |place| place.count(what))
     }
 
     /// Whether the customer has been treated or held out under this holdout.
-    #[must_use]
     pub fn has_diverged(&self, holdout: &str) -> bool {
         self.diverged.iter().any(|id| **id == *holdout)
     }
@@ -285,7 +276,6 @@ impl Results {
     }
 
     /// When the customer's latest trial was.
-    #[must_use]
     pub fn last_trial_at(&self) -> Option<Timestamp> {
         self.trial.map(|(at, _)| at)
     }
@@ -304,7 +294,6 @@ impl Results {
     }
 
     /// What the customer owned before the first treatment.
-    #[must_use]
     pub fn baseline_products(&self) -> &[Name] {
         &self.baseline_products
     }
@@ -350,7 +339,6 @@ impl Results {
     }
 
     /// Whether the customer counts for nothing.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.places.is_empty()
             && self.events.is_empty()

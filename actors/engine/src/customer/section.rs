@@ -70,7 +70,6 @@ pub struct SectionBytes {
 
 impl SectionBytes {
     /// A place inside a snapshot.
-    #[must_use]
     pub fn new(snapshot: &Arc<[u8]>, place: Range<usize>) -> Self {
         assert!(
             place.start <= place.end && place.end <= snapshot.len(),
@@ -131,7 +130,6 @@ impl<T: SectionFormat> Section<T> {
     }
 
     /// Whether nothing was changed since it was read.
-    #[must_use]
     pub fn is_untouched(this: &Self) -> bool {
         this.stored.is_some()
     }

@@ -104,7 +104,6 @@ pub struct Snapshot(Arc<[u8]>);
 
 impl Snapshot {
     /// A customer never seen: no bytes.
-    #[must_use]
     pub fn none() -> Self {
         Snapshot(Arc::new([]))
     }
@@ -144,7 +143,6 @@ impl Snapshot {
     }
 
     /// The customer, none of it decoded yet.
-    #[must_use]
     pub fn open(&self, id: &CustomerId) -> Customer {
         match self.0.first() {
             None => Customer::new(id),
@@ -157,13 +155,11 @@ impl Snapshot {
     }
 
     /// The bytes, to be stored.
-    #[must_use]
     pub fn bytes(&self) -> &Arc<[u8]> {
         &self.0
     }
 
     /// The names of the sections that hold something.
-    #[must_use]
     pub fn sections(&self) -> Vec<&'static str> {
         match self.0.first() {
             Some(&VERSION) => {
@@ -181,13 +177,11 @@ impl Snapshot {
     }
 
     /// How many bytes there are.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
     /// Whether the customer was never seen.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -195,19 +189,16 @@ impl Snapshot {
 
 impl Customer {
     /// A customer never seen before.
-    #[must_use]
     pub fn new(id: &CustomerId) -> Self {
         with_sections(id, &SectionPlaces::default())
     }
 
     /// The customer's bytes.
-    #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         sealed(|bytes| write_sections(self, bytes), <[u8]>::to_vec)
     }
 
     /// The customer as a snapshot to keep.
-    #[must_use]
     pub fn snapshot(&self) -> Snapshot {
         Snapshot(sealed(|bytes| write_sections(self, bytes), |bytes| bytes.into()))
     }

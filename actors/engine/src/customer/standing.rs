@@ -93,7 +93,6 @@ pub struct Question<'a> {
 
 impl StandingOffer {
     /// Whether it answers the question.
-    #[must_use]
     pub fn answers(&self, question: &Question<'_>) -> bool {
         self.playbook == *question.playbook
             && self.asked_purpose.as_ref() == question.purpose
@@ -105,13 +104,11 @@ impl StandingOffer {
 
 impl PresentedOffer {
     /// When and where it was told last.
-    #[must_use]
     pub fn last(&self) -> Option<&Telling> {
         self.tellings.iter().max_by_key(|one| one.at)
     }
 
     /// When this channel told it.
-    #[must_use]
     pub fn told_by(&self, channel: &str) -> Option<Timestamp> {
         self.tellings.iter().find(|one| *one.channel == *channel).map(|one| one.at)
     }
@@ -147,7 +144,6 @@ impl StandingOffers {
     }
 
     /// Whether the offer was told and has not ended.
-    #[must_use]
     pub fn has_presented(&self, offer: &str) -> bool {
         self.told.iter().any(|one| *one.first.offer == *offer)
     }

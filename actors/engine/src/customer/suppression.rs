@@ -76,7 +76,6 @@ pub struct SuppressionInput {
 
 impl Subject {
     /// An offer of which nothing but its id is known any more. It belongs to nothing else.
-    #[must_use]
     pub fn gone(offer: &Name) -> Self {
         let id = || Name::clone(offer);
         Subject { offer: id(), family: id(), group: id(), owner: id() }
@@ -117,7 +116,6 @@ impl From<&Contact> for Subject {
 
 impl Suppressed {
     /// Whether it has not ended yet.
-    #[must_use]
     pub fn lasts_at(&self, now: Timestamp) -> bool {
         self.until.is_none_or(|until| now < until)
     }
@@ -161,7 +159,6 @@ impl Refusals {
     }
 
     /// What keeps this offer from this channel now; a refusal for ever before one that ends.
-    #[must_use]
     pub fn against(
         &self,
         offer: &Offer,
@@ -174,7 +171,6 @@ impl Refusals {
     }
 
     /// The answer that led to it; a no goes before others. `None`: it was given longer ago than answers are kept.
-    #[must_use]
     pub fn cause(&self, one: &Suppressed) -> Option<ResponseKind> {
         let led = |heard: &&CountedResponse| {
             heard.at >= one.at && is_same_id(one.scope, &heard.subject.id(one.scope), &one.id)
@@ -184,7 +180,6 @@ impl Refusals {
     }
 
     /// What keeps a contact made before from its channel now.
-    #[must_use]
     pub fn against_subject(&self, subject: &Subject, channel: &str, now: Timestamp) -> Option<&Suppressed> {
         let reaching =
             self.in_force(channel, now).filter(|one| is_same_id(one.scope, &one.id, &subject.id(one.scope)));
@@ -214,7 +209,6 @@ impl Refusals {
     }
 
     /// Whether this was said of an offer, by the same side, after a moment.
-    #[must_use]
     pub fn received_after(
         &self,
         after: Timestamp,
@@ -227,7 +221,6 @@ impl Refusals {
     }
 
     /// Whether there is a response that a rule's `responded()` looks for.
-    #[must_use]
     pub fn has(&self, past: &PastResponse, now: Timestamp) -> bool {
         let recent = self.responses.iter().filter(|one| now.since_ms(one.at) < past.days * DAY_MS);
         let mut of_kind = recent.filter(|one| one.kind == past.kind);

@@ -19,7 +19,6 @@ pub struct TagQuality {
 
 impl Customer {
     /// Each declared tag that the customer has. The customer was brought up to now ([`Customer::refresh`]).
-    #[must_use]
     pub fn tag_quality(&self, playbook: &Playbook, now: Timestamp) -> Vec<TagQuality> {
         let mut all = Vec::with_capacity(self.tags.len());
         self.tags.for_each(|entry| {

@@ -74,7 +74,6 @@ pub enum TagWrite {
 
 impl TagVector {
     /// The tag, if it is there.
-    #[must_use]
     pub fn get(&self, number: TagNumber) -> Option<&TagEntry> {
         if let Ok(ix) = self.moving_place(number) {
             return Some(&self.moving[ix]);
@@ -110,20 +109,17 @@ impl TagVector {
     }
 
     /// How many tags there are.
-    #[must_use]
     pub fn len(&self) -> usize {
         let hidden = self.moving.iter().filter(|entry| self.kept(entry.number).is_some()).count();
         self.kept_count() + self.moving.len() - hidden
     }
 
     /// Whether there are none.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.blocks.is_empty() && self.moving.is_empty()
     }
 
     /// Who said so.
-    #[must_use]
     pub fn source(&self, entry: &TagEntry) -> &Name {
         match entry.source {
             SourceNumber::DERIVED => &DERIVED_SOURCE,

@@ -98,13 +98,11 @@ impl Target {
     }
 
     /// The sum so far. A reversal takes back no more than was counted before it.
-    #[must_use]
     pub fn sum(&self) -> f64 {
         self.counted().fold(0.0, |sum, one| (sum + one.amount).max(0.0))
     }
 
     /// When the last event that adds to the sum happened, if the sum reaches the target.
-    #[must_use]
     pub fn reached_at(&self) -> Option<Timestamp> {
         let sum = self.sum();
         let last = self.counted().filter(|one| one.amount > 0.0).last()?;
@@ -118,13 +116,11 @@ impl Target {
 
 impl Targets {
     /// Whether there are none.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// The target that the customer was presented with and can still reach.
-    #[must_use]
     pub fn running(&self, offer: &str, now: Timestamp) -> Option<&Target> {
         let runs =
             |one: &Target| one.state == TargetState::Open && one.presented_at.is_some() && now < one.until;

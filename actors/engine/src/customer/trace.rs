@@ -88,13 +88,11 @@ impl From<TraceEvent> for u8 {
 
 impl TraceEvent {
     /// Everything that can be heard of a contact.
-    #[must_use]
     pub fn responses() -> [ResponseKind; 10] {
         RESPONSES
     }
 
     /// The word used in answers.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             TraceEvent::Response(kind) => kind.word(),
@@ -156,7 +154,6 @@ impl Trace {
     }
 
     /// What a journey's message said last.
-    #[must_use]
     pub fn told(&self, contact_id: &str) -> Option<&Name> {
         presented_text(self.of(contact_id))
     }
@@ -173,20 +170,17 @@ impl Trace {
     }
 
     /// Whether nothing was noted.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// All steps, oldest first.
-    #[must_use]
     pub fn steps(&self) -> &[TraceStep] {
         &self.0
     }
 }
 
 /// A contact's row with its steps.
-#[must_use]
 pub fn row_with_steps(contact: &Contact, steps: &[TraceStep]) -> Vec<u8> {
     let mut row = contact.to_row();
     if !steps.is_empty() {
@@ -221,7 +215,6 @@ fn presented_text<'a>(steps: impl Iterator<Item = &'a TraceStep>) -> Option<&'a 
 }
 
 /// The words of a channel's content in one line: its title first. What it links to and how it looks is left out.
-#[must_use]
 pub fn words_of(content: &Value) -> String {
     let parts = ["title", "subject", "text", "body", "script"];
     let mut told = String::new();

@@ -37,13 +37,11 @@ pub struct Trial {
 
 impl Trials {
     /// What came of an arm of an experiment.
-    #[must_use]
     pub fn of(&self, experiment: &str, arm: &str) -> Option<&Trial> {
         self.0.iter().find(|trial| *trial.experiment == *experiment && *trial.arm == *arm)
     }
 
     /// All of them, oldest first.
-    #[must_use]
     pub fn all(&self) -> &[Trial] {
         &self.0
     }
@@ -86,7 +84,6 @@ impl Trials {
     }
 
     /// Whether nothing is remembered.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -94,7 +91,6 @@ impl Trials {
 
 impl Trial {
     /// How far the experiment reached this customer.
-    #[must_use]
     pub fn reached(&self) -> TrialReach {
         TrialReach {
             shown: self.shown > 0,

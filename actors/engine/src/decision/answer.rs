@@ -67,7 +67,6 @@ pub struct Treatment {
 
 impl Treatment {
     /// What was dealt.
-    #[must_use]
     pub fn of(dealt: &AssignedArm<'_>) -> Self {
         Treatment { experiment: Name::clone(&dealt.experiment.id), arm: Name::clone(&dealt.arm.id) }
     }
@@ -84,7 +83,6 @@ pub enum Basis {
 
 impl Basis {
     /// The word used in answers.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             Basis::Full => "full",

@@ -80,7 +80,6 @@ pub struct Ranking {
 }
 
 /// Which of two offers comes first: the order is total and equal on every node.
-#[must_use]
 pub fn by_priority(case: &Case<'_>, a: &ScoredOffer, b: &ScoredOffer) -> Ordering {
     let offers = &case.facts.playbook.offers;
     let tie = || {
@@ -106,7 +105,6 @@ pub struct Arrangement<'a> {
 
 impl<'a> Arrangement<'a> {
     /// An empty list with room for `limit`, the leading one included.
-    #[must_use]
     pub fn new(case: &Case<'a>, limit: usize) -> Self {
         Arrangement {
             lead: None,
@@ -161,7 +159,6 @@ impl<'a> Arrangement<'a> {
     }
 
     /// Whether nobody else has a place.
-    #[must_use]
     pub fn is_full(&self) -> bool {
         self.listed.len() >= self.limit
     }
@@ -172,14 +169,12 @@ impl<'a> Arrangement<'a> {
     }
 
     /// Whether offers can be told apart by caps alone: some cap has no room left, and none keeps its last for somebody.
-    #[must_use]
     pub fn has_full_caps(&self) -> bool {
         let keeps = |(cap, _, left): &(&Cap, usize, u32)| *left == 1 && cap.reserve.is_some();
         self.room.caps.iter().any(|(_, _, left)| *left == 0) && !self.room.caps.iter().any(keeps)
     }
 
     /// Whether the caps have room for one more like this offer.
-    #[must_use]
     pub fn has_room(&self, case: &Case<'_>, offer: &Offer) -> bool {
         let facts = case.facts.with(offer);
         let is_full = |(cap, _, left): &(&Cap, usize, u32)| *left == 0 && binds(&cap.matches, &facts);
@@ -188,7 +183,6 @@ impl<'a> Arrangement<'a> {
 }
 
 /// Which of so many offers, in the order of the playbook, is the one that this decision may try.
-#[must_use]
 pub fn any_of(case: &Case<'_>, offers: usize) -> Option<usize> {
     (offers > 0 && case.learned().is_some()).then(|| drawn_any(case.decision_id(), offers))
 }
@@ -205,7 +199,6 @@ pub fn rescore(case: &Case<'_>, scored: &mut [ScoredOffer], again: impl Fn(&Scor
 }
 
 /// Arranges offers that are sorted by the first rung, best first. `again` as in [`rescore`].
-#[must_use]
 pub fn arrange(
     case: &Case<'_>,
     mut scored: Vec<ScoredOffer>,
@@ -283,14 +276,12 @@ pub(crate) fn knows_all(formula: &Formula, facts: &impl Facts) -> bool {
 }
 
 /// C: one, and a hundredth of every weight that includes the offer; never below 0.
-#[must_use]
 pub fn context_weight(offer: &Offer, weights: &[&ContextWeight]) -> f64 {
     let including = weights.iter().filter(|weight| includes(&weight.scope, offer));
     (1.0 + including.map(|weight| weight.weight).sum::<f64>() / 100.0).max(0.0)
 }
 
 /// The context weights that hold in this case, in the order of the playbook.
-#[must_use]
 pub fn active_weights<'a>(case: &Case<'a>) -> SmallVec<[&'a ContextWeight; WEIGHTS]> {
     let facts = &case.facts;
     facts.playbook.context_weights.iter().filter(|weight| weight.when.holds(facts) == Some(true)).collect()
@@ -298,7 +289,6 @@ pub fn active_weights<'a>(case: &Case<'a>) -> SmallVec<[&'a ContextWeight; WEIGH
 
 /// Which weights are in force because of the moment rather than the channel: when they change, the ranking should. Two
 /// moments with the same mark are alike for "the same offer everywhere".
-#[must_use]
 pub fn moment_mark(facts: &CaseFacts<'_>) -> u64 {
     let of_channel = |rule: &Rule| {
         rule.reads_context().iter().any(|path| matches!(&**path, "channel" | "placement" | "direction"))

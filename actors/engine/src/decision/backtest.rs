@@ -46,7 +46,6 @@ pub struct BacktestResult {
 
 impl Backtest {
     /// Nothing taken yet, and nothing learned.
-    #[must_use]
     pub fn new(baseline: Active, candidate: Active) -> Self {
         let (acceptances, values) = (Vec::new(), Vec::new());
         let playbooks = [baseline, candidate];
@@ -102,7 +101,6 @@ impl Backtest {
     }
 
     /// What was found.
-    #[must_use]
     pub fn result(self) -> BacktestResult {
         let [baseline, candidate] = &self.playbooks;
         let value = judge_against(&self.values).filter(|_| baseline.playbook.kpi == candidate.playbook.kpi);

@@ -22,7 +22,6 @@ const STEP_MS: i64 = 15 * MINUTE_MS;
 const STEPS_MAX: i64 = 4 * 25;
 
 /// Until when the top recommendation of a decision that is to be delivered waits for a better hour; `None`: it leaves now.
-#[must_use]
 pub fn waits_until(case: &Case<'_>, first: &Offer) -> Option<Timestamp> {
     let facts = &case.facts;
     let rule = facts.playbook.best_hour.as_ref().filter(|_| facts.request.delivery == Delivery::Outbox)?;
@@ -49,7 +48,6 @@ fn opens_at(hour: u8, case: &Case<'_>, offer: &Offer, zone: &TimeZone) -> Option
 }
 
 /// The local hour of a moment.
-#[must_use]
 pub fn local_hour(at: Timestamp, zone: &TimeZone) -> u8 {
     zone.to_datetime(at.to_jiff()).hour().unsigned_abs()
 }

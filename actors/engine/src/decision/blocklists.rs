@@ -55,7 +55,6 @@ pub enum AddressObstacle {
 
 impl AddressCheck {
     /// What keeps a message of this purpose from the address.
-    #[must_use]
     pub fn obstacle(&self, channel: &Name, purpose: &str, playbook: &Playbook) -> Option<AddressObstacle> {
         let lists =
             || (0..=u8::MAX).zip(&playbook.blocklists).filter(|(_, list)| list.covers(channel, purpose));
@@ -81,7 +80,6 @@ impl AddressCheck {
 
 impl AddressObstacle {
     /// Its code in decisions, clearances and unsent messages.
-    #[must_use]
     pub fn code(self) -> &'static str {
         match self {
             AddressObstacle::Missing => NO_ADDRESS,
@@ -92,7 +90,6 @@ impl AddressObstacle {
     }
 
     /// For people.
-    #[must_use]
     pub fn detail(self, playbook: &Playbook) -> String {
         let id = |place: u8| &*playbook.blocklists[usize::from(place)].id;
         match self {
@@ -109,7 +106,6 @@ impl AddressObstacle {
 }
 
 /// After how long a message that was withheld with this code is tried again; `None`: it does not wait for a blocklist.
-#[must_use]
 pub fn retry_after_ms(code: &str) -> Option<i64> {
     match code {
         BLOCKLIST_UNAVAILABLE => Some(MINUTE_MS / 2),

@@ -32,7 +32,6 @@ pub struct CalendarMeetings(Vec<CalendarMeeting>);
 
 impl CalendarMeetings {
     /// Those of a playbook, with nobody counted yet.
-    #[must_use]
     pub fn of(playbook: &Playbook) -> Self {
         let entries = || playbook.calendar.iter().enumerate();
         let usual = |(entry, one): (usize, &CalendarEntry)| CalendarMeeting {

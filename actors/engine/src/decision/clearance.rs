@@ -41,7 +41,6 @@ pub struct Objection {
 }
 
 /// Everything that speaks against sending a contact now; empty: it may leave.
-#[must_use]
 pub fn may_send(
     contact: &Contact,
     customer: &Customer,
@@ -90,7 +89,6 @@ pub fn may_send(
 }
 
 /// The latest time at which a contact that leaves now may arrive: its expiry, or the start of its next quiet hours.
-#[must_use]
 pub fn arrives_by(contact: &Contact, customer: &Customer, playbook: &Playbook, now: Timestamp) -> Timestamp {
     let tags_may_be_used =
         customer.consents.permits_profiling(&contact.channel, &playbook.default_bases, now);
@@ -101,7 +99,6 @@ pub fn arrives_by(contact: &Contact, customer: &Customer, playbook: &Playbook, n
 }
 
 /// The caps about a contact that read more than it will remember, as they are now.
-#[must_use]
 pub fn caps_matched(
     contact: &Contact,
     customer: &Customer,
@@ -116,7 +113,6 @@ pub fn caps_matched(
 }
 
 /// The units that a message takes of what customers share. Totals over all customers are for offers.
-#[must_use]
 pub fn units_shared(
     contact: &Contact,
     customer: &Customer,

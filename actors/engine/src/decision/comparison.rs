@@ -45,7 +45,6 @@ pub struct TopOfferSums {
 
 impl PlaybookComparison {
     /// Compares a baseline and a candidate in the candidate's channels.
-    #[must_use]
     pub fn new(both: [Active; 2]) -> Self {
         let channels = channels(&both[1].playbook);
         PlaybookComparison {

@@ -48,7 +48,6 @@ struct TakenSlot<'a> {
 }
 
 /// How far a cap is used for the slot that is asked for.
-#[must_use]
 pub fn cap_use(cap: &Cap, history: &ContactHistory, slot: RequestedSlot<'_>) -> CapUse {
     let (used, next_free_at) = match history.findings() {
         Some(findings) => {
@@ -66,7 +65,6 @@ pub fn cap_use(cap: &Cap, history: &ContactHistory, slot: RequestedSlot<'_>) -> 
 
 /// The use of a cap that other contacts have already filled; `None` where it has room for this contact, or does not match it.
 /// Contacts that were sent or reserved earlier count first. One that is not reserved yet comes last.
-#[must_use]
 pub fn find_cap_filled_by_others(
     cap: &Cap,
     history: &ContactHistory,
@@ -127,7 +125,6 @@ pub(crate) fn counts(cap: &Cap, one: &ContactEntry<'_>, words: &Vocabulary) -> b
 }
 
 /// Whether the cap's rule has to be asked when the contact is reserved.
-#[must_use]
 pub fn is_evaluated_on_reservation(cap: &Cap) -> bool {
     let rule = &cap.matches;
     let reads_moment = || rule.reads_context().iter().any(|path| !REMEMBERED.contains(&&**path));
@@ -135,14 +132,12 @@ pub fn is_evaluated_on_reservation(cap: &Cap) -> bool {
 }
 
 /// Regulatory messages have no caps; whether a cap is about service messages, its rule says.
-#[must_use]
 pub fn is_capped(purpose: &str) -> bool {
     purpose != "regulatory"
 }
 
 /// Whether a protective rule (a cap's, quiet hours') is about this contact. Where tags may not be used, a rule that needs
 /// one protects: not to be profiled must not mean to be contacted more.
-#[must_use]
 pub fn binds(rule: &Rule, facts: &CaseFacts<'_>) -> bool {
     let blind = || facts.basis == Basis::ContextOnly && rule.is_profiling();
     rule.holds(facts).unwrap_or_else(blind)

@@ -92,31 +92,26 @@ pub struct ContactFacts<'a> {
 
 impl<'a> ContactFacts<'a> {
     /// The facts of a contact, in the words of a playbook.
-    #[must_use]
     pub fn of(contact: &'a Contact, words: &'a Vocabulary) -> Self {
         ContactFacts::of_entry(&ContactEntry::of(contact), words)
     }
 
     /// The same of one that may be packed.
-    #[must_use]
     pub fn of_entry(one: &ContactEntry<'a>, words: &'a Vocabulary) -> Self {
         ContactFacts { contact: one.about, words, reserved_at: one.progress.reserved_at }
     }
 
     /// Whether a protective rule is about the contact, or may be.
-    #[must_use]
     pub fn may_be_meant_by(&self, rule: &Rule) -> bool {
         rule.holds(self).unwrap_or_else(|| self.is_unclear())
     }
 
     /// Whether the contact's channel or purpose is not known.
-    #[must_use]
     pub fn is_unclear(&self) -> bool {
         self.lacks_channel() || self.lacks_purpose()
     }
 
     /// A field of the contact, by its name.
-    #[must_use]
     pub fn field(&self, path: &str) -> Option<Scalar<'a>> {
         let (text, word) = (|text| Some(Scalar::Text(text)), |word| Some(Scalar::Word(word)));
         let contact = self.contact;

@@ -122,7 +122,6 @@ enum Key {
 
 impl Coverage {
     /// Decides by `active`, with what it has learned, in each of these channels.
-    #[must_use]
     pub fn new(active: Active, channels: &[Name]) -> Coverage {
         let is_compared = |tag: &&Tag| !tag.learn && tag.kind != TagKind::Time && tag.purposes().is_empty();
         let mut tags: Vec<&Tag> = active.playbook.tags.values().filter(is_compared).collect();
@@ -181,7 +180,6 @@ impl Coverage {
     }
 
     /// What was found so far.
-    #[must_use]
     pub fn report(&self) -> CoverageReport {
         let playbook = &self.active.playbook;
         let mut reasons: Vec<(String, u64)> = self.reasons.clone().into_iter().collect();

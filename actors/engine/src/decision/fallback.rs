@@ -30,7 +30,6 @@ pub const FALLBACK_ID_PREFIX: &str = "f-";
 const CODE: &str = "fallback";
 
 /// Decides for a customer as it was saved last; `None`: not even that could be read, so only what holds for anybody is shown.
-#[must_use]
 pub fn decide_without_turn(
     id: &CustomerId,
     saved: Option<&Customer>,

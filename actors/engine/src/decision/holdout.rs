@@ -29,7 +29,6 @@ pub struct Marketing<'a> {
 
 impl<'a> Marketing<'a> {
     /// An offer.
-    #[must_use]
     pub fn offer(offer: &'a Offer, playbook: &'a Playbook, now: Timestamp) -> Self {
         Marketing {
             playbook,
@@ -42,13 +41,11 @@ impl<'a> Marketing<'a> {
     }
 
     /// A message or an order of a journey.
-    #[must_use]
     pub fn step(journey: &'a str, purpose: &'a str, playbook: &'a Playbook, now: Timestamp) -> Self {
         Marketing { playbook, now, id: journey, purpose, offer: None, use_case: None }.in_journey(journey)
     }
 
     /// What a step of a journey brings to the customer; `None`: nothing.
-    #[must_use]
     pub fn of_action(
         journey: &'a Journey,
         action: &'a Action,
@@ -66,7 +63,6 @@ impl<'a> Marketing<'a> {
     }
 
     /// What a contact is about; `None`: another tool made it, or its offer is gone.
-    #[must_use]
     pub fn of_contact(contact: &'a Contact, playbook: &'a Playbook, now: Timestamp) -> Option<Self> {
         match &*contact.kind {
             EXTERNAL => None,
@@ -82,7 +78,6 @@ impl<'a> Marketing<'a> {
     }
 
     /// Whether a control group does not get it. Service reaches every group.
-    #[must_use]
     pub fn is_covered_by(&self, holdout: &Holdout) -> bool {
         !is_service(self.purpose)
             && (holdout.matches.as_ref().is_none_or(|rule| rule.holds(self) == Some(true))
@@ -95,13 +90,11 @@ impl<'a> Marketing<'a> {
     }
 
     /// The share of customers whom no control group keeps it from.
-    #[must_use]
     pub fn treated_share(self) -> f64 {
         self.holdouts().map(|holdout| 1.0 - f64::from(holdout.buckets) / BUCKETS as f64).product()
     }
 
     /// The control group that keeps it from this customer.
-    #[must_use]
     pub fn holdout_of(self, customer: &str) -> Option<&'a Holdout> {
         self.holdouts().find(|holdout| is_in(holdout, customer))
     }

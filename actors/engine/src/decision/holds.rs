@@ -21,7 +21,6 @@ use std::sync::Arc;
 pub const CODE: &str = "held";
 
 /// The hold that stops a contact.
-#[must_use]
 pub fn hold_against<'a>(
     contact: &Contact,
     customer: &Customer,
@@ -32,13 +31,11 @@ pub fn hold_against<'a>(
 }
 
 /// The same for whoever sends a contact by himself, and asks before.
-#[must_use]
 pub fn objection(hold: &Hold) -> Objection {
     Objection { code: CODE, detail: hold.told(), until: None, on_hit: None }
 }
 
 /// By which an import of consents knows a customer: hashes of all ids, as they are written and in their one spelling.
-#[must_use]
 pub fn keys_of(customer: &Customer, playbook: &Playbook) -> Vec<u64> {
     customer.ids().flat_map(|id| keys_of_id(id.as_str(), playbook)).collect()
 }
@@ -50,7 +47,6 @@ pub fn keys_of_id(id: &str, playbook: &Playbook) -> impl Iterator<Item = u64> + 
 }
 
 /// The holds that concern a customer.
-#[must_use]
 pub fn holds_on<'a>(customer: &Customer, playbook: &Playbook, holds: &'a Arc<Holds>) -> Cow<'a, Arc<Holds>> {
     match holds.distinguish_customers() {
         true => Cow::Owned(Arc::new(holds.of_customer(&keys_of(customer, playbook)))),
@@ -59,7 +55,6 @@ pub fn holds_on<'a>(customer: &Customer, playbook: &Playbook, holds: &'a Arc<Hol
 }
 
 /// What is in force for a customer.
-#[must_use]
 pub fn active_for<'a>(customer: &Customer, active: &'a Active) -> Cow<'a, Active> {
     match holds_on(customer, &active.playbook, &active.holds) {
         Cow::Owned(holds) => Cow::Owned(Active { holds, ..active.clone() }),
@@ -68,7 +63,6 @@ pub fn active_for<'a>(customer: &Customer, active: &'a Active) -> Cow<'a, Active
 }
 
 /// What holds ask of a contact.
-#[must_use]
 pub fn marks_of_contact(contact: &Contact, customer: &Customer, playbook: &Playbook) -> HoldMarks {
     let needs_consent = needs_consent(&contact.purpose);
     let of_channel = HoldMarks { needs_consent, ..HoldMarks::of_channel(&contact.channel) };
@@ -83,7 +77,6 @@ pub fn marks_of_contact(contact: &Contact, customer: &Customer, playbook: &Playb
 }
 
 /// What holds ask of an offer that would go by this channel.
-#[must_use]
 pub fn marks_of_offer(offer: &Offer, channel: &Name, customer: &Customer) -> HoldMarks {
     let offering = customer.journeys.under_way().filter(|one| one.offer.as_ref() == Some(&offer.id));
     HoldMarks {

@@ -49,7 +49,6 @@ pub struct StepImpact {
 
 impl Impact {
     /// Nobody counted yet.
-    #[must_use]
     pub fn new(playbooks: [Arc<Playbook>; 2], offers: Vec<Name>, steps: Vec<(Name, Name)>) -> Self {
         let [before, after] = playbooks;
         Impact {

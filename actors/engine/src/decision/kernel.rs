@@ -128,13 +128,11 @@ impl WorthBound {
 
 impl Kernel {
     /// The kernel in this thread's memory.
-    #[must_use]
     pub fn in_this_thread() -> Kernel {
         Kernel::of_form(SumForm::Cheaper)
     }
 
     /// The same, with a form of its own: for comparing them.
-    #[must_use]
     pub fn of_form(form: SumForm) -> Kernel {
         Kernel { scratch: SCRATCH.take(), form }
     }

@@ -83,7 +83,6 @@ impl LoggedDecision {
     }
 
     /// What it showed first; `None`: nothing, what had been shown before, or what may be shown later, which is no evidence.
-    #[must_use]
     pub fn showing(&self) -> Option<&Item> {
         let is_showing = self.decision.lineage.is_none() && self.request.delivery != Delivery::Later;
         self.decision.items.first().filter(|_| is_showing)
@@ -110,7 +109,6 @@ impl LoggedDecision {
 }
 
 /// The tags that may be learned from, of a customer who has consented to profiling; sorted by number.
-#[must_use]
 pub fn teaching_tags(customer: &Customer, playbook: &Playbook, now: Timestamp) -> Vec<(TagNumber, TagValue)> {
     let tag = |entry: &TagEntry| {
         let value = customer.fresh_tag(entry.number, playbook, now)?;

@@ -73,7 +73,6 @@ pub struct LoggedDecision {
 
 impl LoggedDecision {
     /// The decision by itself, as the first releases stored it. The log holds [`Frame`]s.
-    #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut row = msgpack::to_vec(self);
         let behind = [&self.time_zones, &self.interactions, &self.fallback];

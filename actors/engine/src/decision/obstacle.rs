@@ -71,7 +71,6 @@ const REASONS: [ExclusionReason; 49] = [
 ];
 
 /// The reason that is told of a customer who gets nothing. Offers that were not asked for tell nothing.
-#[must_use]
 pub fn main_reason(withheld: &[Withheld], basis: Basis) -> &str {
     static STAGES: LazyLock<HashMap<&str, DecisionStage>> = LazyLock::new(|| {
         let stages = REASONS.iter().map(|reason| reason.code());

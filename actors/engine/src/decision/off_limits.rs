@@ -6,7 +6,6 @@ use playbook::Playbook;
 use playbook::base::timestamp::Timestamp;
 
 /// Until when the customer is off limits for our own marketing; `None`: it is not.
-#[must_use]
 pub fn off_limits_until(playbook: &Playbook, contacts: &ContactHistory, now: Timestamp) -> Option<Timestamp> {
     let rule = playbook.off_limits.as_ref()?;
     if let Some(findings) = contacts.findings() {

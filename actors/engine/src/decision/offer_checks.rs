@@ -89,7 +89,6 @@ pub struct Case<'a> {
 
 impl<'a> Case<'a> {
     /// Works out what is the same for all offers.
-    #[must_use]
     pub fn new(
         customer: &'a Customer,
         playbook: &'a Playbook,
@@ -194,39 +193,33 @@ impl<'a> Case<'a> {
     }
 
     /// The same case, if these purposes were consented to.
-    #[must_use]
     pub(crate) fn consenting_to(self, purposes: impl Iterator<Item = &'a str>) -> Self {
         self.consents.borrow_mut().extend(purposes.map(|purpose| (purpose, true)));
         self
     }
 
     /// The basis that is not in force of a tag that a rule reads.
-    #[must_use]
     pub fn barred_in(&self, rule: Option<&Rule>) -> Option<&'a LawfulBasis> {
         let barred = rule?.reads_tags().find(|tag| self.is_barred(*tag))?;
         self.facts.playbook.tags.get(&barred)?.basis.as_deref()
     }
 
     /// Whether a tag's lawful basis is not in force: it counts as missing.
-    #[must_use]
     pub fn is_barred(&self, tag: TagNumber) -> bool {
         !self.barred.is_empty() && self.barred.contains(&tag)
     }
 
     /// The id of the decision.
-    #[must_use]
     pub fn decision_id(&self) -> &str {
         &self.decision_id
     }
 
     /// The model that gives the probabilities that are told.
-    #[must_use]
     pub fn model(&self) -> TopTier<'_> {
         self.learned().map_or_else(|| TopTier::First(self.base_tier()), TopTier::Learned)
     }
 
     /// The learned model, if it leads.
-    #[must_use]
     pub fn learned(&self) -> Option<LearnedModel<'_>> {
         let affinity = &self.facts.playbook.index.affinity;
         self.priors.model().map(|model| LearnedModel { model, held: &self.held_answers, affinity })
@@ -245,19 +238,16 @@ impl<'a> Case<'a> {
     }
 
     /// The model by which all offers are put in order first.
-    #[must_use]
     pub fn base_tier(&self) -> AffinityModel<'_> {
         AffinityModel { priors: &self.priors, affinity: &self.facts.playbook.index.affinity }
     }
 
     /// Log-odds of the priors in the channel asked for, by the offer's place in the playbook.
-    #[must_use]
     pub fn priors(&self) -> &[f64] {
         self.priors.column(&self.facts.request.channel)
     }
 
     /// The offer at `offer_ix` as a model sees it; `facts` are the case's with that offer at hand.
-    #[must_use]
     pub fn seen<'b>(&'b self, offer_ix: usize, facts: &'b CaseFacts<'b>) -> OfferAtMoment<'b, CaseFacts<'b>> {
         OfferAtMoment {
             offer: &self.facts.playbook.offers[offer_ix],
@@ -269,7 +259,6 @@ impl<'a> Case<'a> {
     }
 
     /// The cap behind [`ExclusionReason::Cap`].
-    #[must_use]
     pub fn full_cap(&self, ix: usize) -> &CapUse {
         &self.caps[ix].1
     }
@@ -319,7 +308,6 @@ impl<'a> Case<'a> {
     }
 
     /// What keeps the offer from the customer's address. Reads of the offer its purpose.
-    #[must_use]
     pub fn address_obstacle(&self, offer: &Offer) -> Option<AddressObstacle> {
         self.address.as_ref()?.obstacle(&self.facts.request.channel, &offer.purpose, self.facts.playbook)
     }
@@ -337,13 +325,11 @@ impl<'a> Case<'a> {
     }
 
     /// The campaign that has the customer to itself and keeps the offer away. Reads of the offer its purpose and campaign.
-    #[must_use]
     pub fn campaign_against(&self, offer: &Offer) -> Option<&'a CalendarEntry> {
         kept_away_by(&self.exclusive, &offer.purpose, offer.campaign())
     }
 
     /// The pause that makes the offer rest. Reads of the offer its purpose.
-    #[must_use]
     pub fn pause_of(&self, offer: &Offer) -> Option<&'a Pause> {
         self.pauses.iter().copied().find(|pause| pause.rests(&offer.purpose))
     }
@@ -384,7 +370,6 @@ impl<'a> Case<'a> {
     }
 
     /// Refusals, suppression, and what is kept away or held by hand. Reads of the offer its id, family, group and owner.
-    #[must_use]
     pub fn refused(&self, offer: &Offer) -> Option<ExclusionReason> {
         let request = self.facts.request;
         let CaseFacts { customer, playbook, now, .. } = self.facts;
@@ -397,7 +382,6 @@ impl<'a> Case<'a> {
     }
 
     /// The hold that stops the offer.
-    #[must_use]
     pub fn hold_of(&self, offer: &Offer) -> Option<&Hold> {
         let facts = &self.facts;
         self.holds.as_ref()?.against(&marks_of_offer(offer, &facts.request.channel, facts.customer))
@@ -413,7 +397,6 @@ impl<'a> Case<'a> {
 
     /// The holds that a decision names which met some: with these alone it is the same. What stops the whole channel leaves nothing for
     /// the others.
-    #[must_use]
     pub fn holds_told(&self) -> Vec<Hold> {
         let Some(holds) = &self.holds else { return Vec::new() };
         if let Some(hold) = holds.against(&HoldMarks::of_channel(&self.facts.request.channel)) {
@@ -436,7 +419,6 @@ impl<'a> Case<'a> {
     }
 
     /// The override that keeps the offer away.
-    #[must_use]
     pub fn block_of(&self, offer: &Offer) -> Option<&'a Override> {
         self.blocks.iter().copied().find(|block| block.offer == offer.id)
     }
@@ -448,7 +430,6 @@ impl<'a> Case<'a> {
 
     /// Caps, room for a contact, and quiet hours. Reads of the offer its purpose, and what the rules of caps and quiet hours read
     /// of it.
-    #[must_use]
     pub fn find_full_cap_or_quiet_hours(&self, offer: &Offer) -> Option<ExclusionReason> {
         if self.lacks_contact_capacity(offer) {
             return Some(ExclusionReason::ContactsFull);
@@ -469,7 +450,6 @@ impl<'a> Case<'a> {
     }
 
     /// The first moment at which every full cap about the offer has room again and no quiet time is on; `None`: not by itself.
-    #[must_use]
     pub fn free_at(&self, offer: &Offer) -> Option<Timestamp> {
         let mut caps = self.full_caps_against(offer).map(|cap| self.full_cap(cap).next_free_at);
         let has_room = caps.try_fold(self.facts.now, |last, ends| Some(last.max(ends?)))?;
@@ -478,7 +458,6 @@ impl<'a> Case<'a> {
 
     /// Whether some cap is full, some quiet time is on or there is no room: whether [`Case::find_full_cap_or_quiet_hours`] can hold
     /// anything.
-    #[must_use]
     pub fn has_obstacles(&self) -> bool {
         !self.has_contact_room
             || !self.quiet.is_empty()
@@ -486,20 +465,17 @@ impl<'a> Case<'a> {
     }
 
     /// Whether the customer is in some control group.
-    #[must_use]
     pub fn is_in_control(&self) -> bool {
         self.is_in_control
     }
 
     /// Whether a control group of the customer's holds the offer back.
-    #[must_use]
     pub fn held_out(&self, offer: &Offer) -> bool {
         self.holdout_of(offer).is_some()
     }
 
     /// The control group that holds the offer back. Reads of the offer its purpose, and what the rules of control groups read
     /// of it.
-    #[must_use]
     pub fn holdout_of(&self, offer: &Offer) -> Option<&'a Holdout> {
         let CaseFacts { customer, playbook, now, .. } = self.facts;
         let marketing = self.is_in_control.then(|| Marketing::offer(offer, playbook, now))?;
@@ -509,13 +485,11 @@ impl<'a> Case<'a> {
 
     /// Whether what a control group would have got is worth logging: always in one for everything, else where the group
     /// held it back.
-    #[must_use]
     pub fn is_ghost(&self, offer: &Offer) -> bool {
         self.holdout.is_some() || self.held_out(offer)
     }
 
     /// L = 1 + sum of lever weights / 100: the offer's own, and what the customer's arm adds; never below 0.
-    #[must_use]
     pub fn lever(&self, offer: &Offer) -> f64 {
         let levers = self.levers();
         if levers.is_empty() {
@@ -526,7 +500,6 @@ impl<'a> Case<'a> {
     }
 
     /// What the customer's arm adds to levers.
-    #[must_use]
     pub fn levers(&self) -> &'a [ArmLever] {
         self.dealt.map_or(&[], |dealt| &dealt.arm.levers)
     }
@@ -542,7 +515,6 @@ impl<'a> Case<'a> {
     }
 
     /// The units that a contact with this offer takes, of totals and of the customer's experiment.
-    #[must_use]
     pub fn takings(&self, offer: &Offer) -> Vec<TakenUnit> {
         if !is_capped(&offer.purpose) {
             return Vec::new();
@@ -567,7 +539,6 @@ impl<'a> Case<'a> {
     }
 
     /// When the quiet time for this offer ends; `None` when it is not quiet for it.
-    #[must_use]
     pub fn quiet_for(&self, offer: &Offer) -> Option<Timestamp> {
         let facts = self.facts.with(offer);
         let is_on = self.quiet.iter().any(|(hours, _)| binds(&hours.matches, &facts));
@@ -576,7 +547,6 @@ impl<'a> Case<'a> {
 
     /// When the quiet time for this offer around `at` ends; `None` when it is not quiet for it then. What is shown to who comes to us
     /// never rests.
-    #[must_use]
     pub fn rests_until(&self, offer: &Offer, at: Timestamp) -> Option<Timestamp> {
         if self.facts.request.direction == Direction::Inbound {
             return None;
@@ -588,7 +558,6 @@ impl<'a> Case<'a> {
     }
 
     /// The quiet time that holds back what this channel and purpose could send: that of the first such offer.
-    #[must_use]
     pub fn rest(&self) -> Option<QuietHold> {
         if self.quiet.is_empty() {
             return None;
@@ -677,7 +646,6 @@ fn offers_held<'a>(holds: &Holds, customer: &'a Customer, playbook: &'a Playbook
 }
 
 /// Whether the last room in a cap is kept for something that is worth more.
-#[must_use]
 pub fn reserves_last_slot(cap: &Cap, left: u32, priority: f64) -> bool {
     left == 1 && cap.reserve.is_some_and(|reserve| priority < reserve)
 }

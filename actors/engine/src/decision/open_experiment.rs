@@ -19,7 +19,6 @@ pub fn stopped(holds: &Holds) -> impl Iterator<Item = UnitsLeft> {
 }
 
 /// Whether the customer may take part now.
-#[must_use]
 pub fn is_open(experiment: &Experiment, facts: &CaseFacts<'_>, left: &[UnitsLeft]) -> bool {
     let is_spent = |total: Option<(Name, u32)>| {
         let name = total.map(|(cap, _)| Unit { cap, from: None, to: None }.name());
@@ -34,7 +33,6 @@ pub fn is_open(experiment: &Experiment, facts: &CaseFacts<'_>, left: &[UnitsLeft
 }
 
 /// What a contact takes of an experiment that may make so many, or spend so much.
-#[must_use]
 pub fn taken_by_contact(experiment: &Experiment, channel: &Name) -> Vec<TakenUnit> {
     let taken = |(cap, limit): (Name, u32)| TakenUnit { unit: Unit { cap, from: None, to: None }, limit };
     let costs = experiment.budget.iter().flat_map(|budget| &budget.of_contact);

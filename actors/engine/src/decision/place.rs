@@ -50,13 +50,11 @@ fn here(facts: &CaseFacts<'_>) -> Option<(f64, f64)> {
 }
 
 /// Whether one of these hours is on.
-#[must_use]
 pub fn is_open(hours: &[OpenHours], at: Timestamp, zone: &TimeZone) -> bool {
     stretches(hours, at, zone, -1..=0).any(|(from, to)| from <= at && at < to)
 }
 
 /// The next opening within nine days; `None` when there is none.
-#[must_use]
 pub fn opens_at(hours: &[OpenHours], at: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
     stretches(hours, at, zone, 0..=9).map(|(from, _)| from).filter(|from| *from > at).min()
 }

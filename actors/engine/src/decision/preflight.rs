@@ -127,7 +127,6 @@ pub enum Gravity {
 
 impl Gravity {
     /// The word used in answers.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             Gravity::Fail => "fail",
@@ -139,7 +138,6 @@ impl Gravity {
 
 impl Report {
     /// Whether nothing was found that should keep the playbook from becoming active.
-    #[must_use]
     pub fn passed(&self) -> bool {
         self.findings.iter().all(|finding| finding.severity != Gravity::Fail)
     }
@@ -147,7 +145,6 @@ impl Report {
 
 impl Preflight {
     /// Nothing counted yet. Only the coverage goes by what `active` has learned: whether a playbook passes depends on the playbook.
-    #[must_use]
     pub fn new(active: Active) -> Self {
         let channels = channels(&active.playbook);
         let counts = vec![OfferCount::default(); active.playbook.offers.len()];
@@ -174,7 +171,6 @@ impl Preflight {
     }
 
     /// The playbook looked at.
-    #[must_use]
     pub fn playbook(&self) -> &Playbook {
         &self.active.playbook
     }
@@ -273,7 +269,6 @@ impl Preflight {
     }
 
     /// What was found, once so many customers were looked at.
-    #[must_use]
     pub fn report(&self, extent: Extent) -> Report {
         let playbook = &self.active.playbook;
         let mut findings = Vec::new();

@@ -38,7 +38,6 @@ pub fn quote(plan: &PricePlan, facts: &CaseFacts<'_>) -> Result<Quote, Exclusion
 }
 
 /// What was needed of a plan that can't be made, and what was found, for people.
-#[must_use]
 pub fn refusal_words(plan: &PricePlan, reason: ExclusionReason, facts: &CaseFacts<'_>) -> (String, String) {
     let exact_volume = plan.volume.formula.value(&UsageFacts { facts, volume: None });
     let volume = exact_volume.and_then(|exact| plan.volume.parts_of(exact));
@@ -76,7 +75,6 @@ fn number(formula: &Formula, facts: &impl Facts) -> Result<f64, ExclusionReason>
 
 /// The terms of an offer's plan: as the customer was told them, with whatever offer that was, else made by this decision; `None`
 /// for an offer without a plan, or one that comes to nothing.
-#[must_use]
 pub fn terms(offer: &Offer, facts: &CaseFacts<'_>, decision_id: &str) -> Option<PlanTerms> {
     let plan = offer.price_plan()?;
     let mut told = facts.customer.standing.told(facts.now).filter_map(|told| told.first.plan.as_ref());
@@ -140,7 +138,6 @@ pub struct PlanFacts<'a> {
 
 impl<'a> PlanFacts<'a> {
     /// What a formula of the offer may read: of the plan it is told only when it asks.
-    #[must_use]
     pub fn of(offer: &Offer, formula: &Formula, facts: &'a CaseFacts<'a>) -> Self {
         let asked = offer.price_plan().filter(|_| reads_the_plan(formula, offer));
         let told = asked.and_then(|plan| Some((plan, quote(plan, facts).ok()?)));

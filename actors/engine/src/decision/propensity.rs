@@ -173,7 +173,6 @@ pub fn affinities(
 }
 
 /// The probability of log-odds, within [1e-6, 1 - 1e-6].
-#[must_use]
 pub fn probability(logit: f64) -> f64 {
     (1.0 / (1.0 + (-logit).exp())).clamp(PROBABILITY_MIN, 1.0 - PROBABILITY_MIN)
 }

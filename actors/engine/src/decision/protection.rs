@@ -8,13 +8,11 @@ use playbook::contact_rules::CalendarEntry;
 use playbook::{Facts, Pause, Playbook};
 
 /// Service and regulatory messages go on in control groups, during exclusive campaigns and beside other campaigns.
-#[must_use]
 pub fn is_service(purpose: &str) -> bool {
     matches!(purpose, "service" | "regulatory")
 }
 
 /// Campaigns that have the customer to themselves now.
-#[must_use]
 pub fn exclusive_campaigns<'a>(
     playbook: &'a Playbook,
     facts: &impl Facts,
@@ -29,7 +27,6 @@ pub fn exclusive_campaigns<'a>(
 }
 
 /// The campaign that keeps a contact of this purpose and campaign away: of several the one that lasts longest.
-#[must_use]
 pub fn kept_away_by<'a>(
     exclusive: &[&'a CalendarEntry],
     purpose: &str,

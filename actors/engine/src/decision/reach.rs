@@ -203,7 +203,6 @@ pub(crate) fn sending_channels(playbook: &Playbook) -> impl Iterator<Item = &Nam
 }
 
 /// Whether some customers are held out of what the question is about, so that its effect can be measured. Service needs no such group.
-#[must_use]
 pub fn has_control_group(question: &DecisionRequest, playbook: &Playbook, now: Timestamp) -> bool {
     let is_asked_for = |offer: &&Offer| {
         let chosen = question

@@ -132,13 +132,11 @@ pub enum ExclusionReason {
 impl ExclusionReason {
     /// Whether an offer that was scored and then left for this reason is told as held back: nothing better took its
     /// place.
-    #[must_use]
     pub fn is_told(self) -> bool {
         matches!(self, ExclusionReason::ReservePrice(_) | ExclusionReason::Silence)
     }
 
     /// The reason's code and the stage it belongs to.
-    #[must_use]
     pub fn code(self) -> (DecisionStage, &'static str) {
         let layer_stage = |layer| match layer {
             Layer::Eligible => DecisionStage::Eligible,

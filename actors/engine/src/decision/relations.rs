@@ -44,7 +44,6 @@ fn was_taken(id: &str, facts: &CaseFacts<'_>) -> bool {
 
 /// The first of the listed offers that never stands in one list with this one. Offers are named by their places in the
 /// playbook.
-#[must_use]
 pub fn rival_among(offer: &Offer, listed: &[usize]) -> Option<usize> {
     let rivals = &offer.extras.as_ref()?.relations.rivals;
     listed.iter().copied().find(|other| rivals.binary_search(other).is_ok())

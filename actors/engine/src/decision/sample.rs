@@ -14,7 +14,6 @@ use playbook::base::value::Name;
 
 /// What a decision would send of an offer, were it the first. Its scores say nothing. Values that are not known read `[label]`, and
 /// their placeholders are returned beside it. `None`: the playbook has no such offer.
-#[must_use]
 pub fn write_sample(
     customer: &Customer,
     playbook: &Playbook,

@@ -24,7 +24,6 @@ const GAPS_MAX: usize = 50;
 
 /// The strongest tags that speak for an offer, strongest first, in plain words of one language: the playbook's own, unless the offer
 /// and each of these tags have words in the customer's.
-#[must_use]
 pub fn reasons(case: &Case<'_>, offer_ix: usize, way: &impl Ranker, voice: &Voice<'_>) -> Vec<ReasonText> {
     let playbook = case.facts.playbook;
     let facts = case.facts.with(&playbook.offers[offer_ix]);
@@ -55,7 +54,6 @@ pub fn reasons(case: &Case<'_>, offer_ix: usize, way: &impl Ranker, voice: &Voic
 }
 
 /// The channel's content with its texts filled; just the title where the offer has none for the channel.
-#[must_use]
 pub fn content(case: &Case<'_>, offer: &Offer, plan: Option<&PlanTerms>, voice: &Voice<'_>) -> Value {
     let voice = &voice.about(offer);
     let known = TemplateWords { facts: &case.facts, offer, plan };
@@ -73,7 +71,6 @@ pub fn content(case: &Case<'_>, offer: &Offer, plan: Option<&PlanTerms>, voice: 
 
 /// The channel's content for a preview, with `[label]` for each value that is not known, and the names of these placeholders.
 /// `None`: the offer has no content for the channel.
-#[must_use]
 pub fn content_with_gaps(
     case: &Case<'_>,
     offer: &Offer,
@@ -138,7 +135,6 @@ pub fn check_text(case: &Case<'_>, offer: &Offer, voice: &Voice<'_>) -> Result<(
 }
 
 /// What an agent can say: the offer's script (else its title), then those reasons that have words in its language.
-#[must_use]
 pub fn script(
     case: &Case<'_>,
     offer: &Offer,
@@ -211,7 +207,6 @@ fn plan_words(plan: &PlanTerms, field: &str, voice: &Voice<'_>) -> Option<String
 }
 
 /// A tag's value as the outside writes it.
-#[must_use]
 pub fn outside_value(playbook: &Playbook, number: TagNumber, value: &TagValue) -> Value {
     match value {
         TagValue::Int(int) => Value::Int(*int),

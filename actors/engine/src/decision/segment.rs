@@ -9,7 +9,6 @@ use playbook::base::value::Name;
 use playbook::{Playbook, Rule};
 
 /// Whether nobody can tell: the rule reads tags, and the customer has not consented to profiling by the channel.
-#[must_use]
 pub fn is_hidden(
     rule: &Rule,
     customer: &Customer,
@@ -22,7 +21,6 @@ pub fn is_hidden(
 
 /// Whether the rule holds. Where the customer has not consented to profiling by the channel, tags are not looked at: a rule
 /// that needs one does not hold.
-#[must_use]
 pub fn is_in(rule: &Rule, customer: &Customer, playbook: &Playbook, channel: &Name, now: Timestamp) -> bool {
     let basis = match customer.consents.permits_profiling(channel, &playbook.default_bases, now) {
         true => Basis::Full,

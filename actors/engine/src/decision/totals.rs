@@ -62,14 +62,12 @@ impl UnitMoves {
 }
 
 /// Whether a cap is counted across customers.
-#[must_use]
 pub fn is_total(cap: &Cap) -> bool {
     matches!(cap.subject, CapSubject::OfferTotal | CapSubject::Shared(_))
 }
 
 /// The units that a contact with this customer, sent within `sending`, takes of a total. Windows are the tenant's: customers
 /// share them.
-#[must_use]
 pub fn units_of(cap: &Cap, customer: &Customer, sending: SendingSpan, tenant_zone: &TimeZone) -> Vec<Unit> {
     let Some(name) = name_of(cap, customer) else { return Vec::new() };
     let last = sending.until.plus_ms(-1).max(sending.from);
@@ -122,7 +120,6 @@ fn name_of(cap: &Cap, customer: &Customer) -> Option<Name> {
 
 /// How far a total is used, as far as the decision was told: not at all, unless little is left here. It ends with the
 /// last of its windows that have nothing left, and never when that is its whole life.
-#[must_use]
 pub fn total_use(cap: &Cap, units: &[Unit], left: &[UnitsLeft]) -> CapUse {
     let left_of = |unit: &Unit| {
         let name = unit.name();

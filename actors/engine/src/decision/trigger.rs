@@ -19,7 +19,6 @@ pub fn check(trigger: &Trigger, facts: &CaseFacts<'_>) -> Result<(), ExclusionRe
 }
 
 /// The first moment at which the offer makes no sense any more; `None`: it has no trigger.
-#[must_use]
 pub fn ends_at(offer: &Offer, facts: &CaseFacts<'_>) -> Option<Timestamp> {
     let trigger = offer.extras.as_ref()?.trigger.as_ref()?;
     Some(happened_at(trigger, facts)?.plus_ms(trigger.lives_ms))

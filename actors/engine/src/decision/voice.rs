@@ -27,13 +27,11 @@ pub struct Voice<'a> {
 
 impl<'a> Voice<'a> {
     /// The voice for a customer at a moment.
-    #[must_use]
     pub fn of(facts: &'a CaseFacts<'_>) -> Voice<'a> {
         Voice::to(facts, facts.playbook)
     }
 
     /// The voice for whomever these are the facts of.
-    #[must_use]
     pub fn to(facts: &'a impl Facts, playbook: &'a Playbook) -> Voice<'a> {
         let languages = &playbook.languages;
         let spoken = match facts.context("language") {
@@ -47,7 +45,6 @@ impl<'a> Voice<'a> {
     }
 
     /// The voice in which an offer speaks: that of the customer, if the offer has words in their language.
-    #[must_use]
     pub fn about(&self, offer: &Offer) -> Voice<'a> {
         let variants = offer.extras.iter().flat_map(|extras| &extras.variants);
         let mut languages = variants.filter_map(|variant| variant.language.as_ref());
@@ -63,13 +60,11 @@ impl<'a> Voice<'a> {
     }
 
     /// The offer's title.
-    #[must_use]
     pub fn title<'b>(&self, offer: &'b Offer) -> &'b Name {
         self.variant(offer, |variant| variant.title.as_ref()).unwrap_or(&offer.title)
     }
 
     /// The offer's content for the placement that was asked for, else for the channel, else for all that have none of their own.
-    #[must_use]
     pub fn content<'b>(&self, offer: &'b Offer, channel: &str) -> Option<Content<'b>> {
         self.pick(channel, &|key| {
             self.variant(offer, |variant| variant.content.get(key)).or_else(|| offer.content.get(key))
@@ -77,7 +72,6 @@ impl<'a> Voice<'a> {
     }
 
     /// The same of an experiment's arm. Its texts are in the playbook's own language, so a translation of the offer goes first.
-    #[must_use]
     pub fn arm_content<'b>(
         &self,
         arm: &'b ExperimentArm,
@@ -94,7 +88,6 @@ impl<'a> Voice<'a> {
     }
 
     /// A tag and its value as a reason. A tag without words in the language is told in the playbook's own, its value too.
-    #[must_use]
     pub fn reason(&self, tag: &Tag, value: Option<&TagValue>) -> String {
         if !self.has_words_for(tag) {
             return self.own().reason(tag, value);
@@ -112,7 +105,6 @@ impl<'a> Voice<'a> {
     }
 
     /// Whether a reason about the tag is told in the language spoken.
-    #[must_use]
     pub fn has_words_for(&self, tag: &Tag) -> bool {
         let translated = tag.translations.iter().find(|(language, _)| speaks(self.language, language));
         translated.is_some_and(|(_, words)| words.reason.is_some() || words.text.is_some())
@@ -120,13 +112,11 @@ impl<'a> Voice<'a> {
     }
 
     /// The voice of the playbook's own words.
-    #[must_use]
     pub fn own(&self) -> Voice<'a> {
         Voice { language: None, words: &self.playbook.languages.default_words, ..*self }
     }
 
     /// A tag's value for a person to read; nothing when it is not known.
-    #[must_use]
     pub fn value(&self, number: TagNumber, value: Option<&TagValue>) -> String {
         if let Some(amount) = value.and_then(|value| self.amount(number, value)) {
             return amount;
@@ -153,7 +143,6 @@ impl<'a> Voice<'a> {
     }
 
     /// An amount with the decimals of the tenant's currency; `None`: it is beyond what anybody pays.
-    #[must_use]
     pub fn price(&self, amount: f64) -> Option<String> {
         let decimals = currency_decimals(&self.playbook.tenant.currency);
         let minor = (amount * 10f64.powi(i32::from(decimals))).round();
@@ -161,7 +150,6 @@ impl<'a> Voice<'a> {
     }
 
     /// `12,400`; `3.5`; never more than two decimals.
-    #[must_use]
     pub fn number(&self, number: f64) -> String {
         let rounded = (number * 100.0).round() / 100.0;
         if rounded.abs() >= 1e15 {
@@ -181,7 +169,6 @@ impl<'a> Voice<'a> {
     }
 
     /// An amount of money in its smallest parts, all decimals written.
-    #[must_use]
     pub fn money(&self, minor: i64, decimals: u8) -> String {
         let parts = 10u64.pow(u32::from(decimals));
         let whole = self.whole(minor < 0, minor.unsigned_abs() / parts);

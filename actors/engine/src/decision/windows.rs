@@ -9,7 +9,6 @@ use playbook::base::timestamp::{MINUTE_MS, Timestamp};
 use playbook::contact_rules::{CalendarUnit, QuietHours};
 
 /// First moment of the calendar unit around `at`, and first moment of the next.
-#[must_use]
 pub fn calendar_window(unit: CalendarUnit, at: Timestamp, zone: &TimeZone) -> (Timestamp, Timestamp) {
     let today = zone.to_datetime(at.to_jiff()).date();
     let (first, length) = match unit {
@@ -44,7 +43,6 @@ const STRETCHES_MAX: usize = 14;
 ///
 /// Quiet times that touch or overlap are one. Where clocks go back it stays quiet until they have shown a quiet time for the
 /// last time: an hour that comes twice is quiet twice.
-#[must_use]
 pub fn quiet_until(hours: &QuietHours, at: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
     let mut end = quiet_end_around(hours, at, zone)?;
     for _ in 0..STRETCHES_MAX {
@@ -57,7 +55,6 @@ pub fn quiet_until(hours: &QuietHours, at: Timestamp, zone: &TimeZone) -> Option
 }
 
 /// When the quiet time that several hours make together ends: the weekend's and the night's behind it are one.
-#[must_use]
 pub fn quiet_until_all(hours: &[&QuietHours], at: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
     let longest = |at| hours.iter().filter_map(|one| quiet_until(one, at, zone)).max();
     let mut end = longest(at)?;
@@ -71,7 +68,6 @@ pub fn quiet_until_all(hours: &[&QuietHours], at: Timestamp, zone: &TimeZone) ->
 }
 
 /// When the next quiet time begins, if it does within a day or two.
-#[must_use]
 pub fn next_quiet_start(hours: &QuietHours, after: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
     let today = zone.to_datetime(after.to_jiff()).date();
     // Holidays begin at midnight.

@@ -22,7 +22,6 @@ pub enum GapPolicy {
 
 impl GapPolicy {
     /// What is sent is sent whole. An agent or a voice can do without a sentence.
-    #[must_use]
     pub fn of(request: &DecisionRequest) -> Self {
         match (request.direction, &*request.channel) {
             (Direction::Inbound, _) | (_, "desk" | "ivr") => GapPolicy::LeaveSentenceOut,
@@ -42,7 +41,6 @@ pub enum UntoldText {
 
 impl UntoldText {
     /// For people.
-    #[must_use]
     pub fn detail(&self) -> String {
         match self {
             UntoldText::Missing => "there is no text for it".into(),
@@ -148,7 +146,6 @@ pub fn tag_words(name: &str, playbook: &Playbook, facts: &impl Facts, voice: &Vo
 }
 
 /// A field of an event in words. Whole numbers are told digit by digit: most are numbers of orders, trips or tickets.
-#[must_use]
 pub fn event_words(value: &Value, voice: &Voice<'_>) -> Option<String> {
     match value {
         Value::Text(text) if Timestamp::parse(text).is_some() => text.get(..10).map(str::to_owned),

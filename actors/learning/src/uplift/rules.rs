@@ -35,7 +35,6 @@ pub(super) struct Rule {
 
 impl Rules {
     /// The rules whose conditions on the customer are met, as bits.
-    #[must_use]
     pub fn matching<'a>(&self, channel: &str, tag: &dyn Fn(TagNumber) -> Option<&'a TagValue>) -> u128 {
         let is_met = |(one, wanted): &(Trait, bool)| {
             held(std::slice::from_ref(one), channel, tag).is_empty() != *wanted
@@ -45,7 +44,6 @@ impl Rules {
     }
 
     /// The effect of an offer on a customer with these [`matching`](Self::matching) rules.
-    #[must_use]
     pub fn effect(&self, mut matching: u128, pools: Pools<'_>, expected: f64) -> f64 {
         let mut effect = self.per_expected * expected.min(EXPECTED_MAX);
         while matching != 0 {
@@ -59,7 +57,6 @@ impl Rules {
     }
 
     /// The tags that it reads, with shares that add up to 1, largest first. The tags of a rule split its variance evenly.
-    #[must_use]
     pub fn importance(&self) -> Vec<(TagNumber, f64)> {
         let mut sums: BTreeMap<u32, f64> = BTreeMap::new();
         for rule in &self.rules {

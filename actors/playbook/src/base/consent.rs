@@ -42,7 +42,6 @@ fn is_zero(ms: &i32) -> bool {
 
 impl ConsentRecord {
     /// A withdrawal.
-    #[must_use]
     pub fn withdrawal(purpose: &str, channel: &str, source: &str, at: Timestamp) -> ConsentRecord {
         ConsentRecord {
             purpose: purpose.into(),
@@ -58,7 +57,6 @@ impl ConsentRecord {
     }
 
     /// The time by which the record is ordered among others. Of two readings of `at` it is the one that permits less.
-    #[must_use]
     pub fn ordered_at(&self) -> Timestamp {
         let shift = self.zone_shift_ms;
         self.at.plus_ms(i64::from(if self.state == ConsentState::Granted {
@@ -70,7 +68,6 @@ impl ConsentRecord {
 
     /// Stands in `at` of a yes whose sender did not say when it was given. It is before all that customers have said, so that whoever
     /// does not know this sign takes the yes for the oldest word there is: it undoes nothing.
-    #[must_use]
     pub fn undated() -> Timestamp {
         Timestamp::from_ms(CONSENT_AT_MS_MIN)
     }
@@ -91,13 +88,11 @@ pub enum ConsentState {
 
 impl ConsentState {
     /// Whether it is a denial or a withdrawal.
-    #[must_use]
     pub fn is_opt_out(self) -> bool {
         matches!(self, ConsentState::Denied | ConsentState::Withdrawn)
     }
 
     /// The word used in requests and answers.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             ConsentState::Granted => "granted",

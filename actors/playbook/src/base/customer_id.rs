@@ -38,20 +38,17 @@ const PLACEHOLDERS: [&str; 24] = [
 
 impl CustomerId {
     /// `None` when the text is empty, longer than 128 bytes or holds control characters.
-    #[must_use]
     pub fn new(text: &str) -> Option<Self> {
         let fits = (1..=128).contains(&text.len()) && !text.chars().any(char::is_control);
         fits.then(|| CustomerId(text.into()))
     }
 
     /// The id as given.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
     /// Whether it stands for a missing id, such as `null`, zeros alone or an unfilled template. Many people share such an id.
-    #[must_use]
     pub fn is_placeholder(&self) -> bool {
         let id = self.0.trim();
         let bare = id.trim_matches(['"', '\'', '(', ')', '[', ']', '<', '>', '#', ' ']);
@@ -61,27 +58,23 @@ impl CustomerId {
     }
 
     /// The id, shared.
-    #[must_use]
     #[inline]
     pub fn to_arc(&self) -> Arc<str> {
         Arc::clone(&self.0)
     }
 
     /// A stable 64-bit hash: places the customer in a shard and in the store.
-    #[must_use]
     #[inline]
     pub fn hash64(&self) -> u64 {
         CustomerId::hash_of(&self.0)
     }
 
     /// The hash of an id that is at hand as text.
-    #[must_use]
     pub fn hash_of(id: &str) -> u64 {
         xxhash_rust::xxh3::xxh3_64(id.as_bytes())
     }
 
     /// What logs may say of a customer: eight hexadecimal digits that tell customers apart without naming them.
-    #[must_use]
     pub fn pseudonym(&self) -> String {
         format!("{:08x}", self.hash64() >> 32)
     }

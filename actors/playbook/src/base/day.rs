@@ -12,35 +12,30 @@ pub struct Day(Date);
 
 impl Day {
     /// The day of a moment, on clocks of this zone.
-    #[must_use]
     #[inline]
     pub fn of(at: Timestamp, zone: &TimeZone) -> Self {
         Day(at.to_jiff().to_zoned(zone.clone()).date())
     }
 
     /// Reads `2026-01-31`, or the date of a time: `2026-01-31T09:00:00Z`.
-    #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let date = text.get(..10).filter(|_| text.len() == 10 || text.as_bytes()[10] == b'T')?;
         date.parse().ok().map(Day)
     }
 
     /// So many days later, or earlier.
-    #[must_use]
     #[inline]
     pub fn plus(self, days: i32) -> Self {
         Day(self.0.saturating_add(days.days()))
     }
 
     /// How many days later than another this is.
-    #[must_use]
     #[inline]
     pub fn since(self, earlier: Day) -> i32 {
         (self.0 - earlier.0).get_days()
     }
 
     /// As a number: 20260131.
-    #[must_use]
     #[inline]
     pub fn number(self) -> i32 {
         i32::from(self.0.year()) * 10_000 + i32::from(self.0.month()) * 100 + i32::from(self.0.day())
@@ -62,7 +57,6 @@ pub struct Period {
 
 impl Period {
     /// The month, the quarter and the year that contain a day.
-    #[must_use]
     pub fn around(day: Day) -> [Period; 3] {
         [1, 3, 12].map(|months| {
             let month = (day.0.month() - 1) / months * months + 1;
@@ -71,13 +65,11 @@ impl Period {
     }
 
     /// Its first day.
-    #[must_use]
     pub fn first(self) -> Day {
         Day(self.first)
     }
 
     /// Its last day.
-    #[must_use]
     pub fn last(self) -> Day {
         Day(self.first.saturating_add((self.months - 1).months()).last_of_month())
     }

@@ -14,19 +14,16 @@ pub struct HeldCustomers {
 
 impl HeldCustomers {
     /// How many hashes there are.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.runs.iter().map(Vec::len).sum()
     }
 
     /// Whether there are none.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.runs.is_empty()
     }
 
     /// Whether one of these hashes is there.
-    #[must_use]
     pub fn has_any(&self, keys: &[u64]) -> bool {
         keys.iter().any(|key| self.runs.iter().any(|run| run.binary_search(key).is_ok()))
     }

@@ -39,7 +39,6 @@ pub enum HoldScope {
 
 impl HoldScope {
     /// The word of the API.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             HoldScope::All => "all",
@@ -83,7 +82,6 @@ fn is_false(flag: &bool) -> bool {
 
 impl Hold {
     /// Its name: the same thing is held once.
-    #[must_use]
     pub fn id(&self) -> String {
         match self.scope {
             HoldScope::All if !self.of_marketing => self.word().to_owned(),
@@ -92,7 +90,6 @@ impl Hold {
     }
 
     /// The word of the API for what it stops.
-    #[must_use]
     #[inline]
     pub fn word(&self) -> &'static str {
         match (self.of_marketing, self.of_experiment) {
@@ -103,14 +100,12 @@ impl Hold {
     }
 
     /// For people: what was stopped, by whom and why.
-    #[must_use]
     pub fn told(&self) -> String {
         format!("{} is held by {}: {}", self.id(), self.by, self.reason)
     }
 
     /// When a message that it stops looks again: after a quarter of the time that the hold has lasted. So what is released goes on
     /// soon, and a long hold costs little. `key` spreads them.
-    #[must_use]
     pub fn looks_again_at(&self, key: &str, now: Timestamp) -> Timestamp {
         let after_ms = (now.since_ms(self.at) / 4).clamp(RECHECK_AFTER_MS_MIN, RECHECK_AFTER_MS_MAX);
         let draw = xxhash_rust::xxh3::xxh3_64_with_seed(key.as_bytes(), now.ms() as u64);
@@ -152,7 +147,6 @@ pub struct HoldMarks {
 
 impl HoldMarks {
     /// Of everything that goes by a channel.
-    #[must_use]
     pub fn of_channel(channel: &Name) -> Self {
         HoldMarks {
             channel: Name::clone(channel),
@@ -195,7 +189,6 @@ pub struct Holds {
 
 impl Holds {
     /// These holds.
-    #[must_use]
     #[inline]
     pub fn of(holds: Vec<Hold>) -> Self {
         Holds { all: holds, only: BTreeMap::new(), deadlines: None }
@@ -208,13 +201,11 @@ impl Holds {
     }
 
     /// When a campaign run stops sending.
-    #[must_use]
     pub fn deadline(&self, run: &str) -> Option<&RunDeadline> {
         self.deadlines.as_ref()?.get(run)
     }
 
     /// The hold that names a campaign run.
-    #[must_use]
     pub fn on_run(&self, run: &str) -> Option<&Hold> {
         self.all.iter().find(|hold| hold.scope == HoldScope::Run && *hold.subject == *run)
     }
@@ -226,14 +217,12 @@ impl Holds {
     }
 
     /// Those that concern a customer.
-    #[must_use]
     pub fn of_customer(&self, keys: &[u64]) -> Holds {
         let all = self.all.iter().filter(|hold| self.concerns(hold, keys)).cloned().collect();
         Holds { deadlines: self.deadlines.clone(), ..Holds::of(all) }
     }
 
     /// Whether some concern only some customers.
-    #[must_use]
     #[inline]
     pub fn distinguish_customers(&self) -> bool {
         !self.only.is_empty()
@@ -252,20 +241,17 @@ impl Holds {
     }
 
     /// Whether nothing is held.
-    #[must_use]
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.all.is_empty()
     }
 
     /// Whether no other fits in.
-    #[must_use]
     pub fn is_full(&self) -> bool {
         self.all.len() >= HOLDS_MAX
     }
 
     /// A hold by its name.
-    #[must_use]
     #[inline]
     pub fn get(&self, id: &str) -> Option<&Hold> {
         self.all.iter().find(|hold| hold.id() == id)
@@ -285,7 +271,6 @@ impl Holds {
 
     /// Those that keep an offer from being chosen although the customer's outbox would send it: while consents are imported, it is
     /// chosen and waits there.
-    #[must_use]
     pub fn against_choosing(&self) -> Holds {
         Holds::of(self.all.iter().filter(|hold| !hold.of_marketing).cloned().collect())
     }
@@ -296,7 +281,6 @@ impl Holds {
     }
 
     /// The first hold that stops a message.
-    #[must_use]
     #[inline]
     pub fn against(&self, message: &HoldMarks) -> Option<&Hold> {
         let held = self.all.iter().find(|hold| hold.stops(message) && self.concerns(hold, &message.customer));
@@ -304,7 +288,6 @@ impl Holds {
     }
 
     /// As they are stored: with names, so that fields can be added.
-    #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         msgpack::to_vec_named(self)
     }

@@ -257,7 +257,6 @@ pub enum LinkState {
 
 impl LinkState {
     /// The word of the API.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             LinkState::Pending => "pending",

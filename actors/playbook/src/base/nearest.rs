@@ -4,7 +4,6 @@
 const COMPARED_MAX: usize = 5000;
 
 /// The word nearest to what was written, when it is near enough to be meant.
-#[must_use]
 pub fn nearest<'a>(written: &str, words: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let near_max = 1 + written.chars().count() / 4;
     words
@@ -19,14 +18,12 @@ pub fn nearest<'a>(written: &str, words: impl IntoIterator<Item = &'a str>) -> O
 }
 
 /// Ends a message about a word that nobody knows: `; did you mean sms?`, or nothing when none is near.
-#[must_use]
 pub fn or_nearest<'a>(written: &str, words: impl IntoIterator<Item = &'a str>) -> String {
     nearest(written, words).map_or_else(String::new, |near| format!("; did you mean {near}?"))
 }
 
 /// The one of these few words of which `written` is a slip of the pen: as near as leaves little else to be meant. In a short word one
 /// letter added, dropped or moved is a slip, and a changed one makes another word: `link` is not `line`.
-#[must_use]
 pub fn slip_of<'a>(written: &str, words: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let length = written.chars().count();
     let far_max = if length < 7 { 1 } else { 2 };

@@ -93,7 +93,6 @@ pub enum OfferChoice {
 
 impl DecisionRequest {
     /// A question that says nothing but where and who began: offers of any purpose, the longest list there is.
-    #[must_use]
     pub fn plain(channel: impl Into<Name>, direction: Direction) -> Self {
         DecisionRequest {
             channel: channel.into(),
@@ -114,7 +113,6 @@ impl DecisionRequest {
 
 impl OfferChoice {
     /// Whether an offer of this id, rolled out with this use case, is meant.
-    #[must_use]
     #[inline]
     pub fn includes(&self, offer: &Name, use_case: Option<&Name>) -> bool {
         match self {
@@ -140,7 +138,6 @@ pub enum Delivery {
 
 impl Delivery {
     /// Whether the customer's outbox sends it.
-    #[must_use]
     pub fn leaves(self) -> bool {
         matches!(self, Delivery::Outbox | Delivery::OutboxNow)
     }
@@ -157,7 +154,6 @@ pub enum Direction {
 
 impl Direction {
     /// The word used in requests, rules and answers.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             Direction::Inbound => "inbound",
@@ -166,7 +162,6 @@ impl Direction {
     }
 
     /// How long an offer can be answered when the playbook does not say.
-    #[must_use]
     pub fn answer_within_ms(self) -> i64 {
         match self {
             Direction::Inbound => INBOUND_RESPONSE_WINDOW_MS,

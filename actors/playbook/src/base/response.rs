@@ -31,13 +31,11 @@ impl ResponseKind {
         [ResponseKind::Rejected, ResponseKind::Ignored, ResponseKind::Clicked, ResponseKind::Accepted];
 
     /// Whether a rule of suppression can count it.
-    #[must_use]
     pub fn may_suppress(self) -> bool {
         ResponseKind::MAY_SUPPRESS.contains(&self)
     }
 
     /// The word used in requests.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             ResponseKind::Sent => "sent",

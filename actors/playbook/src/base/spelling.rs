@@ -6,14 +6,12 @@
 use std::borrow::Cow;
 
 /// Whether both are the same word.
-#[must_use]
 #[inline]
 pub fn is_same_word(one: &str, other: &str) -> bool {
     one == other || letters(one).eq(letters(other))
 }
 
 /// The form that all spellings of a word share.
-#[must_use]
 pub fn word_key(word: &str) -> Cow<'_, str> {
     match word.bytes().all(|byte| byte.is_ascii_graphic() && !byte.is_ascii_uppercase()) {
         true => Cow::Borrowed(word),

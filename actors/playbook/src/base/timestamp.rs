@@ -27,20 +27,17 @@ impl Timestamp {
     pub const MAX: Timestamp = Timestamp(LAST_MS);
 
     /// The moment `ms` milliseconds after 1970 began in UTC, held between the years 1 and 9999.
-    #[must_use]
     #[inline]
     pub fn from_ms(ms: i64) -> Self {
         Timestamp(ms.clamp(FIRST_MS, LAST_MS))
     }
 
     /// Milliseconds since 1970 began in UTC.
-    #[must_use]
     pub fn ms(self) -> i64 {
         self.0
     }
 
     /// Reads an RFC 3339 time with its offset, cut to the millisecond. `None` when it is not one.
-    #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let at: jiff::Timestamp = text.parse().ok()?;
         Some(Timestamp::from_ms(at.as_millisecond()))
@@ -48,7 +45,6 @@ impl Timestamp {
 
     /// Reads the same, or a time without an offset as clocks show it in `zone`: `2027-01-01T00:00`. One that clocks skip is read as an
     /// hour later, of one that they show twice the first counts.
-    #[must_use]
     pub fn parse_in(text: &str, zone: &jiff::tz::TimeZone) -> Option<Self> {
         Timestamp::parse(text).or_else(|| {
             let local: jiff::civil::DateTime = text.parse().ok()?;
@@ -58,20 +54,17 @@ impl Timestamp {
 
     /// The moment at which clocks in `zone` show what clocks in UTC show at this one. Skipped and repeated times count as in
     /// [`Timestamp::parse_in`].
-    #[must_use]
     pub fn same_clock_time_in(self, zone: &jiff::tz::TimeZone) -> Self {
         zone.to_timestamp(jiff::tz::Offset::UTC.to_datetime(self.to_jiff())).map_or(self, Timestamp::from)
     }
 
     /// The moment `ms` later (or earlier, when negative).
-    #[must_use]
     #[inline]
     pub fn plus_ms(self, ms: i64) -> Self {
         Timestamp::from_ms(self.0.saturating_add(ms))
     }
 
     /// The moment `ms` later, where whole days are days of the calendar in `zone`: at the same time of day, whatever clocks do.
-    #[must_use]
     pub fn plus_in(self, ms: i64, zone: &jiff::tz::TimeZone) -> Self {
         let by_clock = |days: i64| {
             let later =
@@ -83,14 +76,12 @@ impl Timestamp {
     }
 
     /// Milliseconds from `earlier` to this; negative when `earlier` is later.
-    #[must_use]
     #[inline]
     pub fn since_ms(self, earlier: Timestamp) -> i64 {
         self.0.saturating_sub(earlier.0)
     }
 
     /// The same moment for calendar arithmetic.
-    #[must_use]
     pub fn to_jiff(self) -> jiff::Timestamp {
         jiff::Timestamp::from_millisecond(self.0).unwrap_or(jiff::Timestamp::UNIX_EPOCH)
     }

@@ -49,7 +49,6 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
 }
 
 /// Names a character that editing tools put in the place of an ASCII one, or insert unseen.
-#[must_use]
 pub fn describe(letter: char) -> Option<String> {
     let name = match letter {
         _ if TYPOGRAPHIC_QUOTES.contains(&letter) => return Some(format!("the typographic quote {letter}")),
@@ -62,7 +61,6 @@ pub fn describe(letter: char) -> Option<String> {
 }
 
 /// Whether a character has no width: byte-order and direction marks, zero-width spaces, the soft hyphen.
-#[must_use]
 pub fn is_invisible(letter: char) -> bool {
     matches!(letter, BOM | '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}' | '\u{2066}'..='\u{2069}')
 }
@@ -72,7 +70,6 @@ fn is_special_space(letter: char) -> bool {
 }
 
 /// The first damaged place of a YAML text. What follows it can't be judged.
-#[must_use]
 pub fn find_damage(text: &str) -> Option<Damage> {
     let text = text.trim_start_matches(BOM);
     if text.is_ascii() && !["```", "\t", "&quot;", "&nbsp;", "* "].iter().any(|sign| text.contains(sign)) {

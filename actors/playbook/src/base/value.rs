@@ -65,7 +65,6 @@ impl Serialize for Value {
 
 impl Value {
     /// Follows a dotted path through maps: `place.lat`.
-    #[must_use]
     #[inline]
     pub fn at(&self, path: &str) -> Option<&Value> {
         let (mut value, mut rest) = (self, path);
@@ -78,7 +77,6 @@ impl Value {
     }
 
     /// The text inside, if it is text.
-    #[must_use]
     pub fn as_text(&self) -> Option<&str> {
         match self {
             Value::Text(text) => Some(text),
@@ -87,7 +85,6 @@ impl Value {
     }
 
     /// Whether nothing in it could be shown: no number, no yes or no, no text but blanks.
-    #[must_use]
     #[inline]
     pub fn is_blank(&self) -> bool {
         match self {
@@ -100,7 +97,6 @@ impl Value {
     }
 
     /// The same value without the entries of lists and maps that are blank.
-    #[must_use]
     pub fn without_blanks(self) -> Value {
         match self {
             Value::List(values) => {
@@ -116,7 +112,6 @@ impl Value {
     }
 
     /// The same value with every text replaced by what is made of its field's name and the text. `field` names this value.
-    #[must_use]
     pub fn filled(&self, field: &str, made_of: &mut impl FnMut(&str, &str) -> String) -> Value {
         match self {
             Value::Text(text) => Value::Text(made_of(field, text)),
@@ -131,7 +126,6 @@ impl Value {
     }
 
     /// The kind of value in words, for messages.
-    #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
             Value::Null => "null",

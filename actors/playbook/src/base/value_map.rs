@@ -20,7 +20,6 @@ pub struct ValueMap(Vec<(ShortText, Value)>);
 
 impl ValueMap {
     /// The value of this name.
-    #[must_use]
     #[inline]
     pub fn get(&self, name: &str) -> Option<&Value> {
         let place = match self.0.len() <= SCANNED_MAX {
@@ -51,21 +50,18 @@ impl ValueMap {
     }
 
     /// How many there are.
-    #[must_use]
     #[inline]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
     /// Whether there are none.
-    #[must_use]
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// The same as a tree, for who adds and removes names.
-    #[must_use]
     pub fn into_map(self) -> BTreeMap<String, Value> {
         self.0.into_iter().map(|(name, value)| (name.into(), value)).collect()
     }

@@ -63,13 +63,11 @@ impl PostingLists {
 
     /// One of them.
     #[inline]
-    #[must_use]
     pub fn list(&self, ix: u32) -> Weighed<'_> {
         Weighed { words: &self.words[self.range(ix)], step: self.steps[ix as usize] }
     }
 
     /// How many terms all of them have together.
-    #[must_use]
     #[inline]
     pub fn term_count(&self) -> usize {
         self.words.len()
@@ -131,7 +129,6 @@ impl Feature {
     }
 
     /// The feature's strength for a value of its tag; `None`: it adds nothing.
-    #[must_use]
     #[inline]
     pub fn strength(&self, value: &TagValue) -> Option<f64> {
         // The value is at hand and the feature seldom is. What a value is tells what features of its tag look at, so whoever asks
@@ -176,7 +173,6 @@ impl<'a> FeatureKey<'a> {
 
 impl AffinityIndex {
     /// Indexes the affinities of each offer; tells `slots` which features each tag has.
-    #[must_use]
     pub fn of(offers: &[Vec<Affinity>], slots: &mut TagSlots) -> AffinityIndex {
         let mut numbers: HashMap<FeatureKey<'_>, u32> = HashMap::new();
         let mut features: Vec<Feature> = Vec::new();
@@ -213,7 +209,6 @@ impl AffinityIndex {
     }
 
     /// [`Feature::strength`] of a feature by its number.
-    #[must_use]
     #[inline]
     pub fn strength(&self, feature: u32, value: &TagValue) -> Option<f64> {
         self.distinct[self.distinct_of[feature as usize] as usize].strength(value)
@@ -241,7 +236,6 @@ impl AffinityIndex {
     }
 
     /// Bytes on the heap.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         (self.features.len() + self.distinct.len()) * size_of::<Feature>()
             + self.distinct_of.len() * 4

@@ -6,7 +6,6 @@ pub struct Bits(Vec<u64>);
 
 impl Bits {
     /// None of so many offers.
-    #[must_use]
     pub fn none(offers: usize) -> Bits {
         Bits(vec![0; offers.div_ceil(64)])
     }
@@ -50,7 +49,6 @@ impl Bits {
     }
 
     /// Whether an offer is in.
-    #[must_use]
     #[inline]
     pub fn contains(&self, offer: u32) -> bool {
         self.0[offer as usize / 64] & (1 << (offer % 64)) != 0
@@ -92,14 +90,12 @@ impl Bits {
     }
 
     /// How many offers are in.
-    #[must_use]
     #[inline]
     pub fn len(&self) -> usize {
         self.0.iter().map(|word| word.count_ones() as usize).sum()
     }
 
     /// Whether no offer is in.
-    #[must_use]
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.0.iter().all(|word| *word == 0)
@@ -116,13 +112,11 @@ impl Bits {
     }
 
     /// The words, 64 offers each.
-    #[must_use]
     pub fn words(&self) -> &[u64] {
         &self.0
     }
 
     /// How many words it has room for.
-    #[must_use]
     pub fn capacity(&self) -> usize {
         self.0.capacity()
     }
@@ -155,7 +149,6 @@ pub enum Members {
 
 impl Members {
     /// The set of these offers, out of so many. The list is sorted.
-    #[must_use]
     pub fn of(list: Vec<u32>, offers: usize) -> Members {
         debug_assert!(list.is_sorted());
         if list.len() == offers {
@@ -201,7 +194,6 @@ impl Members {
     }
 
     /// Bytes on the heap.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         match self {
             Members::All => 0,

@@ -56,21 +56,18 @@ impl Classes {
     }
 
     /// How many classes there are.
-    #[must_use]
     #[inline]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
     /// Whether there are none.
-    #[must_use]
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Bytes on the heap.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.0.iter().map(|class| class.members.bytes() + size_of::<Class>()).sum()
     }
@@ -91,7 +88,6 @@ pub struct RuleSight([(&'static str, FieldUse); 5]);
 
 impl RuleSight {
     /// What these rules see.
-    #[must_use]
     #[inline]
     pub fn of(rules: &[&Rule]) -> RuleSight {
         RuleSight(["owner", "offer", "family", "group", "kind"].map(|path| {
@@ -104,7 +100,6 @@ impl RuleSight {
     }
 
     /// Offers with the same key look the same to the rules. The purpose is always seen whole.
-    #[must_use]
     pub fn key(&self, offer: &Offer) -> (Name, [Option<Name>; 5]) {
         let seen = self.0.each_ref().map(|(path, look)| {
             let text: Name = match *path {
@@ -172,7 +167,6 @@ pub struct Scopes {
 
 impl Scopes {
     /// Deals the offers by the groups, families and ids that weights name.
-    #[must_use]
     pub fn of(offers: &[Offer], weights: &[ContextWeight]) -> Scopes {
         if weights.is_empty() {
             return Scopes::default();
@@ -197,19 +191,16 @@ impl Scopes {
     }
 
     /// The class of each offer.
-    #[must_use]
     pub fn class_of(&self) -> &[u32] {
         &self.class_of
     }
 
     /// One offer of each class.
-    #[must_use]
     pub fn examples(&self) -> &[u32] {
         &self.examples
     }
 
     /// Bytes on the heap.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         (self.class_of.len() + self.examples.len()) * 4
     }
@@ -221,7 +212,6 @@ pub struct ById(HashTable<u32>);
 
 impl ById {
     /// Knows these offers.
-    #[must_use]
     pub fn of(offers: &[Offer]) -> ById {
         let hash = |ix: &u32| xxh3_64(offers[*ix as usize].id.as_bytes());
         let mut places = HashTable::with_capacity(offers.len());
@@ -232,14 +222,12 @@ impl ById {
     }
 
     /// The place of the offer with this id.
-    #[must_use]
     #[inline]
     pub fn find(&self, offers: &[Offer], id: &str) -> Option<usize> {
         self.0.find(xxh3_64(id.as_bytes()), |ix| *offers[*ix as usize].id == *id).map(|ix| *ix as usize)
     }
 
     /// Bytes on the heap.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.0.allocation_size()
     }
@@ -266,7 +254,6 @@ impl ByName {
     }
 
     /// Bytes on the heap.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.0.len() * 4
     }

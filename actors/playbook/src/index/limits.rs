@@ -64,7 +64,6 @@ impl LimitSide {
 impl Limits {
     /// Sorts limits of offers, out of so many: those a number must not exceed, and, with the sign turned, those it must not fall
     /// short of.
-    #[must_use]
     pub fn of(below: Vec<(f64, u32)>, above: Vec<(f64, u32)>, offers: usize) -> Limits {
         let (below, above) = (LimitSide::of(below), LimitSide::of(above));
         // The set of a stretch costs as much to add as about this many single offers, and as much memory as this step allows:
@@ -92,7 +91,6 @@ impl Limits {
     }
 
     /// Whether there are none.
-    #[must_use]
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.below.limits.is_empty() && self.above.limits.is_empty()
@@ -118,7 +116,6 @@ impl Limits {
     }
 
     /// Bytes on the heap.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         let set = self.stretches.first().map_or(0, |stretch| stretch.fail.words().len() * 8);
         (self.below.limits.len() + self.above.limits.len()) * 12

@@ -81,7 +81,6 @@ impl Group {
 
 impl RuleIndex {
     /// Indexes the offers; tells `slots` which groups each tag has.
-    #[must_use]
     pub fn of(offers: &[Offer], slots: &mut TagSlots) -> RuleIndex {
         let mut draft = Draft::default();
         let mut walked = Bits::none(offers.len());
@@ -109,13 +108,11 @@ impl RuleIndex {
     }
 
     /// Offers that fail in each layer because the customer owns the product.
-    #[must_use]
     pub fn failed_by_owning(&self, product: &str) -> Option<&[Members; 3]> {
         self.owned.get(product)
     }
 
     /// Bytes on the heap.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         let group = |group: &Group| {
             let others =

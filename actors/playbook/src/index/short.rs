@@ -23,21 +23,18 @@ pub struct Weighed<'a> {
 
 impl Cut {
     /// For numbers below a count.
-    #[must_use]
     pub fn below(count: usize) -> Cut {
         let largest = u32::try_from(count.saturating_sub(1)).expect("numbers have 32 bits");
         Cut { number_bits: u32::BITS - largest.leading_zeros() }
     }
 
     /// The smallest step in which weights up to `largest` can be counted.
-    #[must_use]
     #[inline]
     pub fn step(self, largest: f64) -> f32 {
         (largest / f64::from(self.steps_max())) as f32
     }
 
     /// A number with its weight, rounded to a whole count of steps.
-    #[must_use]
     pub fn pack(self, number: u32, weight: f64, step: f32) -> u32 {
         let max = f64::from(self.steps_max());
         // Rounding the step itself may leave the largest weight just beyond the last one. All are 0 where the step is.
@@ -47,21 +44,18 @@ impl Cut {
 
     /// The number in a word.
     #[inline]
-    #[must_use]
     pub fn number(self, word: u32) -> u32 {
         word & ((1 << self.number_bits) - 1)
     }
 
     /// How many numbers a word can hold: a power of two.
     #[inline]
-    #[must_use]
     pub fn numbers(self) -> usize {
         1 << self.number_bits
     }
 
     /// The weight in a word, in steps.
     #[inline]
-    #[must_use]
     pub fn steps(self, word: u32) -> f32 {
         (word as i32 >> self.number_bits) as f32
     }

@@ -32,14 +32,12 @@ impl TagSlot {
 
 impl TagSlots {
     /// What offers read of a tag, if any does.
-    #[must_use]
     #[inline]
     pub fn of(&self, tag: TagNumber) -> Option<&TagSlot> {
         self.slots.get(tag.0 as usize).filter(|slot| !slot.is_empty())
     }
 
     /// How old a value of a tag may be; `None`: as old as it likes.
-    #[must_use]
     #[inline]
     pub fn age_max_ms(&self, tag: TagNumber) -> Option<i64> {
         self.ages_max_ms.get(tag.0 as usize).copied().flatten()
@@ -66,7 +64,6 @@ impl TagSlots {
     }
 
     /// Bytes on the heap.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.slots.len() * size_of::<TagSlot>() + self.ages_max_ms.len() * size_of::<Option<i64>>()
     }

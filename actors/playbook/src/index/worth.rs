@@ -28,7 +28,6 @@ pub enum Factor {
 
 impl Factor {
     /// Sorts a factor.
-    #[must_use]
     #[inline]
     pub fn of(factor: f64) -> Factor {
         if (VALUE_MIN..VALUE_MAX).contains(&factor) {
@@ -42,7 +41,6 @@ impl Factor {
 
     /// The logarithm as an upper bound: an odd factor may be anything, one that is not positive comes last. In sums, what is
     /// both odd and not positive is not a number, which no bound excludes.
-    #[must_use]
     pub fn ceiling(self) -> f32 {
         match self {
             Factor::Ordinary(logarithm) => logarithm,
@@ -96,7 +94,6 @@ fn bands(ceilings: &[f32]) -> Box<[Band]> {
 
 impl OfferWorth {
     /// Reads the offers' values and levers.
-    #[must_use]
     pub fn of(offers: &[Offer], slack: &[f32]) -> OfferWorth {
         let [mut odd, mut worthless, mut varying] = [(); 3].map(|()| Bits::none(offers.len()));
         let mut numbers: HashMap<&str, u32> = HashMap::new();
@@ -151,7 +148,6 @@ impl OfferWorth {
     }
 
     /// Bytes on the heap.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         self.ceilings.len() * 4 + self.bands.len() * self.ceilings.len() / 8 + self.formula_of.len() * 16
     }

@@ -72,7 +72,6 @@ static WORDS: LazyLock<UsualWords> = LazyLock::new(|| UsualWords {
 });
 
 /// Whether a text asks to be left alone. `is_declared` knows the playbook's own words for that.
-#[must_use]
 pub fn asks_to_stop(text: &str, is_declared: impl Fn(&str) -> bool) -> bool {
     let sentences = sentences(text);
     if is_auto_reply(text) {
@@ -86,7 +85,6 @@ pub fn asks_to_stop(text: &str, is_declared: impl Fn(&str) -> bool) -> bool {
 }
 
 /// Whether a text asks for messages again, and says nothing else.
-#[must_use]
 pub fn asks_to_start(text: &str) -> bool {
     let words: Vec<String> = sentences(text).into_iter().flatten().collect();
     let is_start = |word: &String| START.split(' ').any(|start| start == word);

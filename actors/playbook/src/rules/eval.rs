@@ -16,7 +16,6 @@ use std::cmp::Ordering;
 
 impl Expr {
     /// Whether a condition holds; `None`: unknown.
-    #[must_use]
     pub fn holds(&self, facts: &impl Facts) -> Option<bool> {
         match self {
             Expr::All(parts) => conjunction(parts, facts),
@@ -47,7 +46,6 @@ impl Expr {
     }
 
     /// The value of any expression; `None`: unknown.
-    #[must_use]
     pub fn scalar<'a>(&'a self, facts: &'a impl Facts) -> Option<Scalar<'a>> {
         match self {
             Expr::Literal(literal) => Some(literal.scalar()),
@@ -83,7 +81,6 @@ impl Expr {
 
 impl Literal {
     /// The literal as a value.
-    #[must_use]
     pub fn scalar(&self) -> Scalar<'_> {
         match self {
             Literal::Bool(value) => Scalar::Bool(*value),

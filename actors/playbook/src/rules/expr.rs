@@ -120,7 +120,6 @@ pub enum Operation {
 
 impl Comparison {
     /// The sign in rules.
-    #[must_use]
     pub fn sign(self) -> &'static str {
         match self {
             Comparison::Equal => "==",
@@ -133,7 +132,6 @@ impl Comparison {
     }
 
     /// The same comparison with its sides changed over.
-    #[must_use]
     pub fn turned(self) -> Comparison {
         match self {
             Comparison::Less => Comparison::Greater,
@@ -145,7 +143,6 @@ impl Comparison {
     }
 
     /// Whether it holds of two values in this order.
-    #[must_use]
     #[inline]
     pub fn accepts(self, order: Ordering) -> bool {
         match self {
@@ -159,7 +156,6 @@ impl Comparison {
     }
 
     /// `==` or `!=`.
-    #[must_use]
     pub fn is_equality(self) -> bool {
         matches!(self, Comparison::Equal | Comparison::NotEqual)
     }
@@ -167,7 +163,6 @@ impl Comparison {
 
 impl Operation {
     /// The sign in rules.
-    #[must_use]
     pub fn sign(self) -> &'static str {
         match self {
             Operation::Add => "+",
@@ -200,7 +195,6 @@ impl Expr {
     }
 
     /// The parts this part is made of.
-    #[must_use]
     pub fn parts(&self) -> Vec<&Expr> {
         match self {
             Expr::Owns(part)
@@ -215,7 +209,6 @@ impl Expr {
     }
 
     /// Whether this part itself reads anything: a tag, the context, the clock, what is owned.
-    #[must_use]
     pub fn is_read(&self) -> bool {
         matches!(
             self,
@@ -238,7 +231,6 @@ impl Expr {
 
     /// Whether the condition can come out so only for customers who have the tag. Of others it is unknown, or comes out the other
     /// way.
-    #[must_use]
     pub fn demands(&self, tag: TagNumber, outcome: bool) -> bool {
         match self {
             Expr::HasTag(asked) => outcome && *asked == tag,
@@ -257,7 +249,6 @@ impl Expr {
     }
 
     /// The tag this part reads itself.
-    #[must_use]
     pub fn own_tag(&self) -> Option<TagNumber> {
         match self {
             Expr::Tag(tag, _)

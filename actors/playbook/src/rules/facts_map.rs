@@ -26,7 +26,6 @@ pub struct FactsMap {
 
 impl FactsMap {
     /// Knows nothing but the time.
-    #[must_use]
     pub fn at(now: Timestamp) -> Self {
         let nothing = Value::Map(ValueMap::default());
         FactsMap {

@@ -113,7 +113,6 @@ fn absent_or(parts: &[Expr]) -> Option<Predicate> {
 
 impl Code {
     /// Three-valued conjunction: one no is no, else one unknown is unknown.
-    #[must_use]
     pub fn holds(&self, facts: &impl Facts) -> Option<bool> {
         let mut known = true;
         for predicate in &self.predicates {
@@ -133,7 +132,6 @@ impl Code {
 
 impl Predicate {
     /// Whether it holds of the customer; `None`: the tag is missing.
-    #[must_use]
     pub fn holds(&self, facts: &impl Facts) -> Option<bool> {
         match (facts.tag(self.tag), &self.test) {
             (Some(value), test) => test.accepts(value),
@@ -146,7 +144,6 @@ impl Predicate {
 
 impl Test {
     /// Whether it holds of a value; `None`: the value is of another type than the tag's.
-    #[must_use]
     pub fn accepts(&self, value: &TagValue) -> Option<bool> {
         match (self, value) {
             (Test::Enum { values, negated }, TagValue::Enum(value)) => {

@@ -29,7 +29,6 @@ pub enum GroupVerdict {
 
 impl GroupVerdict {
     /// The word used in answers.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             GroupVerdict::Better => "better",
@@ -85,7 +84,6 @@ pub struct Difference {
 }
 
 /// Compares shares; `None`: one of the groups is empty.
-#[must_use]
 pub fn of_shares(group: Share, other: Share, how: Comparison) -> Option<Difference> {
     if group.all == 0 || other.all == 0 {
         return None;
@@ -105,7 +103,6 @@ pub fn of_shares(group: Share, other: Share, how: Comparison) -> Option<Differen
 }
 
 /// Compares amounts for each customer; `None`: one of the groups is empty.
-#[must_use]
 pub fn of_means(group: Amounts, other: Amounts, how: Comparison) -> Option<Difference> {
     if group.customers == 0 || other.customers == 0 {
         return None;

@@ -26,7 +26,6 @@ pub struct SizeCheck {
 }
 
 /// Checks a group beside another; `None`: nobody is in one of them, or the chances are not known.
-#[must_use]
 pub fn check(group: GroupSize, other: GroupSize) -> Option<SizeCheck> {
     let chance = |size: GroupSize| {
         let is_known = size.customers > 0 && size.inverse_chances > 0.0;

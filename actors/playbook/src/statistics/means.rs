@@ -16,13 +16,11 @@ pub struct Amounts {
 
 impl Amounts {
     /// For each customer; of nobody it is 0.
-    #[must_use]
     pub fn mean(self) -> f64 {
         if self.customers == 0 { 0.0 } else { self.sum / self.customers as f64 }
     }
 
     /// The sample's variance; of fewer than two customers it is 0.
-    #[must_use]
     pub fn variance(self) -> f64 {
         if self.customers < 2 {
             return 0.0;
@@ -32,7 +30,6 @@ impl Amounts {
     }
 
     /// The error of the mean.
-    #[must_use]
     pub fn error(self) -> f64 {
         if self.customers == 0 { 0.0 } else { (self.variance() / self.customers as f64).sqrt() }
     }

@@ -41,7 +41,6 @@ pub struct Estimate {
 
 impl Estimate {
     /// Where the truth is, at 95 %.
-    #[must_use]
     pub fn interval(self) -> Interval {
         Interval { low: self.value - Z_95 * self.error, high: self.value + Z_95 * self.error }
     }
@@ -81,7 +80,6 @@ pub struct PolicyValue {
 }
 
 /// Judges a policy; `None`: there are no rows.
-#[must_use]
 pub fn judge(rows: &[WeighedRow]) -> Option<PolicyValue> {
     if rows.is_empty() {
         return None;
@@ -117,7 +115,6 @@ pub fn judge(rows: &[WeighedRow]) -> Option<PolicyValue> {
 }
 
 /// Judges a policy against a baseline policy. Each pair is one row of the log, under the baseline and under the policy.
-#[must_use]
 pub fn judge_against(pairs: &[[WeighedRow; 2]]) -> Option<PolicyValue> {
     let value = judge(&Vec::from_iter(pairs.iter().map(|[_, row]| *row)))?;
     let gains = pairs.iter().map(|[baseline, row]| row.doubly_robust() - baseline.doubly_robust());

@@ -9,7 +9,6 @@ const NARROWEST_AT: f64 = 20.0;
 
 /// So many errors the truth is away at most, at whatever look, but in a share `alpha` of all comparisons. `customers`: of both
 /// groups together, as [`in_balance`] tells.
-#[must_use]
 pub fn reach(customers: f64, alpha: f64) -> f64 {
     if customers <= 0.0 {
         return f64::INFINITY;
@@ -19,7 +18,6 @@ pub fn reach(customers: f64, alpha: f64) -> f64 {
 }
 
 /// What two groups are worth together: the smaller one limits what can be seen.
-#[must_use]
 pub fn in_balance(one: u64, other: u64) -> f64 {
     if one == 0 || other == 0 { 0.0 } else { 1.0 / (1.0 / one as f64 + 1.0 / other as f64) }
 }

@@ -16,13 +16,11 @@ pub struct Share {
 
 impl Share {
     /// The share as seen; of nobody it is 0.
-    #[must_use]
     pub fn rate(self) -> f64 {
         if self.all == 0 { 0.0 } else { self.count as f64 / self.all as f64 }
     }
 
     /// Wilson's interval; of nobody it is everything.
-    #[must_use]
     pub fn interval(self) -> Interval {
         if self.all == 0 {
             return Interval { low: 0.0, high: 1.0 };
@@ -37,7 +35,6 @@ impl Share {
 }
 
 /// Newcombe's interval of the difference between a group's share and another's.
-#[must_use]
 pub fn difference_interval(group: Share, other: Share) -> Interval {
     let (one, two) = (group.interval(), other.interval());
     let (p, q) = (group.rate(), other.rate());

@@ -89,7 +89,6 @@ impl Resident {
     }
 
     /// How many customers there are, and their bytes.
-    #[must_use]
     pub fn size(&self) -> (u64, u64) {
         (self.by_id.len() as u64, self.bytes)
     }

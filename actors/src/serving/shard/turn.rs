@@ -419,7 +419,6 @@ fn contact_rows(outcome: &Outcome) -> Vec<ContactRow> {
 }
 
 /// The decisions of a turn as they are stored.
-#[must_use]
 pub fn decision_rows(outcome: &Outcome) -> Vec<DecisionRow> {
     const { assert!(CHAIN_SPAN_MS < CHAIN_GRACE_MS, "stores keep what a chain needs") };
     assert_eq!(outcome.decisions.len(), outcome.frames.len(), "every decision is logged");

@@ -14,13 +14,11 @@ use storage::Row;
 pub const BUCKET_COUNT: u32 = 256;
 
 /// The name of one of them.
-#[must_use]
 pub fn partition(bucket: u32) -> String {
     format!("unsent/{bucket}")
 }
 
 /// A customer's row. The id is only in its value, since a key outlasts an erasure as a tombstone.
-#[must_use]
 pub fn row(customer: &CustomerId, now_ms: i64) -> Row {
     let hash = customer.hash64();
     Row {

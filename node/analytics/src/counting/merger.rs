@@ -125,7 +125,6 @@ impl Merger {
     }
 
     /// The outcome counts of the cluster.
-    #[must_use]
     pub fn outcome_counts(&self) -> OutcomeCounts {
         let mut total = OutcomeCounts::default();
         self.buckets.values().for_each(|(_, bucket)| total.merge(bucket));
@@ -133,7 +132,6 @@ impl Merger {
     }
 
     /// The changes in them.
-    #[must_use]
     pub fn outcome_changes(&self) -> u64 {
         self.buckets.values().map(|(_, bucket)| bucket.changes()).sum()
     }

@@ -57,7 +57,6 @@ impl Progress {
     }
 
     /// Up to where a log is merged.
-    #[must_use]
     pub fn position(&self, log: u32) -> Option<i64> {
         self.positions.get(&log).copied().or_else(|| self.released.position_in(log))
     }

@@ -120,7 +120,6 @@ impl TrainedModel {
 
 impl TranslatedModel {
     /// What each feature reads: `TAG` or `TAG=VALUE`.
-    #[must_use]
     pub fn reads(&self) -> Vec<String> {
         let read = |feature: &Feature| match feature.encoding {
             Encoding::Categories(_) | Encoding::IsMissing(_) => feature.tag.clone(),
@@ -130,7 +129,6 @@ impl TranslatedModel {
     }
 
     /// The file of the playbook.
-    #[must_use]
     pub fn yaml(&self, place: ModelPlace<'_>, since: Timestamp) -> String {
         let tag = Json::from(place.tag);
         let mut lines = vec!["# Written by `rapport learning import`.".to_owned()];

@@ -38,7 +38,6 @@ pub struct OutcomeFact {
 impl OfferNews {
     /// What it adds to the net worth of a contact at `since`: an outcome's worth if it is in time, less what acceptances and later
     /// messages cost. The reward of the incremental model and, under that objective, of the central policy.
-    #[must_use]
     pub fn worth(&self, since: Timestamp, playbook: &Playbook) -> f64 {
         match self {
             OfferNews::Decided(decided) => -decided.cost,
@@ -112,7 +111,6 @@ impl ShowingFact {
     }
 
     /// Of a contact or a response: that the offer has reached its customer, if it says so.
-    #[must_use]
     pub fn reached(self) -> Option<OfferNews> {
         let is_out = matches!(self.state.as_deref(), Some("sent" | "delivered" | "seen" | "clicked"));
         let is_yes = self.response.as_deref() == Some("accepted");
@@ -121,7 +119,6 @@ impl ShowingFact {
 }
 
 /// What a turn told of offers.
-#[must_use]
 pub fn news_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<OfferNews> {
     let facts = decode::<ShowingFact>(&turn.body, &turn.personal);
     let facts =
@@ -140,7 +137,6 @@ pub fn news_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<OfferNews> {
 }
 
 /// When the time to answer an offer is over.
-#[must_use]
 pub fn ripe_at(offer: &Offer, channel: &str, direction: Direction, shown_at: Timestamp) -> Timestamp {
     shown_at.plus_ms(offer.answer_within_ms(channel).unwrap_or(direction.answer_within_ms()))
 }

@@ -62,7 +62,6 @@ const STRATA: [Stratum; 6] = [
 
 impl Stratum {
     /// Whether its entries mature with the outcome window, not with the time to answer.
-    #[must_use]
     pub fn is_of_trials(self) -> bool {
         matches!(self, Stratum::Outcomes | Stratum::Treated | Stratum::Untreated)
     }
@@ -140,13 +139,11 @@ impl HourCounts {
 }
 
 /// The level of an id.
-#[must_use]
 pub fn level_of(id: &str) -> u32 {
     CustomerId::hash_of(id).leading_zeros().min(LEVEL_MAX)
 }
 
 /// The key of an hour's counts.
-#[must_use]
 pub fn hour_key(hour: i64) -> String {
     format!("{hour:08}")
 }

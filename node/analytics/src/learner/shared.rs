@@ -20,7 +20,6 @@ pub struct LearnerState {
 
 impl LearnerState {
     /// Where it is stored.
-    #[must_use]
     pub fn document(store: &dyn Store) -> Document<'_, LearnerState> {
         Document::new(store, LEARNER)
     }

@@ -94,7 +94,6 @@ async fn candidates_of(
 }
 
 /// The sources of a turn. Their order does not depend on the playbook.
-#[must_use]
 pub fn sources_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<Source> {
     let facts: Vec<ToldFact<ShowingFact>> = decode(&turn.body, &turn.personal).unwrap_or_default();
     let id_of = |fact: &ToldFact<ShowingFact>| fact.personal.as_ref()?.decision_id.clone();
@@ -120,7 +119,6 @@ pub fn sources_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<Source> {
 }
 
 /// The trials that a turn begins, and those whose first outcome it has, with the time of each trial.
-#[must_use]
 pub fn trials_of(turn: &StoredFacts) -> Vec<(Stratum, Timestamp)> {
     let facts: Vec<ToldFact<ShowingFact>> = decode(&turn.body, &turn.personal).unwrap_or_default();
     let trial = |fact: ToldFact<ShowingFact>| match fact.body.trial.as_deref() {

@@ -70,7 +70,6 @@ pub struct BacktestFindings {
 
 impl Backtests {
     /// Begins one, of a baseline and a candidate; `None`: another is at work. Must be called within an actix system.
-    #[must_use]
     pub fn begin(
         &self,
         playbooks: [Active; 2],
@@ -99,7 +98,6 @@ impl Backtests {
     }
 
     /// The one with this id, if it is the last one.
-    #[must_use]
     pub fn get(&self, id: &str) -> Option<Arc<BacktestRun>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone().filter(|run| run.id == id)
     }
@@ -135,13 +133,11 @@ impl BacktestRun {
     }
 
     /// Decisions taken again so far.
-    #[must_use]
     pub fn decisions(&self) -> u64 {
         self.decisions.load(Ordering::Relaxed)
     }
 
     /// How it ended; `None`: it is at work.
-    #[must_use]
     pub fn ended(&self) -> Option<Result<Arc<BacktestFindings>, String>> {
         self.ended.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }

@@ -42,7 +42,6 @@ pub struct CountedBody {
 
 impl CountedBody {
     /// Whether a fact of this kind records that a consent was withdrawn.
-    #[must_use]
     pub fn is_withdrawal(&self, kind: &str) -> bool {
         kind == "consent" && self.state.as_deref() == Some("withdrawn")
     }
@@ -215,13 +214,11 @@ impl GroupCounts {
     }
 
     /// Whether it has customers of the earlier exposure rule.
-    #[must_use]
     pub fn is_legacy(&self) -> bool {
         self.current < self.customers
     }
 
     /// What has happened of one kind.
-    #[must_use]
     pub fn tally(&self, what: &str) -> ResultCount {
         self.tallies.get(what).copied().unwrap_or_default()
     }
@@ -350,7 +347,6 @@ impl ActivityCounts {
     }
 
     /// What is left without a part of it.
-    #[must_use]
     pub fn without(&self, part: &ActivityCounts) -> ActivityCounts {
         ActivityCounts {
             decisions: self.decisions.saturating_sub(part.decisions),

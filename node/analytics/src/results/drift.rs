@@ -17,7 +17,6 @@ pub const OLD_DAYS: usize = 28;
 const ALPHA: f64 = 0.001;
 
 /// Tells what has drifted since a day.
-#[must_use]
 pub fn find_drifts(days: &[(String, Activity)], since: Day) -> Vec<DriftAnswer> {
     let since = since.to_string();
     let (mut old, mut new) = (Activity::default(), Activity::default());

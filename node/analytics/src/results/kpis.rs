@@ -30,7 +30,6 @@ impl KpisBy {
     pub const ALL: [KpisBy; 5] = [KpisBy::Day, KpisBy::Offer, KpisBy::Channel, KpisBy::Segment, KpisBy::Arm];
 
     /// The word of the API.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             KpisBy::Day => "day",
@@ -43,7 +42,6 @@ impl KpisBy {
 }
 
 /// All days together.
-#[must_use]
 pub fn total_of(days: &[(String, Activity)]) -> Activity {
     let mut total = Activity::default();
     days.iter().for_each(|(_, activity)| total.absorb(activity));
@@ -51,7 +49,6 @@ pub fn total_of(days: &[(String, Activity)]) -> Activity {
 }
 
 /// All days together, and each day, offer, channel, segment or arm. The playbook knows the units.
-#[must_use]
 pub fn figures(
     days: &[(String, Activity)],
     by: KpisBy,
@@ -87,7 +84,6 @@ pub fn figures(
 }
 
 /// What agents did with recommendations, by offer.
-#[must_use]
 pub fn feedback(total: &Activity) -> BTreeMap<String, FeedbackAnswer> {
     let answer = |count: &FeedbackCount| {
         let (followed, dismissed) = (count.followed, count.dismissed.values().sum::<u64>());
@@ -98,7 +94,6 @@ pub fn feedback(total: &Activity) -> BTreeMap<String, FeedbackAnswer> {
 }
 
 /// What partners owe, by day, partner and offer.
-#[must_use]
 pub fn leads(days: &[(String, Activity)], partner: Option<&str>) -> Vec<LeadsAnswer> {
     let mut told = Vec::new();
     for (day, activity) in days {

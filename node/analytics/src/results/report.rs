@@ -34,7 +34,6 @@ pub struct Span {
 
 impl Span {
     /// Whether a day is among them.
-    #[must_use]
     pub fn includes(&self, day: &str) -> bool {
         self.from.as_deref().is_none_or(|from| from <= day) && self.to.as_deref().is_none_or(|to| day <= to)
     }
@@ -66,7 +65,6 @@ pub struct Filter<'a> {
 }
 
 /// Puts the counts of a span together.
-#[must_use]
 pub fn add_up(days: &GroupsByDay, span: &Span, filter: Filter<'_>) -> Groups {
     let mut all = Groups::new();
     let days = days.iter().filter(|(day, _)| span.includes(day));
@@ -90,7 +88,6 @@ pub fn add_up(days: &GroupsByDay, span: &Span, filter: Filter<'_>) -> Groups {
 }
 
 /// The unit of an outcome's amount.
-#[must_use]
 pub fn unit_of(rule: &CountedEvent) -> Option<String> {
     match rule.score {
         Some(SurveyScore::Nps) => Some("nps".to_owned()),
@@ -122,7 +119,6 @@ impl Pair<'_> {
 
 impl Reported<'_> {
     /// The groups in the order in which they are listed; those of an experiment that nobody came to are there as well.
-    #[must_use]
     pub fn order(&self, groups: &Groups) -> Vec<String> {
         let shown = [OPTIMISED].into_iter().chain(UNCOMPARED).filter(|id| groups.contains_key(*id));
         let mut order: Vec<String> = match self.experiment() {
@@ -136,7 +132,6 @@ impl Reported<'_> {
 
     /// The group that the others are compared with, when nobody names one: the first arm; of several control groups the one made for
     /// these offers, else the largest.
-    #[must_use]
     pub fn control(&self, groups: &Groups) -> Option<String> {
         if let Some(experiment) = self.experiment() {
             return experiment.arms.first().map(|arm| arm.id.to_string());
@@ -151,14 +146,12 @@ impl Reported<'_> {
     }
 
     /// The experiment, if the report is about one that the playbook has.
-    #[must_use]
     pub fn experiment(&self) -> Option<&Experiment> {
         let playbook = self.playbook.filter(|_| self.kind == ReportKind::Experiment)?;
         playbook.experiments.iter().find(|one| *one.id == *self.id)
     }
 
     /// Each group, compared with one of them.
-    #[must_use]
     pub fn compare(&self, groups: &Groups, against: Option<&str>) -> Vec<GroupAnswer> {
         let nobody = GroupCounts::default();
         let names = self.names(groups);
@@ -175,7 +168,6 @@ impl Reported<'_> {
     }
 
     /// The same comparison within each segment.
-    #[must_use]
     pub fn compare_segments(
         &self,
         groups: &Groups,

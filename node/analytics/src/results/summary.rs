@@ -4,7 +4,6 @@ use crate::results::report::DAYS_NEEDED_MAX;
 use node_api::report::{GroupAnswer, MoneyAnswer, OutcomeAnswer, ResultWord};
 
 /// The summary of a report.
-#[must_use]
 pub fn sentences(groups: &[GroupAnswer], against: Option<&str>) -> Vec<String> {
     let Some(against) = against else {
         let what = "There is no control group, so the incremental effect can't be measured: declare one \
@@ -54,7 +53,6 @@ pub fn sentences(groups: &[GroupAnswer], against: Option<&str>) -> Vec<String> {
 }
 
 /// Names the figure of an outcome that got worse, if one did.
-#[must_use]
 pub fn worse_figure(what: &str, outcome: &OutcomeAnswer) -> Option<String> {
     let is_worse = |verdict| verdict == Some(ResultWord::Worse);
     match (is_worse(outcome.verdict), outcome.money.as_ref().is_some_and(|money| is_worse(money.verdict))) {

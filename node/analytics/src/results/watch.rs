@@ -170,7 +170,6 @@ pub async fn reason_to_stop(
 }
 
 /// Applies an experiment's stop rule to its compared arms, of which the first is the control.
-#[must_use]
 pub fn why_stop(experiment: &Experiment, arms: &[GroupAnswer]) -> Option<String> {
     let (control, arms) = arms.split_first().filter(|_| experiment.stop != StopRule::Never)?;
     let control = &control.id;

@@ -35,19 +35,16 @@ pub struct Sample {
 
 impl Sample {
     /// Whether every customer was evaluated.
-    #[must_use]
     pub fn is_all(&self) -> bool {
         self.looked.is_all()
     }
 
     /// The estimate for all customers of what the sample has so often.
-    #[must_use]
     pub fn scaled(&self, seen: u64) -> u64 {
         self.share().map_or(seen, |share| (seen as f64 / share).round() as u64)
     }
 
     /// `412`, or `about 12,000 (11,000 to 14,000)`.
-    #[must_use]
     pub fn figure(&self, seen: u64) -> String {
         let bounds = self.bounds(seen).map(|bounds| format!(" ({bounds})"));
         self.count(seen) + &bounds.unwrap_or_default()
@@ -81,7 +78,6 @@ fn two_digits(number: f64, round: fn(f64) -> f64) -> String {
 }
 
 /// The reach of the best offer among all customers, by the preferred channel if there is one.
-#[must_use]
 pub fn question(visit: &Visit) -> ReachBody {
     let channel = visit.teller.playbook().and_then(|playbook| channels(playbook).pop());
     ReachBody { channel: channel.unwrap_or(PREFERRED).into(), ..ReachBody::default() }
@@ -134,7 +130,6 @@ pub async fn section(visit: &Visit, question: &ReachBody) -> Markup {
 }
 
 /// Who matches, who is reachable now, and why the others are not.
-#[must_use]
 pub fn panel(visit: &Visit, sample: &Sample) -> Markup {
     let Sample { found, looked, rule } = sample;
     let figure = |label: &str, seen: u64, all: u64, of: &str| {

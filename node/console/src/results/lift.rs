@@ -156,7 +156,6 @@ pub async fn lift_card(visit: &Visit, kind: &str, id: &str) -> Markup {
 }
 
 /// Customers of a report by how far they came, without the control group. Stages that nobody reached are left out.
-#[must_use]
 pub fn funnel_of(report: &ResultsAnswer) -> Markup {
     let count = |stage: &str| -> u64 {
         treated(report).filter_map(|group| group.responses.get(stage)).map(|reached| reached.count).sum()

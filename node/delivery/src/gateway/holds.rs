@@ -32,13 +32,11 @@ const DEADLINE_KEPT_MS: i64 = 31 * DAY_MS;
 const DEADLINES_MAX: usize = 512;
 
 /// The hold that a restore or `start_paused` has set, until it is released.
-#[must_use]
 pub fn of_recovery(holds: &Holds) -> Option<&Hold> {
     holds.iter().find(|hold| hold.of_recovery)
 }
 
 /// The key of a campaign run's record, which a hold on the run needs to exist.
-#[must_use]
 pub fn run_key(run: &str) -> String {
     format!("campaign:{run}")
 }
@@ -146,7 +144,6 @@ pub struct HeldPart {
 
 impl HoldRegistry {
     /// The holds of this store; none is known before [`HoldRegistry::look`].
-    #[must_use]
     pub fn new(store: Arc<dyn Store>) -> Self {
         HoldRegistry { store, known: Mutex::default(), under_way: Arc::default() }
     }
@@ -313,7 +310,6 @@ impl MessagesUnderWay {
     }
 
     /// How many there are that a hold came too late for.
-    #[must_use]
     pub fn count(&self, hold: &Hold) -> usize {
         let holds = Holds::of(vec![hold.clone()]);
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);

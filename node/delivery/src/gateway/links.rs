@@ -44,7 +44,6 @@ pub struct WrittenLinks {
 
 impl MessageLinks {
     /// The links of a node with these options.
-    #[must_use]
     pub fn new(store: Arc<dyn Store>, options: &NodeOptions) -> Self {
         let base = options.links_url.as_ref().map(|base| base.trim_end_matches('/').to_owned());
         let targets = LinkTargets::new(Arc::clone(&store), options.contact_rows_days);
@@ -61,7 +60,6 @@ impl MessageLinks {
     }
 
     /// The characters of a short link to this customer, as a text message counts them; 0: links stay as they are.
-    #[must_use]
     pub fn link_chars(&self, customer: &CustomerId) -> u16 {
         let Some(base) = &self.base else { return 0 };
         let link =

@@ -34,7 +34,6 @@ struct UnsentAttempt {
 }
 
 /// A queue, and its other end.
-#[must_use]
 pub fn queue() -> (UnsentQueue, UnsentInbox) {
     let (sender, receiver) = mpsc::channel(UNSENT_MAX);
     (UnsentQueue(sender), UnsentInbox(receiver))

@@ -39,7 +39,6 @@ pub struct PoolLevel {
 
 impl PoolLevel {
     /// Codes that can still be given.
-    #[must_use]
     pub fn left(self) -> u64 {
         self.codes.saturating_sub(self.given)
     }

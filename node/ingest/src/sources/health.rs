@@ -27,7 +27,6 @@ pub struct SourceStatus {
 
 impl SourceHealth {
     /// All sources.
-    #[must_use]
     pub fn statuses(&self) -> BTreeMap<Name, SourceStatus> {
         self.sources().clone()
     }

@@ -21,7 +21,6 @@ pub struct SourceMarks {
 
 impl SourceMarks {
     /// `brokers` is the name that the brokers give themselves: others have other offsets.
-    #[must_use]
     pub fn new(store: Arc<dyn Store>, brokers: &str, group: &str, topic: &str) -> Self {
         SourceMarks { store, prefix: format!("source {brokers} {group} {topic}") }
     }

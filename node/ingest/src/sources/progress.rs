@@ -49,7 +49,6 @@ pub struct PartitionProgress<R> {
 
 impl<R: Placed> PartitionProgress<R> {
     /// Goes on behind a mark.
-    #[must_use]
     pub fn new(mark: ReadMark) -> Self {
         PartitionProgress { mark, waiting: VecDeque::new() }
     }
@@ -74,7 +73,6 @@ impl<R: Placed> PartitionProgress<R> {
     }
 
     /// The offsets that these records leave out, behind those that were read. Nothing is left out before a partition's first record.
-    #[must_use]
     pub fn gaps(&self, records: &[R]) -> Vec<Range<i64>> {
         let mut next = self.mark.next;
         let gap = |record: &R| {
@@ -85,7 +83,6 @@ impl<R: Placed> PartitionProgress<R> {
     }
 
     /// The records that are not settled, in their order.
-    #[must_use]
     pub fn waiting(&self) -> &VecDeque<R> {
         &self.waiting
     }
@@ -99,7 +96,6 @@ impl<R: Placed> PartitionProgress<R> {
     }
 
     /// From where somebody else would have to read on: every record before it is settled.
-    #[must_use]
     pub fn committable(&self) -> ReadMark {
         let first = self.waiting.iter().map(Placed::offset).min();
         ReadMark { next: first.map_or(self.mark.next, |first| first.min(self.mark.next)), ..self.mark }

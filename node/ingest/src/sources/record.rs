@@ -48,7 +48,6 @@ impl Placed for SourceRecord {
 
 impl SourceRecord {
     /// Bytes that it holds, about.
-    #[must_use]
     pub fn bytes(&self) -> usize {
         let headers: usize = self.headers.iter().map(|(name, value)| name.len() + value.len()).sum();
         [&self.key, &self.value].into_iter().flatten().map(Vec::len).sum::<usize>() + headers

@@ -3,7 +3,6 @@
 //! It is chosen here, because only who knows the partition can tell that it has no leader.
 
 /// The partition of a key among so many.
-#[must_use]
 pub fn partition_of(key: &[u8], count: usize) -> usize {
     // A topic has partitions; none at all are answered like one.
     (murmur2(key) & 0x7fff_ffff) as usize % count.max(1)

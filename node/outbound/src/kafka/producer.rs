@@ -46,13 +46,11 @@ pub struct Kafka {
 
 impl Kafka {
     /// Trusts the authorities of this file, else those of the system.
-    #[must_use]
     pub fn new(authorities: Option<&Path>) -> Kafka {
         Kafka { authorities: authorities.map(Path::to_owned), producer: Mutex::default() }
     }
 
     /// Hands a record over, and tells what became of it.
-    #[must_use]
     pub fn send(&self, topic: &Topic<'_>, customer: &str, attempt: &DeliveryAttempt<'_>) -> DispatchResult {
         // A password must not sign: every reader of the topic could try guesses against the signature.
         let (password, secret) =

@@ -20,7 +20,6 @@ pub enum RecordFailure {
 impl RecordFailure {
     /// What the error of one try says of its record. An error that is about the brokers rather than the record (no such topic, no
     /// rights) is for the operator to mend. A code that is not here leaves a doubt.
-    #[must_use]
     pub fn of(error: &KafkaError) -> Self {
         use RDKafkaErrorCode as Code;
         let why = error.to_string();

@@ -39,7 +39,6 @@ pub struct CatalogueEntry {
 
 impl CatalogueEntry {
     /// The resource, unless it was deleted.
-    #[must_use]
     pub fn resource(&self) -> Option<Json> {
         serde_json::from_str(self.body.as_ref()?.get()).ok()
     }
@@ -47,25 +46,21 @@ impl CatalogueEntry {
 
 impl Edition {
     /// Counts from 1; 0 is the empty catalogue.
-    #[must_use]
     pub fn number(&self) -> u64 {
         self.number
     }
 
     /// The last edition up to this one that changed what is on sale.
-    #[must_use]
     pub fn sale_number(&self) -> u64 {
         self.sale_number
     }
 
     /// How many offerings are on sale.
-    #[must_use]
     pub fn offerings_on_sale(&self) -> usize {
         self.offerings_on_sale
     }
 
     /// What was said last of a resource, which may be its deletion.
-    #[must_use]
     pub fn entry(&self, kind: ResourceKind, id: &str) -> Option<&CatalogueEntry> {
         self.entries[kind as usize].get(id).map(|entry| &**entry)
     }

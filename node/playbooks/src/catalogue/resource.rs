@@ -55,13 +55,11 @@ impl ResourceKind {
     pub const ALL: [Self; 4] = [Self::Category, Self::Specification, Self::Price, Self::Offering];
 
     /// The kind that a path or a `@type` names.
-    #[must_use]
     pub fn read(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.word().eq_ignore_ascii_case(word))
     }
 
     /// As in paths.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             Self::Category => "category",
@@ -72,7 +70,6 @@ impl ResourceKind {
     }
 
     /// Whether decisions go by this resource.
-    #[must_use]
     pub fn is_on_sale(self, resource: &Json) -> bool {
         match self {
             Self::Offering => {
@@ -138,13 +135,11 @@ pub(super) fn check_size(resource: &RawValue) -> Result<(), String> {
 }
 
 /// `ProductOffering` for `productOffering`.
-#[must_use]
 pub fn type_name(word: &str) -> String {
     word.chars().take(1).map(|first| first.to_ascii_uppercase()).chain(word.chars().skip(1)).collect()
 }
 
 /// Whether a value is one of these words, in capitals or not.
-#[must_use]
 pub fn is_among(value: &Json, words: &[&str]) -> bool {
     value.as_str().is_some_and(|text| words.iter().any(|word| word.eq_ignore_ascii_case(text.trim())))
 }

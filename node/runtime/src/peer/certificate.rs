@@ -5,7 +5,6 @@ use der::asn1::{AnyRef, GeneralizedTime, UtcTime};
 use der::{Decode, Reader, SliceReader, Tag, Tagged};
 
 /// The `notAfter` of a certificate in DER; `None` for bytes that are no certificate.
-#[must_use]
 pub fn expires_at(certificate: &[u8]) -> Option<Timestamp> {
     let signed = sequence(AnyRef::from_der(certificate).ok()?)?.next()?;
     // The algorithm and the issuer are the only sequences before the validity.

@@ -152,7 +152,6 @@ enum PeerReply {
 pub struct MalformedFrame(String);
 
 /// A frame as bytes.
-#[must_use]
 pub fn encode(frame: &Frame) -> Bytes {
     rmp_serde::to_vec_named(frame).expect("frames hold nothing that MessagePack lacks").into()
 }
@@ -172,7 +171,6 @@ pub fn decode(bytes: &[u8]) -> Result<Frame, MalformedFrame> {
 
 impl CallOutcome {
     /// An answer, ready to travel.
-    #[must_use]
     pub fn from_answer(answer: Answer) -> CallOutcome {
         let Answer { customer, reply, revision, shard, epoch } = answer;
         let reply = match reply {

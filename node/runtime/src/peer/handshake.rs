@@ -34,7 +34,6 @@ struct SeenProtocols {
 
 impl Handshake {
     /// For a `node` that belongs to no cluster yet.
-    #[must_use]
     pub fn new(node: NodeId) -> Handshake {
         Handshake { node, cluster: Arc::default(), seen: Arc::default(), time_zones: Arc::default() }
     }
@@ -47,7 +46,6 @@ impl Handshake {
     }
 
     /// What this node sends first.
-    #[must_use]
     pub fn hello(&self) -> Hello {
         Hello {
             protocol: PROTOCOL,
@@ -88,7 +86,6 @@ impl Handshake {
     }
 
     /// The version of another node's time zones, as it told last.
-    #[must_use]
     pub fn time_zones_of(&self, node: &str) -> Option<String> {
         let known = self.time_zones.lock().unwrap_or_else(PoisonError::into_inner);
         known.iter().find(|(other, _)| other.as_str() == node).map(|(_, version)| version.clone())
@@ -109,7 +106,6 @@ impl Handshake {
     }
 
     /// Why no node will let this one join, when all nodes so far speak another protocol.
-    #[must_use]
     pub fn protocol_mismatch(&self) -> Option<Refusal> {
         let other = self.seen.other.load(Ordering::Acquire);
         let is_alone = other != 0 && !self.seen.ours.load(Ordering::Acquire);

@@ -160,13 +160,11 @@ impl<T: Renewable> Follower<T> {
 }
 
 /// How many days are left; below 0 when it is over.
-#[must_use]
 pub fn days_until(expires_at: Timestamp, now: Timestamp) -> f64 {
     expires_at.since_ms(now) as f64 / DAY_MS as f64
 }
 
 /// What is said of a certificate that ends soon or has ended; `None`: there is time.
-#[must_use]
 pub fn words_for(days_left: f64) -> Option<&'static str> {
     if days_left <= 0.0 {
         return Some(

@@ -98,19 +98,16 @@ impl Tls {
     }
 
     /// When this node's certificate ends, or the first one above it.
-    #[must_use]
     pub fn expires_at(&self) -> Option<Timestamp> {
         self.in_use().expires_at
     }
 
     /// The file of this node's certificate.
-    #[must_use]
     pub fn certificate_path(&self) -> &Path {
         &self.paths[1]
     }
 
     /// Why other nodes with the same authorities refuse this node's certificate.
-    #[must_use]
     pub fn objection(&self, now: Timestamp) -> Option<String> {
         self.in_use().objection(now).map(|why| named(self.certificate_path(), &why))
     }

@@ -27,7 +27,6 @@ pub enum Priority {
 
 impl Priority {
     /// Whether its calls come before others at the store.
-    #[must_use]
     pub fn urgency(self) -> Urgency {
         match self {
             Priority::Batch => Urgency::Bulk,
@@ -70,13 +69,11 @@ pub struct Ticket(Arc<CallsInHand>);
 
 impl Admission {
     /// Admits at most `in_flight_max` calls at once.
-    #[must_use]
     pub fn new(in_flight_max: usize) -> Self {
         Admission { in_hand: Arc::default(), in_flight_max }
     }
 
     /// A ticket, or `None` when the share of this class is full. Every class gets at least one.
-    #[must_use]
     pub fn admit(&self, priority: Priority) -> Option<Ticket> {
         if priority != Priority::Batch {
             self.count_live_call();
@@ -120,7 +117,6 @@ impl Admission {
     }
 
     /// Calls in hand now.
-    #[must_use]
     pub fn in_hand(&self) -> usize {
         self.in_hand.count.load(Ordering::Acquire)
     }
@@ -131,7 +127,6 @@ impl Admission {
     }
 
     /// A number that changes with every call that is not bulk input.
-    #[must_use]
     pub fn live_total(&self) -> usize {
         self.in_hand.live_total.load(Ordering::Relaxed)
     }

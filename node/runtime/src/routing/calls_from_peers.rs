@@ -26,7 +26,6 @@ pub struct PeerCalls {
 
 impl PeerCalls {
     /// Refuses calls, and hands messages of the cluster on.
-    #[must_use]
     pub fn new(receive_cluster_message: ReceiveClusterMessage, jobs: Jobs) -> Self {
         PeerCalls { router: OnceLock::new(), receive_cluster_message, jobs }
     }

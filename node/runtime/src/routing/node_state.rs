@@ -51,7 +51,6 @@ pub struct NodeState {
 
 impl NodeState {
     /// A node without a playbook. `uptime` is the clock of this node's lease.
-    #[must_use]
     pub fn new(ownership: cluster::Handle, uptime: Uptime, start_region: StartRegion) -> Self {
         NodeState {
             ownership,
@@ -96,7 +95,6 @@ impl NodeState {
     }
 
     /// Which sending is stopped.
-    #[must_use]
     pub fn holds(&self) -> Arc<Holds> {
         Arc::clone(&self.holds.read().unwrap_or_else(PoisonError::into_inner))
     }
@@ -116,7 +114,6 @@ impl NodeState {
     }
 
     /// The playbook in force; `None` before the first.
-    #[must_use]
     pub fn playbook(&self) -> Option<Active> {
         self.region().map(|local| local.playbook.current())
     }
@@ -182,7 +179,6 @@ impl NodeState {
     }
 
     /// Whether this node may act as an owner at this moment.
-    #[must_use]
     pub fn holds_lease(&self) -> bool {
         self.ownership.lease().held_at(self.uptime.ms())
     }
@@ -199,7 +195,6 @@ impl NodeState {
     }
 
     /// The clock by which this node sees its cluster, in milliseconds.
-    #[must_use]
     pub fn uptime_ms(&self) -> u64 {
         self.uptime.ms()
     }
@@ -210,13 +205,11 @@ impl NodeState {
     }
 
     /// This node's view of the cluster.
-    #[must_use]
     pub fn ownership(&self) -> &cluster::Handle {
         &self.ownership
     }
 
     /// How many values each tag has refused here since the start.
-    #[must_use]
     pub fn refused_values(&self) -> HashMap<TagNumber, u64> {
         self.region().map(|local| local.region.refused_values().counts()).unwrap_or_default()
     }
@@ -231,7 +224,6 @@ impl NodeState {
     }
 
     /// What is in memory.
-    #[must_use]
     pub fn residency(&self) -> Residency {
         self.region().map(|local| local.region.residency()).unwrap_or_default()
     }
@@ -247,7 +239,6 @@ impl NodeState {
     }
 
     /// Whether calls for shards whose owner can't be asked are refused at once.
-    #[must_use]
     pub fn waits_for_no_owner(&self) -> bool {
         self.waits_for_no_owner.load(Ordering::Acquire)
     }
@@ -258,7 +249,6 @@ impl NodeState {
     }
 
     /// Whether calls are refused because the node stops.
-    #[must_use]
     pub fn refuses_calls(&self) -> bool {
         self.refuses_calls.load(Ordering::Acquire)
     }

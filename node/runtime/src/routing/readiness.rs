@@ -73,7 +73,6 @@ pub enum NotReady {
 
 impl NotReady {
     /// What a caller hears who asks for a customer meanwhile.
-    #[must_use]
     pub fn call_error(&self) -> CallError {
         match self {
             NotReady::Stopping => CallError::Stopping,

@@ -64,7 +64,6 @@ pub struct Router {
 
 impl Router {
     /// A router that knows no other node yet.
-    #[must_use]
     pub fn new(node: Arc<NodeState>, bounds: CallBounds) -> Self {
         Router {
             node,
@@ -77,7 +76,6 @@ impl Router {
     }
 
     /// The state of this node.
-    #[must_use]
     pub fn node(&self) -> &NodeState {
         &self.node
     }
@@ -89,7 +87,6 @@ impl Router {
     }
 
     /// The other nodes; `None`: this one serves alone, or has not been admitted yet.
-    #[must_use]
     pub fn peers(&self) -> Option<&Peers> {
         self.peers.get().map(|peers| &**peers)
     }
@@ -161,13 +158,11 @@ impl Router {
     }
 
     /// Calls admitted and not yet answered.
-    #[must_use]
     pub fn calls_in_hand(&self) -> usize {
         self.admission.in_hand()
     }
 
     /// A number that changes with every call that is not bulk input.
-    #[must_use]
     pub fn live_call_total(&self) -> usize {
         self.admission.live_total()
     }

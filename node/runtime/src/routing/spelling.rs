@@ -23,7 +23,6 @@ pub(super) fn with_kinds(node: &NodeState) -> Option<Arc<Playbook>> {
 }
 
 /// The one spelling of an id that is written in another way.
-#[must_use]
 pub fn other_spelling(playbook: &Playbook, id: &CustomerId) -> Option<CustomerId> {
     let spelling = playbook.spelling(id.as_str())?;
     if spelling == id.as_str() { None } else { CustomerId::new(&spelling) }

@@ -178,7 +178,6 @@ impl<T: Default + PartialEq> Document<'_, T> {
 }
 
 /// The error for a record that can't be decoded.
-#[must_use]
 pub fn unreadable(key: &str, why: &str) -> StoreError {
     StoreError::Corrupt(format!("the record {key:?} can't be read, and is left unchanged: {why}"))
 }

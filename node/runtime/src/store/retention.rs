@@ -22,7 +22,6 @@ const STEP_PAUSE: Duration = Duration::from_millis(100);
 const ROUND_PAUSE: Duration = Duration::from_secs(3600);
 
 /// The moments before which rows have expired.
-#[must_use]
 pub fn expiry(options: &NodeOptions, now: Timestamp) -> RowsBefore {
     let before = |days: u32| now.plus_ms(-i64::from(days) * DAY_MS).ms();
     RowsBefore {

@@ -22,7 +22,6 @@ pub struct SecretKey {
 
 impl SecretKey {
     /// The key in this record.
-    #[must_use]
     pub fn new(record: &'static str) -> Self {
         SecretKey { record, key: OnceCell::new() }
     }

@@ -102,7 +102,6 @@ fn wrong(file: &Path, error: &dyn std::fmt::Display) -> NodeError {
 }
 
 /// An error of the tokens, at the start of a node.
-#[must_use]
 pub fn access_error(error: AccessError) -> NodeError {
     match error {
         AccessError::Store(error) => NodeError::Store(error),

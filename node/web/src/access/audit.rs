@@ -80,7 +80,6 @@ impl AuditFilter {
 
 impl AuditLog {
     /// The audit of this store, and who writes it down under the name of this node.
-    #[must_use]
     pub fn new(store: &Arc<dyn Store>, node: &str, kept_days: u32) -> (AuditLog, AuditWriter) {
         let rows = AuditRows { store: Arc::clone(store), kept_ms: i64::from(kept_days) * DAY_MS };
         let pseudonyms = Arc::new(Pseudonyms::new(Arc::clone(store)));

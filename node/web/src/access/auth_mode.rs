@@ -18,7 +18,6 @@ pub enum AuthMode {
 
 impl AuthMode {
     /// The door of a node.
-    #[must_use]
     pub fn of(mode: AccessMode, store_is_closed: bool, is_loopback: bool) -> Self {
         match (mode, store_is_closed, is_loopback) {
             (AccessMode::Open, ..) | (AccessMode::Auto, false, _) => AuthMode::Open,
@@ -28,7 +27,6 @@ impl AuthMode {
     }
 
     /// One word for lists: what is asked for tokens.
-    #[must_use]
     pub fn word(self) -> &'static str {
         match self {
             AuthMode::Open => "open",
@@ -38,7 +36,6 @@ impl AuthMode {
     }
 
     /// What an operator should know of it; `None`: nothing.
-    #[must_use]
     pub fn warning(self, mode: AccessMode) -> Option<&'static str> {
         match (self, mode) {
             (AuthMode::Open, AccessMode::Open) => Some(

@@ -19,7 +19,6 @@ pub enum Caller {
 
 impl Caller {
     /// Whether the caller has a right.
-    #[must_use]
     pub fn may(&self, right: Right) -> bool {
         match self {
             Caller::Nobody => right == Right::Health,
@@ -30,7 +29,6 @@ impl Caller {
     }
 
     /// The role, as in a sentence.
-    #[must_use]
     pub fn role(&self) -> &str {
         match self {
             Caller::Nobody | Caller::Anybody => "",
@@ -39,19 +37,16 @@ impl Caller {
     }
 
     /// Whether the caller may speak for a partner: the partner itself, and whoever is none.
-    #[must_use]
     pub fn speaks_for(&self, partner: &str) -> bool {
         self.partner().is_none_or(|own| **own == *partner)
     }
 
     /// The partner that the caller is, if any.
-    #[must_use]
     pub fn partner(&self) -> Option<&Name> {
         self.token()?.role.as_ref()?.partner()
     }
 
     /// The name, for lists.
-    #[must_use]
     pub fn name(&self) -> &str {
         match self {
             Caller::Nobody => "nobody",
@@ -61,7 +56,6 @@ impl Caller {
     }
 
     /// The token that was shown.
-    #[must_use]
     pub fn token(&self) -> Option<&Arc<KnownToken>> {
         match self {
             Caller::Nobody | Caller::Anybody => None,
@@ -70,25 +64,21 @@ impl Caller {
     }
 
     /// The channels that the caller is bound to; `None`: none.
-    #[must_use]
     pub fn channels(&self) -> Option<&[Name]> {
         self.token()?.stored.channels.as_deref()
     }
 
     /// The only event types that the caller may send; `None`: its rights alone decide.
-    #[must_use]
     pub fn events(&self) -> Option<&[Name]> {
         self.token()?.stored.events.as_deref()
     }
 
     /// Whether the caller may ask and report for a channel.
-    #[must_use]
     pub fn may_use(&self, channel: &str) -> bool {
         self.channels().is_none_or(|own| own.iter().any(|one| is_same_word(one, channel)))
     }
 
     /// Whether the caller may see a tag that is private: an admin, and the team that answers for it.
-    #[must_use]
     pub fn may_see_private(&self, owner_team: Option<&Name>) -> bool {
         let own_team = self.token().and_then(|token| token.stored.team.as_ref());
         self.may(Right::SeePrivate) || owner_team.is_some() && owner_team == own_team

@@ -31,7 +31,6 @@ impl Pseudonyms {
 
 impl PseudonymKey {
     /// The pseudonym of a customer's id.
-    #[must_use]
     pub fn of(&self, id: &str) -> String {
         hex::encode(&hmac::sign(&self.0, id.as_bytes()).as_ref()[..16])
     }

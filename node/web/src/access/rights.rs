@@ -138,32 +138,27 @@ table_of_rights! {
 
 impl Right {
     /// Its name.
-    #[must_use]
     pub fn word(self) -> &'static str {
         self.row().word
     }
 
     /// What it lets somebody do.
-    #[must_use]
     pub fn does(self) -> &'static str {
         self.row().does.trim().trim_end_matches('.')
     }
 
     /// Who has it, as in a sentence.
-    #[must_use]
     pub fn holders(self) -> String {
         let others = self.row().roles.iter().filter(|role| **role != "admin");
         others.chain(&["admin"]).copied().collect::<Vec<_>>().join(", ")
     }
 
     /// Whether programs do this by themselves: what only people may do is their work, whoever calls.
-    #[must_use]
     pub fn is_of_programs(self) -> bool {
         self.row().roles.iter().any(|role| OF_PROGRAMS.contains(role))
     }
 
     /// Whether it shows persons.
-    #[must_use]
     pub fn shows_persons(self) -> bool {
         matches!(
             self,
@@ -209,31 +204,26 @@ impl Role {
     }
 
     /// The one that may do everything.
-    #[must_use]
     pub fn admin() -> Role {
         Role { kind: "admin", partner: None }
     }
 
     /// Whether it may do everything.
-    #[must_use]
     pub fn is_admin(&self) -> bool {
         self.kind == "admin"
     }
 
     /// Whether people have it. What they do is kept in the audit.
-    #[must_use]
     pub fn is_of_people(&self) -> bool {
         !OF_PROGRAMS.contains(&self.kind)
     }
 
     /// Which partner it is of; `None`: of none.
-    #[must_use]
     pub fn partner(&self) -> Option<&Name> {
         self.partner.as_ref()
     }
 
     /// Whether it has a right.
-    #[must_use]
     pub fn may(&self, right: Right) -> bool {
         self.is_admin() || right.row().roles.contains(&self.kind)
     }

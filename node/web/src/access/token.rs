@@ -64,13 +64,11 @@ pub struct StoredToken {
 
 impl StoredToken {
     /// Whether it can be used.
-    #[must_use]
     pub fn is_good(&self, now: Timestamp) -> bool {
         self.revoked_at.is_none() && self.expires_at.is_none_or(|end| end > now)
     }
 
     /// Whether it may do everything, now.
-    #[must_use]
     pub fn is_good_admin(&self, now: Timestamp) -> bool {
         self.role == Role::admin().to_string() && self.is_good(now)
     }
@@ -101,7 +99,6 @@ struct TokenLife {
 
 impl KnownToken {
     /// A stored token, and how it was known `before`. `None`: its hash is damaged.
-    #[must_use]
     pub fn of(stored: StoredToken, before: Option<&KnownToken>) -> Option<Self> {
         let fresh = || {
             let limiter = RateLimiter::full(BURST);
@@ -112,19 +109,16 @@ impl KnownToken {
     }
 
     /// Its place in a table of tokens.
-    #[must_use]
     pub fn key(&self) -> u64 {
         key_of(&self.hash)
     }
 
     /// Whether this is the hash of its secret. Takes the same time however much of it is right.
-    #[must_use]
     pub fn has_hash(&self, hash: &SecretHash) -> bool {
         self.hash.ct_eq(hash).into()
     }
 
     /// Counts a call against the token's rate limit on this node. `None` if it has no limit.
-    #[must_use]
     pub fn limit_rate(&self, uptime_ms: u64) -> Option<Allowance> {
         Some(self.life.limiter.try_acquire(Duration::from_millis(uptime_ms), self.stored.rate?))
     }
@@ -135,7 +129,6 @@ impl KnownToken {
     }
 
     /// When this node last heard it.
-    #[must_use]
     pub fn used_at(&self) -> Option<Timestamp> {
         Some(self.life.used_at_ms.load(Ordering::Relaxed)).filter(|ms| *ms != 0).map(Timestamp::from_ms)
     }
@@ -146,7 +139,6 @@ impl KnownToken {
     }
 
     /// Whether it has ended.
-    #[must_use]
     pub fn is_over(&self) -> bool {
         self.life.is_over.load(Ordering::Acquire)
     }
@@ -169,7 +161,6 @@ pub fn new_id() -> Result<String, String> {
 }
 
 /// The hash under which a secret is known.
-#[must_use]
 pub fn hash_of(secret: &str) -> SecretHash {
     let mut hash = SecretHash::default();
     hash.copy_from_slice(digest(&SHA256, secret.as_bytes()).as_ref());
@@ -177,7 +168,6 @@ pub fn hash_of(secret: &str) -> SecretHash {
 }
 
 /// A hash as it is stored.
-#[must_use]
 pub fn write_hash(hash: &SecretHash) -> String {
     hex::encode(hash)
 }
@@ -187,7 +177,6 @@ fn read_hash(text: &str) -> Option<SecretHash> {
 }
 
 /// Two of a thousand hashes that begin with the same eight bytes are not met in a lifetime.
-#[must_use]
 pub fn key_of(hash: &SecretHash) -> u64 {
     hash.iter().take(8).fold(0, |key, byte| (key << 8) | u64::from(*byte))
 }

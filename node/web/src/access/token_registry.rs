@@ -95,7 +95,6 @@ pub struct TokenRegistry {
 
 impl TokenRegistry {
     /// The tokens of this store; none is known before [`TokenRegistry::begin`].
-    #[must_use]
     pub fn new(store: Arc<dyn Store>, clock: Clock, mode: AccessMode, is_loopback: bool) -> TokenRegistry {
         TokenRegistry { store, clock, mode, is_loopback, known: RwLock::default() }
     }
@@ -125,13 +124,11 @@ impl TokenRegistry {
     }
 
     /// Who may come without a token.
-    #[must_use]
     pub fn door(&self) -> AuthMode {
         AuthMode::of(self.mode, self.known().list.is_closed, self.is_loopback)
     }
 
     /// What an operator should know of the door; `None`: nothing.
-    #[must_use]
     pub fn warning(&self) -> Option<&'static str> {
         self.door().warning(self.mode)
     }
@@ -177,7 +174,6 @@ impl TokenRegistry {
     }
 
     /// Whether somebody can hand out tokens.
-    #[must_use]
     pub fn has_admin(&self) -> bool {
         let now = (self.clock)();
         self.known().list.tokens.iter().any(|token| token.is_good_admin(now))
@@ -284,7 +280,6 @@ impl TokenRegistry {
     }
 
     /// A warning for each valid token that a browser has used although it should be secret.
-    #[must_use]
     pub fn exposure_warnings(&self) -> Vec<String> {
         let (known, now) = (self.known(), (self.clock)());
         let warning = |token: &StoredToken| {

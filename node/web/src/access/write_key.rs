@@ -35,7 +35,6 @@ impl SiteSecret {
     }
 
     /// Whether `proof` is the hexadecimal HMAC-SHA256 of a user's id. Compares in constant time.
-    #[must_use]
     pub fn has_signed(&self, user_id: &str, proof: &str) -> bool {
         let key = hmac::Key::new(hmac::HMAC_SHA256, self.0.as_bytes());
         hex::decode(proof).is_ok_and(|proof| hmac::verify(&key, user_id.as_bytes(), &proof).is_ok())
@@ -54,7 +53,6 @@ impl fmt::Debug for SiteSecret {
 
 impl KnownToken {
     /// Whether it has the role `web`.
-    #[must_use]
     pub fn is_public(&self) -> bool {
         self.stored.role == WEB
     }

@@ -38,13 +38,11 @@ impl Rounding {
     }
 
     /// Whether counts are rounded.
-    #[must_use]
     pub fn is_rounded(self) -> bool {
         self.offset.is_some()
     }
 
     /// A count as the caller may see it.
-    #[must_use]
     pub fn apply(self, count: u64) -> u64 {
         match self.offset.map(|offset| count + offset) {
             None => count,
@@ -54,7 +52,6 @@ impl Rounding {
     }
 
     /// The page to scan for the one that was asked for.
-    #[must_use]
     pub fn page(self, asked: ScanPage) -> ScanPage {
         if self.is_rounded() { ScanPage { rows_max: PAGE_ROWS, ..asked } } else { asked }
     }
@@ -94,7 +91,6 @@ impl TagMask {
     }
 
     /// How to report the counts of one offer in a preflight of a draft.
-    #[must_use]
     pub fn count_offer(&self, offer: &Offer, draft: &str) -> Rounding {
         match self.declared(reads_tags(offer)).any(|tag| self.hides(tag)) {
             true => Rounding::of((draft, &offer.id)),

@@ -24,7 +24,6 @@ pub struct DraftUse {
 
 impl TagMask {
     /// Compares a draft with the active playbook, both as documents. Takes a while for a large catalogue.
-    #[must_use]
     pub fn draft_use(&self, active: &Json, draft: &Json) -> DraftUse {
         let audiences = self.tags_by_audience();
         let key = |(owner, part): (String, &Json)| (owner, part.to_string());

@@ -17,7 +17,6 @@ const VALUE: &str = "value";
 
 impl TagMask {
     /// Masks the scores of a decision, by the active playbook. A hidden P is the offer's prior.
-    #[must_use]
     pub fn decision(&self, mut answer: DecisionAnswer) -> DecisionAnswer {
         if let Some(playbook) = self.playbook.as_deref().filter(|_| self.masks_scores()) {
             answer.items.iter_mut().for_each(|item| self.item(item, &answer.channel, playbook));
@@ -26,7 +25,6 @@ impl TagMask {
     }
 
     /// Masks the scores of an explanation, by the playbook that decided. The remaining contributions still add up to logit P.
-    #[must_use]
     pub fn explanation(&self, mut answer: ExplanationAnswer, playbook: &Playbook) -> ExplanationAnswer {
         if !self.masks_scores() {
             return answer;

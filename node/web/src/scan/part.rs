@@ -72,37 +72,31 @@ pub(super) struct Checkpoint {
 
 impl Part {
     /// The scan, as it was when this node began to work on it.
-    #[must_use]
     pub fn scan(&self) -> &Scan {
         &self.scan
     }
 
     /// Which of the scan's parts this is.
-    #[must_use]
     pub fn number(&self) -> usize {
         self.checkpoint.number
     }
 
     /// What this part has committed.
-    #[must_use]
     pub fn sums(&self) -> &Sums {
         &self.checkpoint.sums
     }
 
     /// When this part last committed, or else when the scan was started: no customer after the cursor was visited before that.
-    #[must_use]
     pub fn committed_at_ms(&self) -> i64 {
         self.checkpoint.committed_at_ms.unwrap_or(self.scan.started_at_ms)
     }
 
     /// The share of the scan's parts that this node owns. The shares of all nodes add up to 1.
-    #[must_use]
     pub fn node_share(&self) -> f64 {
         self.scan.owned_parts(&self.core).len().max(1) as f64 / self.scan.part_count() as f64
     }
 
     /// The job that runs the scan on this node. A part that waits calls [`JobContext::idle`], and [`super::wake`] ends that.
-    #[must_use]
     pub fn job(&self) -> &JobContext {
         &self.job
     }

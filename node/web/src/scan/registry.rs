@@ -173,7 +173,6 @@ pub fn wake(core: &Core) {
 }
 
 /// 404 `unknown_job`.
-#[must_use]
 pub fn unknown(id: &str) -> Problem {
     Problem::missing("unknown_job", format!("there is no scan {id:?}; `rapport job list` shows the latest"))
 }
@@ -220,13 +219,11 @@ pub(super) fn list_record(core: &Core) -> Document<'_, ScanList> {
 
 impl Scan {
     /// The number of its parts.
-    #[must_use]
     pub fn part_count(&self) -> usize {
         self.shards.len()
     }
 
     /// For the API. Leaves out the parameters and the sums, which may be private.
-    #[must_use]
     pub fn answer(&self) -> ScanAnswer {
         let time = |ms| Time(Timestamp::from_ms(ms));
         ScanAnswer {

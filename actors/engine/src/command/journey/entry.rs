@@ -70,7 +70,6 @@ impl Customer {
     }
 
     /// Whether the customer has entered the journey in this round.
-    #[must_use]
     pub fn has_entered_since(&self, entry: &RunEntry) -> bool {
         let under_way = self.journeys.under_way.iter().map(|one| (&one.journey, one.entered_at));
         let past = self.journeys.past.iter().map(|one| (&one.journey, one.entered_at));

@@ -150,7 +150,6 @@ impl Customer {
     }
 
     /// The journey and the step that sent a message, while the customer is in the journey and remembers the step.
-    #[must_use]
     pub fn sending_step(&self, contact_id: &str) -> Option<(&Name, &Name)> {
         self.journeys.under_way().find_map(|way| {
             let mut steps = way.trail.iter().rev().zip((1..=way.step_count).rev());

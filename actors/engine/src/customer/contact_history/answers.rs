@@ -11,7 +11,6 @@ const ACCEPTED_LATE: u16 = 1 << 10;
 
 impl Contact {
     /// The first moment at which an answer comes too late, counted from the last one at which it may have been sent.
-    #[must_use]
     pub fn answer_until(&self) -> Timestamp {
         let within_ms = self.answer_within_ms.unwrap_or(self.direction.answer_within_ms());
         self.span().1.plus_ms(within_ms)
@@ -19,7 +18,6 @@ impl Contact {
 
     /// When silence becomes the answer: of what we sent, where the playbook gives the offer a time. `None`: something was
     /// said, or silence says nothing.
-    #[must_use]
     pub fn silent_at(&self) -> Option<Timestamp> {
         use ResponseKind::{Accepted, Clicked, Ignored, Rejected};
         let was_told = self.direction == Direction::Outbound && self.sent_at.is_some() && self.holds_slot();
@@ -35,7 +33,6 @@ impl Contact {
     }
 
     /// What the customer answered; of several answers the one that binds most.
-    #[must_use]
     pub fn answer(&self) -> Option<Word> {
         match self.heard {
             heard if heard.has(ResponseKind::Accepted) => Some("accepted"),

@@ -39,25 +39,21 @@ pub struct ContactHistory {
 
 impl ContactHistory {
     /// What a decision found, to be logged in place of the contacts.
-    #[must_use]
     pub fn of_findings(findings: ContactFindings) -> Self {
         ContactHistory { findings: Some(Box::new(findings)), ..ContactHistory::default() }
     }
 
     /// What a decision found, where that is all that is left.
-    #[must_use]
     pub fn findings(&self) -> Option<&ContactFindings> {
         self.findings.as_deref()
     }
 
     /// How many there are.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.older.len() + self.newer.len()
     }
 
     /// Whether there are none.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -99,7 +95,6 @@ impl ContactHistory {
     }
 
     /// One contact by its id.
-    #[must_use]
     pub fn get(&self, id: &str) -> Option<&Contact> {
         let newer = self.newer.iter().find(|contact| contact.id == id);
         newer.or_else(|| self.unpacked(self.older.entries().find(|one| one.is_named(id))?))
@@ -114,7 +109,6 @@ impl ContactHistory {
     }
 
     /// The contact that a decision reserved for an offer (for any offer when none is named).
-    #[must_use]
     pub fn of_decision(&self, decision_id: &str, offer: Option<&str>) -> Option<&Contact> {
         let fits = |one: &ContactEntry<'_>| {
             one.is_of(decision_id) && offer.is_none_or(|offer| *one.about.offer == *offer)
@@ -126,7 +120,6 @@ impl ContactHistory {
     }
 
     /// When and by which channel we last went to the customer with an offer.
-    #[must_use]
     pub fn told(&self, offer: &str) -> Option<(Name, Timestamp)> {
         if let Some(findings) = &self.findings {
             return findings.told.clone();
@@ -140,7 +133,6 @@ impl ContactHistory {
     }
 
     /// Whether the customer said yes to an offer.
-    #[must_use]
     pub fn accepted(&self, offer: &str) -> bool {
         match &self.findings {
             Some(findings) => findings.accepted.iter().any(|one| **one == *offer),
@@ -149,7 +141,6 @@ impl ContactHistory {
     }
 
     /// The offers to which the customer said yes.
-    #[must_use]
     pub fn accepted_offers(&self) -> BTreeSet<&Name> {
         self.entries().filter(|one| one.progress.accepted()).map(|one| &one.about.offer).collect()
     }

@@ -59,26 +59,22 @@ pub struct ContactEntry<'a> {
 
 impl<'a> ContactEntry<'a> {
     /// A contact that stands as it is.
-    #[must_use]
     pub fn of(contact: &'a Contact) -> Self {
         let progress = contact.progress();
         ContactEntry { about: contact, progress, id_digits: &[], decision_id_digits: &[] }
     }
 
     /// Whether this is its id.
-    #[must_use]
     pub fn is_named(&self, id: &str) -> bool {
         is_filled_in(&self.about.id, self.id_digits, id)
     }
 
     /// Whether this decision reserved it.
-    #[must_use]
     pub fn is_of(&self, decision_id: &str) -> bool {
         is_filled_in(&self.about.decision_id, self.decision_id_digits, decision_id)
     }
 
     /// Whether it was reserved before another contact; of two at the same moment the lesser id is first.
-    #[must_use]
     pub fn is_before(&self, other: &Contact) -> bool {
         let by_time = self.progress.reserved_at.cmp(&other.reserved_at);
         by_time.then_with(|| filled_in(&self.about.id, self.id_digits).cmp(&other.id)).is_lt()

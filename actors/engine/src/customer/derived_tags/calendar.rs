@@ -24,7 +24,6 @@ impl Default for Calendar {
 
 impl Calendar {
     /// The billing month around `at`, counted from the year 0.
-    #[must_use]
     pub fn month(&self, at: Timestamp) -> i64 {
         let date = self.date(at);
         let month = i64::from(date.year()) * 12 + i64::from(date.month()) - 1;
@@ -33,7 +32,6 @@ impl Calendar {
     }
 
     /// The unit around `at`, counted from some beginning: equal for moments in the same one, growing with time.
-    #[must_use]
     pub fn period(&self, unit: CalendarUnit, at: Timestamp) -> i64 {
         let date = self.date(at);
         let day = || {

@@ -37,7 +37,6 @@ fn bucket_length(window_ms: Option<i64>) -> i64 {
 
 impl Distinct {
     /// Nothing seen yet.
-    #[must_use]
     pub fn new(window_ms: Option<i64>, at: Timestamp) -> Self {
         Distinct { bucket_ms: bucket_length(window_ms), newest: at, seen: DistinctCount::Exact(Vec::new()) }
     }
@@ -94,7 +93,6 @@ impl Distinct {
     }
 
     /// How many different things the window holds.
-    #[must_use]
     pub fn value(&self, window_ms: Option<i64>, now: Timestamp) -> f64 {
         let first = self.first(window_ms, now);
         match &self.seen {
@@ -104,7 +102,6 @@ impl Distinct {
     }
 
     /// The time of the newest event heard.
-    #[must_use]
     pub fn newest(&self) -> Timestamp {
         self.newest
     }

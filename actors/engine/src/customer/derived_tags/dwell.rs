@@ -54,7 +54,6 @@ pub struct Dwell(Ordered<Option<Stay>, Sighting>);
 
 impl Dwell {
     /// Nothing seen yet.
-    #[must_use]
     pub fn new() -> Self {
         Dwell(Ordered::new(None, None))
     }
@@ -65,14 +64,12 @@ impl Dwell {
     }
 
     /// Both, every sighting in its place. Where the oldest of both are settled, the one with the newer sighting.
-    #[must_use]
     pub fn united(&self, other: &Dwell) -> Dwell {
         let newer = if other.newest_at() > self.newest_at() { other } else { self };
         self.0.united(&other.0, SIGHTINGS_MAX).map_or_else(|| newer.clone(), Dwell)
     }
 
     /// The stay, once it has lasted `stay_ms` from the first sighting to the last, and while it is not too long ago.
-    #[must_use]
     pub fn value(&self, stay_ms: i64, now: Timestamp) -> Option<Stay> {
         let stay = self.0.state()?;
         let lasted = stay.seen_at.since_ms(stay.since) >= stay_ms;
@@ -80,7 +77,6 @@ impl Dwell {
     }
 
     /// The time of the newest sighting.
-    #[must_use]
     pub fn newest_at(&self) -> Option<Timestamp> {
         self.0.newest_at()
     }

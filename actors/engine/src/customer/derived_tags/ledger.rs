@@ -26,7 +26,6 @@ pub enum LedgerStep {
 
 impl LedgerStep {
     /// The number after the entry; one that would be beyond all numbers leaves it as it is.
-    #[must_use]
     pub fn after(self, old: Option<f64>) -> Option<f64> {
         let new = match (self, old) {
             (LedgerStep::Set(value), _) => value,
@@ -53,7 +52,6 @@ pub struct Ledger(Ordered<Option<f64>, LedgerStep>);
 
 impl Ledger {
     /// Begins with what is known of the number.
-    #[must_use]
     pub fn new(known: Option<(f64, Timestamp)>) -> Self {
         Ledger(Ordered::new(known.map(|(value, _)| value), known.map(|(_, at)| at)))
     }
@@ -76,20 +74,17 @@ impl Ledger {
     }
 
     /// Both, every change in its place. Where the oldest changes of both are settled, the one with the newer change.
-    #[must_use]
     pub fn united(&self, other: &Ledger) -> Ledger {
         let newer = if other.newest_at() > self.newest_at() { other } else { self };
         self.0.united(&other.0, ENTRIES_MAX).map_or_else(|| newer.clone(), Ledger)
     }
 
     /// The number, unless it was removed.
-    #[must_use]
     pub fn value(&self) -> Option<f64> {
         self.0.state()
     }
 
     /// When it changed last.
-    #[must_use]
     pub fn newest_at(&self) -> Option<Timestamp> {
         self.0.newest_at()
     }

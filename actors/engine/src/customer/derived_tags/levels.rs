@@ -31,7 +31,6 @@ pub enum LevelMeasure {
 
 impl Levels {
     /// Nothing yet.
-    #[must_use]
     pub fn new(at: Timestamp) -> Self {
         Levels { periods: Vec::new(), newest: at }
     }
@@ -83,14 +82,12 @@ impl Levels {
     }
 
     /// The highest threshold crossed in this period; 0 when none is.
-    #[must_use]
     pub fn value(&self, period: i64) -> f64 {
         let found = self.periods.iter().find(|other| other.number == period);
         found.map_or(0.0, |period| period.crossed.iter().copied().fold(0.0, f64::max))
     }
 
     /// The time of the newest event heard.
-    #[must_use]
     pub fn newest(&self) -> Timestamp {
         self.newest
     }

@@ -22,13 +22,11 @@ pub struct Marks {
 
 impl Marks {
     /// Whether something of that time came before the tag was removed or begun anew, and so counts no more.
-    #[must_use]
     pub fn outdate(&self, tag: TagNumber, at: Timestamp) -> bool {
         self.tags.get(&tag).is_some_and(|begun_at| at < *begun_at)
     }
 
     /// From when on the tag counts, if something was removed or begun anew.
-    #[must_use]
     pub fn begun_at(&self, tag: TagNumber) -> Option<Timestamp> {
         self.tags.get(&tag).copied()
     }

@@ -17,13 +17,11 @@ pub struct Months {
 
 impl Months {
     /// Nothing yet.
-    #[must_use]
     pub fn new(at: Timestamp, calendar: &Calendar) -> Self {
         Months { first: calendar.month(at), sums: Vec::new(), newest: at }
     }
 
     /// What is known when somebody says that the tag was `amount` at `at`: of the month asked for, or of the last one for a mean.
-    #[must_use]
     pub fn said(pick: MonthPick, amount: f64, at: Timestamp, calendar: &Calendar) -> Self {
         let back = match pick {
             MonthPick::Back(back) => i64::from(back),
@@ -51,7 +49,6 @@ impl Months {
     }
 
     /// The month asked for, or the mean of those complete since the first event; `None` when none is.
-    #[must_use]
     pub fn value(&self, pick: MonthPick, now: Timestamp, calendar: &Calendar) -> Option<f64> {
         let current = calendar.month(now);
         let sum_of = |month: i64| {
@@ -73,7 +70,6 @@ impl Months {
 
     /// Whether something was heard in each month that the value is made of. A month in which nothing was heard counts as 0 there,
     /// which need not mean that there was nothing.
-    #[must_use]
     pub fn is_complete(&self, pick: MonthPick, now: Timestamp, calendar: &Calendar) -> bool {
         let current = calendar.month(now);
         let mut months = match pick {
@@ -84,7 +80,6 @@ impl Months {
     }
 
     /// The time of the newest event heard.
-    #[must_use]
     pub fn newest(&self) -> Timestamp {
         self.newest
     }

@@ -42,7 +42,6 @@ pub struct Near {
 
 impl Near {
     /// Nothing yet.
-    #[must_use]
     pub fn new(reach: NearReach, at: Timestamp) -> Self {
         let found = SlidingWindow::new(reach.window_ms, at);
         Near { found, lonely: Vec::new(), causes: Vec::new(), newest: at }
@@ -78,13 +77,11 @@ impl Near {
     }
 
     /// Counted events near a cause, in the window.
-    #[must_use]
     pub fn value(&self, reach: NearReach, now: Timestamp) -> f64 {
         self.found.value(reach.window_ms, WindowFold::Sum, now).unwrap_or(0.0)
     }
 
     /// The time of the newest event heard.
-    #[must_use]
     pub fn newest(&self) -> Timestamp {
         self.newest
     }

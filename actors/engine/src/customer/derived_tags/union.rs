@@ -12,7 +12,6 @@ use playbook::{Derived, TagNumber};
 
 impl Derivations {
     /// Whether both keep something of the tag that adds up.
-    #[must_use]
     pub fn add_up(&self, other: &Derivations, tag: TagNumber, derived: &Derived) -> bool {
         let fits = |kept: &Derivations| kept.parts.get(tag).is_some_and(|part| part.fits(derived));
         fits(self) && fits(other)

@@ -11,13 +11,11 @@ use serde::{Deserialize, Serialize};
 const BUCKETS_MAX: usize = 64;
 
 /// How long a bucket of a window is, milliseconds.
-#[must_use]
 pub fn bucket_ms(window_ms: i64) -> i64 {
     (window_ms / 30).max(1)
 }
 
 /// The first bucket that lies within the window as a whole.
-#[must_use]
 pub fn first_bucket(window_ms: i64, bucket_ms: i64, now: Timestamp) -> i64 {
     now.ms().saturating_sub(window_ms).div_euclid(bucket_ms) + 1
 }
@@ -42,7 +40,6 @@ pub struct SlidingWindow {
 
 impl SlidingWindow {
     /// Nothing yet.
-    #[must_use]
     pub fn new(window_ms: i64, at: Timestamp) -> Self {
         SlidingWindow { bucket_ms: bucket_ms(window_ms), buckets: Vec::new(), newest: at }
     }
@@ -83,7 +80,6 @@ impl SlidingWindow {
     }
 
     /// What the window's events come to; `None` when there are none in it.
-    #[must_use]
     pub fn value(&self, window_ms: i64, fold: WindowFold, now: Timestamp) -> Option<f64> {
         let first = first_bucket(window_ms, self.bucket_ms, now);
         let inside = self.buckets.iter().filter(|(bucket, _)| *bucket >= first);
@@ -91,7 +87,6 @@ impl SlidingWindow {
     }
 
     /// The time of the newest event heard.
-    #[must_use]
     pub fn newest(&self) -> Timestamp {
         self.newest
     }
@@ -134,7 +129,6 @@ pub struct Mean {
 
 impl Mean {
     /// Nothing yet.
-    #[must_use]
     pub fn new(window_ms: i64, at: Timestamp) -> Self {
         Mean { sum: SlidingWindow::new(window_ms, at), count: SlidingWindow::new(window_ms, at) }
     }
@@ -152,14 +146,12 @@ impl Mean {
     }
 
     /// The mean of the window's events; `None` when there are none in it.
-    #[must_use]
     pub fn value(&self, window_ms: i64, now: Timestamp) -> Option<f64> {
         let sum = self.sum.value(window_ms, WindowFold::Sum, now)?;
         Some(sum / self.count.value(window_ms, WindowFold::Sum, now)?)
     }
 
     /// The time of the newest event heard.
-    #[must_use]
     pub fn newest(&self) -> Timestamp {
         self.sum.newest()
     }
@@ -186,7 +178,6 @@ pub struct FadingSum {
 
 impl FadingSum {
     /// Nothing yet.
-    #[must_use]
     pub fn new(at: Timestamp) -> Self {
         FadingSum { sum: 0.0, at }
     }
@@ -207,13 +198,11 @@ impl FadingSum {
     }
 
     /// What is left now.
-    #[must_use]
     pub fn value(&self, now: Timestamp, half_life_ms: i64) -> f64 {
         self.sum * left_after(now.since_ms(self.at).max(0), half_life_ms)
     }
 
     /// The time of the newest event heard.
-    #[must_use]
     pub fn newest(&self) -> Timestamp {
         self.at
     }

@@ -35,7 +35,6 @@ pub struct WritingStep {
 
 impl WritingStep {
     /// What the events that led there said last in this field.
-    #[must_use]
     pub fn event_field(&self, field: &str) -> Option<&Value> {
         self.event.iter().find(|(known, _)| **known == *field).map(|(_, value)| value)
     }
@@ -50,7 +49,6 @@ pub struct OutboxWithDrafts {
 
 impl OutboxWithDrafts {
     /// From what a message was written; `None`: nobody knows any more.
-    #[must_use]
     pub fn draft(&self, contact_id: &str) -> Option<&MessageDraft> {
         self.drafts.iter().find(|draft| draft.contact_id == contact_id)
     }

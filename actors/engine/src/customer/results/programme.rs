@@ -12,14 +12,12 @@ use playbook::base::value::Name;
 const LATE_DAYS: i32 = 35;
 
 /// The id under which a period of a universal holdout is counted.
-#[must_use]
 pub fn period_id(holdout: &str, period: Period) -> String {
     format!("{holdout}@{period}")
 }
 
 impl Results {
     /// Whether [`Results::assign`] can change nothing any more.
-    #[must_use]
     pub fn is_assigned_for_good(&self, holdout: &str) -> bool {
         self.has_diverged(holdout) && self.programme.iter().any(|place| *place.id == *holdout)
     }

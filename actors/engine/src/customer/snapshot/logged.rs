@@ -30,7 +30,6 @@ const READ: [&str; 12] = [
 ];
 
 /// The part of a customer's bytes that a decision reads. `found` stands in the place of contacts that are too many.
-#[must_use]
 pub fn read_by_decision(before: &[u8], found: Option<&ContactHistory>) -> Vec<u8> {
     if before.first() != Some(&VERSION) {
         // Nobody yet, or still as an older version wrote it.

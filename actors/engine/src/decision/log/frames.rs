@@ -47,7 +47,6 @@ pub struct Frame {
 
 impl Customer {
     /// Encodes the decisions of a turn, and records which tags the turn wrote. Every turn that is saved must end with this.
-    #[must_use]
     pub fn log_decisions(&mut self, decisions: &[LoggedDecision]) -> Vec<Frame> {
         let has_written = !Section::is_untouched(&self.tags);
         if decisions.is_empty() {

@@ -52,13 +52,11 @@ enum Token<'de> {
 
 impl<'de> Reader<'de> {
     /// Starts at the first byte.
-    #[must_use]
     pub fn new(bytes: &'de [u8]) -> Self {
         Reader::with_depth_limit(bytes, DEPTH_LIMIT)
     }
 
     /// Refuses arrays and maps that are nested `limit` deep.
-    #[must_use]
     pub fn with_depth_limit(bytes: &'de [u8], limit: u16) -> Self {
         Reader { rest: bytes, depth_left: limit }
     }
@@ -72,7 +70,6 @@ impl<'de> Reader<'de> {
     }
 
     /// Whether all bytes were read.
-    #[must_use]
     pub fn is_at_end(&self) -> bool {
         self.rest.is_empty()
     }

@@ -46,20 +46,17 @@ pub struct SignedLink {
 
 impl SignedLink {
     /// A link in a message; `None`: its contact has an id of another kind.
-    #[must_use]
     pub fn to(message: &OutboundMessage, purpose: LinkPurpose) -> Option<SignedLink> {
         let contact = number_of(&message.contact_id)?;
         Some(SignedLink { customer: message.customer.clone(), contact, purpose })
     }
 
     /// Whether it stands in the message of this contact.
-    #[must_use]
     pub fn is_in(&self, contact_id: &str) -> bool {
         number_of(contact_id) == Some(self.contact)
     }
 
     /// The end of the link's address.
-    #[must_use]
     pub fn sign(&self, key: &[u8]) -> String {
         let (form, id) = packed(self.customer.as_str());
         let mut bytes = Vec::with_capacity(24 + id.len());
@@ -78,7 +75,6 @@ impl SignedLink {
     }
 
     /// Reads what [`SignedLink::sign`] wrote; `None`: somebody else wrote it.
-    #[must_use]
     pub fn read(text: &str, key: &[u8]) -> Option<SignedLink> {
         let bytes = BASE64_URL_SAFE_NO_PAD.decode(text).ok()?;
         let (said, signature) = bytes.split_at_checked(bytes.len().checked_sub(SIGNATURE)?)?;

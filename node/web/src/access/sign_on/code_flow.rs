@@ -54,7 +54,6 @@ fn challenge(proof: &str) -> String {
 
 impl SignOn {
     /// The provider, as people know it: its host.
-    #[must_use]
     pub fn host(&self) -> &str {
         let rest = self.issuer.split_once("://").map_or(self.issuer.as_str(), |(_, rest)| rest);
         rest.split(['/', ':']).next().unwrap_or_default()
@@ -191,7 +190,6 @@ impl SignOn {
 }
 
 /// An OAuth error with the provider's description of it.
-#[must_use]
 pub fn describe_error(error: &str, description: Option<&str>) -> String {
     description.map_or_else(|| error.to_owned(), |description| format!("{description} ({error})"))
 }
