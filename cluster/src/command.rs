@@ -64,7 +64,6 @@ impl Command {
 /// A shard that gets another owner, if it is still under this epoch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Move {
-    /// The shard.
     pub shard: ShardId,
     /// The epoch of the owner who is to lose it.
     pub epoch: Epoch,
@@ -98,44 +97,36 @@ pub struct Admission {
 pub enum Ask {
     /// The node gives its shards away and takes none until it is started again.
     Drain {
-        /// The node.
         node: NodeId,
     },
     /// The node takes shards again.
     Undrain {
-        /// The node.
         node: NodeId,
     },
     /// The node leaves for good. It must own nothing.
     Remove {
-        /// The node.
         node: NodeId,
     },
     /// The node keeps its shards and takes no more.
     Cordon {
-        /// The node.
         node: NodeId,
     },
     /// Ends [`Ask::Cordon`].
     Uncordon {
-        /// The node.
         node: NodeId,
     },
     /// Begins a handover.
     Move {
-        /// The shard.
         shard: ShardId,
         /// Who is to own it.
         to: NodeId,
     },
     /// The shard stays where it is while its owner is up.
     Pause {
-        /// The shard.
         shard: ShardId,
     },
     /// Ends [`Ask::Pause`].
     Unpause {
-        /// The shard.
         shard: ShardId,
     },
     /// Nothing moves that need not.

@@ -87,7 +87,6 @@ impl Handle {
         Arc::clone(&self.shared)
     }
 
-    /// This node.
     pub fn node(&self) -> &NodeId {
         &self.node
     }

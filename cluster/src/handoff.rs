@@ -19,7 +19,6 @@ use std::collections::BTreeMap;
 pub enum OwnershipChange {
     /// Serve the shard under this epoch. Whatever is in memory from an older one has to be forgotten first.
     TakeOver {
-        /// The shard.
         shard: ShardId,
         /// The epoch to serve it under.
         epoch: Epoch,
@@ -28,7 +27,6 @@ pub enum OwnershipChange {
     },
     /// Park new calls, finish the turns in flight, then confirm by `released(shard, epoch)`.
     HandOff {
-        /// The shard.
         shard: ShardId,
         /// The epoch under which it was served.
         epoch: Epoch,
@@ -37,7 +35,6 @@ pub enum OwnershipChange {
     },
     /// The shard belongs to another: forget what is in memory, forward what was parked.
     Stop {
-        /// The shard.
         shard: ShardId,
         /// The new owner.
         to: Route,

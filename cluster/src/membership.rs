@@ -39,7 +39,6 @@ impl Phase {
     }
 }
 
-/// One member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
     /// Raft's number of it.

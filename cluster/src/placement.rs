@@ -12,7 +12,6 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A shard's owner.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Owner {
-    /// The node.
     pub node: NodeId,
     /// The epoch under which it owns the shard.
     pub epoch: Epoch,

@@ -76,7 +76,6 @@ pub struct Snapshot {
 /// One agreed step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CommittedEntry {
-    /// A command.
     Command {
         /// What the proposer knows it by.
         context: Vec<u8>,
@@ -101,7 +100,6 @@ pub struct ConfirmedRead {
 pub struct Roles {
     /// Voters, those on their way in or out included.
     pub voters: BTreeSet<PeerId>,
-    /// Learners.
     pub learners: BTreeSet<PeerId>,
 }
 

@@ -20,7 +20,6 @@ use std::sync::Arc;
 /// What was agreed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct State {
-    /// The cluster.
     pub cluster: ClusterId,
     /// Grows with every change: who plans by an older one plans by what is over.
     pub version: u64,
@@ -28,7 +27,6 @@ pub struct State {
     /// or later still holds: handovers that go on by themselves do not count.
     #[serde(default)]
     pub shaped_at: u64,
-    /// The members.
     pub members: Arc<Membership>,
     /// Who owns what.
     pub placement: Arc<Placement>,

@@ -188,7 +188,6 @@ pub struct Status {
     pub applied: u64,
     /// The version of the state: what a later request may be bound to.
     pub version: u64,
-    /// The cluster.
     pub cluster: ClusterId,
     /// Into how many shards the keys are cut.
     pub shard_count: ShardCount,
@@ -234,7 +233,6 @@ pub struct MemberStatus {
 /// A shard on its way.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Handover {
-    /// The shard.
     pub shard: ShardId,
     /// Its owner until the handover is agreed.
     pub from: NodeId,

@@ -44,5 +44,4 @@ pub const FEATURES: &[Feature] = &[
     reference::FEATURE,
 ];
 
-/// The routes of all features.
 pub static ROUTES: LazyLock<Arc<RouteTable>> = LazyLock::new(|| Arc::new(RouteTable::new(FEATURES)));

@@ -390,7 +390,6 @@ fn state(client: &Client) -> String {
     )
 }
 
-/// The problem that a reply is.
 fn problem(reply: &Reply) -> Result<Json, String> {
     let text = String::from_utf8_lossy(&reply.body);
     if !(400..500).contains(&reply.status) || reply.headers["content-type"] != "application/problem+json" {

@@ -3,6 +3,9 @@
 //! Reads the command line, runs the command and turns its outcome into an exit code: 0 done, 1 failed, 2 wrong usage.
 //! Data goes to stdout, talk to stderr. Leaves out all rules about customers: those are the node's, behind HTTP.
 
+// Doc comments of this crate become user documentation.
+#![warn(missing_docs)]
+
 mod cmd;
 mod client;
 mod clock;

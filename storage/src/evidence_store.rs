@@ -30,7 +30,6 @@ pub trait EvidenceStore: Send + Sync {
     /// Deletes a table that no decision names any more. One that is not there is no error.
     fn delete_evidence_table<'a>(&'a self, id: &'a str) -> StoreFuture<'a, ()>;
 
-    /// One table.
     fn evidence_table<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<Arc<[u8]>>>;
 }
 

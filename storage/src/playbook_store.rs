@@ -19,7 +19,6 @@ pub struct PlaybookRow {
 /// From `at_ms` on, `playbook_id` was the active playbook.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Activation {
-    /// Which playbook.
     pub playbook_id: String,
     /// Since when, milliseconds since 1970 in UTC.
     pub at_ms: i64,
@@ -39,7 +38,6 @@ pub trait PlaybookStore: Send + Sync {
     /// Stores a playbook. Storing the same id again changes nothing.
     fn put_playbook(&self, row: PlaybookRow) -> StoreFuture<'_, ()>;
 
-    /// One playbook.
     fn playbook<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<PlaybookRow>>;
 
     /// All playbooks as (id, stored_at_ms), oldest first.

@@ -11,11 +11,9 @@ use std::sync::atomic::{AtomicI64, Ordering};
 pub struct RowsBefore {
     /// Of contacts, by the time of their reservation.
     pub contacts_ms: i64,
-    /// Of decisions.
     pub decisions_ms: i64,
     /// Of entries in the ledger of plans.
     pub plans_ms: i64,
-    /// Of facts.
     pub facts_ms: i64,
     /// The current time: key-value records whose TTL has ended by then are removed.
     pub records_ms: i64,

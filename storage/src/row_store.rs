@@ -40,7 +40,6 @@ impl Row {
 /// Which rows of a partition to read.
 #[derive(Clone, Copy, Debug)]
 pub struct RowRange<'a> {
-    /// The partition.
     pub partition: &'a str,
     /// The smallest key, inclusive.
     pub from: &'a str,

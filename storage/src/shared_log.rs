@@ -181,7 +181,6 @@ pub trait LogStore: Send + Sync {
 
 /// A node's view of its cluster.
 pub trait LogCluster {
-    /// This node.
     fn node(&self) -> &str;
 
     /// Whether a node owns shards.

@@ -26,17 +26,13 @@ const ROWS_AT_ONCE: usize = 200;
 pub struct Copied {
     /// Customers, aliases among them.
     pub customers: u64,
-    /// Contacts of all of them.
     pub contacts: u64,
-    /// Decisions of all of them.
     pub decisions: u64,
     /// Ledger entries of all of them.
     pub plans: u64,
     /// Turns with facts.
     pub facts: u64,
-    /// Bytes of their snapshots.
     pub snapshot_bytes: u64,
-    /// Playbooks.
     pub playbooks: u64,
     /// Shards with evidence, and tables of it.
     pub evidence: u64,

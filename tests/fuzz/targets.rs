@@ -33,7 +33,6 @@ const LINE_BYTES_MAX: usize = 64 << 10;
 pub struct Target {
     /// Its name, also that of its file in `fuzz_targets/`.
     pub name: &'static str,
-    /// Reads.
     pub read: fn(&[u8]),
     /// What it reads every day, to be mutated.
     pub samples: fn() -> Vec<Vec<u8>>,

@@ -28,7 +28,6 @@ pub struct Seen {
     pub list: Vec<Op>,
     /// How many it has counted.
     pub count: usize,
-    /// Its contacts.
     pub contacts: BTreeSet<String>,
     /// The contact that was promised.
     pub contact: Option<String>,
@@ -48,7 +47,6 @@ pub enum Reply {
 /// Attempts at one thing before a caller leaves it and never knows.
 const ATTEMPTS_MAX: u64 = 40;
 
-/// One caller.
 pub struct Caller {
     number: usize,
     dice: Chance,

@@ -40,7 +40,6 @@ impl Clock {
     }
 }
 
-/// One node.
 pub struct Node {
     pub name: NodeId,
     pub disk: SimDisk,
@@ -57,7 +56,6 @@ pub struct Node {
     pub reaches_store: bool,
 }
 
-/// A process.
 pub struct Process {
     pub driver: Driver,
     pub lease: Arc<Lease>,

@@ -41,7 +41,6 @@ pub struct Scenario {
 /// Which faults may happen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Faults {
-    /// All.
     All,
     /// Crashes without a return before the end.
     CrashesOfThree,

@@ -36,7 +36,6 @@ pub struct Cell {
     pub snapshot: Arc<[u8]>,
 }
 
-/// One replica.
 #[derive(Default)]
 pub struct Replica {
     cells: BTreeMap<Key, Cell>,

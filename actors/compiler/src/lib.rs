@@ -3,6 +3,9 @@
 //! [`text`] parses YAML and JSON into nodes, [`source`] reads the nodes into sections, and [`compile`] validates and lowers them.
 //! No turn runs through this crate, so release builds optimise it little.
 
+// Doc comments of this crate become user documentation.
+#![warn(missing_docs)]
+
 mod parallel;
 pub mod text;
 pub mod source;

@@ -290,7 +290,6 @@ pub enum Reply {
     },
     /// To [`Command::Decide`] of a campaign run.
     RunDecision {
-        /// The decision.
         decision: Arc<Decision>,
         /// The parts that were charged for its message, or for the one that it deferred.
         parts: u32,
@@ -307,7 +306,6 @@ pub enum Reply {
 pub struct Receipt {
     /// Names the erasure.
     pub receipt_id: String,
-    /// When.
     pub at: Timestamp,
     /// Snapshots, contacts, decisions and entries of the ledger of plans removed.
     pub removed: [u64; 4],

@@ -90,7 +90,6 @@ use withheld::Withholding;
 /// When a decision is taken and by which draw.
 #[derive(Clone, Debug)]
 pub struct Moment {
-    /// Now.
     pub now: Timestamp,
     /// The decision's id; every draw is seeded from it.
     pub decision_id: String,

@@ -15,7 +15,6 @@ use std::time::Duration;
 /// A playbook in force.
 #[derive(Clone, Debug)]
 pub struct Active {
-    /// The playbook.
     pub playbook: Arc<Playbook>,
     /// When this customer base got its first playbook: exploration is counted from here.
     pub learning_since: Timestamp,

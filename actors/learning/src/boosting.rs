@@ -89,7 +89,6 @@ struct TreeNode {
     value: f32,
 }
 
-/// One tree.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Tree(Vec<TreeNode>);
 

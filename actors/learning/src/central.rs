@@ -37,9 +37,7 @@ const WEIGHT_MAX: f64 = 100.0;
 /// An offer that could be sent.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sendable {
-    /// Which.
     pub offer: Name,
-    /// Of which family.
     pub family: Name,
     /// What it brings now, by the rungs below.
     pub expected: f64,
@@ -50,7 +48,6 @@ pub struct Sendable {
 /// A time at which somebody asked whether to go to a customer.
 #[derive(Clone, Debug)]
 pub struct Occasion {
-    /// When.
     pub at: Timestamp,
     /// By which channel.
     pub channel: Name,

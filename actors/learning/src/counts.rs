@@ -77,9 +77,7 @@ impl Outcomes {
 /// What one turn adds to the counts.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct OutcomeChange {
-    /// Of which offer.
     pub offer: Name,
-    /// In which channel.
     pub channel: Name,
     /// What is added; negative where something is taken back.
     pub outcomes: Outcomes,
@@ -107,7 +105,6 @@ pub struct OutcomeCounts {
 }
 
 impl OutcomeCounts {
-    /// Adds one change.
     pub fn add(&mut self, change: &OutcomeChange) {
         let key = (Name::clone(&change.offer), Name::clone(&change.channel));
         self.changes = self.changes.wrapping_add(1);

@@ -11,9 +11,7 @@ use playbook::{TagNumber, TagValue};
 pub struct Lesson {
     /// What was shown first.
     pub offer: Name,
-    /// Of which family.
     pub family: Name,
-    /// Of which group.
     pub group: Name,
     /// Where.
     pub channel: Name,

@@ -18,14 +18,12 @@ pub struct TrialReach {
     pub shown: bool,
     /// It followed one.
     pub clicked: bool,
-    /// It accepted one.
     pub accepted: bool,
 }
 
 /// Customers of an arm.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArmCounts {
-    /// Dealt to it.
     pub dealt: u64,
     /// Of those, shown a top recommendation.
     pub shown: u64,

@@ -102,7 +102,6 @@ impl PriorTable {
         PriorTable { learned, ..self }
     }
 
-    /// The learned rungs.
     pub fn learned_tiers(&self) -> &LearnedRungs {
         &self.learned
     }

@@ -35,7 +35,6 @@ pub enum RungFault {
 }
 
 impl RungFault {
-    /// All of them.
     pub const ALL: [RungFault; 4] =
         [RungFault::Missing, RungFault::Broken, RungFault::Slow, RungFault::Drifting];
 
@@ -53,7 +52,6 @@ impl RungFault {
 /// A rung that would decide, were it well.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fallback {
-    /// Which.
     pub rung: ModelChoice,
     /// What is wrong with it.
     pub fault: RungFault,
@@ -69,7 +67,6 @@ impl Fallback {
 impl Scorer {
     const ALL: [Scorer; 4] = [Scorer::Bayes, Scorer::Interactions, Scorer::Touchpoint, Scorer::Trees];
 
-    /// The rung that it is.
     pub fn rung(self) -> ModelChoice {
         match self {
             Scorer::Bayes => ModelChoice::Bayes,

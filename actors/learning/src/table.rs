@@ -17,7 +17,6 @@ pub struct EvidenceTable {
 }
 
 impl EvidenceTable {
-    /// Freezes counts.
     pub fn freeze(counts: OutcomeCounts) -> EvidenceTable {
         let bytes = counts.encode();
         EvidenceTable { id: content_id(&bytes), counts, bytes }

@@ -36,9 +36,7 @@ pub enum Trait {
 pub enum TagTest {
     /// It has one.
     Known,
-    /// It is this.
     Is(TagValue),
-    /// It is at least this.
     AtLeast(f64),
 }
 

@@ -67,7 +67,6 @@ pub struct TrialExample {
 /// A mean per trial, in the tenant's currency.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Estimate {
-    /// The mean.
     pub mean: f64,
     /// Its standard error.
     pub error: f64,

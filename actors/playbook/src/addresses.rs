@@ -17,7 +17,6 @@ const PHONE_DIGITS: std::ops::RangeInclusive<usize> = 6..=15;
 /// A bare number of more digits begins with its calling code.
 const NATIONAL_DIGITS_MAX: usize = 10;
 
-/// What an address is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AddressKind {
     /// A phone number.
@@ -53,7 +52,6 @@ pub enum AddressSource {
 /// A list of addresses that must not be contacted, such as a national do-not-disturb register.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Blocklist {
-    /// Its name.
     pub id: Name,
     /// What its addresses are.
     pub kind: AddressKind,

@@ -12,7 +12,6 @@ pub const PROBABILITY_MIN: f64 = 1e-6;
 pub enum Affinity {
     /// `weight * (clamp((x - center) / scale, -4, 4) - mean_logit)`, natural logarithm.
     Number {
-        /// Which tag.
         tag: TagNumber,
         /// Log-odds per unit.
         weight: f64,
@@ -25,7 +24,6 @@ pub enum Affinity {
     },
     /// `weight * (logit x - mean_logit)` of a tag that is a probability.
     Odds {
-        /// Which tag.
         tag: TagNumber,
         /// Log-odds per unit.
         weight: f64,
@@ -34,7 +32,6 @@ pub enum Affinity {
     },
     /// `weight` when the tag equals the value, else 0.
     Equals {
-        /// Which tag.
         tag: TagNumber,
         /// Log-odds shift.
         weight: f64,

@@ -49,7 +49,6 @@ pub fn is_in(holdout: &Holdout, customer: &str) -> bool {
 /// An experiment a customer takes part in, and the arm dealt to them.
 #[derive(Clone, Copy, Debug)]
 pub struct AssignedArm<'a> {
-    /// The experiment.
     pub experiment: &'a Experiment,
     /// The customer's arm.
     pub arm: &'a ExperimentArm,

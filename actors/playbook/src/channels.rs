@@ -78,7 +78,6 @@ pub enum Destination {
     Kafka {
         /// Its brokers. With a user, the secret of the channel or feed is the password.
         brokers: crate::sources::BrokerAccess,
-        /// The topic.
         topic: Name,
     },
     /// To an SMSC, one text each.

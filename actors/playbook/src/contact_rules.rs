@@ -8,7 +8,6 @@ use crate::rules::Rule;
 /// A frequency cap.
 #[derive(Debug)]
 pub struct Cap {
-    /// Its id.
     pub id: Name,
     /// Which contacts count.
     pub matches: Rule,
@@ -18,7 +17,6 @@ pub struct Cap {
     pub limit: u32,
     /// In which time.
     pub window: CapWindow,
-    /// What counts.
     pub counts: CountedContacts,
     /// Its last place is kept for an offer of at least this priority.
     pub reserve: Option<f64>,
@@ -44,14 +42,12 @@ pub enum CapWindow {
     Calendar(CalendarUnit),
     /// Every stretch of this length.
     Rolling {
-        /// Its length.
         length_ms: i64,
     },
     /// From the first contact on, for ever. Only for totals.
     Life,
 }
 
-/// A unit of the calendar.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CalendarUnit {
     /// Midnight to midnight.
@@ -105,11 +101,8 @@ impl Suppress {
 /// How far a suppression reaches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub enum SuppressScope {
-    /// The offer.
     Offer,
-    /// Its family.
     Family,
-    /// Its group.
     Group,
     /// All offers of its owner.
     Partner,

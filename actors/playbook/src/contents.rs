@@ -41,7 +41,6 @@ impl Contents {
         Contents(bytes.into())
     }
 
-    /// The content of a channel.
     #[inline]
     pub fn get(&self, channel: &str) -> Option<Content<'_>> {
         self.parts().find(|(name, _)| *name == channel).map(|(_, content)| content)

@@ -64,7 +64,6 @@ pub enum TagValue {
     Bool(bool),
     /// One of the listed values.
     Enum(u16),
-    /// Text.
     Text(Box<str>),
     /// A moment.
     Time(Timestamp),
@@ -95,7 +94,6 @@ struct DictionaryEntry {
 /// A tag as a playbook declares it.
 #[derive(Clone, Copy, Debug)]
 pub struct Declaration<'a> {
-    /// Its id.
     pub id: &'a str,
     /// Its type.
     pub kind: TagKind,
@@ -127,7 +125,6 @@ impl Dictionary {
         self.by_id.get(id)?.iter().copied().find(|tag| self.kind(*tag) == Some(kind))
     }
 
-    /// The id of a tag.
     #[inline]
     pub fn id(&self, tag: TagNumber) -> Option<&Name> {
         Some(&self.entry(tag)?.id)

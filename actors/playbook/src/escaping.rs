@@ -18,9 +18,7 @@ const SCRIPT_SCHEMES: [&str; 2] = ["javascript", "vbscript"];
 pub enum TextFormat {
     /// Plain text, which may contain URLs.
     Plain,
-    /// One URL.
     Url,
-    /// HTML.
     Html,
 }
 

@@ -11,7 +11,6 @@ use std::collections::BTreeMap;
 /// A control group.
 #[derive(Debug)]
 pub struct Holdout {
-    /// Its id.
     pub id: Name,
     /// Its size in buckets of 10,000.
     pub buckets: u32,
@@ -26,7 +25,6 @@ pub struct Holdout {
 /// A comparison of ways to decide, by customers dealt into arms.
 #[derive(Debug, Default)]
 pub struct Experiment {
-    /// Its id.
     pub id: Name,
     /// Deals the customers.
     pub salt: Name,
@@ -122,7 +120,6 @@ pub const BUDGET_PARTS: f64 = 20.0;
 /// One way to decide.
 #[derive(Debug)]
 pub struct ExperimentArm {
-    /// Its id.
     pub id: Name,
     /// Buckets below this one, and not below that of the arm before, are dealt to it.
     pub upto_bucket: u64,
@@ -139,9 +136,7 @@ pub struct ExperimentArm {
 /// A lever that an arm adds to some offers.
 #[derive(Debug)]
 pub struct ArmLever {
-    /// Which offers.
     pub scope: OfferScope,
-    /// Percent.
     pub percent: f64,
 }
 

@@ -75,7 +75,6 @@ pub struct AcceptedBy {
 pub struct AnswerTimes {
     /// In channels that have no time of their own.
     pub default_ms: Option<i64>,
-    /// By channel.
     pub by_channel: Vec<(Name, i64)>,
 }
 

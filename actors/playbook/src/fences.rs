@@ -33,7 +33,6 @@ pub struct Fence {
 /// A fence near a spot.
 #[derive(Clone, Copy, Debug)]
 pub struct NearbyFence<'a> {
-    /// The fence.
     pub fence: &'a Fence,
     /// The spot is inside, not only so near that who was inside stays inside.
     pub inside: bool,

@@ -13,7 +13,6 @@ pub struct HttpChannel {
     pub method: &'static str,
     /// As written, for the allowlist and the audit. Its host has no placeholder.
     pub address: Name,
-    /// The URL.
     pub url: Template,
     /// By name in lower case.
     pub headers: Vec<(Name, Template)>,

@@ -36,7 +36,6 @@ pub struct OfferIndex {
     pub scopes: Scopes,
     /// Tags that offers read.
     pub slots: TagSlots,
-    /// Rules.
     pub rules: RuleIndex,
     /// Affinities.
     pub affinity: AffinityIndex,
@@ -50,13 +49,10 @@ pub struct OfferIndex {
     pub with_plans: Bits,
     /// Offers that stand for saying nothing.
     pub silences: Bits,
-    /// By id.
     pub ids: ById,
     /// By family.
     pub families: ByName,
-    /// By group.
     pub groups: ByName,
-    /// By owner.
     pub owners: ByName,
 }
 

@@ -88,10 +88,8 @@ impl JourneyCatalogue {
     }
 }
 
-/// A journey.
 #[derive(Debug)]
 pub struct Journey {
-    /// Its id.
     pub id: Name,
     /// Names what is written: 16 hexadecimal digits of a hash. Another playbook with the same text has the same version.
     pub version: Name,
@@ -171,10 +169,8 @@ pub enum Reentry {
 /// A step by its place; `None`: the end.
 pub type StepTarget = Option<usize>;
 
-/// A step.
 #[derive(Debug)]
 pub struct JourneyStep {
-    /// Its id.
     pub id: Name,
     /// What it does.
     pub action: Action,
@@ -183,7 +179,6 @@ pub struct JourneyStep {
 /// What a step does.
 #[derive(Debug)]
 pub enum Action {
-    /// Waits.
     Wait(Wait),
     /// Takes the first way whose rule holds; the last has none.
     Branch(Vec<(Option<Rule>, StepTarget)>),
@@ -202,14 +197,12 @@ pub enum Action {
     },
     /// Notes that a goal is reached.
     Goal {
-        /// Its name.
         name: Name,
         /// Where it goes on.
         then: StepTarget,
     },
     /// Ends for a reason.
     Exit {
-        /// The reason.
         reason: Name,
     },
 }
@@ -217,7 +210,6 @@ pub enum Action {
 /// Something to wait for.
 #[derive(Debug)]
 pub struct Wait {
-    /// What.
     pub awaits: Awaits,
     /// Where it goes on when it comes.
     pub then: StepTarget,
@@ -235,7 +227,6 @@ pub enum Awaits {
         /// How long.
         ms: i64,
     },
-    /// A moment.
     Moment(Timestamp),
     /// The moment in a tag, wherever that moves to; without one it goes on otherwise at once.
     MomentIn(TagNumber),
@@ -250,10 +241,8 @@ pub enum Awaits {
     },
 }
 
-/// A step that offers.
 #[derive(Debug)]
 pub struct OfferStep {
-    /// What.
     pub offer: Name,
     /// By which channel (or `preferred`) we go to the customer with it, once arbitration puts it first there; `None`: it waits
     /// until somebody asks.
@@ -288,7 +277,6 @@ pub struct LaterStep {
     pub then: StepTarget,
 }
 
-/// A step that orders.
 #[derive(Debug)]
 pub struct OrderStep {
     /// What, as the playbook's `orders` name it.
@@ -304,7 +292,6 @@ pub struct OrderStep {
 pub struct MessageStep {
     /// By which channel; `None`: the one the customer prefers.
     pub channel: Option<Name>,
-    /// For what purpose.
     pub purpose: Name,
     /// What the channel says.
     pub content: Value,

@@ -17,7 +17,6 @@ pub struct LifeCycle {
 /// A stage: its name, and its value of the tag.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LifeStage {
-    /// Its name.
     pub name: Name,
     /// Its value of the tag.
     pub value: u16,
@@ -39,7 +38,6 @@ pub struct Move {
 /// While its condition holds, offers of some purposes rest.
 #[derive(Debug)]
 pub struct Pause {
-    /// Its id.
     pub id: Name,
     /// The condition. It protects, so it reads tags whatever was consented to.
     pub when: Rule,

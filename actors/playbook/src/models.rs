@@ -19,7 +19,6 @@ pub const LEVELS_MAX: usize = 50_000;
 /// Testing this many categories costs about as much as one level.
 const CATEGORIES_PER_LEVEL: usize = 32;
 
-/// One model.
 #[derive(Debug)]
 pub struct ImportedModel {
     /// The tag that has its answer.
@@ -36,14 +35,12 @@ pub struct ImportedModel {
     pub sigmoid: Option<f64>,
     /// Whether it counts in 32 bits.
     pub is_short: bool,
-    /// Its trees.
     pub trees: Vec<ModelTree>,
 }
 
 /// A number that is made of a tag.
 #[derive(Debug)]
 pub struct ModelInput {
-    /// Which.
     pub tag: TagNumber,
     /// 1 where the tag has this value, else 0; `None`: the tag's own number.
     pub equals: Option<TagValue>,

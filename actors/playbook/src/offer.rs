@@ -12,7 +12,6 @@ use std::sync::{Arc, LazyLock};
 /// Which messages wait for a customer's best hour.
 #[derive(Debug)]
 pub struct BestHour {
-    /// Which.
     pub matches: Rule,
     /// Looks that have to be known of a customer.
     pub looks_min: u32,

@@ -29,7 +29,6 @@ pub const SEGMENTS_MAX: usize = 20;
 /// Customers that figures tell apart from others.
 #[derive(Debug)]
 pub struct ReportedSegment {
-    /// Its name.
     pub id: Name,
     /// Who is in it.
     pub matches: Rule,

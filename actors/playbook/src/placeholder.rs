@@ -43,7 +43,6 @@ pub fn pieces(text: &str) -> impl Iterator<Item = Piece<'_>> {
     })
 }
 
-/// The placeholders of a text.
 pub fn placeholders(text: &str) -> impl Iterator<Item = Placeholder<'_>> {
     pieces(text).filter_map(|piece| match piece {
         Piece::Placeholder(placeholder) => Some(placeholder),

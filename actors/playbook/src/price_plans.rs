@@ -9,7 +9,6 @@ use crate::base::value::Name;
 /// A kind of plan: the formulas that make one for each customer.
 #[derive(Debug)]
 pub struct PricePlan {
-    /// Its id.
     pub id: Name,
     /// What its volume is counted in, such as `GB`.
     pub unit: Name,

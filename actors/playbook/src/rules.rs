@@ -61,7 +61,6 @@ pub enum Scalar<'a> {
     Int(i64),
     /// Any other number.
     Number(f64),
-    /// Text.
     Text(&'a str),
     /// A word of a closed list, such as a channel or a purpose: equal to every spelling of it.
     Word(&'a str),
@@ -494,9 +493,7 @@ impl Facts for Nothing {
 /// What a formula is to give.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExpectedType {
-    /// A number.
     Number,
-    /// Text.
     Text,
     /// Whatever it is.
     Anything,

@@ -13,7 +13,6 @@ pub struct EventSource {
     pub id: Name,
     /// Where its topics are.
     pub brokers: BrokerAccess,
-    /// The topic.
     pub topic: Name,
     /// The consumer group: its members share the partitions, and its offsets say what was read.
     pub group: Name,
@@ -71,7 +70,6 @@ impl BrokerAccess {
 /// A user with a password, which is a secret of the node's.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerUser {
-    /// Its name.
     pub name: Name,
     /// How the password is shown.
     pub mechanism: Mechanism,
@@ -80,7 +78,6 @@ pub struct BrokerUser {
 /// How a password is shown to brokers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mechanism {
-    /// As it is.
     Plain,
     /// By a proof that does not contain it.
     Scram256,
@@ -138,7 +135,6 @@ pub enum RecordType {
 pub enum RecordData {
     /// All of the record.
     Whole,
-    /// In this field.
     Field(Name),
     /// Each in a field of its own, by the names that the event's type declares.
     Fields(BTreeMap<Name, Name>),

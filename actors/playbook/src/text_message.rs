@@ -11,7 +11,6 @@ pub const BASIC: &str = "@£$¥èéùìòÇ\nØø\rÅåΔ_ΦΓΛΩΠΨΣΘΞÆæ
 /// Its signs that count as two characters.
 pub const DOUBLE: &str = "^{}\\[~]|€\u{c}";
 
-/// The length of a text message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TextMessageLength {
     /// Characters, as networks count them.

@@ -64,7 +64,6 @@ pub enum WindowFold {
     Sum,
     /// The smallest.
     Least,
-    /// The largest.
     Largest,
 }
 
@@ -100,7 +99,6 @@ pub struct DataField {
 pub struct Update {
     /// Only when this holds.
     pub when: Option<Rule>,
-    /// The change.
     pub change: EventChange,
 }
 
@@ -170,7 +168,6 @@ pub enum EventChange {
     Thing(TagNumber, Formula),
     /// The value counts towards the tag's thresholds (`crosses`).
     Towards {
-        /// The tag.
         tag: TagNumber,
         /// How much.
         amount: Formula,
@@ -179,21 +176,18 @@ pub enum EventChange {
     },
     /// The event is counted if it is near a cause (`near`).
     Counted {
-        /// The tag.
         tag: TagNumber,
         /// What it must have in common with the cause.
         key: Option<Formula>,
     },
     /// The event is a cause that others are counted near to. No update is written so: it follows from the others' `near`.
     Cause {
-        /// The tag.
         tag: TagNumber,
         /// What counted events must have in common with it.
         key: Option<Formula>,
     },
     /// The customer was seen at a spot (`dwell`).
     Seen {
-        /// The tag.
         tag: TagNumber,
         /// Degrees north.
         lat: Formula,

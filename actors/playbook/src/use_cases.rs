@@ -49,7 +49,6 @@ impl RolloutStage {
 /// Offers that are rolled out together.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UseCase {
-    /// Its id.
     pub id: Name,
     /// How far it is.
     pub wave: RolloutStage,

@@ -37,7 +37,6 @@ pub struct Ask {
     pub customer: CustomerId,
     /// The alias that led here.
     pub via: Option<Via>,
-    /// What.
     pub command: Arc<Command>,
 }
 

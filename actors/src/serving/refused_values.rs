@@ -16,7 +16,6 @@ impl RefusedValues {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(tag).or_default() += count;
     }
 
-    /// All counts.
     pub fn counts(&self) -> HashMap<TagNumber, u64> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }

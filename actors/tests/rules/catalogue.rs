@@ -50,7 +50,6 @@ impl Draw {
 const PURPOSES: [&str; 6] = ["marketing", "marketing", "marketing", "telesales", "service", "regulatory"];
 const CHANNELS: [&str; 4] = ["app", "sms", "desk", "web"];
 
-/// A playbook's text.
 pub fn playbook_text(draw: &mut Draw, offers: u64) -> String {
     let mut text = String::from(
         "tenant: {zone: Europe/Berlin, currency: EUR}\nkpi: {active: clv}\ntags:\n  \
@@ -537,7 +536,6 @@ fn tags(draw: &mut Draw) -> Vec<(String, Value)> {
     set
 }
 
-/// A question.
 pub fn question(draw: &mut Draw) -> DecisionRequest {
     let direction = if draw.chance(50) { Direction::Inbound } else { Direction::Outbound };
     let mut context = BTreeMap::new();

@@ -17,9 +17,7 @@ pub struct Catalogue {
     pub offers: Vec<Offer>,
 }
 
-/// One offer.
 pub struct Offer {
-    /// Its id.
     pub id: String,
     /// What it is worth.
     pub value: f64,
@@ -33,7 +31,6 @@ pub struct Offer {
 
 /// A comparison of one tag.
 pub struct Condition {
-    /// Which.
     pub tag: String,
     /// With what.
     pub limit: f64,
@@ -43,7 +40,6 @@ pub struct Condition {
 
 /// A weighed tag.
 pub struct Weight {
-    /// Which.
     pub tag: String,
     /// How much.
     pub weight: f64,
@@ -54,7 +50,6 @@ pub struct Weight {
 /// An offer with what it scored.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
 pub struct Ranked {
-    /// The offer.
     pub offer: String,
     /// Probability times value.
     pub priority: f64,

@@ -82,7 +82,6 @@ impl PostgresStore {
         Ok(it.client.query_one(&it.note, &values).await?.get(0))
     }
 
-    /// Sets tags.
     pub async fn set_tags(&self, customer: &str, tags: &Tags) -> Result<(), Box<dyn Error>> {
         let it = self.connection();
         it.client.execute(&it.set_tags, &[&customer, &serde_json::to_string(tags)?]).await?;

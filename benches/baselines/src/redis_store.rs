@@ -121,7 +121,6 @@ impl RedisStore {
         Ok(new == 1)
     }
 
-    /// Sets tags.
     pub async fn set_tags(&self, customer: &str, tags: &Tags) -> Result<(), Box<dyn Error>> {
         let fields: Vec<(&String, String)> = tags.iter().map(|(tag, value)| (tag, short(*value))).collect();
         let _: () = self.connection.clone().hset_multiple(customer_key(customer), &fields).await?;

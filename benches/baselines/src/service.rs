@@ -36,7 +36,6 @@ pub struct Service {
 
 /// One of the databases.
 pub enum Store {
-    /// Redis.
     Redis(RedisStore),
     /// PostgreSQL.
     Postgres(PostgresStore),

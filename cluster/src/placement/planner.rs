@@ -16,7 +16,6 @@ use std::fmt;
 /// What a plan is made of.
 #[derive(Clone, Copy, Debug)]
 pub struct Situation<'a> {
-    /// The members.
     pub members: &'a Membership,
     /// Who owns what, and what is on its way.
     pub placement: &'a Placement,
@@ -57,7 +56,6 @@ impl fmt::Display for Reason {
 /// One shard that should move.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlannedMove {
-    /// The shard.
     pub shard: ShardId,
     /// Its owner now.
     pub from: NodeId,
@@ -72,7 +70,6 @@ pub struct PlannedMove {
 /// What should move, in the order in which it should begin, and what to know about it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// The moves.
     pub moves: Vec<PlannedMove>,
     /// What keeps other moves from being planned.
     pub notes: Vec<Note>,

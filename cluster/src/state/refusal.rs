@@ -77,7 +77,6 @@ pub enum Refusal {
         "{address} is the address of {node}; start this node with another --peer, or another peer_address"
     )]
     UsedAddress {
-        /// The address.
         address: String,
         /// Whose it is.
         node: NodeId,
@@ -146,7 +145,6 @@ pub enum Refusal {
     /// The shard is being handed over to another.
     #[error("shard {shard} is moving to {to}; try again when the move is complete")]
     OnItsWay {
-        /// The shard.
         shard: ShardId,
         /// Where to.
         to: NodeId,
@@ -154,7 +152,6 @@ pub enum Refusal {
     /// The shard is paused.
     #[error("shard {shard} is paused; `rapport shard unpause {shard}` first")]
     Paused {
-        /// The shard.
         shard: ShardId,
     },
     /// The cluster is frozen.
@@ -163,7 +160,6 @@ pub enum Refusal {
     /// The shard has had as many owners as a store can tell apart.
     #[error("shard {shard} has run out of epochs; export the store into a new cluster")]
     EpochsUsedUp {
-        /// The shard.
         shard: ShardId,
     },
     /// Something changed since the operator looked.

@@ -18,6 +18,9 @@
 //! [`waiting`], [`journey`], [`learning`], [`experiment`]), one message ([`trace`]), playbooks ([`playbook`], [`preflight`], [`schema`]), nodes
 //! ([`node_status`], [`cluster`]), who may do what and who did ([`access`], [`audit`]), and errors ([`problem`]).
 
+// Doc comments of this crate become user documentation.
+#![warn(missing_docs)]
+
 pub mod strict;
 pub mod lenient;
 pub mod url;

@@ -52,7 +52,6 @@ struct ListedRun {
     is_over: bool,
 }
 
-/// The runs of a store.
 #[derive(Clone)]
 pub struct RunRegistry(Arc<dyn Store>);
 

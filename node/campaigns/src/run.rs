@@ -231,7 +231,6 @@ pub struct RunFailure {
     pub since: Timestamp,
 }
 
-/// A run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CampaignRun {
     /// Its name.
@@ -303,7 +302,6 @@ pub enum RunStep {
     Ask,
     /// It looks again then at the latest.
     Wait(Timestamp),
-    /// It ends.
     End(RunEnd),
     /// It has ended.
     Over,

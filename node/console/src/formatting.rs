@@ -178,7 +178,6 @@ pub fn many(count: u64, one: &str) -> String {
     format!("{} {one}{}", grouped(count), if count == 1 { "" } else { "s" })
 }
 
-/// A share in percent.
 pub fn percent(share: f64) -> String {
     let places = if (share * 100.0).abs() < 10.0 { 1 } else { 0 };
     // A sign never stands alone on a line.

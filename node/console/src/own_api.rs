@@ -161,7 +161,6 @@ fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiRefusal> {
 /// What the API said instead of an answer.
 #[derive(Clone, Debug)]
 pub struct ApiRefusal {
-    /// Its status.
     pub status: StatusCode,
     /// The problem, as clients get it.
     pub answer: Box<ProblemAnswer>,

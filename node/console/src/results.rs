@@ -85,7 +85,6 @@ async fn report_of(
     visit.api.query(&format!("/v1/reports/{kind}/{}", encode(id)), &query).await
 }
 
-/// An id as a label.
 fn label(id: &str) -> String {
     sentence(&plain(id))
 }

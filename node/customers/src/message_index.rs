@@ -49,7 +49,6 @@ pub(crate) enum Index {
 /// A bucket, and the last hash that was read in it.
 type Position = (u32, u64);
 
-/// A page of an index.
 pub(crate) struct IndexPage {
     index: Index,
     after: Option<Position>,

@@ -97,7 +97,6 @@ impl Drop for CountedAttempt {
 pub struct Gateway {
     /// The state of each gateway.
     pub health: Arc<GatewayHealth>,
-    /// Links in messages.
     pub links: Arc<MessageLinks>,
     /// Sends test messages.
     pub trials: TestSender,

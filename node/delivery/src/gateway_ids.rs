@@ -15,9 +15,7 @@ const KEY: &str = "contact";
 
 /// The message that has a gateway's id.
 pub struct SentMessage {
-    /// Its customer.
     pub customer: CustomerId,
-    /// Its contact.
     pub contact_id: String,
     /// Where it went: the customer's id if the channel has no `to`.
     pub to: String,

@@ -83,7 +83,6 @@ pub enum PostForm {
     Notifications,
 }
 
-/// One attempt.
 pub struct FeedAttempt<'a> {
     /// To whom.
     pub feed: &'a Feed,
@@ -93,7 +92,6 @@ pub struct FeedAttempt<'a> {
     pub epoch: u64,
     /// Which attempt with these facts, from 1.
     pub number: u32,
-    /// Now.
     pub now: Timestamp,
 }
 

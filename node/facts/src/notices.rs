@@ -34,7 +34,6 @@ const ENCRYPTED: u8 = 0;
 /// A notification that waits.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HubNotice {
-    /// For which hub.
     pub hub: String,
     /// The id of the event.
     pub id: String,

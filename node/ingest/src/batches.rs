@@ -15,7 +15,6 @@ const BATCHES_IN_PARALLEL: usize = 2;
 
 /// A customer's commands, one after the other.
 pub trait CommandQueue {
-    /// The customer.
     fn customer(&self) -> &CustomerId;
     /// The next command, when all before it are answered.
     fn next(&mut self) -> Option<Command>;

@@ -44,7 +44,6 @@ impl Authorities {
         if found.is_empty() { Err(named(&"holds no certificate")) } else { Ok(Authorities(Arc::new(found))) }
     }
 
-    /// All of them.
     pub fn certificates(&self) -> &[CertificateDer<'static>] {
         &self.0
     }

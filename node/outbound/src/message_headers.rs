@@ -19,7 +19,6 @@ pub struct DeliveryAttempt<'a> {
     pub attempt: u32,
     /// Whether it is only tried out.
     pub is_test: bool,
-    /// Now.
     pub now: Timestamp,
     /// The message in JSON.
     pub body: &'a [u8],

@@ -34,7 +34,6 @@ pub struct Column {
 pub enum ColumnKind {
     /// Text. Other values are written as JSON.
     Text,
-    /// A list of texts.
     TextList,
     /// 64 bits.
     Int,

@@ -33,7 +33,6 @@ impl Person {
     }
 }
 
-/// One approval.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Approval {
     /// Whose it is.

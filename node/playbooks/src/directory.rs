@@ -19,7 +19,6 @@ const DEPTH_MAX: usize = 16;
 /// What a playbook's directory holds. Names are relative to it, and sorted.
 #[derive(Debug, Default)]
 pub struct Directory {
-    /// The files of the playbook.
     pub files: PlaybookFiles,
     /// All other files, and hidden directories.
     pub ignored: Vec<String>,

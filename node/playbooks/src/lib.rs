@@ -171,7 +171,6 @@ pub enum PlaybookError {
 
 /// A valid playbook.
 pub struct AcceptedPlaybook {
-    /// The playbook.
     pub playbook: Arc<Playbook>,
     /// Its canonical form, as it is stored.
     pub canonical: Arc<[u8]>,

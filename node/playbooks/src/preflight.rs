@@ -48,7 +48,6 @@ pub struct ScanLimits {
 #[derive(Default)]
 pub struct Preflights(Mutex<Option<Arc<PreflightRun>>>);
 
-/// One preflight.
 pub struct PreflightRun {
     /// Names the run.
     pub id: String,

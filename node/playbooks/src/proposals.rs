@@ -25,9 +25,7 @@ pub const PROPOSAL_BYTES_MAX: usize = 1 << 20;
 /// What a partner proposes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Proposal {
-    /// When.
     pub at: Timestamp,
-    /// Its offers.
     pub offers: Vec<Name>,
     /// As they were sent.
     pub files: PlaybookFiles,
@@ -39,7 +37,6 @@ pub struct Proposal {
 /// One offer that a partner proposes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct OfferProposal {
-    /// When.
     pub at: Timestamp,
     /// The keys that the partner sets.
     pub item: Json,

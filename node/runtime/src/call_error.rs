@@ -44,7 +44,6 @@ pub enum CallError {
     #[error("the owner of shard {shard} can't be reached: {detail}")]
     #[serde(rename = "Unreached")]
     OwnerUnreachable {
-        /// The shard.
         shard: u32,
         /// What the connection said.
         detail: String,

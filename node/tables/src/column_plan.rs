@@ -361,7 +361,6 @@ impl PlannedColumn {
         self.is_parsed() && matches!(self.kind, FieldKind::Time | FieldKind::Day)
     }
 
-    /// A cell as a time.
     pub fn time(&self, cell: &str) -> Option<WrittenTime> {
         if self.is_order_open { DateStyle::either(cell) } else { self.dates.parse(cell) }
     }

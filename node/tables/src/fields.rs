@@ -166,7 +166,6 @@ impl FieldList {
         kinds.into_iter().collect()
     }
 
-    /// All names.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.kinds.keys().map(String::as_str)
     }

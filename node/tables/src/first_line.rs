@@ -49,7 +49,6 @@ const STEMS: [&str; 36] = [
     "gutschein",
 ];
 
-/// What a line is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FirstLine {
     /// The name of the column, or a title.

@@ -298,7 +298,6 @@ pub enum TableRecord {
     Cells {
         /// Its first line in the file.
         line: u64,
-        /// Its cells.
         cells: Cells,
         /// The record as it came.
         written: String,

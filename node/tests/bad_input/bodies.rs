@@ -47,13 +47,11 @@ const OF_AN_EDIT: &[&str] = &["began_from", "summary", "activate"];
 
 /// How a body is sent.
 pub enum Sent {
-    /// As it is.
     Object,
     /// As an event of this content type.
     Event(&'static str),
     /// The same to a sink, which answers by its status.
     Sink(&'static str),
-    /// As one line.
     Lines,
 }
 

@@ -22,7 +22,6 @@ const OF_PAGE: HeaderName = HeaderName::from_static("x-result-count");
 /// The longest address of a page that is told.
 const ADDRESS_BYTES_MAX: usize = 2_000;
 
-/// One resource.
 pub fn one(resource: &Json, query: &ResourceQuery) -> HttpResponse {
     reply::json(&filter::told(resource, query))
 }

@@ -113,7 +113,6 @@ pub fn party(reference: Option<&Json>, attribute: &str) -> Result<Option<Custome
     })
 }
 
-/// A reference to a customer.
 pub fn reference(customer: &CustomerId) -> Json {
     json!({"id": customer.as_str(), "role": "Customer", "@referredType": "Customer"})
 }

@@ -60,7 +60,6 @@ pub fn customer_of(product: &Json) -> Result<Option<CustomerId>, Problem> {
     ids::party(named.or(parties), "relatedParty")
 }
 
-/// The offering of a product.
 pub fn offering_of(product: &Json) -> Option<&str> {
     product["productOffering"]["id"].as_str().filter(|id| *id != NO_OFFERING)
 }

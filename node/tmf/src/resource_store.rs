@@ -19,7 +19,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use storage::{Row, RowRange, customer_partition};
 
-/// Bytes of a resource.
 const RESOURCE_BYTES_MAX: usize = 64 << 10;
 /// Resources of one kind that a list has of one holder.
 pub const OF_HOLDER_MAX: usize = 10_000;
@@ -175,7 +174,6 @@ impl ResourceStore {
         rows.iter().map(Resource::of_row).collect()
     }
 
-    /// The first of them.
     pub async fn first(
         self,
         core: &Core,
@@ -242,7 +240,6 @@ impl ResourceStore {
         self.commit(core, writes).await
     }
 
-    /// Removes resources.
     pub async fn remove(self, core: &Core, resources: &[Resource]) -> Result<(), Problem> {
         let mut writes = RowWrites::new(core, resources.iter().map(|one| one.version).max().unwrap_or(0));
         for resource in resources {

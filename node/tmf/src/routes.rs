@@ -23,7 +23,6 @@ const fn with_limits<const N: usize>(mut routes: [Route; N]) -> [Route; N] {
     routes
 }
 
-/// All of them.
 pub const TMF_ROUTES: &[Route] = &with_limits([
     route!(
         Post,

@@ -36,7 +36,6 @@ pub struct Feature {
     pub map_response: Option<fn(ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody>>,
     /// Creates its state, which handlers and jobs get from [`Core::state`].
     pub init: fn(&mut Setup<'_>) -> Result<(), NodeError>,
-    /// Starts its jobs.
     pub start_jobs: fn(&Arc<Core>),
     /// The kinds of partitioned scan that it starts.
     pub scans: &'static [ScanKind],
@@ -71,9 +70,7 @@ impl Feature {
 
 /// What [`Feature::init`] works with.
 pub struct Setup<'a> {
-    /// The node's options.
     pub options: &'a NodeOptions,
-    /// The store.
     pub store: &'a Arc<dyn Store>,
     /// The wall clock.
     pub clock: &'a Clock,

@@ -12,7 +12,6 @@ use tokio::sync::Mutex;
 /// The longest time for which a node that is cut off from its peers accepts a revoked token.
 const TOKENS_EVERY: Duration = Duration::from_secs(3);
 
-/// Starts them.
 pub fn start(core: &Arc<Core>, audit_writer: AuditWriter) {
     let tokens = Job::periodic("tokens", TOKENS_EVERY).watching(ACCESS_KEY).stops(StopPhase::AfterRequests);
     core.on_every_node(tokens, async |core, _| Ok(core.access.look().await?));

@@ -93,13 +93,11 @@ pub struct HeadRequest;
 
 /// What the handlers and jobs of every feature work with.
 pub struct Core {
-    /// The node's options.
     pub options: NodeOptions,
     /// Takes calls to their customers.
     pub router: Arc<Router>,
     /// The active playbook, readiness and the stop.
     pub node: Arc<NodeState>,
-    /// The store.
     pub store: Arc<dyn Store>,
     /// The wall clock.
     pub clock: Clock,
@@ -109,11 +107,9 @@ pub struct Core {
     pub outbound: Arc<TransportSettings>,
     /// The routes of all features.
     pub routes: Arc<RouteTable>,
-    /// The tokens.
     pub access: TokenRegistry,
     /// The provider of single sign-on, if there is one.
     pub sign_on: Option<SignOn>,
-    /// The audit log.
     pub audit: AuditLog,
     /// Counts the bodies and responses in memory.
     pub waiting_bytes: Arc<WaitingBytes>,

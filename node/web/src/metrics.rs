@@ -40,7 +40,6 @@ pub(crate) fn describe() {
     );
 }
 
-/// The metrics of one route.
 pub(crate) struct RouteMetrics {
     route: &'static str,
     classes: [OnceLock<Counter>; CLASSES.len()],

@@ -46,7 +46,6 @@ impl From<&Answer> for Origin {
     }
 }
 
-/// A body in JSON.
 pub fn json(body: &impl Serialize) -> HttpResponse {
     json_bytes(serde_json::to_vec(body))
 }

@@ -14,7 +14,6 @@ use xxhash_rust::xxh3::xxh3_64;
 /// Partitions of a collection: transactions on one partition contend, and a scan reads all of them. Part of the stored format.
 const BUCKETS: u64 = 16;
 
-/// The partition of a key.
 pub(super) fn partition(key: &str) -> String {
     collection(key).map_or_else(|| key.to_owned(), |name| bucket(name, xxh3_64(key.as_bytes()) % BUCKETS))
 }

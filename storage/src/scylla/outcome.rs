@@ -11,7 +11,6 @@ pub(super) fn of_read(error: &ExecutionError) -> StoreError {
     StoreError::Unavailable(told(error))
 }
 
-/// The error of a write.
 pub(super) fn of_write(error: &ExecutionError) -> StoreError {
     match certainly_not_applied(error) {
         true => StoreError::Unavailable(told(error)),

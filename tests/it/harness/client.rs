@@ -155,7 +155,6 @@ impl Client {
         assert_eq!(noted["noted"], 2, "{noted}");
     }
 
-    /// Sets tags.
     pub fn tag(&self, customer: &str, set: &Json) -> Reply {
         let patch = json!({"source": "test", "set": set});
         self.json("PATCH", &format!("/v1/customers/{customer}/tags"), &patch)

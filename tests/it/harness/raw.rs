@@ -8,7 +8,6 @@ use std::time::Duration;
 /// How long an answer may take.
 const ANSWER_MAX: Duration = Duration::from_secs(60);
 
-/// Connects.
 pub fn connect(address: &str) -> TcpStream {
     let stream = TcpStream::connect(address).expect("the node accepts");
     stream.set_read_timeout(Some(ANSWER_MAX)).expect("a timeout");

@@ -136,7 +136,6 @@ impl Drop for Broker {
 /// One record of a topic.
 #[derive(Clone, Debug)]
 pub struct Record {
-    /// Its key.
     pub key: String,
     headers: Vec<(String, String)>,
     /// Its value.

@@ -15,7 +15,6 @@ use serde::{Deserialize, Serialize};
 pub struct Membership {
     /// The list.
     pub audience: Name,
-    /// What changes.
     pub change: MembershipChange,
 }
 

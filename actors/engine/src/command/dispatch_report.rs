@@ -206,13 +206,11 @@ pub(crate) fn shortened(why: &str) -> Name {
 /// What became of one attempt to send a contact.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct DispatchReport {
-    /// The contact.
     pub contact_id: String,
     /// Which attempt, from 1.
     pub attempt: u32,
     /// What became of it.
     pub result: DispatchResult,
-    /// When.
     pub at: Timestamp,
 }
 
@@ -230,12 +228,10 @@ pub enum DispatchResult {
     },
     /// Nobody knows; it is tried again under the same key, unless its channel delivers at most once.
     Doubtful {
-        /// Why.
         why: String,
     },
     /// It was certainly not taken, and never will be.
     Refused {
-        /// Why.
         why: String,
     },
 }

@@ -30,7 +30,6 @@ pub enum StoredEntry {
 pub enum EntryAfter {
     /// What was there.
     Same,
-    /// This.
     Kept(Snapshot),
     /// Nothing: snapshot and rows are to be removed.
     Nothing,

@@ -407,7 +407,6 @@ pub struct Event {
     pub kind: ShortText,
     /// When it happened; the time of arrival when the sender gave none.
     pub at: Option<Timestamp>,
-    /// Its data.
     pub data: Value,
 }
 

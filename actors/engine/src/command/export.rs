@@ -107,9 +107,7 @@ pub struct ExportState {
 /// A tag that the playbook in force does not declare.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct UndeclaredTag {
-    /// Its number.
     pub number: TagNumber,
-    /// Its value.
     pub value: TagValue,
     /// When it was true.
     pub as_of: Timestamp,

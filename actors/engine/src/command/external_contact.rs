@@ -132,7 +132,6 @@ pub struct ExternalContact {
     pub campaign: Name,
     /// By which channel.
     pub channel: Name,
-    /// What for.
     pub purpose: Name,
     /// When it was sent.
     pub at: Timestamp,

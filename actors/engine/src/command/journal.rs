@@ -55,7 +55,6 @@ pub struct Revocation {
 /// Entries of a blocklist, as they are stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BlocklistEntries {
-    /// The list.
     pub list: Name,
     /// `listed`, `removed`, or the cause of a suppression.
     pub state: Name,
@@ -66,7 +65,6 @@ pub struct BlocklistEntries {
 }
 
 impl JournalRecord {
-    /// The kind of its fact.
     pub fn kind(&self) -> FactKind {
         match self {
             JournalRecord::Erasure(_) => FactKind::Erasure,

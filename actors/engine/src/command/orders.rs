@@ -84,7 +84,6 @@ pub(super) struct OrderCause<'a> {
     pub decision_id: Option<&'a str>,
     /// The channel by which it was accepted.
     pub channel: Option<Name>,
-    /// The line that it is for.
     pub line: Option<Name>,
     /// What it costs, as the customer was told.
     pub price: Option<f64>,

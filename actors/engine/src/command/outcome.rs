@@ -22,7 +22,6 @@ use playbook::base::timestamp::Timestamp;
 pub struct Turn<'a> {
     /// The playbook in force.
     pub active: &'a Active,
-    /// Now.
     pub now: Timestamp,
     /// The customer as encoded before the turn; empty for one never seen.
     pub before: &'a [u8],
@@ -74,9 +73,7 @@ pub struct Outcome {
 /// What became of one contact, step by step.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ContactTrace {
-    /// The contact.
     pub contact_id: String,
-    /// Its steps.
     pub steps: Vec<TraceStep>,
 }
 

@@ -51,7 +51,6 @@ pub struct OutboundMessage {
     pub attempt: u32,
     /// By which channel.
     pub channel: Name,
-    /// What for.
     pub purpose: Name,
     /// About what.
     pub offer: Name,
@@ -88,7 +87,6 @@ pub struct MessageToSend {
     pub key: String,
     /// By which channel; `None`: the preferred one.
     pub channel: Option<Name>,
-    /// What for.
     pub purpose: Name,
     /// What stands as the contact's offer.
     pub about: Name,

@@ -345,7 +345,6 @@ pub struct TextReply {
 /// What became of a customer's text.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct TextOutcome {
-    /// What it means.
     pub means: Meaning,
     /// Whether it changed what is known: a consent withdrawn, an offer answered.
     pub applied: bool,

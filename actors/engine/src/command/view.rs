@@ -33,7 +33,6 @@ use playbook::contact_rules::SuppressScope;
 /// The 360-degree view.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct CustomerView {
-    /// The customer's id.
     pub customer: CustomerId,
     /// Tags by id, sorted, with values as the outside writes them.
     pub tags: Vec<TagView>,
@@ -94,7 +93,6 @@ pub struct AnswerView {
     /// accepted, accepted_late, rejected, ignored or stopped.
     #[serde(deserialize_with = "playbook::base::word::known")]
     pub answer: Word,
-    /// When.
     pub at: Timestamp,
 }
 
@@ -123,7 +121,6 @@ pub struct JourneyView {
 /// A customer that was taken in.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct MergeView {
-    /// The merge's name.
     pub merge_id: Name,
     /// Who was taken in.
     pub from: CustomerId,
@@ -134,9 +131,7 @@ pub struct MergeView {
 /// A tag as read by a person.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct TagView {
-    /// Its id.
     pub id: Name,
-    /// Its value.
     pub value: Value,
     /// When it was true.
     pub as_of: Timestamp,
@@ -173,7 +168,6 @@ pub struct RefusalView {
 /// A decision that stands.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct OpenDecision {
-    /// Its id.
     pub decision_id: String,
     /// Its top recommendation.
     pub offer: Name,

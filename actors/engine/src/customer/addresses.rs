@@ -16,7 +16,6 @@ const ADDRESSES_MAX: usize = 32;
 /// An address that a channel has sent to.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct UsedAddress {
-    /// The channel.
     pub channel: Name,
     /// In the form in which addresses are compared.
     pub address: String,

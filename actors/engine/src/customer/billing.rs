@@ -30,7 +30,6 @@ pub struct Billing {
 pub struct Instruction {
     /// The id under which the ledger holds it.
     pub holder: CustomerId,
-    /// The entry.
     pub entry: LedgerEntry,
 }
 

@@ -22,7 +22,6 @@ use playbook::base::word::Word;
 pub use playbook::fields::{EXTERNAL, MESSAGE};
 use serde::{Deserialize, Serialize};
 
-/// One contact.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Contact {
     /// Unique within the customer.
@@ -41,7 +40,6 @@ pub struct Contact {
     pub kind: Name,
     /// By which channel.
     pub channel: Name,
-    /// For what purpose.
     pub purpose: Name,
     /// Who began.
     pub direction: Direction,
@@ -167,7 +165,6 @@ pub struct Reservation {
     pub decision_id: String,
     /// Where it goes.
     pub channel: Name,
-    /// To which line.
     pub line: Option<Name>,
     /// Who carries the channel's messages.
     pub provider: Option<Name>,
@@ -198,7 +195,6 @@ pub struct ContactSubject {
     pub owner: Name,
     /// The offer's kind, [`MESSAGE`] or [`EXTERNAL`].
     pub kind: Name,
-    /// For what purpose.
     pub purpose: Name,
 }
 
@@ -400,13 +396,10 @@ impl Unit {
 /// A contact as read by a person.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct ContactView {
-    /// Its id.
     pub contact_id: String,
-    /// Which offer.
     pub offer: Name,
     /// By which channel.
     pub channel: Name,
-    /// For what purpose.
     pub purpose: Name,
     /// To which line; `None`: whichever.
     pub line: Option<Name>,

@@ -266,7 +266,6 @@ impl CallContents {
 /// What came under an id before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UsedFor {
-    /// The same.
     Same,
     /// Something else.
     Other,

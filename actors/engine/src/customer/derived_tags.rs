@@ -51,7 +51,6 @@ pub struct Derivations {
 /// Now, and the customer's calendar.
 #[derive(Clone, Debug)]
 pub struct LocalNow {
-    /// Now.
     pub now: Timestamp,
     /// The customer's calendar; the default one where no tag goes by it.
     pub calendar: Calendar,
@@ -77,11 +76,9 @@ pub enum TagInput {
 /// A derived tag's value.
 #[derive(Clone, Debug, PartialEq)]
 pub enum DerivedValue {
-    /// A number.
     Number(f64),
     /// A stay in a fence.
     Stay {
-        /// Which fence.
         fence: Name,
         /// Since when.
         since: Timestamp,

@@ -50,7 +50,6 @@ pub enum FactKind {
 }
 
 impl FactKind {
-    /// All of them.
     pub const ALL: [FactKind; 14] = [
         FactKind::Decision,
         FactKind::Contact,
@@ -94,7 +93,6 @@ impl FactKind {
 pub struct Fact {
     /// What it is about.
     pub kind: FactKind,
-    /// When.
     pub at: Timestamp,
     /// What happened.
     pub body: FactFields,
@@ -124,7 +122,6 @@ impl Fact {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FactFields(Vec<(&'static str, FactValue)>);
 
-/// A value of a fact.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(untagged)]
 pub enum FactValue {
@@ -132,11 +129,9 @@ pub enum FactValue {
     Text(Name),
     /// A moment; readers get it as RFC 3339.
     Time(String),
-    /// A number.
     Number(f64),
     /// Yes or no.
     Bool(bool),
-    /// Names.
     Names(Vec<Name>),
     /// Several of a kind.
     List(Vec<FactFields>),
@@ -297,7 +292,6 @@ pub fn outcome_changes(bodies: &[u8]) -> Result<Vec<OutcomeChange>, Unreadable> 
 pub struct ToldFact<Fields> {
     /// What it is about: a [`FactKind`], or a newer program's.
     pub kind: String,
-    /// When.
     pub at: Timestamp,
     /// What happened.
     pub body: Fields,

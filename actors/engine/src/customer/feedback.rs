@@ -17,13 +17,11 @@ pub const FEEDBACK_MAX: usize = 64;
 /// One word of an agent about an offer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AgentFeedback {
-    /// The offer.
     pub offer: Name,
     /// What the agent said became of it.
     pub kind: ResponseKind,
     /// Why, as a code or in words.
     pub reason: Option<Name>,
-    /// When.
     pub at: Timestamp,
 }
 

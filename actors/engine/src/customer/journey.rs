@@ -32,7 +32,6 @@ pub struct Journeys {
 pub struct MissedJourney {
     /// The journey's id.
     pub journey: Name,
-    /// When.
     pub at: Timestamp,
 }
 
@@ -144,7 +143,6 @@ impl JourneyInstance {
         self.event.push((field.into(), value));
     }
 
-    /// Comes to a step.
     pub(crate) fn come_to(&mut self, step: &Name, now: Timestamp) {
         (self.step, self.since) = (Name::clone(step), now);
         (self.due_at, self.is_capped, self.offer, self.asks_at) = (None, false, None, None);

@@ -16,7 +16,6 @@ const MOVES_MAX: usize = 32;
 /// A stage and since when it lasts.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct InStage {
-    /// Its name.
     pub name: Name,
     /// Since when.
     pub since: Timestamp,

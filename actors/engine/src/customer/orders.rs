@@ -41,7 +41,6 @@ pub struct Order {
     /// The journey that ordered it, or waits for its result.
     #[serde(default)]
     pub journey: Option<JourneyWay>,
-    /// The line that it is for.
     #[serde(default)]
     pub line: Option<Name>,
     /// What the system is told beside that; emptied when the order is taken.
@@ -84,7 +83,6 @@ pub enum OrderState {
     Waiting,
     /// The system has taken it.
     Taken,
-    /// It is done.
     Done,
     /// It is not done, and will not be.
     Failed,
@@ -190,7 +188,6 @@ impl Orders {
         self.0.iter().filter(|order| order.is_open()).count() >= OPEN_MAX
     }
 
-    /// Adds one.
     pub fn add(&mut self, order: Order) {
         let now = order.made_at;
         self.0.push(order);
@@ -232,7 +229,6 @@ impl Orders {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct BillingWithOrders {
     billing: Billing,
-    /// The orders.
     pub orders: Orders,
 }
 

@@ -77,7 +77,6 @@ pub enum DeliveryState {
 /// A question that is decided again when its time has come.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Deferred {
-    /// The question.
     pub question: DecisionRequest,
     /// When it was first asked.
     pub since: Timestamp,
@@ -118,11 +117,9 @@ pub struct UnsentMessage {
 pub enum OutboundContent {
     /// The answer to this question.
     Answer(DecisionRequest),
-    /// This, as it is.
     Message {
         /// What the channel shows.
         content: Value,
-        /// What for.
         purpose: Name,
         /// What stands as the contact's offer.
         about: Name,

@@ -36,7 +36,6 @@ impl OverrideAction {
 /// One decision by hand.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Override {
-    /// The offer.
     pub offer: Name,
     /// What becomes of it.
     pub action: OverrideAction,

@@ -46,13 +46,11 @@ pub enum ReportKind {
     /// An entry of `use_cases`.
     #[serde(rename = "u")]
     UseCase,
-    /// An offer.
     #[serde(rename = "o")]
     Offer,
     /// An entry of the calendar that offers belong to.
     #[serde(rename = "c")]
     Campaign,
-    /// A journey.
     #[serde(rename = "j")]
     Journey,
     /// An experiment, or a control group.
@@ -61,7 +59,6 @@ pub enum ReportKind {
 }
 
 impl ReportKind {
-    /// All kinds.
     pub const ALL: [ReportKind; 5] = [
         ReportKind::UseCase,
         ReportKind::Offer,
@@ -85,11 +82,8 @@ impl ReportKind {
 /// A group that a customer was dealt to, in something that is reported.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AssignedGroup {
-    /// What it is.
     pub kind: ReportKind,
-    /// Its id.
     pub id: Name,
-    /// The group.
     pub group: Name,
     /// The chance to be dealt to this group; 0: it is not known.
     pub chance: f64,
@@ -131,7 +125,6 @@ pub struct Results {
 /// When and where a customer is exposed.
 #[derive(Clone, Copy, Debug)]
 pub struct Coming<'a> {
-    /// When.
     pub at: Timestamp,
     /// By which channel; empty: by none.
     pub channel: &'a Name,

@@ -46,7 +46,6 @@ pub struct PresentedOffer {
 pub struct Telling {
     /// By which channel.
     pub channel: Name,
-    /// When.
     pub at: Timestamp,
 }
 
@@ -55,7 +54,6 @@ pub struct Telling {
 pub struct StandingOffer {
     /// The first decision that put it first.
     pub decision_id: String,
-    /// The offer.
     pub offer: Name,
     /// When it was taken.
     pub at: Timestamp,
@@ -85,9 +83,7 @@ pub struct Question<'a> {
     pub playbook: &'a Name,
     /// The purpose asked for.
     pub purpose: Option<&'a Name>,
-    /// The moment's mark.
     pub moment_mark: u64,
-    /// Now.
     pub now: Timestamp,
 }
 

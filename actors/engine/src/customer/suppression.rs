@@ -44,13 +44,9 @@ pub struct Suppressed {
 /// What a response was about.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Subject {
-    /// The offer.
     pub offer: Name,
-    /// Its family.
     pub family: Name,
-    /// Its group.
     pub group: Name,
-    /// Its owner.
     pub owner: Name,
 }
 
@@ -70,7 +66,6 @@ pub struct SuppressionInput {
     pub kind: ResponseKind,
     /// Whose word it is.
     pub by: ResponseBy,
-    /// When.
     pub at: Timestamp,
 }
 

@@ -9,7 +9,6 @@ use playbook::{Playbook, TagNumber};
 /// A declared tag that a customer has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TagQuality {
-    /// Which tag.
     pub number: TagNumber,
     /// Older than its `max_age`: counts as missing.
     pub is_stale: bool,

@@ -52,9 +52,7 @@ pub struct TagVector {
 /// A tag's value, since when it holds, and who said so.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TagEntry {
-    /// Which tag.
     pub number: TagNumber,
-    /// Its value.
     pub value: TagValue,
     /// When it was true.
     pub as_of: Timestamp,

@@ -25,7 +25,6 @@ pub struct Targets(pub Vec<Target>);
 /// What a customer has to reach to accept an offer of one decision.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Target {
-    /// The offer.
     pub offer: Name,
     /// The decision that chose it.
     pub decision_id: String,

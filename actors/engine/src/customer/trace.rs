@@ -108,7 +108,6 @@ impl TraceEvent {
     }
 }
 
-/// One step.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TraceStep {
     /// Of which contact, or decision: a hash of its id.
@@ -180,7 +179,6 @@ impl Trace {
     }
 }
 
-/// A contact's row with its steps.
 pub fn row_with_steps(contact: &Contact, steps: &[TraceStep]) -> Vec<u8> {
     let mut row = contact.to_row();
     if !steps.is_empty() {

@@ -21,7 +21,6 @@ pub struct Trials(Vec<Trial>);
 /// What came of one experiment.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Trial {
-    /// The experiment.
     pub experiment: Name,
     /// The arm that the customer was dealt.
     pub arm: Name,

@@ -41,7 +41,6 @@ pub struct Decision {
     pub lineage: Option<Lineage>,
     /// For customers in a control group: the offer they would have got.
     pub ghost: Option<Name>,
-    /// The line it is for.
     #[serde(default)]
     pub line: Option<Name>,
     /// The experiment the customer takes part in.
@@ -177,9 +176,7 @@ pub struct CapUse {
 pub struct Lineage {
     /// The first decision that put this offer first.
     pub decision_id: String,
-    /// When.
     pub at: Timestamp,
-    /// In which channel.
     pub channel: Name,
     /// When and by which channel the customer was told already.
     pub told: Option<(Name, Timestamp)>,

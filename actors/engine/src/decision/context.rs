@@ -20,7 +20,6 @@ pub struct CaseFacts<'a> {
     pub request: &'a DecisionRequest,
     /// Without consent to profiling every tag is missing.
     pub basis: Basis,
-    /// Now.
     pub now: Timestamp,
     /// The offer at hand, if the rule is about one.
     pub offer: Option<&'a Offer>,

@@ -74,7 +74,6 @@ pub struct Exclusion {
     pub customers: u64,
 }
 
-/// The groups of a tag.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TagGroups {
     /// The tag's id.

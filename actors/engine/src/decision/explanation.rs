@@ -122,7 +122,6 @@ pub enum DecisionStage {
     Refusal,
     /// Frequency caps.
     Caps,
-    /// Quiet hours.
     QuietHours,
     /// Control groups.
     Holdout,

@@ -28,7 +28,6 @@ pub struct Marketing<'a> {
 }
 
 impl<'a> Marketing<'a> {
-    /// An offer.
     pub fn offer(offer: &'a Offer, playbook: &'a Playbook, now: Timestamp) -> Self {
         Marketing {
             playbook,

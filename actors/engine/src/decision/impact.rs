@@ -28,7 +28,6 @@ pub struct Impact {
 /// An offer whose rules may let in others than before.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OfferImpact {
-    /// The offer.
     pub offer: Name,
     /// Customers who may have it from then on, and may not now.
     pub gains: u64,
@@ -39,9 +38,7 @@ pub struct OfferImpact {
 /// A step of a journey that is changed or gone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StepImpact {
-    /// The journey.
     pub journey: Name,
-    /// The step.
     pub step: Name,
     /// Customers who stand there now.
     pub people: u64,

@@ -23,7 +23,6 @@ const TEXT_BYTES_MAX: usize = 64;
 /// A lesson, and what the rungs of learning tell of it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ToldLesson {
-    /// The lesson.
     pub lesson: Lesson,
     /// The probability of a yes by the first rung.
     pub first: f64,

@@ -209,7 +209,6 @@ impl<'a> Case<'a> {
         !self.barred.is_empty() && self.barred.contains(&tag)
     }
 
-    /// The id of the decision.
     pub fn decision_id(&self) -> &str {
         &self.decision_id
     }

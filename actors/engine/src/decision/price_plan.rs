@@ -103,7 +103,6 @@ pub fn terms(offer: &Offer, facts: &CaseFacts<'_>, decision_id: &str) -> Option<
 /// What a formula that measures a customer's usage may read: a month without any usage is not known to be one of no usage. Of a plan
 /// its price may read the volume.
 pub struct UsageFacts<'a, 'b> {
-    /// The facts of the case.
     pub facts: &'a CaseFacts<'b>,
     /// What the plan holds, as soon as that is known.
     pub volume: Option<f64>,

@@ -18,7 +18,6 @@ pub const PROPENSITY_LOGARITHM_MIN: f32 = -13.82;
 /// One offer for one customer at one moment, as a model sees it.
 #[derive(Clone, Copy, Debug)]
 pub struct OfferAtMoment<'a, F> {
-    /// The offer.
     pub offer: &'a Offer,
     /// Its place in the playbook.
     pub offer_ix: usize,
@@ -33,7 +32,6 @@ pub struct OfferAtMoment<'a, F> {
 /// A part of the log-odds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Term {
-    /// One tag's.
     Tag(TagNumber),
     /// Something that is no single tag's: an interaction, a draw. Named for people.
     Named(&'static str),
@@ -130,7 +128,6 @@ impl PropensityModel for LearnedModel<'_> {
 pub enum TopTier<'a> {
     /// Priors and affinities.
     First(AffinityModel<'a>),
-    /// A learned one.
     Learned(LearnedModel<'a>),
 }
 

@@ -109,7 +109,6 @@ impl Reach {
 }
 
 impl Reach {
-    /// Adds others.
     pub fn add(&mut self, other: &Reach) {
         self.customers += other.customers;
         self.could_get += other.could_get;

@@ -32,7 +32,6 @@ pub const CONTACT_CAPACITY: &str = "contacts";
 /// A unit that a decision takes, and how many there are in all.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TakenUnit {
-    /// The unit.
     pub unit: Unit,
     /// The cap's limit.
     pub limit: u32,

@@ -21,7 +21,6 @@ pub struct Voice<'a> {
     tone: Option<&'a str>,
     /// The question's placement, where some offer has a content for it: `web:home_banner`.
     place: Option<&'a str>,
-    /// The fixed words.
     pub words: &'a FixedWords,
 }
 
@@ -59,7 +58,6 @@ impl<'a> Voice<'a> {
         self.playbook.languages.translated.iter().any(|language| speaks(self.language, language))
     }
 
-    /// The offer's title.
     pub fn title<'b>(&self, offer: &'b Offer) -> &'b Name {
         self.variant(offer, |variant| variant.title.as_ref()).unwrap_or(&offer.title)
     }

@@ -41,7 +41,6 @@ fn is_zero(ms: &i32) -> bool {
 }
 
 impl ConsentRecord {
-    /// A withdrawal.
     pub fn withdrawal(purpose: &str, channel: &str, source: &str, at: Timestamp) -> ConsentRecord {
         ConsentRecord {
             purpose: purpose.into(),

@@ -6,7 +6,6 @@ use jiff::civil::Date;
 pub use jiff::tz::TimeZone;
 use std::fmt;
 
-/// A day.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Day(Date);
 
@@ -64,12 +63,10 @@ impl Period {
         })
     }
 
-    /// Its first day.
     pub fn first(self) -> Day {
         Day(self.first)
     }
 
-    /// Its last day.
     pub fn last(self) -> Day {
         Day(self.first.saturating_add((self.months - 1).months()).last_of_month())
     }

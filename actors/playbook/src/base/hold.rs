@@ -29,7 +29,6 @@ pub enum HoldScope {
     Channel,
     /// Offers of a campaign.
     Campaign,
-    /// An offer.
     Offer,
     /// Messages and offers of a journey.
     Journey,

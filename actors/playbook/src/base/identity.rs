@@ -55,7 +55,6 @@ pub enum Elsewhere {
 /// A merge between two of its steps.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Unfinished {
-    /// Which.
     pub merge: MergeRef,
     /// Where it stands.
     pub stage: UnfinishedStage,
@@ -92,7 +91,6 @@ pub enum UnfinishedStage {
 pub enum IdentityStep {
     /// To the customer: list an alias, not yet in force. Answered [`IdentityReply::Noted`].
     NoteAlias {
-        /// The new id.
         alias: CustomerId,
         /// The line it belongs to.
         line: Option<Name>,
@@ -103,7 +101,6 @@ pub enum IdentityStep {
     ConfirmAlias(Via),
     /// To the customer: the alias is about to end. Answered [`IdentityReply::Noted`], or `NotListed`.
     RetireAlias {
-        /// The id.
         alias: CustomerId,
         /// Since when it belongs to somebody else; `None`: it is only taken away.
         #[serde(default)]
@@ -118,7 +115,6 @@ pub enum IdentityStep {
     Who,
     /// To the survivor: begin a merge. Answered [`IdentityReply::Merge`].
     OpenMerge {
-        /// Its name.
         merge_id: Name,
         /// Who is to be taken in.
         from: CustomerId,
@@ -156,7 +152,6 @@ pub enum IdentityStep {
     /// To the survivor: where does a merge stand? Answered [`IdentityReply::Merge`], `Done` when it was undone, or
     /// `NotListed`.
     FindMerge {
-        /// Its name.
         merge_id: Name,
     },
     /// To the survivor: give up what was taken over. Answered [`IdentityReply::Released`].
@@ -187,7 +182,6 @@ pub enum IdentityStep {
     NoteAnonymousId(CustomerId),
     /// As [`IdentityStep::OpenMerge`], for an anonymous visitor: the state of a known customer is not taken over.
     OpenSignIn {
-        /// The name of the merge.
         merge_id: Name,
         /// The visitor.
         from: CustomerId,
@@ -232,7 +226,6 @@ pub struct ReleasedState {
 /// An id that stands for a customer, as the customer lists it.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Link {
-    /// The id.
     pub alias: CustomerId,
     /// What its entry holds.
     pub pointer: Pointer,

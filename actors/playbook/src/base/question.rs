@@ -42,7 +42,6 @@ pub struct DecisionRequest {
 /// What a campaign run adds to its decision requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct RunTerms {
-    /// The run's name.
     pub run: Name,
     /// The length of a short link to this customer; 0: links stay as they are.
     pub link_chars: u16,

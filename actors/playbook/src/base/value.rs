@@ -21,7 +21,6 @@ pub enum Value {
     Int(i64),
     /// Any other number; always finite.
     Number(f64),
-    /// Text.
     Text(String),
     /// Values in order.
     List(Vec<Value>),

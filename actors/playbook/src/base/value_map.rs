@@ -19,7 +19,6 @@ const SCANNED_MAX: usize = 8;
 pub struct ValueMap(Vec<(ShortText, Value)>);
 
 impl ValueMap {
-    /// The value of this name.
     #[inline]
     pub fn get(&self, name: &str) -> Option<&Value> {
         let place = match self.0.len() <= SCANNED_MAX {

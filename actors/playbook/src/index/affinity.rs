@@ -61,7 +61,6 @@ impl PostingLists {
         PostingLists { cut, starts: starts.into(), steps, words: words.into() }
     }
 
-    /// One of them.
     #[inline]
     pub fn list(&self, ix: u32) -> Weighed<'_> {
         Weighed { words: &self.words[self.range(ix)], step: self.steps[ix as usize] }

@@ -141,7 +141,6 @@ fn ones(words: impl Iterator<Item = u64>) -> impl Iterator<Item = u32> {
 pub enum Members {
     /// Every offer.
     All,
-    /// Many.
     Many(Bits),
     /// Few, in the order of the playbook.
     Few(Box<[u32]>),

@@ -21,7 +21,6 @@ pub struct Classes(Box<[Class]>);
 pub struct Class {
     /// The place in the playbook of one of them.
     pub example: u32,
-    /// All of them.
     pub members: Members,
     /// How many they are.
     pub size: usize,

@@ -42,7 +42,6 @@ impl Cut {
         (steps as i32 as u32) << self.number_bits | number
     }
 
-    /// The number in a word.
     #[inline]
     pub fn number(self, word: u32) -> u32 {
         word & ((1 << self.number_bits) - 1)

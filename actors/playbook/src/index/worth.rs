@@ -74,7 +74,6 @@ pub struct OfferWorth {
 pub struct Band {
     /// No offer of this band or a later one has a higher ceiling.
     pub ceiling: f32,
-    /// Its offers.
     pub offers: Bits,
 }
 

@@ -8,7 +8,6 @@ use std::cmp::Ordering;
 /// An expression whose types have been checked.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Expr {
-    /// A literal.
     Literal(Literal),
     /// `t.x`, any type but enum.
     Tag(TagNumber, TagKind),
@@ -38,7 +37,6 @@ pub enum Expr {
     DaysSince(Box<Expr>),
     /// An enum tag is one of (or, negated, none of) the values.
     EnumIn {
-        /// The tag.
         tag: TagNumber,
         /// Sorted numbers of the values.
         values: Box<[u16]>,
@@ -88,7 +86,6 @@ pub enum Literal {
     Text(Name),
 }
 
-/// A comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Comparison {
     /// `==`

@@ -20,7 +20,6 @@ pub struct Code {
 /// One tag and what must hold of it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Predicate {
-    /// The tag.
     pub tag: TagNumber,
     /// What must hold.
     pub test: Test,
@@ -31,7 +30,6 @@ pub struct Predicate {
 pub enum Test {
     /// It compares so with the literal.
     Compare(Comparison, Literal),
-    /// It is one of the literals.
     In(Box<[Literal]>),
     /// It is one of the enum values (sorted numbers), or, negated, none of them.
     Enum {

@@ -6,7 +6,6 @@
 /// Amounts of some customers; who had none has 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Amounts {
-    /// Customers.
     pub customers: u64,
     /// The sum of their amounts.
     pub sum: f64,

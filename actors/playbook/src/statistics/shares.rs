@@ -10,7 +10,6 @@ use super::{Interval, Z_95};
 pub struct Share {
     /// Those who did.
     pub count: u64,
-    /// All.
     pub all: u64,
 }
 

@@ -40,7 +40,6 @@ pub(crate) const READ_PATIENCE: Duration = Duration::from_secs(5);
 /// What one round did.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TimerRound {
-    /// Shards read.
     pub shards_read: usize,
     /// Customers woken.
     pub woken: usize,

@@ -44,7 +44,6 @@ pub struct Resident {
     bytes: u64,
 }
 
-/// An idle customer.
 #[derive(Clone)]
 pub struct IdleCustomer {
     /// Its state.

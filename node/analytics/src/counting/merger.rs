@@ -131,7 +131,6 @@ impl Merger {
         total
     }
 
-    /// The changes in them.
     pub fn outcome_changes(&self) -> u64 {
         self.buckets.values().map(|(_, bucket)| bucket.changes()).sum()
     }

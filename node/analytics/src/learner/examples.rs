@@ -28,7 +28,6 @@ pub const CACHED_FOR: Duration = Duration::from_secs(3_600);
 pub struct Example {
     /// Whose.
     pub customer: Arc<str>,
-    /// Its id.
     pub decision_id: String,
     /// What reached the customer; `None`: nothing.
     pub offer: Option<Name>,

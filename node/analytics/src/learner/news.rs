@@ -18,7 +18,6 @@ pub enum OfferNews {
     Decided(DecidedFact),
     /// An offer has reached its customer.
     Reached {
-        /// Which.
         offer: Name,
         /// Whether the customer took it.
         is_yes: bool,
@@ -59,9 +58,7 @@ impl OfferNews {
 /// A decision, as its fact tells it.
 #[derive(Clone, Debug)]
 pub struct DecidedFact {
-    /// Its id.
     pub decision_id: String,
-    /// When.
     pub at: Timestamp,
     /// Who began.
     pub direction: Direction,

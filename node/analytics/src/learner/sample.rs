@@ -138,7 +138,6 @@ impl HourCounts {
     }
 }
 
-/// The level of an id.
 pub fn level_of(id: &str) -> u32 {
     CustomerId::hash_of(id).leading_zeros().min(LEVEL_MAX)
 }

@@ -10,7 +10,6 @@ use storage::{Store, StoreError};
 /// The name of the learner's job and of its record.
 pub const LEARNER: &str = "learner";
 
-/// The state of the learner.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LearnerState {

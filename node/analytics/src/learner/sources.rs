@@ -19,7 +19,6 @@ const DECISIONS_MAX: usize = 4;
 /// A decision in the sample.
 #[derive(Clone, Debug)]
 pub struct Sampled {
-    /// Its id.
     pub decision_id: String,
     /// What it presented first.
     pub offer: Option<Name>,

@@ -45,7 +45,6 @@ pub struct DecisionSpan {
 #[derive(Default)]
 pub struct Backtests(Mutex<Option<Arc<BacktestRun>>>);
 
-/// One backtest.
 pub struct BacktestRun {
     /// Names the run.
     pub id: String,

@@ -70,7 +70,6 @@ struct OfferShown {
 pub struct CountEntry {
     /// What it is about: `offer`, `use_case` ..
     pub kind: String,
-    /// Its id.
     pub id: String,
     /// The customer's group.
     pub group: String,

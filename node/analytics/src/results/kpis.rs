@@ -13,11 +13,8 @@ const NONE: &str = "none";
 /// What is told apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KpisBy {
-    /// Days.
     Day,
-    /// Offers.
     Offer,
-    /// Channels.
     Channel,
     /// The playbook's segments.
     Segment,

@@ -42,9 +42,7 @@ impl Span {
 /// What a report is about.
 #[derive(Clone, Copy, Debug)]
 pub struct Reported<'a> {
-    /// Its kind.
     pub kind: ReportKind,
-    /// Its id.
     pub id: &'a str,
     /// Says which groups there are, and which way is good.
     pub playbook: Option<&'a Playbook>,

@@ -39,7 +39,6 @@ const BACKTEST_TIME: Duration = Duration::from_secs(20);
 #[derive(Default)]
 pub struct WhatIfs(Mutex<VecDeque<WhatIf>>);
 
-/// One what-if.
 pub struct WhatIf {
     /// The results are masked for this caller, so nobody else gets them.
     owner: String,

@@ -23,7 +23,6 @@ const REFRESH_EVERY: Duration = Duration::from_secs(20);
 /// An older copy is not relied on: a lookup reads the record itself, or fails.
 const CACHED_FOR: Duration = Duration::from_secs(30);
 
-/// The state of one list.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListState {
     /// The number of the active load; 0: none.

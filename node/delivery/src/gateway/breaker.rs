@@ -16,7 +16,6 @@ pub struct Breaker {
     openings: u32,
     /// Open until then; at that moment one attempt may try.
     open_until_ms: Option<u64>,
-    /// That one is trying.
     trying: bool,
     /// The channel's `retry_most`.
     retry_most_ms: Option<u64>,

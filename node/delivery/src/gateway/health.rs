@@ -69,7 +69,6 @@ pub struct GatewayStatus {
 /// A gateway that went down, or came back.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GatewayChange {
-    /// The channel.
     pub channel: Name,
     /// As it is now.
     pub status: GatewayStatus,

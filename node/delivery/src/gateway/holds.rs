@@ -317,7 +317,6 @@ impl MessagesUnderWay {
     }
 }
 
-/// One of them.
 pub struct MessageUnderWay {
     key: (String, u32),
     all: Arc<MessagesUnderWay>,

@@ -61,7 +61,6 @@ pub async fn facts(query: web::Query<FactsQuery>, core: web::Data<Core>) -> Resu
     Ok(HttpResponse::Ok().content_type(LINES).streaming(body))
 }
 
-/// Facts as lines.
 struct FactLines {
     core: web::Data<Core>,
     reader: FactReader,

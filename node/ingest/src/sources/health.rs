@@ -26,7 +26,6 @@ pub struct SourceStatus {
 }
 
 impl SourceHealth {
-    /// All sources.
     pub fn statuses(&self) -> BTreeMap<Name, SourceStatus> {
         self.sources().clone()
     }

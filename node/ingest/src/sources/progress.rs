@@ -10,7 +10,6 @@ const FUTURE_MS_MAX: i64 = 86_400_000;
 
 /// Anything that has a place in a partition.
 pub trait Placed {
-    /// Its offset.
     fn offset(&self) -> i64;
     /// When it was written, in milliseconds; `None`: it does not say.
     fn written_ms(&self) -> Option<i64>;

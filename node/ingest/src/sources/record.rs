@@ -22,17 +22,14 @@ const SCHEMA_MARK_BYTES: usize = 5;
 /// A record as it lies in its topic.
 #[derive(Clone, Debug, Default)]
 pub struct SourceRecord {
-    /// Its partition.
     pub partition: i32,
     /// Its offset there.
     pub offset: i64,
     /// When it was written, in milliseconds.
     pub written_ms: Option<i64>,
-    /// Its key.
     pub key: Option<Vec<u8>>,
     /// Its headers, in their order.
     pub headers: Vec<(String, Vec<u8>)>,
-    /// Its value.
     pub value: Option<Vec<u8>>,
 }
 

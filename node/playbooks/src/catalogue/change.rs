@@ -20,11 +20,8 @@ const HEARD_MAX: usize = 8;
 /// What a client asks.
 #[derive(Clone, Debug)]
 pub struct CatalogueChange {
-    /// Of which kind of resource.
     pub kind: ResourceKind,
-    /// Of which one.
     pub id: Name,
-    /// What.
     pub edit: ResourceEdit,
     /// The id and time of the event that tells it, which may come twice, late, or of a resource that is not known.
     pub event: Option<(String, Timestamp)>,
@@ -33,7 +30,6 @@ pub struct CatalogueChange {
 /// What is to become of a resource.
 #[derive(Clone, Debug)]
 pub enum ResourceEdit {
-    /// This is all of it.
     Replace(Map<String, Json>),
     /// A merge patch.
     Merge(Map<String, Json>),
@@ -43,7 +39,6 @@ pub enum ResourceEdit {
 
 /// Under which changes are made.
 pub struct ChangeTerms {
-    /// Now.
     pub now: Timestamp,
     /// The playbook in force, which owns its offers.
     pub playbook: Arc<Playbook>,

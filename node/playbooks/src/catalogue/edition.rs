@@ -21,9 +21,7 @@ pub struct Edition {
 /// What was said last of a resource, as the log has it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct CatalogueEntry {
-    /// What it is.
     pub kind: ResourceKind,
-    /// Its id.
     pub id: Name,
     /// The edition that brought it.
     pub edition: u64,

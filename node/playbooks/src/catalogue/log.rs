@@ -15,7 +15,6 @@ use std::sync::Arc;
 use storage::{Row, RowRange, Store, StoreError};
 use tokio::task::spawn_blocking;
 
-/// The key of the head.
 pub const HEAD_KEY: &str = "catalogue-head";
 /// The partition that lists the snapshots.
 const SNAPSHOTS: &str = "catalogue/snapshots";

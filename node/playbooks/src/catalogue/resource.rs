@@ -51,7 +51,6 @@ pub enum ResourceKind {
 }
 
 impl ResourceKind {
-    /// All of them.
     pub const ALL: [Self; 4] = [Self::Category, Self::Specification, Self::Price, Self::Offering];
 
     /// The kind that a path or a `@type` names.

@@ -63,7 +63,6 @@ pub async fn post(
 
 /// Files, and what to do with them. The caller's right to do so was checked.
 pub struct Upload {
-    /// The files.
     pub sent: SentFiles,
     /// What the change is.
     pub summary: Option<String>,

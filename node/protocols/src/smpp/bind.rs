@@ -52,7 +52,6 @@ pub enum State {
     Down(String),
 }
 
-/// A bind.
 pub struct Bind {
     pub settings: BindSettings,
     pub state: watch::Sender<State>,

@@ -21,7 +21,6 @@ use std::sync::Arc;
 /// How deep values may lie within each other: data of events of any shape that JSON may have.
 const DEPTH_MAX: u16 = 512;
 
-/// One frame.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Frame {
     /// The first of each side.
@@ -80,7 +79,6 @@ pub struct Hello {
 pub struct RoutedCall {
     /// The epoch by which it was routed.
     pub epoch: u64,
-    /// The call.
     #[serde(rename = "asked")]
     pub call: PeerCall,
 }
@@ -88,7 +86,6 @@ pub struct RoutedCall {
 /// A call as it travels between nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PeerCall {
-    /// The customer.
     pub customer: CustomerId,
     /// The alias that led to the customer.
     pub via: Option<Via>,
@@ -99,7 +96,6 @@ pub struct PeerCall {
     pub traceparent: Option<actors::Name>,
 }
 
-/// The outcome of a call.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum CallOutcome {
     /// The customer has answered.
@@ -151,7 +147,6 @@ enum PeerReply {
 #[error("not a frame of protocol {PROTOCOL}: {0}")]
 pub struct MalformedFrame(String);
 
-/// A frame as bytes.
 pub fn encode(frame: &Frame) -> Bytes {
     rmp_serde::to_vec_named(frame).expect("frames hold nothing that MessagePack lacks").into()
 }

@@ -41,7 +41,6 @@ pub(super) trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Duplex for T {}
 
-/// As it is.
 pub(super) fn plain(socket: TcpStream) -> Socket {
     Box::new(socket)
 }
@@ -70,7 +69,6 @@ pub struct TlsFiles<'a> {
     pub authority: &'a Path,
     /// This node's certificate, with the chain above it. It names the host by which others reach this node.
     pub certificate: &'a Path,
-    /// Its key.
     pub key: &'a Path,
 }
 

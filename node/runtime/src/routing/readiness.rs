@@ -48,7 +48,6 @@ pub enum NotReady {
     /// The store refuses writes, and says why.
     #[error("{0}")]
     StoreTakesNoWrites(String),
-    /// The store does not answer.
     #[error(
         "the store does not answer this node: the log says why. Check the servers of --scylla; the node \
          recovers automatically"

@@ -75,7 +75,6 @@ impl Router {
         }
     }
 
-    /// The state of this node.
     pub fn node(&self) -> &NodeState {
         &self.node
     }

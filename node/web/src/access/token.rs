@@ -21,7 +21,6 @@ const SECRET_PREFIX: &str = "rapport_";
 /// A token with a rate limit may make the calls of this much time at once.
 const BURST: Duration = Duration::from_secs(1);
 
-/// What is stored of a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredToken {
     /// Names it in lists; not secret.
@@ -80,7 +79,6 @@ pub type SecretHash = [u8; 32];
 /// A token as a node goes by it.
 #[derive(Debug)]
 pub struct KnownToken {
-    /// As stored.
     pub stored: StoredToken,
     /// `None`: a role that this program does not know.
     pub role: Option<Role>,

@@ -48,7 +48,6 @@ pub enum AccessError {
 /// A token that was just made. Nobody can read its secret again.
 #[derive(Debug)]
 pub struct NewToken {
-    /// As stored.
     pub stored: StoredToken,
     /// What its owner shows.
     pub secret: String,

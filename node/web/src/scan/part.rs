@@ -36,7 +36,6 @@ pub struct Part {
     stored_at: Option<Instant>,
 }
 
-/// One page of a part.
 pub struct PartPage<T> {
     /// What was found in it.
     pub found: Vec<T>,

@@ -53,7 +53,6 @@ pub struct NewScan<'a> {
 /// A partitioned scan. Its sums and progress are stored at its end; until then [`get`] adds them up from the checkpoints.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Scan {
-    /// Its id.
     pub id: String,
     /// The name of its kind.
     pub kind: String,

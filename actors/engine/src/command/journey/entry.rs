@@ -24,7 +24,6 @@ const KEY_BYTES_MAX: usize = 64;
 /// A round of a campaign run enters a customer into a journey.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct RunEntry {
-    /// The journey.
     pub journey: Name,
     /// When the round began. An entry since then is the round's own, so a repeated command has no effect.
     pub since: Timestamp,

@@ -78,7 +78,6 @@ impl ContactHistory {
         older.chain(self.newer.iter().filter(move |contact| is_meant(contact)).map(ContactEntry::of))
     }
 
-    /// Adds a contact.
     pub fn add(&mut self, contact: Contact) {
         self.newer.push(contact);
     }

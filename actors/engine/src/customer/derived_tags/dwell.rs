@@ -27,7 +27,6 @@ pub struct Sighting {
 /// Where a customer stays.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Stay {
-    /// In which fence.
     pub fence: Name,
     /// First seen inside.
     pub since: Timestamp,

@@ -10,7 +10,6 @@ pub const ENTRIES_MAX: usize = 32;
 /// One change of the number.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub enum LedgerStep {
-    /// It is this.
     Set(f64),
     /// It is not there.
     Unset,

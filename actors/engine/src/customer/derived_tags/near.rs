@@ -15,7 +15,6 @@ pub const WAITING_MAX: usize = 64;
 /// Which of the two kinds an event is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NearSide {
-    /// It is counted.
     Counted,
     /// It is what counted ones must be near to.
     Cause,

@@ -27,7 +27,6 @@ pub struct MessageDraft {
 pub struct WritingStep {
     /// The version of the journey that the customer went by.
     pub version: Name,
-    /// The step.
     pub step: Name,
     /// Fields of the events that led there.
     pub event: Vec<(Name, Value)>,

@@ -22,7 +22,6 @@ pub struct Sources {
 }
 
 impl Sources {
-    /// A source's name.
     pub(super) fn name(&self, source: SourceNumber) -> &Name {
         &self.places[source.0 as usize].0
     }

@@ -16,7 +16,6 @@ const DIGITS: u8 = 0x10;
 const PLUS: u8 = 0x20;
 const ODD: u8 = 0x40;
 
-/// What a link is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkPurpose {
     /// It leads to the address with this number.
@@ -40,7 +39,6 @@ pub struct SignedLink {
     pub customer: CustomerId,
     /// The message that it stands in.
     pub contact: u64,
-    /// What it is for.
     pub purpose: LinkPurpose,
 }
 

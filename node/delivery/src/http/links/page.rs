@@ -60,7 +60,6 @@ impl Preferences {
         }
     }
 
-    /// The page.
     pub fn page(&self, words: &Words, is_saved: bool) -> Markup {
         let main = html! {
             @if is_saved { p.saved role="status" { (words.saved) } }

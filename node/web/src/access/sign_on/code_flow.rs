@@ -39,7 +39,6 @@ pub struct Session {
 
 /// What a browser brings back from the provider.
 pub struct BroughtCode {
-    /// The code.
     pub code: String,
     /// The PKCE verifier.
     pub proof: String,

@@ -21,7 +21,6 @@ mod kind {
     pub const NUMBER_INT: u8 = 8;
 }
 
-/// Decodes the vector.
 pub(in crate::customer::snapshot) fn decode(bytes: &[u8]) -> Result<TagVector, Unreadable> {
     let mut input = Input { bytes };
     let source_count = input.count(1)?;
