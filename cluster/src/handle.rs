@@ -196,9 +196,6 @@ impl Handle {
     }
 
     /// What it would do if this were agreed.
-    ///
-    /// # Errors
-    /// [`Refusal`]: it would not be.
     pub fn plan_after(&self, ask: &Ask) -> Result<(u64, Plan), Refusal> {
         self.view().plan_after(ask, &self.policy)
     }

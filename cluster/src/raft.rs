@@ -109,9 +109,6 @@ pub struct ProposalRefused;
 
 impl Replica {
     /// Begins the log of a cluster's first member with the state it is born with.
-    ///
-    /// # Errors
-    /// [`DiskError`].
     pub fn birth(disk: &mut dyn Disk, peer: PeerId, state: Vec<u8>) -> Result<(), DiskError> {
         let log = Log::born(peer, state);
         disk.replace_log(&disk::encode(&log.all_items()))
@@ -119,9 +116,6 @@ impl Replica {
 
     /// Continues the log on the disk; an empty one is a learner that waits for its leader. Also gives what the log holds up
     /// to its last snapshot.
-    ///
-    /// # Errors
-    /// [`DiskError`].
     pub fn open(
         disk: &mut dyn Disk,
         options: ReplicaOptions,

@@ -153,9 +153,6 @@ impl View {
     }
 
     /// The same, if this were agreed: for who wants to see it before.
-    ///
-    /// # Errors
-    /// [`Refusal`]: it would not be.
     pub fn plan_after(&self, ask: &Ask, policy: &Policy) -> Result<(u64, Plan), Refusal> {
         let mut state = State::clone(&self.state);
         state.apply(&Command::Operator { ask: ask.clone(), seen: None })?;

@@ -49,9 +49,6 @@ pub struct TestCluster {
 
 impl TestCluster {
     /// Starts `count` nodes with these options, and with data directories below `dir`.
-    ///
-    /// # Errors
-    /// Those of a node's start.
     pub fn start(
         count: usize,
         dir: &Path,
@@ -86,17 +83,11 @@ impl TestCluster {
     }
 
     /// Waits until the jobs of all nodes have caught up with what happened before this call.
-    ///
-    /// # Errors
-    /// The jobs that failed or stayed busy.
     pub fn catch_up(&self) -> Result<(), String> {
         self.nodes.iter().try_for_each(|node| node.catch_up(CATCH_UP_MAX))
     }
 
     /// Stops all nodes together.
-    ///
-    /// # Errors
-    /// Those of a node's stop.
     pub fn stop(self) -> Result<(), NodeError> {
         std::thread::scope(|scope| {
             let stopping: Vec<_> = self.nodes.into_iter().map(|node| scope.spawn(|| node.stop())).collect();

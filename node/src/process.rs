@@ -77,9 +77,6 @@ pub struct Node {
 
 impl Node {
     /// Starts a node: it answers HTTP when this returns, and is ready once it has a playbook. Must be called within an actix system.
-    ///
-    /// # Errors
-    /// See [`NodeError`].
     pub async fn start(options: NodeOptions, environment: Environment) -> Result<Node, NodeError> {
         let is_member = options.is_member() || options.peer.is_some() && environment.store.is_some();
         // A provided store is shared, like the one that a member's options have to name.
@@ -179,9 +176,6 @@ impl Node {
     }
 
     /// Serves until told to stop, or until it may not serve any more.
-    ///
-    /// # Errors
-    /// As [`Node::stop`]; [`NodeError::LeftCluster`].
     async fn serve_until(self, told_to_stop: impl Future<Output = ()>) -> Result<(), NodeError> {
         let lost = tokio::select! {
             () = told_to_stop => None,
@@ -331,9 +325,6 @@ fn show_once(token: &str) {
 }
 
 /// Runs a node on this thread until SIGTERM or SIGINT, then stops it.
-///
-/// # Errors
-/// See [`NodeError`].
 pub fn run(options: NodeOptions) -> Result<(), NodeError> {
     rt::System::new().block_on(async move {
         let handle = |kind| signal(kind).map_err(|error| NodeError::system("a signal handler", &error));

@@ -39,9 +39,6 @@ pub fn released_partition(part: u32) -> String {
 }
 
 /// One part of an earlier release's outcome counts, written into this store or transferred to it.
-///
-/// # Errors
-/// Those of the store.
 pub async fn released_counts(store: &dyn Store, part: u32) -> Result<Vec<Vec<u8>>, StoreError> {
     let mut counts = store.shard_evidence(part).await?;
     let transferred = store.rows(RowRange::all(&released_partition(part)), 0).await?;
@@ -50,9 +47,6 @@ pub async fn released_counts(store: &dyn Store, part: u32) -> Result<Vec<Vec<u8>
 }
 
 /// Deletes what [`released_counts`] reads.
-///
-/// # Errors
-/// Those of the store.
 pub async fn delete_released_counts(store: &dyn Store) -> Result<(), StoreError> {
     for part in 0..RELEASED_PARTS {
         store.delete_partition(&released_partition(part), 1).await?;

@@ -48,9 +48,6 @@ pub trait Customers {
     fn hash_of(&self, id: &str) -> u64;
 
     /// The customer's row in the due index of the store copied to; `None`: it waits for nothing.
-    ///
-    /// # Errors
-    /// [`Corrupt`](StoreError::Corrupt) when the snapshot can't be read.
     fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Option<DueRow>, StoreError>;
 }
 

@@ -146,9 +146,6 @@ pub struct World<'a> {
 }
 
 /// Runs a scenario to its end.
-///
-/// # Errors
-/// What was violated, and when.
 pub fn run(scenario: &Scenario, breaks: Breaks) -> Result<Report, String> {
     in_paused_time(async {
         let mut world = World::new(scenario, breaks);

@@ -91,9 +91,6 @@ pub fn compile(
 }
 
 /// Compiles the files of a playbook that is stored already: words that name nothing, refused by now, are warnings.
-///
-/// # Errors
-/// As [`compile`].
 pub fn compile_stored(
     files: &[(String, String)],
     dictionary: &Dictionary,
@@ -185,9 +182,6 @@ pub fn from_canonical(bytes: &[u8], dictionary: &Dictionary) -> Result<Playbook,
 
 /// The journeys of a playbook, for customers who go by them after another has come. Reading costs little where there are none but
 /// known ones; `known` tells id and version.
-///
-/// # Errors
-/// As [`from_canonical`].
 pub fn journeys_from_canonical(
     bytes: &[u8],
     dictionary: &Dictionary,

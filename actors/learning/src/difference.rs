@@ -41,9 +41,6 @@ pub fn base_of(stored: &[u8]) -> Option<&str> {
 }
 
 /// The whole table, from its difference and the whole one that it is from.
-///
-/// # Errors
-/// [`Unreadable`] when the difference is damaged.
 pub fn whole(base: &[u8], difference: &[u8]) -> Result<Vec<u8>, Unreadable> {
     let damaged = || Unreadable::new("difference of tables", "it is damaged");
     let name = base_of(difference).ok_or_else(damaged)?;

@@ -193,9 +193,6 @@ impl Dictionary {
     }
 
     /// Reads what [`Dictionary::encode`] wrote.
-    ///
-    /// # Errors
-    /// When the bytes are not that.
     pub fn decode(bytes: &[u8]) -> Result<Dictionary, DictionaryError> {
         let entries: Vec<DictionaryEntry> =
             msgpack::from_slice(bytes).map_err(|error| DictionaryError::Unreadable(error.to_string()))?;

@@ -119,9 +119,6 @@ impl ImportedModel {
 
 impl ModelTree {
     /// Reads points that blanks set apart, of a model with so many inputs.
-    ///
-    /// # Errors
-    /// What is wrong with them.
     pub fn read(text: &str, inputs: usize) -> Result<ModelTree, String> {
         let mut points: Vec<(TreePoint, usize)> = Vec::new();
         let mut without_right: Vec<usize> = Vec::new();

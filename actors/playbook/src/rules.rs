@@ -207,9 +207,6 @@ struct Reads {
 
 impl Audience {
     /// Reads and checks the rule of an audience.
-    ///
-    /// # Errors
-    /// Everything found wrong with it.
     pub fn compile(text: &str, scope: &Scope<'_>) -> Result<Audience, Vec<Fault>> {
         let tree = parse::parse(text).map_err(|fault| vec![fault])?;
         let expr = check::condition(&tree, scope)?;
@@ -234,9 +231,6 @@ impl Audience {
 
 impl Rule {
     /// Reads and checks a condition.
-    ///
-    /// # Errors
-    /// Everything found wrong with it.
     pub fn compile(text: &str, scope: &Scope<'_>) -> Result<Rule, Vec<Fault>> {
         let tree = parse::parse(text).map_err(|fault| vec![fault])?;
         let expr = check::condition(&tree, scope)?;
@@ -363,34 +357,22 @@ impl Rule {
 
 impl Formula {
     /// Reads and checks a formula that gives a number.
-    ///
-    /// # Errors
-    /// Everything found wrong with it.
     #[inline]
     pub fn number(text: &str, scope: &Scope<'_>) -> Result<Formula, Vec<Fault>> {
         Formula::compile(text, scope, ExpectedType::Number)
     }
 
     /// Reads and checks a formula that gives a value for a tag of the given type.
-    ///
-    /// # Errors
-    /// Everything found wrong with it.
     pub fn for_tag(text: &str, scope: &Scope<'_>, tag: TagNumber) -> Result<Formula, Vec<Fault>> {
         Formula::compile(text, scope, ExpectedType::Tag(tag))
     }
 
     /// Reads and checks a formula that gives text, such as a product's name.
-    ///
-    /// # Errors
-    /// Everything found wrong with it.
     pub fn text_value(text: &str, scope: &Scope<'_>) -> Result<Formula, Vec<Fault>> {
         Formula::compile(text, scope, ExpectedType::Text)
     }
 
     /// Reads and checks a formula that gives anything: a thing to be told from others.
-    ///
-    /// # Errors
-    /// Everything found wrong with it.
     pub fn thing(text: &str, scope: &Scope<'_>) -> Result<Formula, Vec<Fault>> {
         Formula::compile(text, scope, ExpectedType::Anything)
     }

@@ -102,9 +102,6 @@ impl WordList {
 
 impl Vocabulary {
     /// A question in the playbook's words.
-    ///
-    /// # Errors
-    /// `unknown_channel`, `unknown_purpose`.
     #[inline]
     pub fn question<'a>(&self, asked: &'a DecisionRequest) -> Result<Cow<'a, DecisionRequest>, CommandError> {
         let channel = self.channel(&asked.channel)?;
@@ -119,9 +116,6 @@ impl Vocabulary {
     }
 
     /// A channel in which something can be shown, as the playbook writes it; the preferred one has no name of its own.
-    ///
-    /// # Errors
-    /// `unknown_channel`.
     pub fn channel(&self, written: &Name) -> Result<Name, CommandError> {
         if is_same_word(written, PREFERRED) {
             return Ok(PREFERRED.into());

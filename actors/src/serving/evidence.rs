@@ -46,9 +46,6 @@ pub async fn evidence_table(store: &dyn Store, id: &str) -> Result<EvidenceTable
 }
 
 /// The same for a reader that has an earlier table.
-///
-/// # Errors
-/// As [`evidence_table`].
 pub async fn evidence_table_after(
     store: &dyn Store,
     id: &str,
@@ -60,9 +57,6 @@ pub async fn evidence_table_after(
 }
 
 /// The sum of the counts that an earlier release stored for each shard.
-///
-/// # Errors
-/// As [`evidence_before`].
 pub async fn released_total(store: &dyn Store) -> Result<OutcomeCounts, StoreError> {
     let mut total = OutcomeCounts::default();
     for part in 0..RELEASED_PARTS {

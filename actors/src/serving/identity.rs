@@ -50,9 +50,6 @@ pub trait Entries {
 }
 
 /// Has a command followed by the customer that an id stands for. [`Command::Erase`] goes through [`erase()`].
-///
-/// # Errors
-/// Those of the turns.
 pub async fn call<E: Entries>(
     entries: &E,
     customer: &CustomerId,

@@ -132,9 +132,6 @@ impl Region {
 
     /// Serves one call that was sent here because this node is said to own its shard under `routed`. Waits when this node
     /// has not heard of that epoch yet, or while the shard is on its way to another.
-    ///
-    /// # Errors
-    /// As [`Region::call`].
     pub async fn call_with_epoch(&self, call: CustomerCall, routed: Epoch) -> Result<Answer, TurnError> {
         let options = &self.shared.options;
         let _in_node = InFlight::within(&self.shared.in_hand, options.in_hand_max, "the node")?;

@@ -35,9 +35,6 @@ struct Latest {
 
 impl Chain {
     /// Stores a table before anybody decides by it: a replay has to find it.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn put(
         &mut self,
         store: &dyn Store,
@@ -66,9 +63,6 @@ impl Chain {
 }
 
 /// Keeps a table that is in use, and those that it differs from, for another day.
-///
-/// # Errors
-/// Those of the store.
 pub async fn keep(store: &dyn Store, id: &Name, now: Timestamp) -> Result<(), StoreError> {
     record_used(store, &with_bases(store, id).await?, now).await
 }
@@ -94,9 +88,6 @@ pub async fn read(store: &dyn Store, id: &str) -> Result<Option<Vec<u8>>, StoreE
 }
 
 /// The same for a reader that has an earlier table, by its id and bytes: only the differences from that one are read.
-///
-/// # Errors
-/// As [`read`].
 pub async fn read_after(
     store: &dyn Store,
     id: &str,
@@ -133,9 +124,6 @@ async fn record_used(store: &dyn Store, tables: &[Name], now: Timestamp) -> Resu
 }
 
 /// Deletes tables that no decision after `before` can name. How many.
-///
-/// # Errors
-/// Those of the store.
 pub async fn purge(store: &dyn Store, before: Timestamp, now: Timestamp) -> Result<usize, StoreError> {
     let purged = match store.value(PURGED).await? {
         Some(purged) => purged,

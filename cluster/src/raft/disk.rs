@@ -12,33 +12,18 @@ use xxhash_rust::xxh3::xxh3_64;
 /// Where a member keeps what it must not forget. Everything is durable when a function returns.
 pub trait Disk {
     /// The whole log; empty when there is none.
-    ///
-    /// # Errors
-    /// [`DiskError::Io`].
     fn read_log(&mut self) -> Result<Vec<u8>, DiskError>;
 
     /// Adds to the log. After a crash on the way, any part of `bytes` may be there.
-    ///
-    /// # Errors
-    /// [`DiskError::Io`].
     fn append_log(&mut self, bytes: &[u8]) -> Result<(), DiskError>;
 
     /// Replaces the log as a whole: after a crash on the way, it is the old one or the new one.
-    ///
-    /// # Errors
-    /// [`DiskError::Io`].
     fn replace_log(&mut self, bytes: &[u8]) -> Result<(), DiskError>;
 
     /// What the member knows of itself; `None` when it was never started.
-    ///
-    /// # Errors
-    /// [`DiskError::Io`].
     fn read_self(&mut self) -> Result<Option<Vec<u8>>, DiskError>;
 
     /// Replaces that, as a whole.
-    ///
-    /// # Errors
-    /// [`DiskError::Io`].
     fn replace_self(&mut self, bytes: &[u8]) -> Result<(), DiskError>;
 }
 

@@ -80,9 +80,6 @@ pub struct AuditQuery {
 
 impl AuditQuery {
     /// How many entries are wanted.
-    ///
-    /// # Errors
-    /// `bad_limit`.
     pub fn entries_max(&self) -> Result<usize, FieldError> {
         let limit = self.limit.unwrap_or(PAGE_ENTRIES);
         let fits = (1..=PAGE_ENTRIES_MAX).contains(&limit).then(|| usize::try_from(limit).ok()).flatten();

@@ -195,9 +195,6 @@ impl AskFields {
 
 impl CampaignBody {
     /// Whom it asks for what.
-    ///
-    /// # Errors
-    /// `bad_campaign`, `bad_text`, `text_too_long`.
     pub fn ask(&self) -> Result<CampaignAsk, FieldError> {
         let is_letter = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
         if !(1..=RUN_BYTES_MAX).contains(&self.run.len()) || !self.run.chars().all(is_letter) {
@@ -242,9 +239,6 @@ impl ReachBody {
     }
 
     /// Whom it asks for what, and the page of customers to look at.
-    ///
-    /// # Errors
-    /// As [`CampaignBody::ask`], `bad_limit`, `bad_cursor`.
     pub fn read(self) -> Result<(CampaignAsk, ScanPage), FieldError> {
         let page = read_page(self.limit, self.cursor.as_ref())?;
         let ReachBody { segment, audience, channel, purpose, offers, use_case, .. } = self;

@@ -11,9 +11,6 @@ pub fn write_row_cursor(at_ms: i64, id: &str) -> String {
 }
 
 /// The time and id of the row that a cursor names.
-///
-/// # Errors
-/// `bad_cursor`.
 pub fn read_row_cursor(cursor: &str) -> Result<(i64, String), FieldError> {
     let text = decode_hex(cursor).ok_or_else(bad_cursor)?;
     let (at_ms, id) = text.split_once(':').ok_or_else(bad_cursor)?;
@@ -27,9 +24,6 @@ pub fn write_scan_cursor(place: &WalkPlace) -> String {
 }
 
 /// The place that a cursor names.
-///
-/// # Errors
-/// `bad_cursor`.
 pub fn read_scan_cursor(cursor: &str) -> Result<WalkPlace, FieldError> {
     let text = decode_hex(cursor).ok_or_else(bad_cursor)?;
     let (sum, place) = text.split_at_checked(8).ok_or_else(bad_cursor)?;
@@ -40,9 +34,6 @@ pub fn read_scan_cursor(cursor: &str) -> Result<WalkPlace, FieldError> {
 }
 
 /// The place that a cursor names which the store wrote: a whole number.
-///
-/// # Errors
-/// `bad_cursor`.
 pub fn read_place(cursor: &str) -> Result<WalkPlace, FieldError> {
     let place = cursor.parse::<i64>().map_err(|_| bad_cursor())?;
     Ok(WalkPlace::from(place.to_string()))

@@ -80,9 +80,6 @@ pub enum DirectionWord {
 
 impl DecisionQuestion {
     /// The question as the actors know it.
-    ///
-    /// # Errors
-    /// `bad_limit`, `bad_channel`, `bad_text`, `id_too_long`, `text_too_long`, `context_too_large`.
     pub fn into_request(self) -> Result<DecisionRequest, FieldError> {
         let limit = usize::try_from(self.limit.unwrap_or(ITEMS_MAX as i64)).unwrap_or(0);
         if !(1..=ITEMS_MAX).contains(&limit) {

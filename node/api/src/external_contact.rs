@@ -37,9 +37,6 @@ pub struct ContactReport {
 
 impl ContactReport {
     /// The contact as the actors know it.
-    ///
-    /// # Errors
-    /// `bad_text`, `text_too_long`, `id_too_long`.
     pub fn into_contact(self) -> Result<ExternalContact, FieldError> {
         limits::check_name("source", &self.source, SOURCE_BYTES_MAX)?;
         limits::check_optional_id("id", Some(&self.id))?;

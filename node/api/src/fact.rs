@@ -79,9 +79,6 @@ pub struct FactPosition {
 
 impl FactsQuery {
     /// Which kinds are asked for.
-    ///
-    /// # Errors
-    /// `unknown_type`.
     pub fn wanted(&self) -> Result<WantedFacts, FieldError> {
         let Some(types) = &self.types else { return Ok(WantedFacts(None)) };
         let kind = |name: &str| {
@@ -100,17 +97,11 @@ impl FactsQuery {
     }
 
     /// Where to begin.
-    ///
-    /// # Errors
-    /// `bad_position`.
     pub fn position(&self) -> Result<Option<FactPosition>, FieldError> {
         self.after.as_deref().map(FactPosition::read_text).transpose()
     }
 
     /// Most lines of a page.
-    ///
-    /// # Errors
-    /// `bad_limit`.
     pub fn lines_max(&self) -> Result<Option<u64>, FieldError> {
         match self.limit.map(u64::try_from) {
             None => Ok(None),
@@ -157,9 +148,6 @@ impl FactPosition {
     }
 
     /// What [`text`](Self::text) wrote.
-    ///
-    /// # Errors
-    /// `bad_position`.
     pub fn read_text(text: &str) -> Result<Self, FieldError> {
         let read = || {
             let (numbers, _) = text.rsplit_once('.')?;
@@ -186,9 +174,6 @@ impl FactPosition {
 }
 
 /// The facts of a turn that are wanted and were not read before, at most so many.
-///
-/// # Errors
-/// [`Unreadable`] when the row is damaged.
 pub fn lines_of(
     turn: &StoredFacts,
     from: Option<FactPosition>,

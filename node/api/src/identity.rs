@@ -82,9 +82,6 @@ pub struct AliasBody {
 
 impl AliasBody {
     /// The line as the actors know it.
-    ///
-    /// # Errors
-    /// `bad_text`, `text_too_long`.
     pub fn into_line(self) -> Result<Option<Name>, FieldError> {
         limits::check_optional_name("line", self.line.as_deref(), SOURCE_BYTES_MAX)?;
         Ok(self.line.as_deref().map(Name::from))
@@ -139,9 +136,6 @@ impl MergeBody {
 
 impl UnmergeBody {
     /// The merge's name.
-    ///
-    /// # Errors
-    /// `bad_text`, `text_too_long` for what is no name.
     pub fn into_merge_id(self) -> Result<Name, FieldError> {
         merge_id(&self.merge_id)
     }

@@ -35,9 +35,6 @@ pub struct JourneyPositionsQuery {
 
 impl JourneyPositionsQuery {
     /// The page to read.
-    ///
-    /// # Errors
-    /// `bad_limit`, `bad_cursor`.
     pub fn page(&self) -> Result<ScanPage, FieldError> {
         scan::read_page(self.limit, self.cursor.as_ref())
     }
@@ -97,9 +94,6 @@ pub struct JourneyMoveBody {
 
 impl JourneyMoveBody {
     /// As the actors know it.
-    ///
-    /// # Errors
-    /// `bad_text`, `text_too_long`, `bad_request`.
     pub fn into_move(self) -> Result<JourneyMove, FieldError> {
         limits::check_name("journey", &self.journey, NAME_BYTES_MAX)?;
         if self.steps.is_empty() || self.steps.len() > STEPS_MAX {

@@ -14,9 +14,6 @@ pub fn number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<f64, D::Erro
 
 /// A flattened field, read through JSON text. Plain `flatten` would generate the code of `T` and of every type in it a
 /// second time, for serde's buffering deserializer.
-///
-/// # Errors
-/// The remaining fields are not a `T`.
 pub fn flattened<'de, T: DeserializeOwned, D: Deserializer<'de>>(deserializer: D) -> Result<T, D::Error> {
     serde_json::from_slice(Json::deserialize(deserializer)?.to_string().as_bytes()).map_err(D::Error::custom)
 }

@@ -52,9 +52,6 @@ impl FieldError {
 }
 
 /// Checks a name: not empty, no control characters, not too long.
-///
-/// # Errors
-/// `bad_text`, `text_too_long`.
 pub fn check_name(field: &str, text: &str, bytes_max: usize) -> Result<(), FieldError> {
     match text {
         "" => Err(FieldError::new("bad_text", format!("{field} is empty"))),
@@ -69,17 +66,11 @@ pub fn check_name(field: &str, text: &str, bytes_max: usize) -> Result<(), Field
 }
 
 /// Checks a name that may be left out.
-///
-/// # Errors
-/// As [`check_name`].
 pub fn check_optional_name(field: &str, text: Option<&str>, bytes_max: usize) -> Result<(), FieldError> {
     text.map_or(Ok(()), |text| check_name(field, text, bytes_max))
 }
 
 /// Checks an id that may be left out.
-///
-/// # Errors
-/// `bad_text`, `id_too_long`.
 pub fn check_optional_id(field: &str, text: Option<&str>) -> Result<(), FieldError> {
     match text {
         Some(text) if text.len() > ID_BYTES_MAX => {
@@ -90,9 +81,6 @@ pub fn check_optional_id(field: &str, text: Option<&str>) -> Result<(), FieldErr
 }
 
 /// Checks a text that may hold anything: not too long.
-///
-/// # Errors
-/// `text_too_long`.
 pub fn check_text(field: &str, text: &str, bytes_max: usize) -> Result<(), FieldError> {
     match text.len() {
         length if length > bytes_max => Err(FieldError::new(
@@ -104,9 +92,6 @@ pub fn check_text(field: &str, text: &str, bytes_max: usize) -> Result<(), Field
 }
 
 /// Checks the size of a decision's context.
-///
-/// # Errors
-/// `context_too_large`, with its size.
 pub fn check_context(context: &ValueMap) -> Result<(), FieldError> {
     let bytes = serde_json::to_vec(context).map_or(usize::MAX, |bytes| bytes.len());
     match bytes > CONTEXT_BYTES_MAX {

@@ -105,9 +105,6 @@ pub struct MessageTestAnswer {
 
 impl MessagePreview {
     /// The customer, if one is named.
-    ///
-    /// # Errors
-    /// `bad_text`, `text_too_long`, also for the other fields.
     pub fn customer(&self) -> Result<Option<CustomerId>, FieldError> {
         limits::check_name("offer", &self.offer, NAME_BYTES_MAX)?;
         limits::check_optional_name("channel", self.channel.as_deref(), NAME_BYTES_MAX)?;
@@ -119,9 +116,6 @@ impl MessagePreview {
 
 impl MessageTest {
     /// The address, which stands in the customer's place.
-    ///
-    /// # Errors
-    /// `bad_text`, `text_too_long`, also for the other fields.
     pub fn address(&self) -> Result<CustomerId, FieldError> {
         limits::check_name("offer", &self.offer, NAME_BYTES_MAX)?;
         limits::check_optional_name("channel", self.channel.as_deref(), NAME_BYTES_MAX)?;

@@ -93,9 +93,6 @@ pub enum OrderResultWord {
 
 impl OrderResult {
     /// The report as the actors know it.
-    ///
-    /// # Errors
-    /// `bad_text`, `text_too_long`.
     pub fn into_report(self, order_id: String) -> Result<OrderReport, FieldError> {
         limits::check_optional_name("reason", self.reason.as_deref(), NOTE_BYTES_MAX)?;
         limits::check_optional_name("code", self.code.as_deref(), NAME_BYTES_MAX)?;

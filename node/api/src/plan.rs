@@ -191,9 +191,6 @@ pub struct CancelQuery {
 
 impl CancelQuery {
     /// The cancellation as the actors know it.
-    ///
-    /// # Errors
-    /// `text_too_long`.
     pub fn into_cancel(self, instance: Name) -> Result<PlanCancel, FieldError> {
         if self.reason.as_ref().is_some_and(|reason| reason.len() > REASON_BYTES_MAX) {
             return Err(FieldError::new(

@@ -134,9 +134,6 @@ impl ItemEdit {
 }
 
 /// Checks the form of edits; the compiler checks what they say.
-///
-/// # Errors
-/// `bad_request`, `bad_text`, `text_too_long`.
 pub fn check_edits(edits: &[ItemEdit]) -> Result<(), FieldError> {
     if !(1..=EDITS_MAX).contains(&edits.len()) {
         return Err(FieldError::new("bad_request", format!("edits must have 1 to {EDITS_MAX} entries")));

@@ -31,9 +31,6 @@ pub struct RecentEventsQuery {
 
 impl RecentEventsQuery {
     /// How many events at most.
-    ///
-    /// # Errors
-    /// `bad_limit`.
     pub fn limit(&self) -> Result<usize, FieldError> {
         match self.limit.unwrap_or(LIMIT) {
             limit @ 1..=LIMIT_MAX => Ok(usize::try_from(limit).unwrap_or_default()),

@@ -507,9 +507,6 @@ pub struct ProgrammeAnswer {
 }
 
 /// A day of the calendar: `2026-01-31`, or the date of a time.
-///
-/// # Errors
-/// `bad_date`.
 pub fn read_day(field: &str, text: Option<&str>) -> Result<Option<Day>, FieldError> {
     let Some(text) = text else { return Ok(None) };
     Day::parse(text).map(Some).ok_or_else(|| {

@@ -75,9 +75,6 @@ impl ScanPage {
 
 impl SegmentQuery {
     /// The page to read.
-    ///
-    /// # Errors
-    /// `bad_limit`, `bad_cursor`, `bad_query`.
     pub fn page(&self) -> Result<ScanPage, FieldError> {
         read_part_page(self.limit, self.cursor.as_ref(), self.part, self.parts)
     }
@@ -85,18 +82,12 @@ impl SegmentQuery {
 
 impl EngagedQuery {
     /// The page to read.
-    ///
-    /// # Errors
-    /// `bad_limit`, `bad_cursor`.
     pub fn page(&self) -> Result<ScanPage, FieldError> {
         read_page(self.limit, self.cursor.as_ref())
     }
 }
 
 /// A page to read.
-///
-/// # Errors
-/// `bad_limit`, `bad_cursor`.
 pub(super) fn read_page(limit: Option<i64>, cursor: Option<&String>) -> Result<ScanPage, FieldError> {
     let limit = limit.unwrap_or(PAGE_ROWS);
     if !(1..=PAGE_ROWS_MAX).contains(&limit) {
@@ -107,9 +98,6 @@ pub(super) fn read_page(limit: Option<i64>, cursor: Option<&String>) -> Result<S
 }
 
 /// A page of one part of the customers, or of all if no part is named.
-///
-/// # Errors
-/// `bad_limit`, `bad_cursor`, `bad_query`.
 pub fn read_part_page(
     limit: Option<i64>,
     cursor: Option<&String>,

@@ -29,9 +29,6 @@ pub struct SegmentEnvelope<'a> {
 
 impl<'a> SegmentEnvelope<'a> {
     /// Reads a [`repaired`] body.
-    ///
-    /// # Errors
-    /// It is no JSON object.
     pub fn read(body: &'a [u8]) -> Result<Self, JsonError> {
         strict::object(body, "")
     }

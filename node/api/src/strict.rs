@@ -28,17 +28,11 @@ pub struct JsonError {
 }
 
 /// Bytes as JSON of the given shape.
-///
-/// # Errors
-/// The first thing that is wrong.
 pub fn read<'a, T: Deserialize<'a>>(text: &'a [u8]) -> Result<T, JsonError> {
     serde_json::from_slice(text).map_err(|error| JsonError::of(&error, text, ""))
 }
 
 /// Bytes as an object, which lies at `within` of what was sent. A list of its values in their order is none.
-///
-/// # Errors
-/// As [`read`].
 pub fn object<'a, T: Deserialize<'a>>(text: &'a [u8], within: &str) -> Result<T, JsonError> {
     let read = serde_json::from_slice(text).map_err(|error| JsonError::of(&error, text, within));
     match (text.trim_ascii_start().first(), read) {
@@ -57,9 +51,6 @@ pub fn object_if_right<'a, T: Deserialize<'a>>(text: &'a [u8]) -> Option<T> {
 }
 
 /// Refuses an event or a request that is made of too many values, before any of them is made.
-///
-/// # Errors
-/// It has more than [`VALUES_MAX`].
 pub fn check_values(text: &[u8]) -> Result<(), JsonError> {
     // A value takes a byte, and a comma another one.
     match text.len() / 2 > VALUES_MAX && has_more_items(text, VALUES_MAX, usize::MAX) {
@@ -72,9 +63,6 @@ pub fn check_values(text: &[u8]) -> Result<(), JsonError> {
 }
 
 /// The items of a list, as they were sent; `None` when there are more than `items_max`.
-///
-/// # Errors
-/// As [`read`].
 pub fn items(text: &[u8], items_max: usize) -> Result<Option<Vec<&RawValue>>, JsonError> {
     match has_more_items(text, items_max, 1) {
         true => Ok(None),
@@ -163,9 +151,6 @@ pub fn objects<'de, T: de::DeserializeOwned, D: Deserializer<'de>>(
 }
 
 /// [`objects`], or nothing.
-///
-/// # Errors
-/// As [`objects`].
 pub fn objects_or_null<'de, T: de::DeserializeOwned, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Option<Vec<T>>, D::Error> {
@@ -184,9 +169,6 @@ pub fn whole<'de, T: TryFrom<i64>, D: Deserializer<'de>>(deserializer: D) -> Res
 }
 
 /// The same in a query, where everything is text.
-///
-/// # Errors
-/// As [`whole`].
 pub fn whole_in_query<'de, T: TryFrom<i64>, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Option<T>, D::Error> {
@@ -303,9 +285,6 @@ where
 }
 
 /// [`map`], or nothing.
-///
-/// # Errors
-/// As [`map`].
 pub fn map_or_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<ValueMap>, D::Error> {
     match value(deserializer)? {
         Value::Null => Ok(None),
@@ -318,9 +297,6 @@ pub fn map_or_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<
 }
 
 /// ValueVisitor, with no key twice. Whole numbers that do not fit 64 bits with a sign become other numbers.
-///
-/// # Errors
-/// As [`map`].
 pub fn value<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
     ValueVisitor.deserialize(deserializer)
 }

@@ -45,9 +45,6 @@ pub struct ReplyReport {
 
 impl ReplyReport {
     /// The text as the actors know it.
-    ///
-    /// # Errors
-    /// `bad_text`, `text_too_long`, `id_too_long`.
     pub fn into_text(self) -> Result<TextReply, FieldError> {
         limits::check_optional_id("reply_id", Some(&self.reply_id))?;
         limits::check_name("channel", &self.channel, NAME_BYTES_MAX)?;

@@ -116,9 +116,6 @@ pub async fn begin(
 }
 
 /// `GET /v1/campaigns`
-///
-/// # Errors
-/// Those of the store.
 pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let active = core.node.require_playbook()?;
     let runs = registry(&core).all().await?;
@@ -127,9 +124,6 @@ pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
 }
 
 /// `GET /v1/campaigns/{run}`
-///
-/// # Errors
-/// 404 `unknown_run`, and those of the store.
 pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let active = core.node.require_playbook()?;
     let run = registry(&core).get(&run_name(&request)?).await?;
@@ -137,9 +131,6 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
 }
 
 /// `GET /v1/campaigns/{run}/rejects`: customers for whom nothing was decided, and why.
-///
-/// # Errors
-/// 404 `unknown_run`, and those of the store.
 pub async fn rejects(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let name = run_name(&request)?;
     registry(&core).get(&name).await?;
@@ -149,9 +140,6 @@ pub async fn rejects(request: HttpRequest, core: web::Data<Core>) -> Result<Http
 }
 
 /// `POST /v1/campaigns/{run}/{verb}`: pause, resume, end, cancel, archive, unarchive.
-///
-/// # Errors
-/// 400 `bad_campaign`, 404 `unknown_run`, `unknown_verb`, 409 `run_over`, and those of the store.
 pub async fn change(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let name = run_name(&request)?;
     let verb = request.match_info().query("verb");
@@ -179,9 +167,6 @@ pub async fn change(request: HttpRequest, core: web::Data<Core>) -> Result<HttpR
 }
 
 /// `POST /v1/reach`: whom a campaign would reach, page by page, and why the others are out.
-///
-/// # Errors
-/// As [`begin`]; `bad_limit`, `bad_cursor`.
 pub async fn reach(
     request: HttpRequest,
     core: web::Data<Core>,

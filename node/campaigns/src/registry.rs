@@ -62,25 +62,16 @@ impl RunRegistry {
     }
 
     /// A run.
-    ///
-    /// # Errors
-    /// [`RunError::Unknown`], [`RunError::Store`].
     pub async fn get(&self, run: &str) -> Result<CampaignRun, RunError> {
         self.run(run).get().await?.ok_or_else(|| RunError::Unknown(run.to_owned()))
     }
 
     /// The same without consensus, for the nodes that work on it.
-    ///
-    /// # Errors
-    /// As [`RunRegistry::get`].
     pub async fn peek(&self, run: &str) -> Result<CampaignRun, RunError> {
         self.run(run).peek().await?.ok_or_else(|| RunError::Unknown(run.to_owned()))
     }
 
     /// All runs, the newest first.
-    ///
-    /// # Errors
-    /// [`RunError::Store`].
     pub async fn all(&self) -> Result<Vec<CampaignRun>, RunError> {
         let mut runs = Vec::new();
         for listed in self.list().await?.iter().rev() {
@@ -90,17 +81,11 @@ impl RunRegistry {
     }
 
     /// Names of the runs that somebody has to look after.
-    ///
-    /// # Errors
-    /// [`RunError::Store`].
     pub async fn open(&self) -> Result<Vec<String>, RunError> {
         Ok(self.list().await?.into_iter().filter(|one| !one.is_over).map(|one| one.run).collect())
     }
 
     /// Stores a new run, or applies `edit` to the one of the same name and question.
-    ///
-    /// # Errors
-    /// Those of `edit`, [`RunError::Taken`], [`RunError::TooMany`], [`RunError::Store`].
     pub async fn begin(
         &self,
         wanted: CampaignRun,
@@ -129,9 +114,6 @@ impl RunRegistry {
     }
 
     /// Changes a run; `edit` may be asked several times.
-    ///
-    /// # Errors
-    /// Those of `edit`, [`RunError::Unknown`], [`RunError::Store`].
     pub async fn change(
         &self,
         run: &str,

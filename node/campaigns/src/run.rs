@@ -97,8 +97,6 @@ impl RunPace {
         self.every_months.map(Interval::Months).or(self.every_ms.map(Interval::Fixed))
     }
 
-    /// # Errors
-    /// [`RunError::Invalid`] for settings that contradict each other.
     pub fn check(&self) -> Result<(), RunError> {
         if self.starts_at.zip(self.ends_at).is_some_and(|(starts_at, ends_at)| ends_at <= starts_at) {
             return Err(RunError::Invalid("end is not after start"));
@@ -340,9 +338,6 @@ impl CampaignRun {
     }
 
     /// Applies what `wanted` sets. `spent` counts the parts of the pass under way too, and those that nodes have leased.
-    ///
-    /// # Errors
-    /// A change that could not take effect.
     pub fn edit(
         &mut self,
         wanted: &RunPace,

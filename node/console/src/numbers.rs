@@ -23,9 +23,6 @@ pub fn parse(text: &str) -> Result<f64, String> {
 }
 
 /// Reads a count. Nobody writes one with three decimals, so `10.000` and `10,000` are ten thousand.
-///
-/// # Errors
-/// A message for the field.
 pub fn parse_whole(text: &str) -> Result<i64, String> {
     let text = text.trim();
     match readings(text).into_iter().flatten().max_by(|a, b| a.abs().total_cmp(&b.abs())) {

@@ -70,17 +70,11 @@ impl PageClient {
     }
 
     /// What `GET` answers. The path is written with [`encode`](node_api::url::encode) where it holds words of people.
-    ///
-    /// # Errors
-    /// The refusal of the API.
     pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, ApiRefusal> {
         parse(&self.ask(Method::GET, path, None).await?)
     }
 
     /// The same with a query.
-    ///
-    /// # Errors
-    /// The refusal of the API.
     pub async fn query<T: DeserializeOwned>(
         &self,
         path: &str,
@@ -90,9 +84,6 @@ impl PageClient {
     }
 
     /// What `POST` answers.
-    ///
-    /// # Errors
-    /// The refusal of the API.
     pub async fn post<T: DeserializeOwned>(
         &self,
         path: &str,
@@ -102,17 +93,11 @@ impl PageClient {
     }
 
     /// The same with a CSV file as the body.
-    ///
-    /// # Errors
-    /// The refusal of the API.
     pub async fn post_table<T: DeserializeOwned>(&self, path: &str, table: &[u8]) -> Result<T, ApiRefusal> {
         parse(&self.ask_as(Method::POST, path, "text/csv", Some(table.to_vec())).await?)
     }
 
     /// Requests a change whose answer is not needed.
-    ///
-    /// # Errors
-    /// The refusal of the API.
     pub async fn send(&self, method: Method, path: &str, body: &impl Serialize) -> Result<(), ApiRefusal> {
         self.ask(method, path, Some(serde_json::to_vec(body)?)).await.map(|_| ())
     }

@@ -36,9 +36,6 @@ impl Looked {
 
 /// Reads pages from `cursor` on until the last one, or until `patience` is over. `read_page` returns how many customers a page
 /// scanned, and its next cursor. The cursor in the result continues an unfinished scan.
-///
-/// # Errors
-/// The refusal of the API.
 pub async fn scan(
     patience: Duration,
     mut cursor: Option<String>,

@@ -37,18 +37,12 @@ pub struct SignInQuery {
 }
 
 /// `GET /console/sign-in`
-///
-/// # Errors
-/// The random number generator failed.
 pub async fn ask(request: HttpRequest, query: web::Query<SignInQuery>) -> Result<HttpResponse, ApiRefusal> {
     let visit = Visit::of_anybody(&request)?;
     Ok(visit.answer(&form(&visit, query.to.as_deref().unwrap_or_default(), None)))
 }
 
 /// `POST /console/sign-in`
-///
-/// # Errors
-/// The form is not ours.
 pub async fn sign_in(request: HttpRequest, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
     let visit = Visit::of_anybody(&request)?;
     let form_sent = visit.read_form(payload).await?;
@@ -78,9 +72,6 @@ pub async fn sign_in(request: HttpRequest, payload: web::Payload) -> Result<Http
 }
 
 /// `POST /console/sign-out`
-///
-/// # Errors
-/// The form is not ours.
 pub async fn sign_out(request: HttpRequest, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
     let visit = Visit::of_anybody(&request)?;
     visit.read_form(payload).await?;
@@ -92,9 +83,6 @@ pub async fn sign_out(request: HttpRequest, payload: web::Payload) -> Result<Htt
 }
 
 /// `GET /console/sign-in/provider`: sends the browser to the provider of single sign-on.
-///
-/// # Errors
-/// The random number generator failed.
 pub async fn depart(
     request: HttpRequest,
     query: web::Query<SignInQuery>,
@@ -114,9 +102,6 @@ pub async fn depart(
 }
 
 /// `GET /console/sign-in/back`: the browser comes from the provider.
-///
-/// # Errors
-/// The random number generator failed.
 pub async fn arrive(request: HttpRequest, query: web::Query<BackQuery>) -> Result<HttpResponse, ApiRefusal> {
     let visit = Visit::of_anybody(&request)?;
     let under_way = cookie(request.headers(), UNDER_WAY).unwrap_or_default().to_owned();

@@ -53,9 +53,6 @@ pub struct Visit {
 
 impl Visit {
     /// Also for somebody who has not signed in.
-    ///
-    /// # Errors
-    /// The random number generator failed.
     pub fn of_anybody(request: &HttpRequest) -> Result<Visit, ApiRefusal> {
         let core = request.app_data::<web::Data<Core>>().expect("a node that answers has them").clone();
         let api = Rc::clone(request.app_data::<Rc<OwnApi>>().expect("pages are registered with it"));
@@ -82,9 +79,6 @@ impl Visit {
     }
 
     /// Refuses a reader who lacks a right, as the API would: for pages that show what the node knows without asking it.
-    ///
-    /// # Errors
-    /// 403 `forbidden`.
     pub fn require(&self, right: Right) -> Result<(), ApiRefusal> {
         Ok(require(&self.caller, right)?)
     }

@@ -33,9 +33,6 @@ const LOOKUP_PAUSES_MS: [u64; 4] = [0, 50, 250, 1_000];
 static REPLY_COUNT: AtomicU64 = AtomicU64::new(0);
 
 /// Records a receipt. Without a customer, it is for the one last sent to at its address.
-///
-/// # Errors
-/// As `POST /v1/responses`.
 pub async fn receipt(
     core: &Core,
     caller: &Caller,
@@ -60,9 +57,6 @@ pub async fn receipt(
 }
 
 /// Records a reply from an address. It is durable when this returns.
-///
-/// # Errors
-/// As `POST /v1/replies`.
 pub async fn reply(core: &Core, report: ReplyReport) -> Result<ReplyAnswer, Problem> {
     let playbook = core.node.require_playbook()?.playbook;
     let (address, text) = (required_address(report.address.as_deref(), &playbook)?, report.into_text()?);

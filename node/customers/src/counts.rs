@@ -33,9 +33,6 @@ const MEMBERS: &str = "members";
 const HIDDEN: &str = "hidden";
 
 /// `POST /v1/counts`
-///
-/// # Errors
-/// 422 `bad_segment`, `unknown_channel`, 403 `forbidden`, 409 `too_many_counts`, those of the request and the store.
 pub async fn begin(
     request: HttpRequest,
     core: web::Data<Core>,

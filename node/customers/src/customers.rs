@@ -32,9 +32,6 @@ use std::collections::BTreeSet;
 const CONSENTS_MAX: usize = 1000;
 
 /// `GET /v1/customers/{id}`
-///
-/// # Errors
-/// Those of the call.
 pub async fn show(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -47,9 +44,6 @@ pub async fn show(
 }
 
 /// `GET /v1/customers/{id}/consents`
-///
-/// # Errors
-/// Those of the call.
 pub async fn consents(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let customer = request::customer_id(&request)?;
     let (origin, view) = load_view(&core, &customer).await?;
@@ -144,9 +138,6 @@ pub async fn put_override(
 }
 
 /// `DELETE /v1/customers/{id}/overrides`
-///
-/// # Errors
-/// 400 `bad_query`, and those of the call.
 pub async fn remove_override(
     request: HttpRequest,
     core: web::Data<Core>,

@@ -140,9 +140,6 @@ pub async fn take_decision(
 }
 
 /// A decision from the log, and the id it was taken for.
-///
-/// # Errors
-/// 404 `unknown_decision`, 422 `fallback_decision`, `only_looked`, and those of the store.
 pub async fn find_decision(
     core: &Core,
     rows: &CustomerRows,

@@ -19,9 +19,6 @@ const PARTITION: &str = "erasure-requests";
 const LISTED_MAX: usize = 1_000;
 
 /// `POST /v1/customers/{id}/erasure-request`. A repeated request keeps the first one's time, from which legal deadlines count.
-///
-/// # Errors
-/// 404 `unknown_customer`, and those of the call and the store.
 pub async fn add(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -44,17 +41,11 @@ pub async fn add(
 }
 
 /// `GET /v1/customers/{id}/erasure-request`
-///
-/// # Errors
-/// Those of the call and the store.
 pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     Ok(reply::json(&answer(&rows_of(&request, &core).await?)?))
 }
 
 /// `DELETE /v1/customers/{id}/erasure-request`
-///
-/// # Errors
-/// Those of the call and the store.
 pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     for row in rows_of(&request, &core).await? {
         let (open, mut writes) = (decode::<ErasureRequest>(&row)?, RowWrites::new(&core, row.version));
@@ -65,9 +56,6 @@ pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpR
 }
 
 /// `GET /v1/erasure-requests`
-///
-/// # Errors
-/// Those of the store.
 pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     Ok(reply::json(&answer(&with_prefix(&core, PARTITION, "", LISTED_MAX).await?)?))
 }

@@ -34,9 +34,6 @@ struct FoundContact {
 }
 
 /// `GET /v1/customers/{id}/explain/{what}`: `what` is a contact, a message of a journey, or a decision.
-///
-/// # Errors
-/// 404 `unknown_id`, `unknown_offer`, those of the call and the store.
 pub async fn explain(
     request: HttpRequest,
     core: web::Data<Core>,

@@ -35,9 +35,6 @@ use storage::{DecisionRow, FactPlace, Page};
 const TURNS_AT_ONCE: usize = 100;
 
 /// `GET /v1/customers/{id}/export`
-///
-/// # Errors
-/// Those of the call and the store.
 pub async fn export(
     request: HttpRequest,
     core: web::Data<Core>,

@@ -90,9 +90,6 @@ async fn give_back(core: &Core, customer: &CustomerId, late: &DecisionReply) {
 }
 
 /// Refuses responses to, and questions about, a decision that nobody remembers.
-///
-/// # Errors
-/// 422 `fallback_decision`, `only_looked`.
 pub fn check_remembered(decision_id: &str) -> Result<(), Problem> {
     if decision_id.starts_with(LOOK_ID_PREFIX) {
         let detail = format!(

@@ -27,9 +27,6 @@ use std::sync::Arc;
 use storage::{ContactRow, DecisionRow};
 
 /// `GET /v1/customers/{id}/contacts`
-///
-/// # Errors
-/// 400 `bad_limit`, `bad_cursor`, those of the call and the store.
 pub async fn contacts(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -45,9 +42,6 @@ pub async fn contacts(
 }
 
 /// `GET /v1/customers/{id}/decisions`
-///
-/// # Errors
-/// As [`contacts`].
 pub async fn decisions(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -67,9 +61,6 @@ pub async fn decisions(
 
 /// `GET /v1/customers/{id}/decisions/{decision_id}`: taken again from the log, with what became of every
 /// offer.
-///
-/// # Errors
-/// 404 `unknown_decision`, `unknown_offer`, those of the call and the store.
 pub async fn explain(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -130,9 +121,6 @@ async fn load_priors(
 }
 
 /// A stored contact as the API shows it.
-///
-/// # Errors
-/// 500 `corrupt`.
 pub fn contact_answer(core: &Core, row: &ContactRow) -> Result<ContactAnswer, Problem> {
     let view = view_of_row(&row.body, (core.clock)())?;
     let active = core.node.playbook().filter(|_| view.journey.is_none());

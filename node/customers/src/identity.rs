@@ -43,9 +43,6 @@ pub async fn add_alias(
 }
 
 /// `DELETE /v1/customers/{id}/aliases/{alias}`
-///
-/// # Errors
-/// As [`add_alias`].
 pub async fn remove_alias(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let (customer, alias) = (request::customer_id(&request)?, request::alias_id(&request)?);
     let admitted = core.router.admit(Priority::Event)?;
@@ -54,9 +51,6 @@ pub async fn remove_alias(request: HttpRequest, core: web::Data<Core>) -> Result
 }
 
 /// `POST /v1/customers/{id}/aliases/{alias}/retire`
-///
-/// # Errors
-/// As [`add_alias`]; 422 `alias_is_the_customer`, `alias_leads_on`.
 pub async fn retire_alias(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let (customer, alias) = (request::customer_id(&request)?, request::alias_id(&request)?);
     let admitted = core.router.admit(Priority::Event)?;
@@ -67,9 +61,6 @@ pub async fn retire_alias(request: HttpRequest, core: web::Data<Core>) -> Result
 }
 
 /// Ends an alias of a customer in all of its spellings: it is only taken away, or belongs to somebody else since a moment.
-///
-/// # Errors
-/// Those of [`retire_alias()`](actors::serving::identity::retire_alias).
 pub async fn end_alias(
     core: &Core,
     admitted: &AdmittedCall<'_>,
@@ -134,9 +125,6 @@ pub async fn merge(
 }
 
 /// `POST /v1/customers/{id}/unmerge`
-///
-/// # Errors
-/// As [`merge`].
 pub async fn unmerge(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -172,9 +160,6 @@ pub async fn erase(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRe
 }
 
 /// Erases a customer under all ids.
-///
-/// # Errors
-/// As [`erase`].
 pub async fn erase_customer(core: &Core, customer: &CustomerId) -> Result<(Origin, Receipt), Problem> {
     let ids = all_ids(core, customer).await?;
     let journaled = journal::begin_erasure(core, &ids).await?;

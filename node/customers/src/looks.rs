@@ -98,9 +98,6 @@ pub async fn look_and_explain(
 }
 
 /// What the customer's own turn would decide, and the customer's id.
-///
-/// # Errors
-/// As [`look`].
 pub async fn look_in_turn(
     core: &Core,
     customer: &CustomerId,

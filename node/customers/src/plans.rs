@@ -29,9 +29,6 @@ const CUSTOMERS_AT_ONCE: usize = 100;
 const BATCHES_MAX: usize = 10;
 
 /// `GET /v1/customers/{id}/plans`
-///
-/// # Errors
-/// Those of the call and the store.
 pub async fn rate(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -94,9 +91,6 @@ pub async fn cancel(
 
 /// `GET /v1/plans`: the ledger of all customers, a part at a time. Also says where a customer has made
 /// entries that its ledger does not hold.
-///
-/// # Errors
-/// 400 `bad_cursor`, and those of the store.
 pub async fn ledger(core: web::Data<Core>, query: web::Query<LedgerQuery>) -> Result<HttpResponse, Problem> {
     let mut after = query.cursor.as_deref().map(read_scan_cursor).transpose()?;
     let mut ledger_page = LedgerPage::default();

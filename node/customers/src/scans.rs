@@ -75,9 +75,6 @@ pub async fn segment(
 
 /// `GET /v1/engaged`: until when our own contacts keep customers engaged, for the campaign tool that leaves
 /// them alone.
-///
-/// # Errors
-/// As [`segment`].
 pub async fn engaged(
     core: web::Data<Core>,
     query: web::Query<EngagedQuery>,
@@ -93,9 +90,6 @@ pub async fn engaged(
 }
 
 /// `GET /v1/customers/duplicates`: how the ids of customers are spelled, so that the caller finds those who are one person.
-///
-/// # Errors
-/// As [`segment`]; 422 `no_alias_kinds`.
 pub async fn duplicates(
     core: web::Data<Core>,
     query: web::Query<EngagedQuery>,
@@ -116,9 +110,6 @@ pub async fn duplicates(
 }
 
 /// `GET /v1/unsent`: messages that were given up and why, of all customers.
-///
-/// # Errors
-/// As [`segment`].
 pub async fn unsent(core: web::Data<Core>, query: web::Query<EngagedQuery>) -> Result<HttpResponse, Problem> {
     let page = IndexPage::of(Index::Unsent, query.limit, query.cursor.as_ref())?;
     let found = page.read(&core, move |customer: Customer| {
@@ -193,9 +184,6 @@ fn reason_now(pending: &PendingDispatch, gateway: Option<&GatewayStatus>) -> Wai
 }
 
 /// `GET /v1/journeys?journey=ID`: the customers in a journey, each with its step and version.
-///
-/// # Errors
-/// As [`segment`].
 pub async fn journey_positions(
     core: web::Data<Core>,
     query: web::Query<JourneyPositionsQuery>,

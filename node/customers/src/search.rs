@@ -14,9 +14,6 @@ use node_web::error::Problem;
 use node_web::{Core, reply, request};
 
 /// `GET /v1/customers/{id}/matches`: the customer with this very id, or else those under its other spellings.
-///
-/// # Errors
-/// Those of the calls and the store.
 pub async fn find(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let typed = request::customer_id(&request)?;
     let mut customers = Vec::from_iter(known_id(&core, &typed).await?);

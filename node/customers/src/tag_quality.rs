@@ -17,9 +17,6 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 /// One page of customers, counted.
-///
-/// # Errors
-/// 400 `bad_limit`, `bad_cursor`, those of the store.
 pub async fn tag_quality(
     core: web::Data<Core>,
     query: web::Query<EngagedQuery>,

@@ -17,9 +17,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// One page, without the private tags that the caller may not see.
-///
-/// # Errors
-/// 400 `bad_limit`, `bad_cursor`, `bad_query`; those of the store.
 pub async fn export_customers(
     request: HttpRequest,
     core: web::Data<Core>,

@@ -110,9 +110,6 @@ impl Addresses {
     }
 
     /// Puts an address on the built-in list. Returns whether that was news.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn suppress(&self, router: &Router, address: &str, cause: Cause) -> Result<bool, Problem> {
         let (key, known) = self.suppression_of(address).await?;
         let stays = |known: &AddressEntry| match cause {
@@ -129,9 +126,6 @@ impl Addresses {
     }
 
     /// Takes an address off the built-in list if a STOP put it there. Returns whether it did.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn lift_stop(&self, router: &Router, address: &str) -> Result<bool, Problem> {
         let (key, known) = self.suppression_of(address).await?;
         let Some(stop) = known.filter(|known| known.value == Cause::Stopped.word()) else { return Ok(false) };
@@ -159,9 +153,6 @@ impl Addresses {
     }
 
     /// Writes entries that the journal has recorded.
-    ///
-    /// # Errors
-    /// 400 `bad_request`, and those of the store.
     pub async fn replay(&self, entries: &BlocklistEntries) -> Result<(), Problem> {
         let version =
             entries.version.parse().ok().filter(|version| *version > 0 && !entries.state.is_empty());
@@ -348,9 +339,6 @@ fn partition(secret: &[u8], address: &str) -> String {
 }
 
 /// The addresses that a customer's messages went to, and its present ones. `ids` are those of a hook.
-///
-/// # Errors
-/// Those of the store.
 pub async fn addresses_of(core: &Core, ids: &[CustomerId]) -> Result<Vec<String>, Problem> {
     let (active, mut found) = (core.node.playbook(), Vec::new());
     // The other ids only point to this one, which has taken in the addresses of merged customers.

@@ -22,9 +22,6 @@ pub struct SentMessage {
 }
 
 /// Stores a message's ids, and skips those that are too long or hold control characters.
-///
-/// # Errors
-/// Those of the store.
 pub async fn remember(core: &Core, message: &OutboundMessage, ids: &[String]) -> Result<(), StoreError> {
     let mut writes = RowWrites::new(core, 0);
     writes.expires_at_ms = Some((core.clock)().ms() + KEPT_MS);
@@ -37,9 +34,6 @@ pub async fn remember(core: &Core, message: &OutboundMessage, ids: &[String]) ->
 }
 
 /// Looks a gateway's id up.
-///
-/// # Errors
-/// Those of the store.
 pub async fn find(core: &Core, channel: &str, id: &str) -> Result<Option<SentMessage>, StoreError> {
     let Some(partition) = partition(channel, id) else { return Ok(None) };
     let rows = core.store.rows(RowRange::one(&partition, KEY), (core.clock)().ms()).await?;

@@ -44,9 +44,6 @@ pub trait ChannelKind {
     }
 
     /// Checked before an attempt is claimed.
-    ///
-    /// # Errors
-    /// Why nothing can be sent now.
     fn check_ready(&self) -> Result<(), String> {
         Ok(())
     }
@@ -100,9 +97,6 @@ impl Outgoing<'_> {
     }
 
     /// The channel's secret.
-    ///
-    /// # Errors
-    /// Its file can't be read.
     pub async fn secret(&self) -> Result<Option<Vec<u8>>, String> {
         self.transport.secret(&self.message.channel).await
     }

@@ -126,9 +126,6 @@ impl VoucherPools {
     }
 
     /// Adds the codes that the pool has not had yet.
-    ///
-    /// # Errors
-    /// See [`FillError`].
     pub async fn add(&self, pool: &str, codes: Vec<String>) -> Result<AddedCodes, FillError> {
         self.level(pool).await?;
         self.stored(pool).add(codes).await
@@ -156,9 +153,6 @@ impl VoucherPools {
     }
 
     /// How full a pool is. Codes that other nodes have issued in the last seconds may still count as left.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn level(&self, pool: &str) -> Result<PoolLevel, StoreError> {
         let local = self.local(pool);
         self.renew(pool, &mut *local.lock().await, 0).await

@@ -63,9 +63,6 @@ impl FeedState {
     }
 
     /// Where the feed goes on.
-    ///
-    /// # Errors
-    /// When the text is none of ours.
     pub fn position(&self) -> Result<Option<FactPosition>, String> {
         let read = self.after.as_deref().map(FactPosition::read_text).transpose();
         read.map_err(|_| format!("the stored position {:?} can't be read", self.after))
@@ -73,9 +70,6 @@ impl FeedState {
 }
 
 /// The state from which a feed goes on, in one log if it is parallel, and the revision of its [`document`].
-///
-/// # Errors
-/// Those of the store.
 pub async fn read(
     store: &dyn Store,
     feed: &str,
@@ -107,9 +101,6 @@ pub fn log_reader_name(feed: &str, log: u32) -> String {
 }
 
 /// Has a feed go on from another position. Whether it does: a feed that moves without a pause may be missed every time.
-///
-/// # Errors
-/// Those of the store.
 pub async fn replay(
     store: &dyn Store,
     feed: &str,

@@ -74,17 +74,11 @@ pub fn event_types(api: &str) -> Vec<String> {
 }
 
 /// All hubs.
-///
-/// # Errors
-/// Those of the store.
 pub async fn all(store: &dyn Store) -> Result<Vec<Hub>, StoreError> {
     Document::new(store, KEY).get_or_default().await
 }
 
 /// Adds a hub that is told of what happens from now on. `None`: there are too many. Its slot is found here.
-///
-/// # Errors
-/// Those of the store.
 pub async fn add(store: &dyn Store, hub: Hub, now: Timestamp) -> Result<Option<Hub>, StoreError> {
     let add = |hubs: &mut Vec<Hub>| {
         let slot = (0..HUBS_MAX).find(|slot| hubs.iter().all(|hub| hub.slot != *slot))?;
@@ -95,9 +89,6 @@ pub async fn add(store: &dyn Store, hub: Hub, now: Timestamp) -> Result<Option<H
 }
 
 /// Removes a hub of this API, or of any, and returns it. What still waits for it expires.
-///
-/// # Errors
-/// Those of the store.
 pub async fn remove(store: &dyn Store, api: Option<&str>, id: &str) -> Result<Option<Hub>, StoreError> {
     let take = |hubs: &mut Vec<Hub>| {
         let place = hubs.iter().position(|hub| hub.id == id && api.is_none_or(|api| hub.api == api));
@@ -134,9 +125,6 @@ impl Hub {
     }
 
     /// The notification of a fact. There is none of a customer who was erased since.
-    ///
-    /// # Errors
-    /// As [`FactLine::of`].
     pub fn line(&self, fact: &FactAnswer) -> Result<FactLine, serde_json::Error> {
         let line = FactLine::of(fact)?;
         Ok(match self.notification(fact) {

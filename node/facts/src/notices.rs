@@ -51,9 +51,6 @@ pub struct HubNotice {
 ///
 /// The one that reports a customer's erasure has to outlive the customer, so that the hub's system can erase too. It is stored
 /// encrypted under a key of the store.
-///
-/// # Errors
-/// Those of the store.
 pub async fn add(core: &Core, hub: &Hub, mut notice: HubNotice) -> Result<(), StoreError> {
     let value = if notice.json.contains(r#""eventType":"CustomerDeleteEvent""#) {
         notice.customers.clear();
@@ -71,9 +68,6 @@ pub async fn add(core: &Core, hub: &Hub, mut notice: HubNotice) -> Result<(), St
 }
 
 /// Moves the notifications that earlier releases kept in eight documents for each hub.
-///
-/// # Errors
-/// Those of the store.
 pub async fn upgrade(core: &Core, canonical: &dyn Fn(&CustomerId) -> CustomerId) -> Result<(), StoreError> {
     for hub in hubs::all(&*core.store).await? {
         for number in 0..8 {

@@ -43,9 +43,6 @@ pub struct BegunBody {
 
 impl BegunBody {
     /// Reads until something tells what it is. `is_named_lines`: its content type says lines of JSON.
-    ///
-    /// # Errors
-    /// Those of [`ArrivingBody::next_chunk`].
     pub async fn read(payload: web::Payload, core: &Core, is_named_lines: bool) -> Result<Self, Problem> {
         let mut body = ArrivingBody::stream(payload, &core.options);
         let (mut begun, mut ended) = (BytesMut::new(), false);
@@ -106,9 +103,6 @@ impl BegunBody {
     }
 
     /// A table that needs not be seen as a whole: its beginning, the rest as it comes, and the work that brings it.
-    ///
-    /// # Errors
-    /// As [`BegunBody::keep`].
     pub async fn pass(mut self, core: &Core) -> Result<PassingBody, Problem> {
         let place = take_place(core)?;
         let begun = self.next_part().await?;
@@ -192,9 +186,6 @@ enum BodyPlace {
 
 impl KeptBody {
     /// The first `length` bytes of a file, named by their hash. Blocks.
-    ///
-    /// # Errors
-    /// Those of the disk.
     pub fn of_file(file: File, length: u64) -> io::Result<KeptBody> {
         let mut body = KeptBody { place: BodyPlace::Dropped(file, length), name: String::new() };
         let (mut bytes, mut hash, mut buffer) = (body.open()?, Context::new(&SHA256), vec![0; MEMORY_BYTES]);
@@ -214,9 +205,6 @@ impl KeptBody {
     }
 
     /// Its bytes from the beginning. What was opened before is not to be read on.
-    ///
-    /// # Errors
-    /// Those of the disk.
     pub fn open(&self) -> io::Result<Box<dyn Read + Send>> {
         let rewound = |file: &File| {
             let mut file = file.try_clone()?;

@@ -25,9 +25,6 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 const HEARD_EVERYWHERE: Duration = POLL_HOLDS_EVERY.saturating_add(Duration::from_millis(500));
 
 /// Holds what needs a consent until a long import is through, and waits for what left before. The same import holds it once.
-///
-/// # Errors
-/// Those of the store.
 pub async fn hold_marketing(core: &Core, import: &str) -> Result<String, Problem> {
     let hold = Hold {
         scope: HoldScope::All,
@@ -53,9 +50,6 @@ pub async fn hold_marketing(core: &Core, import: &str) -> Result<String, Problem
 }
 
 /// Lets go of everybody whom these rows don't name. Of an import with more customers than a hold can name, everybody waits.
-///
-/// # Errors
-/// Those of the disk.
 pub async fn release_others(core: &Core, hold: &str, mut rows: ImportRows) -> Result<(), Problem> {
     #[derive(Deserialize)]
     struct Named {

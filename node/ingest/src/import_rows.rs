@@ -44,9 +44,6 @@ pub struct RowsPart {
 
 impl ImportRows {
     /// Finds out what a body is like that is there as a whole. Blocks.
-    ///
-    /// # Errors
-    /// Why the table is unclear.
     pub fn of_kept(
         body: Arc<KeptBody>,
         has_lines: bool,
@@ -72,9 +69,6 @@ impl ImportRows {
     }
 
     /// The rows of a table that is read as it comes: its mapping says how it is written.
-    ///
-    /// # Errors
-    /// Why the table is unclear.
     pub fn passing(
         begun: &Bytes,
         rest: PassingBytes,
@@ -110,17 +104,11 @@ impl ImportRows {
     }
 
     /// How many rows there are, unreadable ones included. Blocks.
-    ///
-    /// # Errors
-    /// Those of the disk.
     pub fn count(mut self) -> io::Result<u64> {
         self.rows.try_fold(0, |count, row| row.map(|_| count + 1))
     }
 
     /// The next rows, and the others.
-    ///
-    /// # Errors
-    /// Those of the disk or the sender.
     pub async fn next_part(mut self) -> Result<(RowsPart, ImportRows), Problem> {
         let read = web::block(move || {
             let (mut part, mut length) = (RowsPart::default(), 0);

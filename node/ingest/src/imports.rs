@@ -56,9 +56,6 @@ pub async fn tags(
 }
 
 /// `POST /v1/imports/contacts`
-///
-/// # Errors
-/// As [`tags`].
 pub async fn contacts(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -71,9 +68,6 @@ pub async fn contacts(
 }
 
 /// `POST /v1/imports/events`: as `POST /v1/events` takes a stream of lines, and tables as well.
-///
-/// # Errors
-/// As [`tags`].
 pub async fn events(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -86,9 +80,6 @@ pub async fn events(
 }
 
 /// `POST /v1/imports/consents`: applied when all of it is there. While a long one is noted, nothing leaves that needs a consent.
-///
-/// # Errors
-/// As [`tags`].
 pub async fn consents(
     request: HttpRequest,
     core: web::Data<Core>,

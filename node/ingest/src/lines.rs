@@ -151,9 +151,6 @@ pub trait LineFormat: Send + 'static {
     /// What is wrong with a line.
     type Rejected: Send + 'static;
     /// What a line says, of whom, or what is wrong with it.
-    ///
-    /// # Errors
-    /// What the sender is told.
     fn read(&self, line: Line) -> Result<(CustomerId, Self::Said), Self::Rejected>;
     /// The same for a line whose fault nobody is told: faster, since faults take longer to explain than to find.
     fn read_if_right(&self, line: &Line) -> Option<(CustomerId, Self::Said)>;
@@ -161,9 +158,6 @@ pub trait LineFormat: Send + 'static {
 
 /// Reads lines: beside the threads that answer, unless there are few. Says what is wrong with `listed_max` of them at
 /// most.
-///
-/// # Errors
-/// 500 `internal`.
 pub async fn read_lines<F: LineFormat>(
     core: &Core,
     format: F,

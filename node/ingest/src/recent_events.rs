@@ -255,9 +255,6 @@ async fn read<T: DeserializeOwned>(core: &Core, partition: &str) -> Result<Vec<(
 }
 
 /// `GET /v1/events/recent`
-///
-/// # Errors
-/// 400 `bad_limit`, those of the store.
 pub async fn list(
     core: web::Data<Core>,
     query: web::Query<RecentEventsQuery>,

@@ -86,9 +86,6 @@ impl Allowlist {
     }
 
     /// Checks a place. For a file, reads the file system.
-    ///
-    /// # Errors
-    /// Why it is refused.
     pub fn check(&self, place: &Place) -> Result<(), Refusal> {
         let (is_allowed, refusal) = match place {
             Place::File(path) if self.is_own(path) => (false, Refusal::OwnFile),

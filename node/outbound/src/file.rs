@@ -144,9 +144,6 @@ fn ends_within_a_line(file: &File) -> io::Result<bool> {
 
 /// Without this a power cut may take a new file's name, and all its lines with it. Done for each line: whether
 /// the name is on the disk already can't be seen.
-///
-/// # Errors
-/// Those of the file system.
 pub fn sync_folder(folder: &File) -> io::Result<()> {
     match folder.sync_all() {
         // Some network file systems can't, and need not.

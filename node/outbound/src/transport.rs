@@ -61,9 +61,6 @@ impl Transport {
     }
 
     /// The signing secret of a receiver, if it has one.
-    ///
-    /// # Errors
-    /// See [`secret::of_channel`].
     pub async fn secret(&self, name: &str) -> Result<Option<Vec<u8>>, String> {
         let Some(dir) = self.settings.options.secrets_dir.clone() else {
             return secret::of_channel(name, None);
@@ -95,9 +92,6 @@ impl Transport {
     }
 
     /// Sends a request once, and reads up to 64 KiB of the response.
-    ///
-    /// # Errors
-    /// See [`HttpClient::send`].
     pub async fn request(
         &self,
         request: RequestBuilder,

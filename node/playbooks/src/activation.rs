@@ -77,9 +77,6 @@ impl Playbooks {
     }
 
     /// Decides on the first playbook: `id`, unless another was ever in force.
-    ///
-    /// # Errors
-    /// As [`Playbooks::activate`].
     pub async fn begin_with(&self, id: &str, cluster: &cluster::Handle) -> Result<(), PlaybookError> {
         if cluster.decides_alone() {
             let if_first = async |noted: &[Activation]| Ok(noted.is_empty().then(|| id.to_owned()));
@@ -105,9 +102,6 @@ impl Playbooks {
 
     /// The playbook that was decided on last: by the cluster, or by what is noted where no cluster has named
     /// one. `None` before the first.
-    ///
-    /// # Errors
-    /// [`PlaybookError::Store`].
     pub async fn last_decided(&self, cluster: &cluster::Handle) -> Result<Option<String>, PlaybookError> {
         match cluster.view().state.playbook.clone() {
             Some(agreed) => Ok(Some(agreed)),
@@ -117,9 +111,6 @@ impl Playbooks {
 
     /// Goes on after a start with the playbook that was decided on last, and with what was learned before.
     /// Gives its id; `None`: there never was one.
-    ///
-    /// # Errors
-    /// [`PlaybookError::Unknown`], [`PlaybookError::Store`], [`PlaybookError::Unreadable`].
     pub async fn resume(
         &self,
         node: &NodeState,
@@ -138,9 +129,6 @@ impl Playbooks {
 
     /// Notes in the store what the members have agreed on, unless it is the last that was noted. Gives all
     /// notes.
-    ///
-    /// # Errors
-    /// [`PlaybookError::Store`], [`PlaybookError::Unsettled`], [`PlaybookError::Refused`].
     pub async fn note_agreed(&self, cluster: &cluster::Handle) -> Result<Vec<Activation>, PlaybookError> {
         self.note(async |noted| {
             let seen = cluster.view().state.playbook.clone();

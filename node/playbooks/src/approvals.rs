@@ -106,9 +106,6 @@ impl Approvals {
 
 impl Playbooks {
     /// What has to be approved while this playbook is in force and those were before.
-    ///
-    /// # Errors
-    /// As [`Playbooks::by_id`].
     pub async fn approvals(
         &self,
         in_force: Option<&str>,
@@ -129,9 +126,6 @@ impl Playbooks {
     }
 
     /// Records that a playbook was submitted. Its first author stays its author.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn note_submission(&self, new: &HandedIn) -> Result<(), PlaybookError> {
         self.change_handed_in(&new.id, &|playbook| {
             let before = playbook.clone();
@@ -160,9 +154,6 @@ impl Playbooks {
     }
 
     /// Rejects a stored playbook, which loses its approvals and its place in the schedule.
-    ///
-    /// # Errors
-    /// [`PlaybookError::Unknown`], those of the store.
     pub async fn reject(&self, id: &str, rejection: &Rejection) -> Result<(), PlaybookError> {
         let id = written_id(id);
         self.row(id).await?;
@@ -175,9 +166,6 @@ impl Playbooks {
     }
 
     /// Notes that somebody approves a stored playbook. Doing it again changes nothing.
-    ///
-    /// # Errors
-    /// [`PlaybookError::Unknown`], [`PlaybookError::OwnPlaybook`], those of the store.
     pub async fn approve(&self, id: &str, person: &Person) -> Result<(), PlaybookError> {
         let id = written_id(id);
         self.by_id(id).await?;

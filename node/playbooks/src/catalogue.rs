@@ -45,9 +45,6 @@ impl Catalogue {
     }
 
     /// The edition with all that any node has acknowledged.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn latest(&self) -> Result<Arc<Edition>, StoreError> {
         let mut known = self.lock().await?;
         self.read_on(&mut known, &self.log.head().await?.0).await?;
@@ -55,9 +52,6 @@ impl Catalogue {
     }
 
     /// An edition that has on sale what the one with this number had; `None`: that one changed nothing of it, or is not there.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn selling_as(&self, number: u64) -> Result<Option<Arc<Edition>>, StoreError> {
         let mut edition = self.latest().await?;
         if number < edition.sale_number() {
@@ -103,9 +97,6 @@ impl Catalogue {
     }
 
     /// Writes a snapshot if one is due, and deletes the changes that no decision of the last `kept_ms` can name.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn compact(&self, kept_ms: i64) -> Result<(), StoreError> {
         self.log.compact(&*self.latest().await?, kept_ms).await
     }

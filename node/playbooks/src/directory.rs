@@ -49,9 +49,6 @@ pub fn read_directory(dir: &Path) -> Result<Directory, NodeError> {
 }
 
 /// The id of the directory's playbook; `None` when its files can't be read as one.
-///
-/// # Errors
-/// As [`read_directory`].
 pub async fn id_of(dir: &Path) -> Result<Option<Name>, NodeError> {
     let dir = dir.to_owned();
     let read = move || read_directory(&dir).map(|found| compile::id_of(&found.files));

@@ -33,9 +33,6 @@ pub struct Changes {
 
 impl Playbooks {
     /// What a playbook changed in another one; `None`: in the one whose files came from elsewhere, before all drafts.
-    ///
-    /// # Errors
-    /// As [`Playbooks::by_id`].
     pub async fn changes(&self, id: &str, from: Option<String>) -> Result<Changes, PlaybookError> {
         let from = match from {
             Some(from) => from,
@@ -88,9 +85,6 @@ impl Playbooks {
     }
 
     /// What the author of a stored playbook wrote, as JSON.
-    ///
-    /// # Errors
-    /// As [`Playbooks::by_id`].
     pub async fn document(&self, id: &str) -> Result<Json, PlaybookError> {
         let document = self.with_source(id, serde_json::to_value).await?;
         document.map_err(|error| PlaybookError::Unreadable(error.to_string()))
@@ -98,9 +92,6 @@ impl Playbooks {
 }
 
 /// The same of a playbook that is not stored.
-///
-/// # Errors
-/// [`PlaybookError::Unreadable`].
 pub async fn document_of(canonical: Arc<[u8]>) -> Result<Json, PlaybookError> {
     let read = move || serde_json::to_value(Source::from_canonical(&canonical).ok()?).ok();
     let unreadable = || PlaybookError::Unreadable("it was written by another program".to_owned());
@@ -108,9 +99,6 @@ pub async fn document_of(canonical: Arc<[u8]>) -> Result<Json, PlaybookError> {
 }
 
 /// How a draft uses tags that a mask hides, compared with the active playbook.
-///
-/// # Errors
-/// As [`Playbooks::by_id`].
 pub async fn draft_use(
     core: &Core,
     mask: &TagMask,

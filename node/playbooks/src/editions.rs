@@ -33,9 +33,6 @@ impl Playbooks {
     }
 
     /// As [`Playbooks::check`], with the offers that the catalogue would add: for whoever asks how the files would decide.
-    ///
-    /// # Errors
-    /// As [`Playbooks::check`].
     pub async fn try_out(&self, files: PlaybookFiles) -> Result<AcceptedPlaybook, PlaybookError> {
         let (checked, edition) = (self.check(files).await?, self.catalogue.latest().await?);
         if edition.offerings_on_sale() == 0 {
@@ -46,9 +43,6 @@ impl Playbooks {
     }
 
     /// Has this node decide by the latest edition.
-    ///
-    /// # Errors
-    /// As [`Playbooks::by_id`].
     pub async fn apply_catalogue(&self, node: &NodeState) -> Result<(), PlaybookError> {
         let edition = self.catalogue.latest().await?;
         let is_behind = |active: &Active| *active.playbook.id != *id_with(&active.playbook.id, &edition);
@@ -64,9 +58,6 @@ impl Playbooks {
     }
 
     /// A stored playbook with the latest edition.
-    ///
-    /// # Errors
-    /// As [`Playbooks::by_id`].
     pub async fn with_catalogue(&self, id: &str) -> Result<Arc<Playbook>, PlaybookError> {
         let edition = self.catalogue.latest().await?;
         let id = id_with(id, &edition);

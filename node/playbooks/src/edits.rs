@@ -45,9 +45,6 @@ pub(crate) struct EditedFiles {
 }
 
 /// Compiles the active playbook with edits, and stores nothing.
-///
-/// # Errors
-/// Those of `POST /v1/playbooks/edits`.
 pub async fn try_edits(core: &Core, edits: &[ItemEdit]) -> Result<AcceptedPlaybook, Problem> {
     let files = edit_files(core, edits, None).await?.after;
     match core.state::<Playbooks>().try_out(files.clone()).await {

@@ -207,9 +207,6 @@ impl Playbooks {
     }
 
     /// The playbook that was noted last as in force; `None` before the first.
-    ///
-    /// # Errors
-    /// [`PlaybookError::Store`], [`PlaybookError::Unreadable`].
     pub async fn in_force(&self) -> Result<Option<Active>, PlaybookError> {
         let noted = self.store.activations().await?;
         let Some(last) = noted.last() else { return Ok(None) };
@@ -226,9 +223,6 @@ impl Playbooks {
     }
 
     /// Says whether a playbook is valid; stores nothing.
-    ///
-    /// # Errors
-    /// [`PlaybookError::Invalid`], [`PlaybookError::NotBuilt`], [`PlaybookError::Store`].
     pub async fn check(&self, files: PlaybookFiles) -> Result<AcceptedPlaybook, PlaybookError> {
         let (_, dictionary) = self.dictionary().await?;
         self.compile(Arc::new(files), dictionary).await
@@ -268,9 +262,6 @@ impl Playbooks {
     }
 
     /// Stores a valid playbook as it was sent, and the tags it adds to the dictionary.
-    ///
-    /// # Errors
-    /// [`PlaybookError::Invalid`], [`PlaybookError::NotBuilt`], [`PlaybookError::Store`].
     pub async fn accept(&self, sent: SentFiles) -> Result<AcceptedPlaybook, PlaybookError> {
         let _one_at_a_time = self.changing.lock().await;
         let accepted = self.compile_with_tag_numbers(sent.files.clone()).await?;
@@ -286,9 +277,6 @@ impl Playbooks {
     }
 
     /// A stored playbook, compiled; with the edition of the catalogue that its id names.
-    ///
-    /// # Errors
-    /// [`PlaybookError::Unknown`], [`PlaybookError::Store`], [`PlaybookError::Unreadable`].
     pub async fn by_id(&self, id: &str) -> Result<Arc<Playbook>, PlaybookError> {
         if let Some(kept) = self.recently_used(id) {
             return Ok(kept);
@@ -310,9 +298,6 @@ impl Playbooks {
 
     /// Has `tell` make something of what the author of a stored playbook wrote, beside the threads that answer: with
     /// a large catalogue that takes seconds.
-    ///
-    /// # Errors
-    /// As [`Playbooks::by_id`].
     pub async fn with_source<T: Send + 'static>(
         &self,
         id: &str,

@@ -77,9 +77,6 @@ impl Draft {
 
 impl Playbooks {
     /// A draft by its id.
-    ///
-    /// # Errors
-    /// 404 `unknown_draft`, those of the store.
     pub async fn draft(&self, id: &str) -> Result<Draft, PlaybookError> {
         let detail = "there is no such draft; it may have been published or discarded";
         self.draft_document(id).get().await?.ok_or_else(|| Problem::missing("unknown_draft", detail).into())

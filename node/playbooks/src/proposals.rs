@@ -103,9 +103,6 @@ impl Playbooks {
     }
 
     /// What a partner proposes, and whether it is in force.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn proposal(
         &self,
         partner: &str,
@@ -119,9 +116,6 @@ impl Playbooks {
     }
 
     /// Says why a proposal is not taken. Whether there is one.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn refuse_proposal(&self, partner: &str, reason: &Name) -> Result<bool, PlaybookError> {
         let refuse = |stored: &mut Option<Proposal>| {
             Ok(stored.as_mut().map(|one| one.refused = Some(reason.clone())).is_some())

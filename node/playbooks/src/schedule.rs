@@ -50,17 +50,11 @@ pub struct ScheduledPlaybook {
 
 impl Playbooks {
     /// What is to be activated, in the order of time.
-    ///
-    /// # Errors
-    /// [`PlaybookError::Store`].
     pub async fn scheduled(&self) -> Result<Vec<ScheduledPlaybook>, PlaybookError> {
         Ok(self.schedule_document().get_or_default().await?)
     }
 
     /// Has a stored playbook activated at a time, instead of the time it had before.
-    ///
-    /// # Errors
-    /// [`PlaybookError::Unknown`], [`PlaybookError::NotBuilt`], [`PlaybookError::TooManyScheduled`], those of the store.
     pub async fn schedule(
         &self,
         id: &str,
@@ -84,9 +78,6 @@ impl Playbooks {
     }
 
     /// Calls a playbook off; false when it was not in the list.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn unschedule(&self, id: &str) -> Result<bool, PlaybookError> {
         let change = |list: &mut Vec<ScheduledPlaybook>| {
             let count = list.len();
@@ -97,9 +88,6 @@ impl Playbooks {
     }
 
     /// What the active playbook has changed since this one was scheduled, and this one lacks.
-    ///
-    /// # Errors
-    /// As [`Playbooks::by_id`].
     pub async fn overwritten_by(
         &self,
         scheduled: &ScheduledPlaybook,
@@ -137,9 +125,6 @@ impl Playbooks {
 
     /// Activates the first playbook that is due and returns its id, and compiles what soon will be. Asked every second or so; a node
     /// that is not to activate only compiles.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn activate_due(
         &self,
         scheduled: &[ScheduledPlaybook],

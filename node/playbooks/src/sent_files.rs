@@ -34,9 +34,6 @@ impl From<PlaybookFiles> for SentFiles {
 
 impl Playbooks {
     /// The files of a stored playbook; `None`: only its canonical form is kept.
-    ///
-    /// # Errors
-    /// [`PlaybookError::Store`], [`PlaybookError::Unreadable`].
     pub async fn sent_files(&self, id: &str) -> Result<Option<SentFiles>, PlaybookError> {
         Ok(self.read_sent_files(&format!("{KEY_PREFIX}{}", written_id(id))).await?.0)
     }
@@ -49,9 +46,6 @@ impl Playbooks {
     }
 
     /// Keeps the files of a playbook. The last ones with the same id count.
-    ///
-    /// # Errors
-    /// [`PlaybookError::Store`].
     pub(super) async fn keep_sent_files(&self, id: &str, sent: SentFiles) -> Result<(), PlaybookError> {
         let sent = SentFiles { began_from: sent.began_from.map(|id| written_id(&id).to_owned()), ..sent };
         let packed = run_blocking(move || pack(&sent)).await?;

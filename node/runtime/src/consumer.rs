@@ -36,9 +36,6 @@ pub fn per_log(
 
 /// The logs that this node consumes: the one that it writes, and its share of those without a writer. Two nodes may both name a log
 /// for a moment.
-///
-/// # Errors
-/// The store's.
 pub async fn own_logs(store: &dyn Store, router: &Router) -> Result<Vec<u32>, StoreError> {
     let node = router.node().ownership().node().as_str();
     let logs = log_consumers(store, router).await?;
@@ -46,9 +43,6 @@ pub async fn own_logs(store: &dyn Store, router: &Router) -> Result<Vec<u32>, St
 }
 
 /// All logs, each with the node that consumes it.
-///
-/// # Errors
-/// The store's.
 pub async fn log_consumers(store: &dyn Store, router: &Router) -> Result<Vec<(u32, String)>, StoreError> {
     let (logs, cluster) = (store.fact_logs().await?, ClusterView::of(router));
     Ok(logs.iter().map(|log| (log.log, log.consumer(&cluster))).collect())
@@ -197,9 +191,6 @@ impl Consumer {
     }
 
     /// The same for a consumer that must miss nothing: `None` from a gap on.
-    ///
-    /// # Errors
-    /// As [`Consumer::poll`].
     pub async fn poll_complete(
         &mut self,
         store: &dyn Store,

@@ -335,9 +335,6 @@ pub const ENVIRONMENT_PREFIX: &str = "RAPPORT_";
 
 impl NodeOptions {
     /// The defaults, overridden by a YAML file.
-    ///
-    /// # Errors
-    /// [`NodeError::Options`] naming file, line and key.
     pub fn from_file(path: &Path) -> Result<NodeOptions, NodeError> {
         let text = std::fs::read(path)
             .map_err(|error| error.to_string())
@@ -347,9 +344,6 @@ impl NodeOptions {
     }
 
     /// These options, overridden by a YAML text. `name` is what errors call it.
-    ///
-    /// # Errors
-    /// [`NodeError::Options`] naming `name`, line and key.
     pub fn with_yaml(self, text: &str, name: &str) -> Result<NodeOptions, NodeError> {
         file::read(text)
             .and_then(|entries| {
@@ -362,9 +356,6 @@ impl NodeOptions {
     }
 
     /// These options, overridden by `RAPPORT_*` variables. Other variables are not ours and left alone.
-    ///
-    /// # Errors
-    /// [`NodeError::Options`] naming the variable.
     pub fn with_environment(
         self,
         variables: impl IntoIterator<Item = (String, String)>,

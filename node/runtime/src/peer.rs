@@ -106,9 +106,6 @@ struct PeerContext {
 
 impl Peers {
     /// Listens for other nodes, on a thread of its own. Calls are refused until [`Peers::set_handler`].
-    ///
-    /// # Errors
-    /// [`NodeError::Listen`], [`NodeError::System`].
     pub fn start(
         listen: &str,
         handshake: Handshake,
@@ -200,9 +197,6 @@ impl Peers {
     }
 
     /// Sends many calls to the node `to` together. Outcomes come in the order of the calls.
-    ///
-    /// # Errors
-    /// As [`Peers::send_call`], for all of the calls.
     pub async fn send_batch(
         &self,
         address: &str,

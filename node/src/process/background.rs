@@ -24,17 +24,11 @@ pub struct Background {
 
 impl Background {
     /// Starts the thread and waits until the node answers HTTP.
-    ///
-    /// # Errors
-    /// See [`NodeError`].
     pub fn start(options: NodeOptions) -> Result<Background, NodeError> {
         Background::start_in(options, Environment::system())
     }
 
     /// The same with other clocks, another store or another peer network.
-    ///
-    /// # Errors
-    /// See [`NodeError`].
     pub fn start_in(options: NodeOptions, environment: Environment) -> Result<Background, NodeError> {
         let (started, starting) = mpsc::sync_channel(1);
         let (stop, stopped) = oneshot::channel();
@@ -70,9 +64,6 @@ impl Background {
     }
 
     /// Stops the node and waits for its thread.
-    ///
-    /// # Errors
-    /// As [`Node::stop`].
     pub fn stop(self) -> Result<(), NodeError> {
         // An error means that the node has ended by itself; its thread says why.
         let _ = self.stop.send(());

@@ -28,9 +28,6 @@ impl FileLine {
     }
 
     /// The line as text.
-    ///
-    /// # Errors
-    /// Why it is none.
     pub fn text(&self) -> Result<&str, Reject> {
         let unreadable = |code, detail| {
             let written = String::from_utf8_lossy(&self.bytes).into_owned();
@@ -70,9 +67,6 @@ impl FileLines {
     }
 
     /// The next line; `None` after the last. A byte-order mark before the first is dropped.
-    ///
-    /// # Errors
-    /// Those of the file.
     pub fn next_line(&mut self) -> io::Result<Option<FileLine>> {
         let mut bytes = Vec::new();
         if self.reader.by_ref().take(LINE_BYTES_MAX + 1).read_until(self.end, &mut bytes)? == 0 {

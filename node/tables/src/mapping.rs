@@ -104,9 +104,6 @@ const KEYS: &str = "customer, source, columns, constants, encoding, separator, d
 
 impl Mapping {
     /// Reads a mapping file.
-    ///
-    /// # Errors
-    /// What to mend.
     pub fn parse(text: &str) -> Result<Self, String> {
         if let Some(Damage { line, what, fix }) = find_damage(text) {
             return Err(format!("line {line}: {what}; {fix}"));

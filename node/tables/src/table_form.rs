@@ -45,9 +45,6 @@ pub struct TableForm {
 
 impl TableForm {
     /// Looks for the line that names the columns: the first with most names that are known, else the first as wide as most.
-    ///
-    /// # Errors
-    /// [`TableError::Unclear`] when there is none.
     pub fn find(
         lines: FileLines,
         stated: Option<char>,
@@ -315,9 +312,6 @@ pub struct TableReader {
 
 impl TableReader {
     /// The next record; `None` after the last. A line without anything in its cells is no record.
-    ///
-    /// # Errors
-    /// Those of the file.
     pub fn next_record(&mut self) -> io::Result<Option<TableRecord>> {
         loop {
             let Some(first) = self.next_line()? else { return Ok(None) };

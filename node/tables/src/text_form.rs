@@ -145,9 +145,6 @@ impl fmt::Display for TextForm {
 }
 
 /// Refuses a compressed file that unpacks to more bytes than are wanted: a small one can hold any number.
-///
-/// # Errors
-/// [`TableError::Unclear`].
 pub fn check_unpacked(reopen: &Reopen<'_>, bytes_max: u64) -> Result<(), TableError> {
     if !is_packed(&head_of(reopen()?)?)? {
         return Ok(());

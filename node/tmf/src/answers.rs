@@ -27,9 +27,6 @@ pub fn one(resource: &Json, query: &ResourceQuery) -> HttpResponse {
 }
 
 /// A resource in full or in part, if there is one of this kind and id.
-///
-/// # Errors
-/// 404 `unknown_resource`.
 pub fn found(
     resource: Option<&Json>,
     query: &ResourceQuery,

@@ -25,9 +25,6 @@ const PLACE: usize = 4;
 const AT_ONCE_OFFERS_MAX: usize = 500;
 
 /// `GET /tmf-api/productCatalogManagement/v4/{kind}`
-///
-/// # Errors
-/// Those of the query and the store; 503 `no_playbook`.
 pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let query = ResourceQuery::read(request.query_string())?;
     let view = CatalogueView::load(&request, &core, kind_of(&request)?).await?;
@@ -36,9 +33,6 @@ pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
 }
 
 /// `GET /tmf-api/productCatalogManagement/v4/{kind}/{id}`
-///
-/// # Errors
-/// 404 `unknown_resource`, and those of [`list`].
 pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let query = ResourceQuery::read(request.query_string())?;
     let (kind, id) = (kind_of(&request)?, ids::of_path(&request)?);
@@ -47,9 +41,6 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
 }
 
 /// `POST /tmf-api/productCatalogManagement/v4/{kind}`. With an id it takes the place of the resource that has it, so it can be repeated.
-///
-/// # Errors
-/// 400 `bad_request`, 409 `read_only`, `not_approved`, those of the request and the store.
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -63,9 +54,6 @@ pub async fn create(
 }
 
 /// `PATCH /tmf-api/productCatalogManagement/v4/{kind}/{id}`
-///
-/// # Errors
-/// 404 `unknown_resource`, and those of [`create`].
 pub async fn update(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -77,9 +65,6 @@ pub async fn update(
 }
 
 /// `DELETE /tmf-api/productCatalogManagement/v4/{kind}/{id}`
-///
-/// # Errors
-/// As [`update`].
 pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let (kind, id) = (kind_of(&request)?, ids::of_path(&request)?.into());
     make(&request, &core, CatalogueChange { kind, id, edit: ResourceEdit::Delete, event: None }).await?;

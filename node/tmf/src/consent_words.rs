@@ -25,9 +25,6 @@ const NO: [&str; 10] =
     ["no", "false", "n", "0", "denied", "refused", "rejected", "declined", "withdrawn", "opt-out"];
 
 /// The consents that characteristics speak of. A yes in unknown words permits nothing; a no in any words is noted.
-///
-/// # Errors
-/// 400 `bad_consents`, naming the characteristic.
 pub fn records(
     core: &Core,
     words: &Vocabulary,
@@ -71,9 +68,6 @@ pub fn records(
 }
 
 /// A time of the profile's `validFor`.
-///
-/// # Errors
-/// 400 `bad_consents`.
 pub fn time_of(profile: &Map<String, Json>, name: &str) -> Result<Option<Time>, Problem> {
     let time = profile.get("validFor").and_then(|times| times.get(name)).cloned().unwrap_or_default();
     serde_json::from_value(time)

@@ -73,9 +73,6 @@ pub async fn create(
 }
 
 /// `GET /tmf-api/customerManagement/v4/customer/{id}`
-///
-/// # Errors
-/// 404 `unknown_resource`, those of the call and the store.
 pub async fn show(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -87,9 +84,6 @@ pub async fn show(
 }
 
 /// `GET /tmf-api/customerManagement/v4/customer`: those that a query names, or those that were changed last from here.
-///
-/// # Errors
-/// Those of the query, the call and the store.
 pub async fn list(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -153,9 +147,6 @@ pub async fn update(
 }
 
 /// `DELETE /tmf-api/customerManagement/v4/customer/{id}`: erases the customer, for good.
-///
-/// # Errors
-/// 404 `unknown_resource`, those of the call and the store.
 pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let id = ids::of_path(&request)?;
     let (Some(customer), Some(_)) = (CustomerId::new(&id), load(&core, &id).await?) else {

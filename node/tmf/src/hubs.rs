@@ -60,9 +60,6 @@ pub async fn create(
 }
 
 /// `DELETE /tmf-api/{api}/v4/hub/{id}`
-///
-/// # Errors
-/// 404 `unknown_resource`, those of the store.
 pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let api = request::path_id(&request, PLACE, "the API")?;
     let id = ids::of_path(&request)?;

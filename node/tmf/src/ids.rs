@@ -20,9 +20,6 @@ const PLACE: usize = 5;
 const ADDRESS_BYTES_MAX: usize = 2_000;
 
 /// The id in the path.
-///
-/// # Errors
-/// 400 `bad_id`.
 pub fn of_path(request: &HttpRequest) -> Result<String, Problem> {
     path_id(request, PLACE, "the id")
 }
@@ -36,9 +33,6 @@ pub fn fresh(prefix: &str) -> Result<String, Problem> {
 }
 
 /// The address that an attribute names.
-///
-/// # Errors
-/// 400 `bad_request`.
 pub fn address_in<'a>(body: &'a Map<String, Json>, attribute: &str) -> Result<&'a str, Problem> {
     let is_of_web = |uri: Uri| matches!(uri.scheme_str(), Some("http" | "https")) && uri.host().is_some();
     let fits = |text: &&str| text.len() <= ADDRESS_BYTES_MAX && text.parse().is_ok_and(is_of_web);
@@ -92,9 +86,6 @@ pub fn href(request: &HttpRequest, collection: &str, id: &str) -> String {
 }
 
 /// The customer whom a reference names; `None`: it names nobody. A list names its first.
-///
-/// # Errors
-/// 400 `bad_customer_id`, naming the attribute.
 pub fn party(reference: Option<&Json>, attribute: &str) -> Result<Option<CustomerId>, Problem> {
     let reference = match reference {
         Some(Json::Array(several)) => several.first(),

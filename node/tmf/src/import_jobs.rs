@@ -48,9 +48,6 @@ struct JobProgress {
 }
 
 /// `POST /tmf-api/productCatalogManagement/v4/importJob`: answers at once.
-///
-/// # Errors
-/// 400 `bad_request`, 403 `host_not_allowed`, 429 `overloaded`, 503 `no_playbook`, those of the request and the store.
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -82,9 +79,6 @@ pub async fn create(
 }
 
 /// `GET /tmf-api/productCatalogManagement/v4/importJob`
-///
-/// # Errors
-/// Those of the query and the store.
 pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let query = ResourceQuery::read(request.query_string())?;
     let jobs =
@@ -93,9 +87,6 @@ pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
 }
 
 /// `GET /tmf-api/productCatalogManagement/v4/importJob/{id}`
-///
-/// # Errors
-/// 404 `unknown_resource`, and those of [`list`].
 pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let query = ResourceQuery::read(request.query_string())?;
     Ok(answers::one(&find(&core, &ids::of_path(&request)?).await?, &query))

@@ -109,9 +109,6 @@ async fn repeated(
 }
 
 /// `GET /tmf-api/communicationManagement/v4/communicationMessage/{id}`
-///
-/// # Errors
-/// 404 `unknown_resource`, those of the call and the store.
 pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let query = ResourceQuery::read(request.query_string())?;
     let id = ids::of_path(&request)?;
@@ -119,9 +116,6 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
 }
 
 /// `GET /tmf-api/communicationManagement/v4/communicationMessage`: those of a customer, by whomever; or the latest of other tools.
-///
-/// # Errors
-/// Those of the query, the call and the store.
 pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let mut query = ResourceQuery::read(request.query_string())?;
     let mut found = Vec::new();
@@ -315,9 +309,6 @@ impl<'a> Change<'a> {
 }
 
 /// Adds a message that an earlier release stored for these customers.
-///
-/// # Errors
-/// Those of the calls.
 pub async fn stage_released(
     core: &Core,
     writes: &mut RowWrites<'_>,

@@ -39,9 +39,6 @@ pub struct CatalogueView {
 
 impl CatalogueView {
     /// With everything that was acknowledged.
-    ///
-    /// # Errors
-    /// 503 `no_playbook`, those of the store.
     pub async fn load(request: &HttpRequest, core: &Core, kind: ResourceKind) -> Result<Self, Problem> {
         Ok(CatalogueView {
             kind,

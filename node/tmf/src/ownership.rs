@@ -49,9 +49,6 @@ struct Others {
 }
 
 /// Whose a product is: the party that is its customer, else the first.
-///
-/// # Errors
-/// 400 `bad_customer_id`.
 pub fn customer_of(product: &Json) -> Result<Option<CustomerId>, Problem> {
     let parties = product.get("relatedParty");
     let is_customer =
@@ -143,9 +140,6 @@ pub fn stage_released(writes: &mut RowWrites<'_>, product: &Resource) {
 }
 
 /// Hands the products of an id that ends, the first of `ids`, to its customer, the second.
-///
-/// # Errors
-/// Those of the store.
 pub async fn hand_over(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
     let [_, customer] = ids else { return Ok(()) };
     for before in PRODUCTS.of_holders(core, &ids[..1], usize::MAX).await?.iter().filter(|one| one.exists()) {

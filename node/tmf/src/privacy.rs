@@ -58,9 +58,6 @@ pub async fn create(
 }
 
 /// `PATCH /tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}`: characteristics that are not named stay as they are.
-///
-/// # Errors
-/// 404 `unknown_resource`, and those of [`create`].
 pub async fn update(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -96,9 +93,6 @@ pub async fn update(
 }
 
 /// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}`
-///
-/// # Errors
-/// 404 `unknown_resource`, those of the call and the store.
 pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let query = ResourceQuery::read(request.query_string())?;
     let id = ids::of_path(&request)?;
@@ -106,9 +100,6 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
 }
 
 /// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfile`: that of a customer, or those that were changed last from here.
-///
-/// # Errors
-/// Those of the query, the call and the store.
 pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let mut query = ResourceQuery::read(request.query_string())?;
     let mut named = query.wanted("id").to_vec();
@@ -129,9 +120,6 @@ pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
 }
 
 /// `DELETE /tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}`: withdraws everything that was granted. Each no stays.
-///
-/// # Errors
-/// 404 `unknown_resource`, those of the call and the store.
 pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let id = ids::of_path(&request)?;
     let (Some(customer), Some(_)) = (customer_of(&id), find(&request, &core, &id).await?) else {
@@ -227,18 +215,12 @@ pub(super) async fn record_profile(
 }
 
 /// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfileSpecification`
-///
-/// # Errors
-/// Those of the query; 503 `no_playbook`.
 pub async fn specifications(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let query = ResourceQuery::read(request.query_string())?;
     Ok(answers::list(&request, &query, vec![specification(&request, &core)?]))
 }
 
 /// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfileSpecification/{id}`
-///
-/// # Errors
-/// 404 `unknown_resource`, and those of [`specifications`].
 pub async fn show_specification(
     request: HttpRequest,
     core: web::Data<Core>,

@@ -77,9 +77,6 @@ pub async fn create(
 }
 
 /// `PATCH /tmf-api/productInventory/v4/product/{id}`
-///
-/// # Errors
-/// 404 `unknown_resource`, and those of [`create`].
 pub async fn update(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -95,9 +92,6 @@ pub async fn update(
 }
 
 /// `DELETE /tmf-api/productInventory/v4/product/{id}`: the customer has it no longer.
-///
-/// # Errors
-/// 404 `unknown_resource`, and those of [`create`].
 pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let id = ids::of_path(&request)?;
     let known = find(&request, &core, &id).await?.filter(Resource::exists);
@@ -108,9 +102,6 @@ pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpR
 }
 
 /// `GET /tmf-api/productInventory/v4/product/{id}`
-///
-/// # Errors
-/// 404 `unknown_resource`, those of the call and the store.
 pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let query = ResourceQuery::read(request.query_string())?;
     let id = ids::of_path(&request)?;
@@ -119,9 +110,6 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
 }
 
 /// `GET /tmf-api/productInventory/v4/product`: those of a customer, or those that were told of last.
-///
-/// # Errors
-/// Those of the query, the call and the store.
 pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let mut query = ResourceQuery::read(request.query_string())?;
     let mut found = Vec::new();

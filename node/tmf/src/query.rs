@@ -113,9 +113,6 @@ impl ResourceQuery {
 
     /// The parties that the first of these attributes names; `None`: the query has none of them. The condition is removed, because a
     /// customer's resource may name another id or spelling.
-    ///
-    /// # Errors
-    /// 400 `bad_query` for too many.
     pub fn take_parties(&mut self, names: &[&str]) -> Result<Option<Vec<CustomerId>>, Problem> {
         let Some(name) = names.iter().find(|name| !self.wanted(name).is_empty()) else { return Ok(None) };
         let parties: Vec<CustomerId> =

@@ -74,9 +74,6 @@ pub async fn create(
 }
 
 /// `GET /tmf-api/recommendationManagement/v4/queryProductRecommendation/{id}`
-///
-/// # Errors
-/// 404 `unknown_resource`, those of the call and the store.
 pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let query = ResourceQuery::read(request.query_string())?;
     let id = ids::of_path(&request)?;
@@ -87,9 +84,6 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
 }
 
 /// `GET /tmf-api/recommendationManagement/v4/queryProductRecommendation`: those of a customer, or the latest.
-///
-/// # Errors
-/// Those of the query, the call and the store.
 pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let mut query = ResourceQuery::read(request.query_string())?;
     let mut found = Vec::new();

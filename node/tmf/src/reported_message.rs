@@ -105,9 +105,6 @@ async fn holder_of(core: &Core, who: &Receiver, address: Option<String>) -> Resu
 }
 
 /// The customer last sent to at an address or who has it as an id, else the address's own holder.
-///
-/// # Errors
-/// Those of the store and the calls.
 pub async fn holder_at(core: &Core, address: &str) -> Result<CustomerId, Problem> {
     let playbook = core.node.require_playbook()?.playbook;
     let (address, _) = playbook.normalize_address(address);

@@ -125,9 +125,6 @@ pub fn is_customer(holder: &CustomerId) -> bool {
 }
 
 /// Refuses a resource that is too large to store. Called before it has any effect.
-///
-/// # Errors
-/// 413 `body_too_large`.
 pub fn check_size(resource: &impl Serialize) -> Result<(), Problem> {
     if encode(resource).len() <= RESOURCE_BYTES_MAX {
         return Ok(());

@@ -134,9 +134,6 @@ fn is_browser_at_root(request: &ServiceRequest) -> bool {
 }
 
 /// Whose token it is: one of the store's, or one that a provider of single sign-on has signed.
-///
-/// # Errors
-/// Why it opens nothing.
 pub async fn identify(core: &Core, secret: &str) -> Result<Arc<KnownToken>, TokenError> {
     let is_signed = || secret.matches('.').count() == 2;
     match (core.access.check(secret), &core.sign_on) {
@@ -160,9 +157,6 @@ pub fn complete(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> 
 }
 
 /// Lets a request pass to its route, if its sender has the right that the route needs and it is within the route's limits.
-///
-/// # Errors
-/// None of its own.
 pub async fn pass_right(
     route: &'static Route,
     mut request: ServiceRequest,
@@ -207,9 +201,6 @@ pub fn require(caller: &Caller, right: Right) -> Result<(), Problem> {
 }
 
 /// Refuses a caller who is bound to other channels.
-///
-/// # Errors
-/// 403 `forbidden`, with the channels.
 pub fn require_channel(caller: &Caller, channel: &str) -> Result<(), Problem> {
     if caller.may_use(channel) {
         return Ok(());

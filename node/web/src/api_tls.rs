@@ -51,9 +51,6 @@ struct ApiCredentials {
 
 impl ApiTls {
     /// The certificates that the options name; `None`: callers speak without.
-    ///
-    /// # Errors
-    /// [`NodeError::Options`] with the file.
     pub fn of(options: &NodeOptions) -> Result<Option<ApiTls>, NodeError> {
         let (Some(certificate), Some(key)) = (&options.http_tls_certificate, &options.http_tls_key) else {
             return Ok(None);

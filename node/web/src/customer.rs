@@ -18,9 +18,6 @@ use std::path::PathBuf;
 
 /// Everything known of a customer. Asking first makes every answer about the past follow the customer's last
 /// turn.
-///
-/// # Errors
-/// Those of the call.
 pub async fn load_view(core: &Core, customer: &CustomerId) -> Result<(Origin, Box<CustomerView>), Problem> {
     let answer = core.router.call(customer, Command::View, Priority::Care).await?;
     let origin = Origin::from(&answer);

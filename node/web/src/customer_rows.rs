@@ -56,9 +56,6 @@ impl CustomerRows {
     }
 
     /// A page of contacts. A contact changed after a merge has a newer row under the customer's own id.
-    ///
-    /// # Errors
-    /// The store's.
     pub async fn contacts(&self, store: &dyn Store, page: &Page) -> Result<RowPage<ContactRow>, StoreError> {
         let mut pages = Vec::with_capacity(self.ids.len());
         for id in &self.ids {
@@ -68,9 +65,6 @@ impl CustomerRows {
     }
 
     /// A page of decisions.
-    ///
-    /// # Errors
-    /// The store's.
     pub async fn decisions(
         &self,
         store: &dyn Store,

@@ -44,9 +44,6 @@ pub struct SubjectKey(Vec<u8>);
 
 impl SubjectKey {
     /// Reads it, or makes it.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn read(store: &dyn Store) -> Result<SubjectKey, StoreError> {
         Ok(SubjectKey(SecretKey::new(secret_key::SUBJECTS).get(store).await?.to_vec()))
     }
@@ -67,9 +64,6 @@ pub fn is_kept(router: &Router, kind: FactKind) -> bool {
 }
 
 /// Writes a record's fact, if a feed lists its kind.
-///
-/// # Errors
-/// Those of the turn.
 pub async fn record(router: &Router, record: JournalRecord) -> Result<(), CallError> {
     if is_kept(router, record.kind()) { write(router, record).await } else { Ok(()) }
 }
@@ -85,9 +79,6 @@ pub(crate) async fn record_revocation(core: &Core, token: &str, ends_at: Timesta
 }
 
 /// Records an erasure, for the journal and for Parquet feeds, before it begins: afterwards the customer's other ids are gone. Returns their hashes; none without a journal.
-///
-/// # Errors
-/// 409 `no_journal_key`, and those of the turn.
 pub async fn begin_erasure(core: &Core, ids: &[CustomerId]) -> Result<Vec<Name>, Problem> {
     let hashed = |hash: &dyn Fn(&str) -> Name| {
         Vec::from_iter(BTreeSet::from_iter(ids.iter().map(|id| hash(id.as_str()))))
@@ -113,9 +104,6 @@ pub async fn begin_erasure(core: &Core, ids: &[CustomerId]) -> Result<Vec<Name>,
 }
 
 /// Marks the ids with these hashes as erased in this store. A replay then spares a customer who has registered under one of them since.
-///
-/// # Errors
-/// Those of the store.
 pub async fn complete_erasure(core: &Core, hashes: &[Name]) -> Result<(), StoreError> {
     let now_ms = (core.clock)().ms();
     let row = |hash: &Name| {
@@ -130,18 +118,12 @@ pub async fn complete_erasure(core: &Core, hashes: &[Name]) -> Result<(), StoreE
 }
 
 /// Whether this store has erased the id with this hash since a time.
-///
-/// # Errors
-/// Those of the store.
 pub async fn is_erased_since(core: &Core, hash: &str, since: Timestamp) -> Result<bool, StoreError> {
     let rows = core.store.rows(RowRange::one(&partition(hash), ERASED), (core.clock)().ms()).await?;
     Ok(rows.first().is_some_and(|row| row.version / 1_000 + CLOCKS_DIFFER_MS >= since.ms()))
 }
 
 /// This node's key.
-///
-/// # Errors
-/// 409 `no_journal_key`.
 pub fn key_of(core: &Core) -> Result<JournalKey<'_>, Problem> {
     core.options.journal_key.as_deref().map(JournalKey).ok_or_else(|| {
         let detail = "the journal records erasures, and this node has no journal_key to hash ids with; nothing was erased";

@@ -139,9 +139,6 @@ pub struct Parts {
 
 impl Core {
     /// The core, and the writer of its audit log for [`jobs::start`].
-    ///
-    /// # Errors
-    /// [`NodeError::Options`].
     pub fn new(parts: Parts) -> Result<(Core, AuditWriter), NodeError> {
         let Parts { options, node, store, clock, jobs, routes, states, is_loopback } = parts;
         let bounds = CallBounds {
@@ -187,9 +184,6 @@ impl Core {
     }
 
     /// Refuses a URL whose host is not in `allowed_hosts`.
-    ///
-    /// # Errors
-    /// 403 `host_not_allowed`.
     pub fn require_allowed_host(&self, url: &str) -> Result<(), Problem> {
         let place = Place::of_url(url);
         self.outbound.options().allowlist.check(&place).map_err(|refusal| {
@@ -262,9 +256,6 @@ pub fn allowlist(options: &NodeOptions) -> Allowlist {
 }
 
 /// The node's name as the value of the header [`NODE`].
-///
-/// # Errors
-/// [`NodeError::Options`].
 pub fn node_header(options: &NodeOptions) -> Result<HeaderValue, NodeError> {
     HeaderValue::from_str(&options.node_id).map_err(|error| NodeError::Options(format!("node_id: {error}")))
 }

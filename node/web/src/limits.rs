@@ -90,9 +90,6 @@ impl Limits {
     }
 
     /// Checks the query, and receives and checks the body. The handler then reads the body as if it had not been touched.
-    ///
-    /// # Errors
-    /// 400 `bad_query`, those of [`ShapeCheck::scan`] and of [`crate::request::read_body`].
     pub(crate) async fn enforce(self, core: &Core, request: &mut ServiceRequest) -> Result<(), Problem> {
         self.check_query(request.query_string())?;
         let Some((bytes_max, mut shape)) = self.body.resolve(&core.options) else { return Ok(()) };

@@ -19,9 +19,6 @@ impl LongWork {
     }
 
     /// Does `work` when its turn comes.
-    ///
-    /// # Errors
-    /// 500 `internal` when it panics.
     pub async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,

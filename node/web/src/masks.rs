@@ -59,9 +59,6 @@ impl TagMask {
     }
 
     /// Refuses a rule that selects persons by a hidden tag: who matches it would reveal the tag.
-    ///
-    /// # Errors
-    /// 403 `forbidden`.
     pub fn check_rule(&self, rule: &Rule) -> Result<(), Problem> {
         match self.declared(rule.reads_tags()).find(|tag| self.hides(tag)) {
             None => Ok(()),

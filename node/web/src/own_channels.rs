@@ -11,9 +11,6 @@ use crate::error::Problem;
 use actors::base::customer_id::CustomerId;
 
 /// Refuses a report about something of another channel. What the customer does not know is the customer's to refuse.
-///
-/// # Errors
-/// 403 `forbidden`, those of the call and the store.
 pub async fn check_report(
     core: &Core,
     caller: &Caller,

@@ -86,9 +86,6 @@ impl<'a> RowWrites<'a> {
 }
 
 /// The first `limit` rows of a partition whose keys have a prefix.
-///
-/// # Errors
-/// Those of the store.
 pub async fn with_prefix(
     core: &Core,
     partition: &str,
@@ -110,9 +107,6 @@ pub async fn with_prefix(
 }
 
 /// The shared rows that name these customers, in partitions with this prefix.
-///
-/// # Errors
-/// Those of the store.
 pub async fn shared(core: &Core, ids: &[CustomerId], prefix: &str) -> Result<Vec<Row>, StoreError> {
     let (prefix, mut rows) = (format!("{REFERENCE}{prefix}"), Vec::new());
     for id in ids {
@@ -158,9 +152,6 @@ pub fn encode(value: &impl Serialize) -> Vec<u8> {
 }
 
 /// The inverse of [`encode`].
-///
-/// # Errors
-/// [`StoreError::Corrupt`].
 pub fn decode<T: DeserializeOwned>(row: &Row) -> Result<T, StoreError> {
     serde_json::from_slice(&row.value).map_err(|error| unreadable(&row.key, &error.to_string()))
 }
@@ -179,9 +170,6 @@ impl Upgrade {
     }
 
     /// Runs `work` unless some node has completed it. Several nodes may run it at once.
-    ///
-    /// # Errors
-    /// Those of the store and of `work`.
     pub async fn ensure(
         &self,
         core: &Core,

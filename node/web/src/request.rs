@@ -265,9 +265,6 @@ fn too_large(bytes_max: usize) -> Problem {
 }
 
 /// Reads what a body says: beside the threads that answer, if it is not a small one.
-///
-/// # Errors
-/// Those of `read`.
 pub async fn read_apart<T: Send + 'static>(
     core: &Core,
     body: Bytes,
@@ -338,17 +335,11 @@ pub async fn read_object<T: DeserializeOwned + Send + 'static>(
 }
 
 /// Bytes as a JSON object of the given shape.
-///
-/// # Errors
-/// As [`read_object`].
 pub fn parse_object<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, Problem> {
     Ok(strict::object(body, "")?)
 }
 
 /// Bytes as a JSON list of objects of the given shape; `None` when there are more than `items_max`.
-///
-/// # Errors
-/// As [`read_object`].
 pub fn parse_list<T: DeserializeOwned>(body: &[u8], items_max: usize) -> Result<Option<Vec<T>>, Problem> {
     let Some(items) = strict::items(body, items_max)? else { return Ok(None) };
     let items = items.into_iter().enumerate();
@@ -370,9 +361,6 @@ pub fn json_code(error: &JsonError) -> &'static str {
 /// The customer named in `/v1/customers/{id}/...`.
 ///
 /// Read from the path as it was sent, so that an id may hold any letter, a slash included, as `%2F`.
-///
-/// # Errors
-/// 400 `bad_customer_id`.
 pub fn customer_id(request: &HttpRequest) -> Result<CustomerId, Problem> {
     id_at(request, 3).ok_or_else(|| {
         Problem::bad(
@@ -383,9 +371,6 @@ pub fn customer_id(request: &HttpRequest) -> Result<CustomerId, Problem> {
 }
 
 /// The alias named in `/v1/customers/{id}/aliases/{alias}`, read as the customer is.
-///
-/// # Errors
-/// 400 `bad_alias`.
 pub fn alias_id(request: &HttpRequest) -> Result<CustomerId, Problem> {
     id_at(request, 5).ok_or_else(|| {
         Problem::bad("bad_alias", "an alias must be 1 to 128 bytes of UTF-8 without control characters")
@@ -397,9 +382,6 @@ fn id_at(request: &HttpRequest, place: usize) -> Option<CustomerId> {
 }
 
 /// The id of a contact, a decision or a playbook in the path. `place` counts the segments of the path.
-///
-/// # Errors
-/// 400 `bad_id`, naming `what`.
 pub fn path_id(request: &HttpRequest, place: usize, what: &str) -> Result<String, Problem> {
     let fits = |id: &String| (1..=ID_BYTES_MAX).contains(&id.len()) && !id.chars().any(char::is_control);
     segment(request, place).filter(fits).ok_or_else(|| {

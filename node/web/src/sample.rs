@@ -18,9 +18,6 @@ const LOOK_MAX: Duration = Duration::from_millis(600);
 const PAGE: usize = 200;
 
 /// Has `note` look at customer after customer until the time is over. Returns the share of all customers that it has seen.
-///
-/// # Errors
-/// Those of the store.
 pub async fn look<T: Send + 'static>(
     core: &Core,
     playbook: &Arc<Playbook>,
@@ -31,9 +28,6 @@ pub async fn look<T: Send + 'static>(
 }
 
 /// The same for another time.
-///
-/// # Errors
-/// Those of the store.
 pub async fn look_for<T: Send + 'static>(
     core: &Core,
     time: Duration,

@@ -29,9 +29,6 @@ use storage::{StoredCustomer, WalkPage};
 
 /// Reads one page of the store and describes each customer in it. Returns the descriptions, the number of customers, and the cursor of
 /// the next page.
-///
-/// # Errors
-/// Those of the store.
 pub async fn scan_page<T: Send + 'static>(
     core: &Core,
     scan: ScanPage,
@@ -42,9 +39,6 @@ pub async fn scan_page<T: Send + 'static>(
 
 /// The same with one value that `visit` adds each customer to. It runs on no thread that serves others, at a pace that yields to live
 /// traffic.
-///
-/// # Errors
-/// Those of the store.
 pub async fn fold_page<S: Send + 'static>(
     core: &Core,
     scan: ScanPage,
@@ -85,9 +79,6 @@ pub fn open_customer(id: &str, stored: &StoredCustomer) -> Option<Customer> {
 }
 
 /// A segment as a rule.
-///
-/// # Errors
-/// 422 `bad_segment`.
 pub fn read_segment(text: &str, active: &Active) -> Result<Rule, Problem> {
     let unclear =
         |why| Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "bad_segment", format!("segment: {why}"));

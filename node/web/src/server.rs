@@ -29,9 +29,6 @@ const IDLE_CONNECTION_MAX: Duration = Duration::from_secs(75);
 const BACKLOG: u32 = 1024;
 
 /// Serves the routes to whom the gate lets pass.
-///
-/// # Errors
-/// [`NodeError::Listen`].
 pub fn serve_http(
     options: &NodeOptions,
     listener: TcpListener,

@@ -72,9 +72,6 @@ impl ThreadGate {
 }
 
 /// Hands a request to the routes, or answers it while there is nothing that they could work with.
-///
-/// # Errors
-/// None of its own.
 pub async fn pass_gate(
     mut request: ServiceRequest,
     next: Next<impl MessageBody + 'static>,

@@ -109,9 +109,6 @@ impl Cql {
     }
 
     /// One statement that can be repeated: a busy server does not take every one in time.
-    ///
-    /// # Errors
-    /// What the server has against it.
     pub fn put(&self, text: &str) -> Result<(), String> {
         until("the server to take a statement", || {
             let error = self.runtime.block_on(self.session.query_unpaged(text, ())).err();

@@ -23,9 +23,6 @@ pub fn position_of(place: usize) -> FilePosition {
 }
 
 /// The playbook, without an id, with those of the offers that fit. Each comes with its id, as it would be written under `offers`.
-///
-/// # Errors
-/// The mistakes of the playbook itself.
 pub fn compile_with_added(
     mut source: Source,
     offers: Vec<(Name, Node)>,

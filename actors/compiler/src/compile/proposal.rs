@@ -24,9 +24,6 @@ pub struct SoundProposal {
 }
 
 /// Compiles the playbook in force with the offers of these files for those that the partner has there.
-///
-/// # Errors
-/// Every mistake that the proposal makes.
 pub fn propose(
     partner: &str,
     mut in_force: Source,

@@ -14,9 +14,6 @@ use playbook::base::value::Name;
 
 impl Customer {
     /// Sends what a step of a journey writes, and keeps what it is written from as long as it waits.
-    ///
-    /// # Errors
-    /// As [`Customer::send_message`].
     pub(super) fn write_message(
         &mut self,
         message: &MessageToSend,

@@ -44,9 +44,6 @@ impl Customer {
     }
 
     /// The question as it would be decided first: in the playbook's words, and for one channel.
-    ///
-    /// # Errors
-    /// What a turn would refuse as well.
     pub fn first_request(
         &self,
         asked: &DecisionRequest,

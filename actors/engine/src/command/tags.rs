@@ -174,9 +174,6 @@ impl Customer {
 
 /// Neither so far ahead that clocks can't explain it, nor so old that a unit must have been mistaken. The refusal names
 /// `field`.
-///
-/// # Errors
-/// `time_in_future`, `time_too_old`.
 pub fn plausible_time(field: &str, at: Timestamp, now: Timestamp) -> Result<(), CommandError> {
     if at.since_ms(now) > FUTURE_MAX_MS {
         return Err(CommandError {
@@ -194,9 +191,6 @@ pub fn plausible_time(field: &str, at: Timestamp, now: Timestamp) -> Result<(), 
 }
 
 /// A tag that the playbook has.
-///
-/// # Errors
-/// `unknown_tag`.
 pub fn declared_tag<'a>(playbook: &'a Playbook, id: &str) -> Result<&'a Tag, CommandError> {
     playbook.tag(id).ok_or_else(|| CommandError {
         code: "unknown_tag",

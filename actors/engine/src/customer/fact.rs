@@ -277,9 +277,6 @@ pub fn append_outcome_changes(bodies: &mut Vec<u8>, changes: &[OutcomeChange]) {
 }
 
 /// Reads what [`append_outcome_changes`] wrote. Turns of earlier releases have none.
-///
-/// # Errors
-/// [`Unreadable`] when it is damaged.
 pub fn outcome_changes(bodies: &[u8]) -> Result<Vec<OutcomeChange>, Unreadable> {
     let wrong = |error| Unreadable::new("facts", error);
     let mut input = msgpack::Reader::new(bodies);
@@ -300,9 +297,6 @@ pub struct ToldFact<Fields> {
 }
 
 /// Reads what [`encode`] wrote; `personal` is empty for a customer who was erased.
-///
-/// # Errors
-/// [`Unreadable`] when it is damaged.
 pub fn decode<Fields: for<'de> Deserialize<'de>>(
     bodies: &[u8],
     personal: &[u8],

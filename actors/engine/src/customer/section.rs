@@ -26,9 +26,6 @@ pub trait SectionFormat: Default + PartialEq {
     fn read_form(section: &SectionBytes) -> Result<Self, Unreadable>;
 
     /// Looks at everything inside, where [`SectionFormat::read_form`] puts that off.
-    ///
-    /// # Errors
-    /// As [`SectionFormat::read_form`].
     fn check_form(&self) -> Result<(), Unreadable> {
         Ok(())
     }

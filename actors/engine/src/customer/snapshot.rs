@@ -121,9 +121,6 @@ impl Snapshot {
     }
 
     /// As [`check`](Self::check), for what is kept under any id: a customer, or an alias of one.
-    ///
-    /// # Errors
-    /// As [`check`](Self::check).
     pub fn check_entry(bytes: Arc<[u8]>) -> Result<Self, Unreadable> {
         match bytes.first() {
             Some(&ALIAS_VERSION) => Alias::decode(&bytes).map(|_| Snapshot(bytes)),

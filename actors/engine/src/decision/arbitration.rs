@@ -257,9 +257,6 @@ pub fn value(case: &Case<'_>, offer: &Offer) -> Result<f64, ExclusionReason> {
 }
 
 /// The same by facts alone, which have the offer at hand.
-///
-/// # Errors
-/// As [`value`].
 pub fn value_by(facts: &CaseFacts<'_>, offer: &Offer) -> Result<f64, ExclusionReason> {
     let Some(formula) = &offer.value else { return Ok(0.0) };
     let facts = PlanFacts::of(offer, formula, facts);

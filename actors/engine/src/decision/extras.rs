@@ -7,9 +7,6 @@ use playbook::Extras;
 use playbook::layers::Layer;
 
 /// Whether the offer passes what it declares for this layer.
-///
-/// # Errors
-/// The reason why the offer leaves.
 pub fn check(layer: Layer, extras: &Extras, facts: &CaseFacts<'_>) -> Result<(), ExclusionReason> {
     match layer {
         Layer::Eligible => Ok(()),

@@ -263,9 +263,6 @@ impl<'a> Case<'a> {
     }
 
     /// Takes one offer through the stages. Holdout comes last, so that a control group's ghost has passed all the others.
-    ///
-    /// # Errors
-    /// The reason why it left.
     pub fn screen(&self, offer: &'a Offer) -> Result<(), ExclusionReason> {
         self.passes_validity_and_consent(offer)?;
         self.passes_choice(offer)?;
@@ -280,9 +277,6 @@ impl<'a> Case<'a> {
     }
 
     /// Validity, holds, consent, the address, calendar and pauses. Reads of the offer its channels, purpose, validity and campaign.
-    ///
-    /// # Errors
-    /// The reason why it left.
     pub fn passes_validity_and_consent(&self, offer: &'a Offer) -> Result<(), ExclusionReason> {
         self.valid(offer)?;
         if self.hold_of_many(offer).is_some() {
@@ -312,9 +306,6 @@ impl<'a> Case<'a> {
     }
 
     /// Whether the question is about the offer. Reads of the offer its id and use case, by which no class is made.
-    ///
-    /// # Errors
-    /// That it is about others.
     pub fn passes_choice(&self, offer: &Offer) -> Result<(), ExclusionReason> {
         let use_case = offer.use_case().map(|it| &it.id);
         match self.facts.request.about.as_ref().is_none_or(|about| about.includes(&offer.id, use_case)) {
@@ -353,9 +344,6 @@ impl<'a> Case<'a> {
     }
 
     /// Whether the offer's text for the channel can be told. Reads of the offer its title, content and variants.
-    ///
-    /// # Errors
-    /// That it can't.
     pub fn passes_text(&self, offer: &Offer) -> Result<(), ExclusionReason> {
         check_text(self, offer, &Voice::of(&self.facts)).map_err(|_| ExclusionReason::NoText)
     }

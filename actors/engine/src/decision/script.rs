@@ -106,9 +106,6 @@ fn title(offer: &Offer, known: &TemplateWords<'_>, voice: &Voice<'_>) -> Result<
 
 /// Whether the offer can be told in the channel. One without content is told by its title; what we send ourselves never is by
 /// its id.
-///
-/// # Errors
-/// Why not.
 pub fn check_text(case: &Case<'_>, offer: &Offer, voice: &Voice<'_>) -> Result<(), UntoldText> {
     let request = case.facts.request;
     let leaves = request.delivery.leaves();

@@ -12,9 +12,6 @@ pub use read::{ReadError, Reader};
 use serde::{Deserialize, Serialize};
 
 /// Reads the first value of `bytes`; what follows it is ignored.
-///
-/// # Errors
-/// As [`Reader::read`].
 pub fn from_slice<'de, T: Deserialize<'de>>(bytes: &'de [u8]) -> Result<T, ReadError> {
     Reader::new(bytes).read()
 }

@@ -44,9 +44,6 @@ impl ExprType {
 }
 
 /// The tree as a condition.
-///
-/// # Errors
-/// Every fault in it.
 pub fn condition(tree: &RuleTree, scope: &Scope<'_>) -> Result<Expr, Vec<Fault>> {
     let mut checker = Checker { scope, faults: Vec::new() };
     let expr = checker.wanting(tree, ExprType::Bool);
@@ -54,9 +51,6 @@ pub fn condition(tree: &RuleTree, scope: &Scope<'_>) -> Result<Expr, Vec<Fault>>
 }
 
 /// The tree as a formula.
-///
-/// # Errors
-/// Every fault in it.
 pub fn formula(tree: &RuleTree, scope: &Scope<'_>, wanted: ExpectedType) -> Result<Expr, Vec<Fault>> {
     let mut checker = Checker { scope, faults: Vec::new() };
     let expr = match wanted {

@@ -60,9 +60,6 @@ pub async fn sign_in<E: Entries>(
 }
 
 /// Makes a previous id an id of a customer, and merges a known customer who has it. For trusted callers.
-///
-/// # Errors
-/// As [`sign_in`], but for `alias_is_customer`.
 pub async fn link_previous_id<E: Entries>(
     entries: &E,
     customer: &CustomerId,

@@ -38,9 +38,6 @@ impl Default for Fallbacks {
 
 impl Region {
     /// Decides without a turn, by what can be read until a moment. Names the customer, whose alias may have been asked about.
-    ///
-    /// # Errors
-    /// What a turn would refuse as well.
     pub async fn decide_without_turn(
         &self,
         asked: &CustomerId,

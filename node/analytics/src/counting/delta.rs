@@ -177,9 +177,6 @@ impl Submission {
 
     /// Submits the delta for the next round, unless that was done. Returns the progress once the log's position has moved, by this
     /// delta or by another node's.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn offer(&mut self, store: &dyn Store, now: Timestamp) -> Result<Option<Progress>, StoreError> {
         let progress = Progress::of_totals(store).await?;
         if !self.stretch.follows(&progress) {

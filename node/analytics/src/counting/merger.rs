@@ -65,9 +65,6 @@ pub struct Merger {
 impl Merger {
     /// Goes on from what is stored: moves the counts of an earlier release, and completes an interrupted round. `None`: another
     /// merger came between.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn begin(
         store: Arc<dyn Store>,
         reports_days: u32,
@@ -106,9 +103,6 @@ impl Merger {
     }
 
     /// Runs a round with the deltas that wait. The logs learn that the next one follows after `pause`.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn merge(&mut self, pause: Duration, now: Timestamp) -> Result<Merged, StoreError> {
         let (delta, deltas) = self.read_inbox(None).await?;
         if deltas.is_empty() {

@@ -35,9 +35,6 @@ pub struct Progress {
 
 impl Progress {
     /// The stored state; `None` until a merger has started.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn read(store: &dyn Store) -> Result<Option<Progress>, StoreError> {
         store.rows(RowRange::one(PARTITION, KEY), ANY_AGE).await?.first().map(decode).transpose()
     }
@@ -62,9 +59,6 @@ impl Progress {
     }
 
     /// The time up to which the facts of all logs are counted.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn counted_until(&self, store: &dyn Store) -> Result<Option<Time>, StoreError> {
         let logs = store.fact_logs().await?;
         let behind = logs.iter().filter(|info| self.position(info.log).unwrap_or(0) < info.last_us);

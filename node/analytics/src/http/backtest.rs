@@ -63,9 +63,6 @@ pub async fn begin(
 }
 
 /// `GET /v1/backtests/{id}`
-///
-/// # Errors
-/// 404 `no_backtest`.
 pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let id = request::path_id(&request, 3, "the backtest's id")?;
     let run = core.state::<Backtests>().get(&id).ok_or_else(|| {

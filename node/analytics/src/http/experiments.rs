@@ -22,9 +22,6 @@ use storage::WalkPlace;
 const PAGE_ROWS: usize = 20_000;
 
 /// `GET /v1/experiments/{id}/report`
-///
-/// # Errors
-/// 404 `no_playbook`, `unknown_experiment`; 400 `unknown_arm`, `bad_cursor`; those of the store.
 pub async fn report(
     request: HttpRequest,
     core: web::Data<Core>,

@@ -52,9 +52,6 @@ pub async fn report(
 }
 
 /// `GET /v1/kpis`
-///
-/// # Errors
-/// 400 `bad_date`, `bad_by`; those of the store.
 pub async fn kpis(core: web::Data<Core>, query: web::Query<KpisQuery>) -> Result<HttpResponse, Problem> {
     let by = query.by.as_deref().unwrap_or(KpisBy::Day.word());
     let by = KpisBy::ALL.into_iter().find(|one| one.word() == by).ok_or_else(|| {
@@ -82,9 +79,6 @@ pub async fn kpis(core: web::Data<Core>, query: web::Query<KpisQuery>) -> Result
 }
 
 /// `GET /v1/overview`
-///
-/// # Errors
-/// 400 `bad_date`; those of the store.
 pub async fn overview(
     core: web::Data<Core>,
     query: web::Query<OverviewQuery>,
@@ -95,9 +89,6 @@ pub async fn overview(
 }
 
 /// `GET /v1/leads`
-///
-/// # Errors
-/// 400 `bad_date`; those of the store.
 pub async fn leads(core: web::Data<Core>, query: web::Query<LeadsQuery>) -> Result<HttpResponse, Problem> {
     let (from, to) = days_asked(&core, query.from.as_deref(), query.to.as_deref())?;
     let counted_until = Progress::of_totals(&*core.store).await?.counted_until(&*core.store).await?;

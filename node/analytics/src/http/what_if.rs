@@ -36,9 +36,6 @@ pub async fn begin(
 }
 
 /// `GET /v1/what-ifs/{id}`
-///
-/// # Errors
-/// 404 `unknown_what_if`.
 pub async fn show(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -48,9 +45,6 @@ pub async fn show(
 }
 
 /// `DELETE /v1/what-ifs/{id}`
-///
-/// # Errors
-/// 404 `unknown_what_if`.
 pub async fn stop(
     request: HttpRequest,
     core: web::Data<Core>,

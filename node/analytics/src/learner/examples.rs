@@ -51,9 +51,6 @@ pub struct Examples {
 
 impl Examples {
     /// One example for each decision among the entries, in a pseudo-random order. Erased customers have none.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn read(
         &mut self,
         store: &dyn Store,
@@ -99,9 +96,6 @@ impl Examples {
     }
 
     /// What the examples teach, as far as their tags fit into memory. Those that are new to the active table judge it first.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn lessons(
         &mut self,
         store: &dyn Store,

@@ -56,9 +56,6 @@ struct HistoryStep {
 
 impl Histories {
     /// Adds the turns that are new in the sample. Starts over when turns have left it, or a new one is older than those it has.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn follow(
         &mut self,
         store: &dyn Store,
@@ -130,9 +127,6 @@ impl Histories {
     }
 
     /// A new policy; `None`: too little is new.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn learn(
         &mut self,
         store: &dyn Store,

@@ -87,9 +87,6 @@ pub struct ModelPlace<'a> {
 
 impl TrainedModel {
     /// Reads LightGBM's text or XGBoost's JSON.
-    ///
-    /// # Errors
-    /// What is wrong, and what to do.
     pub fn read(text: &str, options: ReadOptions) -> Result<TrainedModel, String> {
         let mut model = match text.trim_start_matches('\u{feff}').trim_start() {
             text if text.starts_with('{') => xgboost::read(text, options)?,

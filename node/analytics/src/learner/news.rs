@@ -139,9 +139,6 @@ pub fn ripe_at(offer: &Offer, channel: &str, direction: Direction, shown_at: Tim
 }
 
 /// A decision's row; `None`: it has expired, its customer was erased, or nobody can read it, which must not end all learning.
-///
-/// # Errors
-/// Those of the store.
 pub async fn logged(
     store: &dyn Store,
     customer: &str,

@@ -148,9 +148,6 @@ pub fn hour_key(hour: i64) -> String {
 }
 
 /// Stores the rows of the candidates that are sampled, and returns what all of them add to the counts. Safe to repeat.
-///
-/// # Errors
-/// Those of the store.
 pub async fn store_rows(
     store: &dyn Store,
     candidates: &[Candidate],
@@ -204,9 +201,6 @@ pub struct Sample {
 impl Sample {
     /// The matured entries of the window, and all entries of contact histories. With `trials_ms`, the length of the outcome window,
     /// the matured trials instead.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn read(
         &mut self,
         store: &dyn Store,

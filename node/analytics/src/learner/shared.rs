@@ -25,9 +25,6 @@ impl LearnerState {
 }
 
 /// Stores a table before anybody decides by it: a replay has to find it.
-///
-/// # Errors
-/// Those of the store.
 pub async fn store_table(
     store: &dyn Store,
     table: &InteractionTable,

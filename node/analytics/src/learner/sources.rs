@@ -37,9 +37,6 @@ pub enum Source {
 }
 
 /// The candidates for the sample among these turns.
-///
-/// # Errors
-/// Those of the store.
 pub async fn candidates(
     store: &dyn Store,
     turns: &[StoredFacts],
@@ -137,9 +134,6 @@ impl Source {
     }
 
     /// The decision that it is about. That is the first of several that presented the same offer.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn decision(
         self,
         store: &dyn Store,

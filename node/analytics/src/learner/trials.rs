@@ -37,9 +37,6 @@ pub struct Trials {
 
 impl Trials {
     /// The model of these entries; `None`: the objective is not incremental, or no trial has matured.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn learn(
         &mut self,
         store: &dyn Store,

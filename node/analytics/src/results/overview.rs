@@ -20,9 +20,6 @@ use storage::{Store, StoreError};
 const MONTHS: usize = 12;
 
 /// The overview of a period such as `2026-03`, or of this month.
-///
-/// # Errors
-/// 400 `bad_date`, those of the store.
 pub async fn overview_of(
     store: &dyn Store,
     period: Option<&str>,

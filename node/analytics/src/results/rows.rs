@@ -67,9 +67,6 @@ pub async fn groups_of(
 }
 
 /// What happened on a day.
-///
-/// # Errors
-/// As [`groups_of`].
 pub async fn activity_of(store: &dyn Store, day: &str) -> Result<Option<Activity>, StoreError> {
     store
         .rows(RowRange::one(&activity_partition(day), ACTIVITY_KEY), ANY_AGE)

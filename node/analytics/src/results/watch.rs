@@ -66,9 +66,6 @@ pub struct DriftWatch(BTreeSet<[String; 3]>);
 
 impl DriftWatch {
     /// Tells of rates that left what they were, and of those that came back.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn look(&mut self, store: &dyn Store, today: Day) -> Result<(), StoreError> {
         let drifts = drifts_until(store, today).await?;
         metrics::set_drifted_rates(drifts.len());
@@ -95,9 +92,6 @@ impl Drop for DriftWatch {
 }
 
 /// Rates that left what they were in the week up to this day.
-///
-/// # Errors
-/// Those of the store.
 pub async fn drifts_until(store: &dyn Store, today: Day) -> Result<Vec<DriftAnswer>, StoreError> {
     let count = (NEW_DAYS + OLD_DAYS) as i32;
     let days = days_of(store, today.plus(1 - count), count).await?;
@@ -105,9 +99,6 @@ pub async fn drifts_until(store: &dyn Store, today: Day) -> Result<Vec<DriftAnsw
 }
 
 /// What happened on so many days, as far as anything did.
-///
-/// # Errors
-/// Those of the store.
 pub async fn days_of(
     store: &dyn Store,
     from: Day,
@@ -121,9 +112,6 @@ pub async fn days_of(
 }
 
 /// Stops the experiments of the playbook that are decided, or do harm, where their rule asks for it.
-///
-/// # Errors
-/// Those of the store and of holds.
 pub async fn stop_decided(
     store: &dyn Store,
     (node, holds): (&NodeState, &HoldRegistry),
@@ -153,9 +141,6 @@ pub async fn stop_decided(
 }
 
 /// Why an experiment is to stop by now; `None`: it is not.
-///
-/// # Errors
-/// Those of the store.
 pub async fn reason_to_stop(
     store: &dyn Store,
     experiment: &Experiment,

@@ -72,9 +72,6 @@ pub struct PreviewedStep {
 
 impl JourneyPreview {
     /// The customer, if one is named.
-    ///
-    /// # Errors
-    /// `bad_text`, `text_too_long`, also for the journey.
     pub fn customer(&self) -> Result<Option<CustomerId>, FieldError> {
         limits::check_name("journey", &self.journey, NAME_BYTES_MAX)?;
         limits::check_optional_name("customer", self.customer.as_deref(), NAME_BYTES_MAX)?;

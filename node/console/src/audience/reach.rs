@@ -84,9 +84,6 @@ pub fn question(visit: &Visit) -> ReachBody {
 }
 
 /// Samples `/v1/reach`.
-///
-/// # Errors
-/// The refusal of the API.
 pub async fn estimate(visit: &Visit, question: &ReachBody) -> Result<Sample, ApiRefusal> {
     let mut found = ReachPage::default();
     let (looked, _) = scan(REACH_PATIENCE, None, async |cursor| {

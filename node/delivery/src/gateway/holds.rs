@@ -149,9 +149,6 @@ impl HoldRegistry {
     }
 
     /// Reads the holds and lets this node go by them.
-    ///
-    /// # Errors
-    /// [`HoldError::Store`].
     pub async fn look(&self, node: &NodeState) -> Result<Arc<Holds>, HoldError> {
         Ok(self.go_by(self.document().peek_or_default().await?, node))
     }
@@ -176,9 +173,6 @@ impl HoldRegistry {
     }
 
     /// Holds everything, also where as many holds are set as can be. It takes the place of an operator's hold on everything.
-    ///
-    /// # Errors
-    /// [`HoldError::Store`].
     pub async fn hold_for_recovery(
         &self,
         reason: &str,
@@ -209,9 +203,6 @@ impl HoldRegistry {
     }
 
     /// Lets what a hold stopped go on.
-    ///
-    /// # Errors
-    /// As [`HoldRegistry::hold`]; [`HoldError::Unknown`].
     pub async fn release(&self, id: &str, node: &NodeState) -> Result<Hold, HoldError> {
         let mut edit = |holds: &mut Holds| {
             holds

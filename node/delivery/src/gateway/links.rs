@@ -97,9 +97,6 @@ impl MessageLinks {
     }
 
     /// Reads the end of a link's address; `None`: we have not written it.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn read(&self, text: &str) -> Result<Option<SignedLink>, StoreError> {
         Ok(SignedLink::read(text, self.key.get(&*self.store).await?))
     }

@@ -18,9 +18,6 @@ use node_web::{Core, reply, request};
 use std::collections::BTreeSet;
 
 /// `GET /v1/holds`
-///
-/// # Errors
-/// Those of the store.
 pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     Ok(reply::json(&HoldsAnswer::of(&*core.state::<HoldRegistry>().look(&core.node).await?)))
 }
@@ -85,9 +82,6 @@ pub async fn name_customers(
 }
 
 /// `DELETE /v1/holds/{hold}`
-///
-/// # Errors
-/// 404 `unknown_hold`, and those of the store.
 pub async fn release(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let hold = request::path_id(&request, 3, "hold")?;
     let released = core.state::<HoldRegistry>().release(&hold, &core.node).await?;

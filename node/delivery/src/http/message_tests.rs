@@ -108,10 +108,6 @@ pub async fn preview(
 }
 
 /// `POST /v1/customers/{id}/test-messages`: sends the message, and waits for what its gateway says.
-///
-/// # Errors
-/// 400 `bad_channel`, 404 `unknown_offer`, 422 `unknown_channel`, `no_adapter`, 429 `overloaded`, those of the request, the call
-/// and the store.
 pub async fn send(
     request: HttpRequest,
     core: web::Data<Core>,

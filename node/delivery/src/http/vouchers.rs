@@ -24,9 +24,6 @@ pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
 }
 
 /// `POST /v1/vouchers/{pool}/codes`
-///
-/// # Errors
-/// Those of the request and the store; 404 `unknown_pool`, 422 `pool_full`.
 pub async fn add(
     request: HttpRequest,
     core: web::Data<Core>,

@@ -43,9 +43,6 @@ pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
 }
 
 /// `POST /v1/feeds/{id}/replay`
-///
-/// # Errors
-/// Those of the request and the store; 404 `unknown_feed`, 410 `position_expired`, 409 `feed_moves`.
 pub async fn replay_from(
     request: HttpRequest,
     core: web::Data<Core>,

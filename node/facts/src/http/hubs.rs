@@ -9,18 +9,12 @@ use node_web::error::Problem;
 use node_web::{Core, reply, request};
 
 /// `GET /v1/hubs`
-///
-/// # Errors
-/// Those of the store.
 pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let hubs = hubs::all(&*core.store).await?.into_iter().map(|hub| answer(&core, hub)).collect();
     Ok(reply::json(&HubsAnswer { hubs }))
 }
 
 /// `DELETE /v1/hubs/{id}`
-///
-/// # Errors
-/// 404 `unknown_hub`, those of the store.
 pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let id = request::path_id(&request, 3, "the hub's id")?;
     let Some(hub) = hubs::remove(&*core.store, None, &id).await? else {

@@ -38,9 +38,6 @@ pub struct DeadLetters {
 
 impl DeadLetters {
     /// `read_from` is the topic that the records came from.
-    ///
-    /// # Errors
-    /// The settings don't fit together.
     pub fn new(config: &ClientConfig, source: &str, read_from: &str, topic: &str) -> KafkaResult<Self> {
         let mut config = config.clone();
         config

@@ -26,9 +26,6 @@ impl SourceMarks {
     }
 
     /// Up to where a partition was read; its beginning when nobody has.
-    ///
-    /// # Errors
-    /// The store did not answer.
     pub async fn load(&self, partition: i32) -> Result<ReadMark, StoreError> {
         let next = self.store.granted_total(&self.next_name(partition)).await?;
         let newest = self.store.granted_total(&self.newest_name(partition)).await?;
@@ -47,18 +44,12 @@ impl SourceMarks {
     }
 
     /// Notes the offsets behind the last records.
-    ///
-    /// # Errors
-    /// As [`SourceMarks::save_newest`].
     pub async fn save_next(&self, marks: &PartitionMarks) -> Result<(), StoreError> {
         let saving = marks.iter().map(|(id, mark)| self.raise(self.next_name(*id), mark.next));
         try_join_all(saving).await.map(|_| ())
     }
 
     /// The topic was made anew: its offsets begin again.
-    ///
-    /// # Errors
-    /// The store did not answer.
     pub async fn restart(&self, partition: i32) -> Result<(), StoreError> {
         let name = self.next_name(partition);
         let before = self.store.granted_total(&name).await?;

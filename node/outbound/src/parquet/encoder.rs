@@ -13,9 +13,6 @@ use std::io;
 use std::sync::Arc;
 
 /// Writes a whole file, compressed with Zstandard, and flushes it to the disk.
-///
-/// # Errors
-/// Those of the file.
 pub fn write(file: &File, columns: &[Column], groups: &mut dyn Iterator<Item = RowGroup>) -> io::Result<()> {
     encode(file, columns, groups).map_err(io::Error::other)?;
     file.sync_data()

@@ -20,9 +20,6 @@ const RULES: [(&str, &str); 3] =
     [("eligibility", "eligible"), ("applicability", "applicable"), ("suitability", "suitable")];
 
 /// A playbook, without an id, with what an edition has on sale.
-///
-/// # Errors
-/// The mistakes of the playbook itself.
 pub fn add_offerings(
     source: Source,
     edition: &Edition,

@@ -117,9 +117,6 @@ impl ResourceKind {
 }
 
 /// The id that a client has given, if any.
-///
-/// # Errors
-/// What an id has to be.
 pub fn given_id(id: Option<&Json>) -> Result<Option<&str>, String> {
     let fits = |id: &&str| (1..=ID_BYTES_MAX).contains(&id.len()) && !id.chars().any(char::is_control);
     let wrong = || format!("id must be a text of 1 to {ID_BYTES_MAX} bytes without control characters");

@@ -17,9 +17,6 @@ use node_web::{Core, reply, request};
 const TRIES_MAX: usize = 3;
 
 /// `GET /v1/playbooks/{id}/items/{section}/{item}`
-///
-/// # Errors
-/// 404 `unknown_playbook`, `files_not_kept`, `not_found`, those of the store.
 pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let id = request::path_id(&request, 3, "the playbook's id")?;
     let playbook = active_id(&core).filter(|_| id == "active").unwrap_or(id);
@@ -36,9 +33,6 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
 }
 
 /// `POST /v1/playbooks/edits`
-///
-/// # Errors
-/// 404 `files_not_kept`, 409 `item_exists`, `newer_playbook`, and those of `POST /v1/playbooks`.
 pub async fn post(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -49,9 +43,6 @@ pub async fn post(
 }
 
 /// `POST /v1/playbooks/edits/check`
-///
-/// # Errors
-/// As [`post`].
 pub async fn check(
     request: HttpRequest,
     core: web::Data<Core>,

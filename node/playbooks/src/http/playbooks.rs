@@ -75,9 +75,6 @@ pub struct Upload {
 }
 
 /// Validates a playbook, stores it with its author, and activates or schedules it.
-///
-/// # Errors
-/// As [`post`].
 pub async fn store(
     request: &HttpRequest,
     core: &web::Data<Core>,
@@ -242,9 +239,6 @@ async fn scheduled_entries(core: &Core) -> Result<Vec<ScheduledEntry>, PlaybookE
 }
 
 /// `POST /v1/playbooks/{id}/approve`
-///
-/// # Errors
-/// 404 `unknown_playbook`, 409 `own_playbook`, `needs_token`, those of the store.
 pub async fn approve(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -302,9 +296,6 @@ pub async fn approvals(core: &Core) -> Result<Approvals, PlaybookError> {
 }
 
 /// `GET /v1/playbooks`
-///
-/// # Errors
-/// Those of the store.
 pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let activations = core.store.activations().await?;
     let active = active_id(&core);
@@ -338,17 +329,11 @@ pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
 }
 
 /// `GET /v1/playbooks/scheduled`
-///
-/// # Errors
-/// Those of the store.
 pub async fn scheduled(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     Ok(reply::json(&ScheduledAnswer { scheduled: scheduled_entries(&core).await? }))
 }
 
 /// `DELETE /v1/playbooks/scheduled/{id}`
-///
-/// # Errors
-/// 404 `not_scheduled`, those of the store.
 pub async fn unschedule(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let id = request::path_id(&request, 4, "the playbook's id")?;
     match core.state::<Playbooks>().unschedule(&id).await? {
@@ -358,9 +343,6 @@ pub async fn unschedule(request: HttpRequest, core: web::Data<Core>) -> Result<H
 }
 
 /// `GET /v1/playbooks/active`
-///
-/// # Errors
-/// 404 `no_playbook` before the first.
 pub async fn active(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let Some(active) = core.node.playbook() else {
         return Err(Problem::missing("no_playbook", "no playbook is active; post one to /v1/playbooks"));
@@ -374,17 +356,11 @@ pub async fn schema() -> HttpResponse {
 }
 
 /// `GET /v1/playbooks/{id}`
-///
-/// # Errors
-/// 404 `unknown_playbook`, those of the store.
 pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     playbook_summary(&core, &request::path_id(&request, 3, "the playbook's id")?, Activated::default()).await
 }
 
 /// `GET /v1/playbooks/{id}/changes`
-///
-/// # Errors
-/// 404 `unknown_playbook`, those of the store.
 pub async fn changes(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -397,9 +373,6 @@ pub async fn changes(
 }
 
 /// `GET /v1/playbooks/{id}/files`
-///
-/// # Errors
-/// 404 `unknown_playbook`, `files_not_kept`, those of the store.
 pub async fn files(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let id = request::path_id(&request, 3, "the playbook's id")?;
     let sent = sent_files(&core, &id).await?;

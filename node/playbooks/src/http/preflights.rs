@@ -55,9 +55,6 @@ pub async fn begin(
 }
 
 /// `GET /v1/playbooks/preflight`: the one at work on this node, or the last one, which may be that of an activation.
-///
-/// # Errors
-/// 404 `no_preflight`, those of the store.
 pub async fn show(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -78,9 +75,6 @@ pub async fn show(
 }
 
 /// `DELETE /v1/playbooks/preflight`: asks it to stop.
-///
-/// # Errors
-/// 404 `no_preflight`.
 pub async fn stop(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let run = core.state::<Preflights>().last().ok_or_else(no_preflight)?;
     run.stop();

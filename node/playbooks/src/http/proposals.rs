@@ -88,9 +88,6 @@ async fn edits(core: &Core, view: PartnerView<'_>, files: PlaybookFiles) -> Resu
 }
 
 /// `GET /v1/proposals`
-///
-/// # Errors
-/// Those of the store.
 pub async fn list(core: web::Data<Core>, caller: Caller) -> Result<HttpResponse, Problem> {
     let playbook = core.node.require_playbook()?.playbook;
     let (playbooks, mut proposals, mut offers) = (core.state::<Playbooks>(), Vec::new(), Vec::new());
@@ -110,9 +107,6 @@ pub async fn list(core: web::Data<Core>, caller: Caller) -> Result<HttpResponse,
 }
 
 /// `POST /v1/proposals/{partner}/refusal`
-///
-/// # Errors
-/// 404 `unknown_partner`, `unknown_proposal`; those of the request and the store.
 pub async fn refuse(
     request: HttpRequest,
     core: web::Data<Core>,

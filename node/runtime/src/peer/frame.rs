@@ -152,9 +152,6 @@ pub fn encode(frame: &Frame) -> Bytes {
 }
 
 /// Reads a frame that [`encode`] wrote.
-///
-/// # Errors
-/// [`MalformedFrame`] for any other bytes.
 pub fn decode(bytes: &[u8]) -> Result<Frame, MalformedFrame> {
     let mut reader = actors::base::msgpack::Reader::with_depth_limit(bytes, DEPTH_MAX);
     let frame = Frame::deserialize(&mut reader).map_err(|error| MalformedFrame(error.to_string()))?;

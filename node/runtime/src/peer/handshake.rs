@@ -56,9 +56,6 @@ impl Handshake {
     }
 
     /// Whether to talk to the node that sent `hello`.
-    ///
-    /// # Errors
-    /// Why not, and what to do.
     pub fn check(&self, hello: &Hello) -> Result<(), String> {
         let (this, other) = (&self.node, &hello.node);
         if hello.protocol != PROTOCOL {

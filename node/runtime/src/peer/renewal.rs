@@ -27,9 +27,6 @@ pub trait Renewable: Clone + Send + 'static {
     type Pem: Clone + PartialEq + Send + 'static;
 
     /// What the files hold now.
-    ///
-    /// # Errors
-    /// Which of them can't be read.
     fn read(&self) -> Result<Self::Pem, String>;
 
     /// Whether these are in use.

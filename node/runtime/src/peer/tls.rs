@@ -86,9 +86,6 @@ struct Credentials {
 
 impl Tls {
     /// Reads the certificates.
-    ///
-    /// # Errors
-    /// What is wrong, with the file's name.
     pub fn from_files(files: TlsFiles<'_>) -> Result<Tls, String> {
         let paths = [files.authority, files.certificate, files.key].map(Path::to_owned);
         let credentials = Credentials::of(&paths, read_files(&paths)?)?;

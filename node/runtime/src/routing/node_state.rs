@@ -135,9 +135,6 @@ impl NodeState {
 
     /// Whether customers are served; else why not. What has to be mended first is told first: a node that does not belong
     /// to its cluster needs no playbook.
-    ///
-    /// # Errors
-    /// [`NotReady`].
     pub fn check_ready(&self) -> Result<(), NotReady> {
         let is = |flag: &AtomicBool| flag.load(Ordering::Acquire);
         if is(&self.is_leaving) || self.refuses_calls() {
@@ -295,9 +292,6 @@ impl NodeState {
 }
 
 /// Whether the node belongs to its cluster.
-///
-/// # Errors
-/// Why not, and what to do.
 pub fn check_standing(view: &View) -> Result<(), NotReady> {
     let node = &view.of;
     match &view.standing {

@@ -121,9 +121,6 @@ impl Router {
 
     /// Admits one call of bulk input. A sender of thousands of lines is slowed down rather than told to send
     /// some of them again: a call waits for its place, as long as a call may take.
-    ///
-    /// # Errors
-    /// As [`Router::admit`].
     pub async fn admit_bulk(&self) -> Result<AdmittedCall<'_>, CallError> {
         self.admit_lot(1).await?.pop().ok_or_else(|| self.overloaded())
     }

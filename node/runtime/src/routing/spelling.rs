@@ -41,9 +41,6 @@ pub(super) fn is_nobody(answer: &Answer) -> bool {
 impl AdmittedCall<'_> {
     /// The id under which to ask for a customer whom a caller names: as it is written when somebody is kept there, else its
     /// one spelling.
-    ///
-    /// # Errors
-    /// Those of the turn.
     pub async fn find_id(&self, named: &CustomerId) -> Result<CustomerId, CallError> {
         let other = with_kinds(self.node()).and_then(|playbook| other_spelling(&playbook, named));
         let Some(other) = other else { return Ok(named.clone()) };
@@ -51,17 +48,11 @@ impl AdmittedCall<'_> {
     }
 
     /// Whether an id is nobody's.
-    ///
-    /// # Errors
-    /// Those of the turn.
     pub async fn is_free(&self, id: &CustomerId) -> Result<bool, CallError> {
         Ok(is_nobody(&identity::call(self, id, Arc::new(who())).await?))
     }
 
     /// What ends with an alias: all of the customer's ids that are the same in another spelling, or they would go on leading there.
-    ///
-    /// # Errors
-    /// Those of the turn.
     pub async fn ids_to_end(
         &self,
         customer: &CustomerId,

@@ -6,9 +6,6 @@ use actors::serving::tables;
 use storage::{Store, StoreError};
 
 /// A table by its id, or what is wrong with it.
-///
-/// # Errors
-/// Those of the store.
 pub async fn find_table(
     store: &dyn Store,
     id: &str,

@@ -34,9 +34,6 @@ pub fn expiry(options: &NodeOptions, now: Timestamp) -> RowsBefore {
 }
 
 /// Tells a store that was just opened which rows have expired. It hides them even when it can't purge yet.
-///
-/// # Errors
-/// The store's.
 pub async fn set_expiry(store: &dyn Store, options: &NodeOptions, now: Timestamp) -> Result<(), StoreError> {
     match store.forget(expiry(options, now)).await {
         Err(error @ StoreError::Unavailable(_)) => {

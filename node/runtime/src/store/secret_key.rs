@@ -27,9 +27,6 @@ impl SecretKey {
     }
 
     /// Its bytes.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn get(&self, store: &dyn Store) -> Result<&[u8], StoreError> {
         let read = async || {
             if let Some(known) = store.value(self.record).await? {

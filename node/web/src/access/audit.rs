@@ -111,9 +111,6 @@ impl AuditLog {
     }
 
     /// Entries of all nodes, the newest first.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn read(&self, mut filter: AuditFilter, now: Timestamp) -> Result<AuditPage, StoreError> {
         let horizon = now.plus_ms(-self.rows.kept_ms);
         let from = filter.between.0.map_or(horizon, |from| from.max(horizon));

@@ -21,9 +21,6 @@ impl Pseudonyms {
     }
 
     /// The key. Only the first call asks the store.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn key(&self) -> Result<PseudonymKey, StoreError> {
         Ok(PseudonymKey(hmac::Key::new(hmac::HMAC_SHA256, self.key.get(&*self.store).await?)))
     }

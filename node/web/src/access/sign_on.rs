@@ -66,9 +66,6 @@ pub struct SignOn {
 
 impl SignOn {
     /// The provider of the options; `None`: there is none.
-    ///
-    /// # Errors
-    /// [`NodeError::Options`]: the authorities can't be read.
     pub fn of(options: &NodeOptions, clock: &Clock) -> Result<Option<SignOn>, NodeError> {
         let Some(issuer) = options.oidc_issuer.clone() else { return Ok(None) };
         let authorities =
@@ -91,9 +88,6 @@ impl SignOn {
     }
 
     /// Whose token this is.
-    ///
-    /// # Errors
-    /// Why it opens nothing.
     pub async fn check(&self, token: &str) -> Result<Arc<KnownToken>, TokenError> {
         let (hash, now) = (hash_of(token), (self.clock)());
         if let Some(known) = self.recall(&hash, now) {

@@ -143,17 +143,11 @@ impl KnownToken {
 }
 
 /// A secret that nobody can guess.
-///
-/// # Errors
-/// The system has no chance to give.
 pub fn new_secret() -> Result<String, String> {
     Ok(format!("{SECRET_PREFIX}{}", BASE64_URL_SAFE_NO_PAD.encode(random::<32>()?)))
 }
 
 /// A name for a token that no other has.
-///
-/// # Errors
-/// As [`new_secret`].
 pub fn new_id() -> Result<String, String> {
     Ok(format!("t-{}", hex::encode(random::<6>()?)))
 }

@@ -99,9 +99,6 @@ impl TokenRegistry {
     }
 
     /// Reads the tokens. A store without any playbook has never served anybody, and asks for tokens from the first day.
-    ///
-    /// # Errors
-    /// [`AccessError::Store`].
     pub async fn begin(&self) -> Result<(), AccessError> {
         let is_new = self.document().get().await?.is_none() && self.store.playbooks().await?.is_empty();
         match is_new || self.mode == AccessMode::Tokens {
@@ -111,9 +108,6 @@ impl TokenRegistry {
     }
 
     /// Whether a node with this mode asks anybody for a token once it has started on a store. Writes nothing.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn will_ask_for_tokens(store: &dyn Store, mode: AccessMode) -> Result<bool, StoreError> {
         let is_closed = match Document::<TokenList>::new(store, ACCESS_KEY).get().await? {
             Some(list) => list.is_closed,
@@ -140,9 +134,6 @@ impl TokenRegistry {
     }
 
     /// Whose secret this is.
-    ///
-    /// # Errors
-    /// Why it opens nothing.
     pub fn check(&self, secret: &str) -> Result<Arc<KnownToken>, TokenError> {
         let hash = hash_of(secret);
         let known = self.known();
@@ -159,9 +150,6 @@ impl TokenRegistry {
     }
 
     /// All tokens, the newest last, each with when this node last heard it.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn list(&self) -> Result<Vec<(StoredToken, Option<Timestamp>)>, AccessError> {
         self.look().await?;
         let known = self.known();
@@ -179,9 +167,6 @@ impl TokenRegistry {
     }
 
     /// Makes a token.
-    ///
-    /// # Errors
-    /// [`AccessError::TooMany`], those of the store.
     pub async fn create(&self, wish: TokenWish, by: &str) -> Result<NewToken, AccessError> {
         let secret = new_secret().map_err(AccessError::NoRandomness)?;
         let stored = self.stored_token(wish, by, &hash_of(&secret))?;
@@ -241,9 +226,6 @@ impl TokenRegistry {
     }
 
     /// Ends a token: here at once, on every other node within seconds. Repeated, it does nothing more.
-    ///
-    /// # Errors
-    /// [`AccessError::Unknown`], [`AccessError::LastAdmin`], those of the store.
     pub async fn revoke(&self, id: &str) -> Result<StoredToken, AccessError> {
         let mut revoked = None;
         let mut change = |list: &mut TokenList, now: Timestamp| {
@@ -292,9 +274,6 @@ impl TokenRegistry {
     }
 
     /// Has every node ask for tokens from now on, as its options say.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn close(&self) -> Result<(), AccessError> {
         self.change(&mut |list, _| {
             list.is_closed = true;

@@ -15,9 +15,6 @@ use node_api::access::{DoorAnswer, MadeTokenAnswer, TokenAnswer, TokenBody, Toke
 use node_api::time::Time;
 
 /// `GET /v1/access/tokens`
-///
-/// # Errors
-/// Those of the store.
 pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let tokens = core.access.list().await?;
     let tokens = tokens.into_iter().map(|(token, used_at)| token_answer(token, used_at)).collect();
@@ -25,9 +22,6 @@ pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
 }
 
 /// `POST /v1/access/tokens`
-///
-/// # Errors
-/// 422 `unknown_role`, `unknown_channel`, 409 `too_many_tokens`, those of the request and the store.
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -48,9 +42,6 @@ pub async fn create(
 }
 
 /// `POST /v1/access/tokens/{id}/rotate`
-///
-/// # Errors
-/// 404 `unknown_token`, 409 `too_many_tokens`, those of the store.
 pub async fn rotate(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -69,9 +60,6 @@ fn made(request: &HttpRequest, NewToken { stored, secret }: NewToken) -> Result<
 }
 
 /// `DELETE /v1/access/tokens/{id}`
-///
-/// # Errors
-/// 404 `unknown_token`, 409 `last_admin`, those of the store.
 pub async fn revoke(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let id = request::path_id(&request, 4, "the token's id")?;
     let revoked = core.access.revoke(&id).await?;
@@ -81,9 +69,6 @@ pub async fn revoke(request: HttpRequest, core: web::Data<Core>) -> Result<HttpR
 }
 
 /// `POST /v1/access/close`: only for who can still get in afterwards.
-///
-/// # Errors
-/// 409 `needs_admin_token`, those of the store.
 pub async fn close(core: web::Data<Core>, caller: Caller) -> Result<HttpResponse, Problem> {
     if caller.token().is_none() {
         let detail = "call this with an admin token, so that somebody still has access afterwards. `rapport \

@@ -47,9 +47,6 @@ pub async fn shards(core: web::Data<Core>, query: web::Query<ShardsQuery>) -> Re
 }
 
 /// `POST /v1/cluster/{verb}`: freeze, thaw.
-///
-/// # Errors
-/// 404 `unknown_verb`, and refusals of the cluster's.
 pub async fn change(
     request: HttpRequest,
     core: web::Data<Core>,

@@ -56,9 +56,6 @@ impl TagMask {
     }
 
     /// Refuses a draft that uses a hidden tag anew, for results that can't be rounded.
-    ///
-    /// # Errors
-    /// 403 `forbidden`.
     pub fn check_draft(&self, used: &DraftUse) -> Result<(), Problem> {
         self.declared(used.tags.iter().copied()).next().map_or(Ok(()), |tag| {
             Err(forbidden(format!(

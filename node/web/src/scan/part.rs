@@ -101,9 +101,6 @@ impl Part {
     }
 
     /// The page after the last commit, as [`scan_page`] reads it; `None` at the end of the part.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn read<T: Send + 'static>(
         &self,
         rows_max: usize,

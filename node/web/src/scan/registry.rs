@@ -118,9 +118,6 @@ pub async fn start(core: &Core, new: NewScan<'_>) -> Result<Scan, StoreError> {
 }
 
 /// A scan with its current sums and progress.
-///
-/// # Errors
-/// Those of the store.
 pub async fn get(core: &Core, id: &str) -> Result<Option<Scan>, StoreError> {
     let running = match record(core, id).peek().await? {
         Some(scan) if scan.state == ScanState::Running => scan,
@@ -136,9 +133,6 @@ pub async fn get(core: &Core, id: &str) -> Result<Option<Scan>, StoreError> {
 }
 
 /// The running scans, and then the latest that have ended.
-///
-/// # Errors
-/// Those of the store.
 pub async fn list(core: &Core) -> Result<Vec<Scan>, StoreError> {
     let ScanList { open, ended } = list_record(core).peek_or_default().await?;
     let scans = try_join_all(open.iter().chain(&ended).map(|id| get(core, id))).await?;
@@ -146,9 +140,6 @@ pub async fn list(core: &Core) -> Result<Vec<Scan>, StoreError> {
 }
 
 /// The running scans, without their sums and progress.
-///
-/// # Errors
-/// Those of the store.
 pub async fn running(core: &Core) -> Result<Vec<Scan>, StoreError> {
     let open = list_record(core).peek_or_default().await?.open;
     let scans = try_join_all(open.iter().map(|id| record(core, id).peek())).await?;

@@ -207,9 +207,6 @@ impl Customer {
     }
 
     /// The one that was taken in, as it goes on alone.
-    ///
-    /// # Errors
-    /// [`Unreadable`] when the survivor's state is damaged.
     pub(crate) fn restored(&mut self, proof: u64, released: &ReleasedState) -> Result<(), Unreadable> {
         let survivor = Customer::decode(&self.id, &released.survivor)?;
         let grants = survivor.identity.merge(proof).map(|merge| merge.over.grants()).unwrap_or_default();

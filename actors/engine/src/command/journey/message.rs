@@ -101,9 +101,6 @@ impl Customer {
     }
 
     /// What a step says now, in words for this customer. A journey that serves tells what it knows, whatever its message is for.
-    ///
-    /// # Errors
-    /// Why it says nothing.
     pub(crate) fn text_of_step(
         &self,
         journey: &Name,

@@ -20,17 +20,11 @@ use std::collections::{BTreeMap, BTreeSet};
 const NAMED_MAX: usize = 1_000;
 
 /// `GET /v1/learning/models`
-///
-/// # Errors
-/// 503 before the first playbook.
 pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     Ok(reply::json(&ModelsAnswer { models: cards(&core.node.require_playbook()?) }))
 }
 
 /// `GET /v1/learning/models/{id}`
-///
-/// # Errors
-/// 404 `unknown_model`, as [`list`].
 pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let id = request::path_id(&request, 4, "the model's id")?;
     let card = cards(&core.node.require_playbook()?).into_iter().find(|card| *card.id == id);

@@ -21,9 +21,6 @@ use std::sync::Arc;
 const TURNS: usize = 500;
 
 /// `GET /v1/learning/showings`
-///
-/// # Errors
-/// 400 `bad_position`, 410 `position_expired`, those of the store.
 pub async fn list(query: web::Query<ShowingsQuery>, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let ShowingsQuery { after, with_control } = query.into_inner();
     let asked = FactsQuery { after, types: Some("decision".to_owned()), limit: None, follow: None };

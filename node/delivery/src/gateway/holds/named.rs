@@ -64,9 +64,6 @@ pub(super) fn start_job(core: &Arc<Core>) {
 impl HoldRegistry {
     /// Stores a part of the customers whom alone a hold concerns. After the last one the hold lets go of everybody else. Returns how
     /// many ids it has.
-    ///
-    /// # Errors
-    /// [`HoldError`]: the hold concerns everybody.
     pub async fn narrow(
         &self,
         id: &str,

@@ -14,9 +14,6 @@ const KEPT_SINCE: &str = "audit kept since";
 
 impl AuditLog {
     /// Does so, unless it is done. Safe to repeat and to interrupt.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub async fn migrate(&self, now: Timestamp) -> Result<(), StoreError> {
         let record = |key: &str| Document::with_format(&*self.rows.store, key, Format::TEXT);
         let Some(nodes) = record(NODES).get().await? else { return Ok(()) };

@@ -59,9 +59,6 @@ impl SignOn {
     }
 
     /// Where a browser signs in.
-    ///
-    /// # Errors
-    /// The provider can't be asked.
     pub async fn sign_in_url(&self, back_to: &str, state: &str, proof: &str) -> Result<String, String> {
         let discovery = self.discover().await?;
         // Keycloak issues refresh tokens without the scope, and with it ones that outlive the person's session there.
