@@ -3,7 +3,6 @@
 //! Size: a store with 1,000 tokens, the most there can be. "Known" is all that a node does until it knows who calls and that the role
 //! has the right; "unknown" is a guess. Baseline in the same run: SHA-256 of the token alone. Budget: at most 3 us of CPU.
 
-use actors::Timestamp;
 use actors::serving::options::Clock;
 use benches as _;
 use criterion::{Criterion, criterion_group, criterion_main};
@@ -13,6 +12,7 @@ use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::access::token::hash_of;
 use node_web::access::token_registry::TokenRegistry;
+use playbook::Timestamp;
 use std::hint::black_box;
 use std::sync::Arc;
 use storage::Memory;

@@ -6,10 +6,10 @@
 #[path = "compile/files.rs"]
 mod files;
 
-use actors::playbook::Dictionary;
-use actors::playbook::compile::{CompiledPlaybook, compile, from_canonical};
 use benches as _;
+use compiler::compile::{CompiledPlaybook, compile, from_canonical};
 use criterion::{Criterion, criterion_group, criterion_main};
+use playbook::Dictionary;
 use std::hint::black_box;
 
 fn compiled(files: &[(String, String)]) -> CompiledPlaybook {

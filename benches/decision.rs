@@ -20,16 +20,16 @@ mod plain;
 #[path = "decision/rungs.rs"]
 mod rungs;
 
-use actors::base::question::Direction;
-use actors::customer::Customer;
-use actors::decision::full_scan::Walk;
-use actors::decision::kernel::{Kernel, SumForm};
-use actors::decision::{Moment, decide, decide_by};
-use actors::learning::rungs::Scorer;
-use actors::playbook::{Learning, ModelChoice, STRENGTH_DEFAULT};
 use benches as _;
 use catalogue::{Catalogue, RuleWidth, TagLaw};
 use criterion::{BenchmarkId, Criterion};
+use engine::customer::Customer;
+use engine::decision::full_scan::Walk;
+use engine::decision::kernel::{Kernel, SumForm};
+use engine::decision::{Moment, decide, decide_by};
+use learning::rungs::Scorer;
+use playbook::base::question::Direction;
+use playbook::{Learning, ModelChoice, STRENGTH_DEFAULT};
 use std::hint::black_box;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -9,22 +9,22 @@
 #[path = "facts/sample.rs"]
 mod sample;
 
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::customer_id::CustomerId;
-use actors::base::question::{DecisionRequest, Direction};
-use actors::base::response::ResponseKind;
-use actors::command::outcome::{Outcome, Turn};
-use actors::command::respond::Response;
-use actors::command::{Command, Reply};
-use actors::customer::Customer;
-use actors::customer::fact;
-use actors::customer::snapshot::Snapshot;
-use actors::customer::trace::row_with_steps;
-use actors::learning::active::Active;
 use actors::serving::shard::decision_rows;
-use actors::{Name, Timestamp};
 use benches::cpu_seconds;
+use engine::command::outcome::{Outcome, Turn};
+use engine::command::respond::Response;
+use engine::command::{Command, Reply};
+use engine::customer::Customer;
+use engine::customer::fact;
+use engine::customer::snapshot::Snapshot;
+use engine::customer::trace::row_with_steps;
 use futures_util::future::join_all;
+use learning::active::Active;
+use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::response::ResponseKind;
+use playbook::{Name, Timestamp};
 use sample::playbook;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -200,7 +200,7 @@ fn granted(purpose: &str, at: Timestamp) -> ConsentRecord {
 }
 
 fn contact_rows(outcome: &Outcome) -> Vec<ContactRow> {
-    let row = |contact: &actors::customer::contact_history::Contact| ContactRow {
+    let row = |contact: &engine::customer::contact_history::Contact| ContactRow {
         contact_id: contact.id.clone(),
         at_ms: contact.reserved_at.ms(),
         body: row_with_steps(contact, &[]).into(),

@@ -7,22 +7,21 @@
 //! Takes a playbook, a table and the customers a second. The table has a header of tag ids, and tab-separated lines: a digit for each
 //! offer, 1 if the customer would accept it, and then the tags as JSON. Prints the offer, its propensity and the probability of showing it.
 
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::customer_id::CustomerId;
-use actors::base::question::{DecisionRequest, Direction};
-use actors::command::Command;
-use actors::command::outcome::Turn;
-use actors::command::tags::TagPatch;
-use actors::customer::Customer;
-use actors::decision::log::LoggedDecision;
-use actors::learning::active::Active;
-use actors::learning::schedule::{self, BETWEEN_MODELS};
-use actors::learning::training::{Gates, TAGS_MAX, Training, lay_out};
-use actors::learning::upper::UpperRungs;
-use actors::learning::{EvidenceTable, InteractionTable, Lesson, OutcomeChange, OutcomeCounts, Outcomes};
-use actors::playbook::Dictionary;
-use actors::playbook::compile::compile;
-use actors::{Timestamp, Value};
+use compiler::compile::compile;
+use engine::command::Command;
+use engine::command::outcome::Turn;
+use engine::command::tags::TagPatch;
+use engine::customer::Customer;
+use engine::decision::log::LoggedDecision;
+use learning::active::Active;
+use learning::schedule::{self, BETWEEN_MODELS};
+use learning::training::{Gates, TAGS_MAX, Training, lay_out};
+use learning::upper::UpperRungs;
+use learning::{EvidenceTable, InteractionTable, Lesson, OutcomeChange, OutcomeCounts, Outcomes};
+use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::{Dictionary, Timestamp, Value};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;

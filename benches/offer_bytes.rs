@@ -6,9 +6,9 @@
 #[path = "compile/files.rs"]
 mod files;
 
-use actors::playbook::Dictionary;
-use actors::playbook::compile::{CompiledPlaybook, compile, from_canonical};
+use compiler::compile::{CompiledPlaybook, compile, from_canonical};
 use peak_alloc::PeakAlloc;
+use playbook::Dictionary;
 
 #[global_allocator]
 static HELD: PeakAlloc = PeakAlloc;

@@ -8,20 +8,19 @@
 //! dispatch at an eighth. *in_flight 256*: a gateway that takes 100 ms gets 80 % of the rate of one that answers at once, up to its ceiling
 //! of 2,560 a second. Two minutes in all. Judge ratios: times on shared machines mean little.
 
-use actors::base::customer_id::CustomerId;
-use actors::base::timestamp::DAY_MS;
-use actors::command::Command;
-use actors::command::event::Event;
-use actors::learning::active::{Active, ActivePlaybook};
-use actors::playbook::Dictionary;
-use actors::playbook::compile::compile;
 use actors::serving::call::{CustomerCall, Urgency};
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
-use actors::{Timestamp, Value};
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
+use compiler::compile::compile;
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
+use engine::command::Command;
+use engine::command::event::Event;
+use learning::active::{Active, ActivePlaybook};
 use node::{Background, NodeOptions};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::timestamp::DAY_MS;
+use playbook::{Dictionary, Timestamp, Value};
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;

@@ -10,10 +10,10 @@
 #[path = "tags/mix.rs"]
 mod mix;
 
-use actors::base::customer_id::CustomerId;
-use actors::customer::Customer;
-use actors::customer::snapshot::Snapshot;
 use actors::serving::shard::passivation::Resident;
+use engine::customer::Customer;
+use engine::customer::snapshot::Snapshot;
+use playbook::base::customer_id::CustomerId;
 use std::collections::HashMap;
 use std::process::{Command, ExitCode};
 

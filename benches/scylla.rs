@@ -8,17 +8,16 @@
 //! rows has; and the driver alone with the very statement by which the store writes a customer, so that what the table of customers
 //! costs the server meets both sides. Budget: three minutes; the store reaches 0.8 of the baseline, and an event writes a quarter of a snapshot.
 
-use actors::base::customer_id::CustomerId;
-use actors::command::Command;
-use actors::command::event::Event;
-use actors::command::outcome::Turn;
-use actors::command::tags::TagPatch;
-use actors::customer::Customer;
-use actors::learning::active::Active;
-use actors::playbook::Dictionary;
-use actors::playbook::compile::compile;
-use actors::{Timestamp, Value};
+use compiler::compile::compile;
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
+use engine::command::Command;
+use engine::command::event::Event;
+use engine::command::outcome::Turn;
+use engine::command::tags::TagPatch;
+use engine::customer::Customer;
+use learning::active::Active;
+use playbook::base::customer_id::CustomerId;
+use playbook::{Dictionary, Timestamp, Value};
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
 use scylla::statement::Consistency;

@@ -6,16 +6,15 @@
 #[path = "facts/sample.rs"]
 mod sample;
 
-use actors::Timestamp;
-use actors::learning::audience::Showing;
-use actors::learning::drift::Drift;
-use actors::learning::forest::Forest;
-use actors::learning::gate::Standing;
-use actors::learning::schedule::table_is_due;
-use actors::learning::upper::UpperRungs;
-use actors::learning::{EvidenceTable, InteractionTable, Lesson, OutcomeChange, OutcomeCounts, Outcomes};
-use actors::playbook::{Playbook, TagNumber, TagValue};
 use actors::serving::tables::Chain;
+use learning::audience::Showing;
+use learning::drift::Drift;
+use learning::forest::Forest;
+use learning::gate::Standing;
+use learning::schedule::table_is_due;
+use learning::upper::UpperRungs;
+use learning::{EvidenceTable, InteractionTable, Lesson, OutcomeChange, OutcomeCounts, Outcomes};
+use playbook::{Playbook, TagNumber, TagValue, Timestamp};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use storage::{EvidenceStore, Memory};
 

@@ -12,12 +12,11 @@
 #[path = "tags/mix.rs"]
 mod mix;
 
-use actors::Timestamp;
-use actors::customer::section::{SectionBytes, SectionFormat};
-use actors::customer::tags::TagVector;
-use actors::playbook::{TagNumber, TagValue};
 use criterion::{Criterion, criterion_group, criterion_main};
+use engine::customer::section::{SectionBytes, SectionFormat};
+use engine::customer::tags::TagVector;
 use mix::{DICTIONARY, Draws, Known, MIDNIGHT_MS, TAGS, typical, vector};
+use playbook::{TagNumber, TagValue, Timestamp};
 use std::collections::BTreeMap;
 use std::hint::black_box;
 use std::sync::Arc;

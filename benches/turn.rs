@@ -6,21 +6,20 @@
 //! run: decoding and encoding the same tags as a plain MessagePack map, which is what a turn would cost at least with a
 //! generic encoding. Budget: an event turn on 600 tags takes at most 10 microseconds, and less than the baseline.
 
-use actors::base::customer_id::CustomerId;
-use actors::base::question::{DecisionRequest, Direction};
-use actors::base::timestamp::DAY_MS;
-use actors::command::Command;
-use actors::command::event::Event;
-use actors::command::outcome::Turn;
-use actors::command::tags::TagPatch;
-use actors::customer::Customer;
-use actors::customer::snapshot::Snapshot;
-use actors::learning::active::Active;
-use actors::playbook::compile::compile;
-use actors::playbook::{Dictionary, Playbook};
-use actors::{Timestamp, Value};
 use benches as _;
+use compiler::compile::compile;
 use criterion::{BatchSize, Criterion, criterion_group, criterion_main};
+use engine::command::Command;
+use engine::command::event::Event;
+use engine::command::outcome::Turn;
+use engine::command::tags::TagPatch;
+use engine::customer::Customer;
+use engine::customer::snapshot::Snapshot;
+use learning::active::Active;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::timestamp::DAY_MS;
+use playbook::{Dictionary, Playbook, Timestamp, Value};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::hint::black_box;

@@ -2,7 +2,7 @@
 //!
 //! The only layer that knows actix, tokio, the cluster and the store. Reading order of one call: [`identity`] finds the
 //! customer that an id stands for, [`region`] the shard, [`shard`] its place in the queue, and `shard::turn` takes the turn.
-//! Leaves out what a turn does ([`crate::command`]).
+//! Leaves out what a turn does ([`engine::command`]).
 
 pub mod call;
 pub mod error;

@@ -1,22 +1,21 @@
 //! What a decision takes of the heap, asked of the allocator itself. Alone in its program: others would be counted as well.
 
-use actors::Timestamp;
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::customer_id::CustomerId;
-use actors::base::question::{DecisionRequest, Direction};
-use actors::base::value::Value;
-use actors::command::Command;
-use actors::command::outcome::Turn;
-use actors::command::tags::TagPatch;
-use actors::customer::Customer;
-use actors::decision::full_scan::Walk;
-use actors::decision::kernel::Kernel;
-use actors::decision::offer_checks::Case;
-use actors::decision::{Moment, Ranker, decide_by};
-use actors::learning::active::Active;
-use actors::playbook::Dictionary;
-use actors::playbook::compile::compile;
+use compiler::compile::compile;
+use engine::command::Command;
+use engine::command::outcome::Turn;
+use engine::command::tags::TagPatch;
+use engine::customer::Customer;
+use engine::decision::full_scan::Walk;
+use engine::decision::kernel::Kernel;
+use engine::decision::offer_checks::Case;
+use engine::decision::{Moment, Ranker, decide_by};
+use learning::active::Active;
 use peak_alloc::PeakAlloc;
+use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::value::Value;
+use playbook::{Dictionary, Timestamp};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 #[global_allocator]

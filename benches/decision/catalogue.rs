@@ -1,21 +1,22 @@
 //! Catalogues and customers of a benchmark, drawn from a fixed seed.
 
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::customer_id::CustomerId;
-use actors::base::question::{DecisionRequest, Direction};
-use actors::command::Command;
-use actors::command::outcome::Turn;
-use actors::command::tags::TagPatch;
-use actors::customer::Customer;
-use actors::customer::snapshot::Snapshot;
-use actors::decision::Moment;
-use actors::learning::active::Active;
-use actors::playbook::compile::compile;
-use actors::playbook::index::OfferIndex;
-use actors::playbook::offer::{Offer, OfferKind, Validity};
-use actors::playbook::rules::Scope;
-use actors::playbook::{Affinity, Contents, Dictionary, Formula, Playbook, Rule, TagKind, TagNumber};
-use actors::{Timestamp, Value};
+use compiler::compile::compile;
+use engine::command::Command;
+use engine::command::outcome::Turn;
+use engine::command::tags::TagPatch;
+use engine::customer::Customer;
+use engine::customer::snapshot::Snapshot;
+use engine::decision::Moment;
+use learning::active::Active;
+use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::index::OfferIndex;
+use playbook::offer::{Offer, OfferKind, Validity};
+use playbook::rules::Scope;
+use playbook::{
+    Affinity, Contents, Dictionary, Formula, Playbook, Rule, TagKind, TagNumber, Timestamp, Value,
+};
 use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::sync::Arc;
@@ -171,7 +172,7 @@ fn offer(
         let number: TagNumber = playbook.tag(&format!("t{tag}")).expect("declared").number;
         let weight = (draw.unit() * 2.0 - 0.8) * 0.5;
         match tag % 5 {
-            4 => Affinity::Equals { tag: number, weight, value: actors::playbook::TagValue::Bool(true) },
+            4 => Affinity::Equals { tag: number, weight, value: playbook::TagValue::Bool(true) },
             // Two curves a tag: offers share what is usual for it.
             _ => {
                 let center = 40.0 + (draw.below(2) * 20) as f64;

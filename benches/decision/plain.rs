@@ -3,11 +3,10 @@
 //! They know rules and scores and nothing else: no consent, no caps, no families, no reasons.
 
 use super::catalogue::Catalogue;
-use actors::Timestamp;
-use actors::customer::Customer;
-use actors::decision::propensity::{affinities, probability};
-use actors::playbook::offer::Offer;
-use actors::playbook::{Facts, Playbook, Scalar, TagNumber, TagValue};
+use engine::customer::Customer;
+use engine::decision::propensity::{affinities, probability};
+use playbook::offer::Offer;
+use playbook::{Facts, Playbook, Scalar, TagNumber, TagValue, Timestamp};
 use std::collections::HashMap;
 
 /// What the walks know.

@@ -1,16 +1,16 @@
 //! All rungs of learning over a catalogue, taught by made-up outcomes: what they say is noise, and takes as long as anything.
 
 use crate::catalogue::Catalogue;
-use actors::decision::Moment;
-use actors::decision::lessons::teaching_tags;
-use actors::learning::central::{CentralPolicy, Occasion, STEPS_MIN, Sendable};
-use actors::learning::drift::Drift;
-use actors::learning::forest::Forest;
-use actors::learning::gate::Standing;
-use actors::learning::priors::LearnedRungs;
-use actors::learning::rungs::Scorer;
-use actors::learning::upper::UpperRungs;
-use actors::learning::{InteractionTable, Lesson, PriorTable};
+use engine::decision::Moment;
+use engine::decision::lessons::teaching_tags;
+use learning::central::{CentralPolicy, Occasion, STEPS_MIN, Sendable};
+use learning::drift::Drift;
+use learning::forest::Forest;
+use learning::gate::Standing;
+use learning::priors::LearnedRungs;
+use learning::rungs::Scorer;
+use learning::upper::UpperRungs;
+use learning::{InteractionTable, Lesson, PriorTable};
 use std::sync::Arc;
 
 /// The catalogue's moment with each of these scorers, below the central policy.

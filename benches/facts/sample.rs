@@ -1,10 +1,10 @@
 //! The sample playbook.
 
-use actors::playbook::Dictionary;
-use actors::playbook::compile::compile;
+use compiler::compile::compile;
+use playbook::Dictionary;
 use std::sync::Arc;
 
-pub fn playbook() -> Arc<actors::playbook::Playbook> {
+pub fn playbook() -> Arc<playbook::Playbook> {
     let dir = concat!(env!("CARGO_MANIFEST_DIR"), "/../playbooks/telco");
     let mut files: Vec<(String, String)> = std::fs::read_dir(dir)
         .expect("the sample playbook")

@@ -1,8 +1,7 @@
 //! Customers' tags as benches draw them: 600 tags out of a dictionary of 90,000, the same in every run.
 
-use actors::Timestamp;
-use actors::customer::tags::TagVector;
-use actors::playbook::{TagNumber, TagValue};
+use engine::customer::tags::TagVector;
+use playbook::{TagNumber, TagValue, Timestamp};
 
 pub const TAGS: usize = 600;
 pub const DICTIONARY: u64 = 90_000;

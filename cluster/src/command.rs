@@ -96,25 +96,15 @@ pub struct Admission {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ask {
     /// The node gives its shards away and takes none until it is started again.
-    Drain {
-        node: NodeId,
-    },
+    Drain { node: NodeId },
     /// The node takes shards again.
-    Undrain {
-        node: NodeId,
-    },
+    Undrain { node: NodeId },
     /// The node leaves for good. It must own nothing.
-    Remove {
-        node: NodeId,
-    },
+    Remove { node: NodeId },
     /// The node keeps its shards and takes no more.
-    Cordon {
-        node: NodeId,
-    },
+    Cordon { node: NodeId },
     /// Ends [`Ask::Cordon`].
-    Uncordon {
-        node: NodeId,
-    },
+    Uncordon { node: NodeId },
     /// Begins a handover.
     Move {
         shard: ShardId,
@@ -122,13 +112,9 @@ pub enum Ask {
         to: NodeId,
     },
     /// The shard stays where it is while its owner is up.
-    Pause {
-        shard: ShardId,
-    },
+    Pause { shard: ShardId },
     /// Ends [`Ask::Pause`].
-    Unpause {
-        shard: ShardId,
-    },
+    Unpause { shard: ShardId },
     /// Nothing moves that need not.
     Freeze,
     /// Ends [`Ask::Freeze`].

@@ -2,8 +2,6 @@
 
 use crate::process::plaintext_peers;
 use actix_web::{HttpResponse, web};
-use actors::base::zones::zones_in_use;
-use actors::{Name, Timestamp};
 use metrics_exporter_prometheus::PrometheusHandle;
 use node_api::cluster::{AgreedAnswer, Clocks};
 use node_api::hold::HoldsAnswer;
@@ -23,6 +21,8 @@ use node_runtime::peer::renewal::{days_until, words_for};
 use node_web::access::auth_mode::AuthMode;
 use node_web::error::Problem;
 use node_web::{Core, reply};
+use playbook::base::zones::zones_in_use;
+use playbook::{Name, Timestamp};
 use std::sync::Arc;
 
 /// `GET /healthz`: the process answers. Says nothing of its ability to serve customers.

@@ -4,9 +4,9 @@
 //! clients reach each node over HTTP on loopback.
 
 use crate::{Background, Environment, NodeError, NodeOptions};
-use actors::Timestamp;
 use actors::serving::options::Clock;
 use node_runtime::peer::in_process::InProcessNetwork;
+use playbook::Timestamp;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};

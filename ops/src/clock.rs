@@ -2,7 +2,7 @@
 //!
 //! Everything else gets its time as an argument; these are the only places of this crate that look.
 
-use actors::base::timestamp::Timestamp;
+use playbook::base::timestamp::Timestamp;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// The moment it is, in UTC.

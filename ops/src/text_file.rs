@@ -1,7 +1,7 @@
 //! Text files that an operator names, in the encodings that editors and shells write.
 
 use crate::error::{Failure, file_failure};
-use actors::base::typed_text::{BOM, decode};
+use playbook::base::typed_text::{BOM, decode};
 use std::path::Path;
 
 /// The whole file, without a byte-order mark.

@@ -4,16 +4,15 @@
 //! The same functions are driven by libFuzzer (`fuzz_targets/`, see README.md) and, with mutated samples, by the test
 //! suite (`tests/mutations`).
 
-use actors::Timestamp;
-use actors::base::customer_id::CustomerId;
-use actors::customer::Customer;
-use actors::customer::section::{SectionBytes, SectionFormat};
-use actors::customer::snapshot::Snapshot;
-use actors::customer::tags::TagVector;
-use actors::playbook::compile::{compile, from_canonical};
-use actors::playbook::dictionary::Declaration;
-use actors::playbook::rules::{Facts, Formula, Rule, Scalar, Scope};
-use actors::playbook::{Dictionary, TagKind, TagNumber, TagValue};
+use compiler::compile::{compile, from_canonical};
+use engine::customer::Customer;
+use engine::customer::section::{SectionBytes, SectionFormat};
+use engine::customer::snapshot::Snapshot;
+use engine::customer::tags::TagVector;
+use playbook::base::customer_id::CustomerId;
+use playbook::dictionary::Declaration;
+use playbook::rules::{Facts, Formula, Rule, Scalar, Scope};
+use playbook::{Dictionary, TagKind, TagNumber, TagValue, Timestamp};
 use std::sync::Arc;
 
 const GOLDEN: [&[u8]; 2] = [

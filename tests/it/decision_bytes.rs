@@ -2,7 +2,7 @@
 //! customer with an event between them. `benches/capacity` uses these figures; `--nocapture` prints them.
 
 use crate::harness::{Client, Home, rapport};
-use actors::base::customer_id::CustomerId;
+use playbook::base::customer_id::CustomerId;
 use serde_json::{Value as Json, json};
 use storage::{CustomerKey, CustomerStore, DecisionLog, Embedded, EmbeddedOptions, FactLog, Page};
 
@@ -58,7 +58,7 @@ fn check(offers: usize, customers_per_case: usize) {
         }
         let turns = store.facts(None, 10_000).await.unwrap().turns;
         let is_decision = |turn: &&storage::StoredFacts| {
-            let facts = actors::customer::fact::decode::<Json>(&turn.body, &turn.personal).unwrap();
+            let facts = engine::customer::fact::decode::<Json>(&turn.body, &turn.personal).unwrap();
             facts.iter().any(|fact| fact.kind == "decision")
         };
         let sizes: Vec<usize> =

@@ -34,7 +34,7 @@ fn three_days_of_the_demo_are_counted_exactly_and_survive_a_restart() {
     let (at, started) =
         (decision["at"].as_str().unwrap(), fs::metadata(home.path()).unwrap().modified().unwrap());
     let started_ms = started.duration_since(std::time::UNIX_EPOCH).unwrap().as_millis() as i64;
-    assert!(actors::Timestamp::parse(at).unwrap().ms() >= started_ms, "{at}");
+    assert!(playbook::Timestamp::parse(at).unwrap().ms() >= started_ms, "{at}");
 
     drop(demo);
     let again = Demo::start(home.path(), &[], Deadline::after_s(120));

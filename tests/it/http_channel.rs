@@ -4,9 +4,9 @@ mod kannel;
 pub mod system;
 
 use crate::harness::{Home, Node, rapport, until};
-use actors::playbook::Dictionary;
-use actors::playbook::compile::compile;
 use base64::prelude::{BASE64_STANDARD, Engine};
+use compiler::compile::compile;
+use playbook::Dictionary;
 use ring::hmac;
 use serde_json::{Value as Json, json};
 use std::fs;

@@ -7,17 +7,6 @@
 use crate::callers::{Call, Seen};
 use crate::scenario::Breaks;
 use crate::store::{Client, Key, Op};
-use actors::Timestamp;
-use actors::base::customer_id::CustomerId;
-use actors::base::question::{DecisionRequest, Delivery, Direction};
-use actors::base::value::Value;
-use actors::command::event::Event;
-use actors::command::export::{Export, KeptState};
-use actors::command::{Command, Reply};
-use actors::customer::Customer;
-use actors::learning::active::{Active, ActivePlaybook};
-use actors::playbook::compile::compile;
-use actors::playbook::{Dictionary, Playbook};
 use actors::serving::call::{CustomerCall, Urgency};
 use actors::serving::error::TurnError;
 use actors::serving::options::{Clock, MessageSink, RegionOptions, Uptime};
@@ -25,6 +14,16 @@ use actors::serving::region::Region;
 use cluster::handle::{Answer, Intake, Shared};
 use cluster::placement::policy::Policy;
 use cluster::{Ask, Epoch, Handle, Lease, Refusal, ShardId, View};
+use compiler::compile::compile;
+use engine::command::event::Event;
+use engine::command::export::{Export, KeptState};
+use engine::command::{Command, Reply};
+use engine::customer::Customer;
+use learning::active::{Active, ActivePlaybook};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::value::Value;
+use playbook::{Dictionary, Playbook, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
@@ -262,7 +261,7 @@ pub fn remembered(number: u64) -> Op {
     *KNOWN.lock().unwrap().entry(number).or_insert_with(|| {
         let active = Active::new(Arc::clone(&PLAYBOOK), Timestamp::from_ms(0));
         let mut customer = Customer::new(&id(0));
-        let turn = actors::command::outcome::Turn {
+        let turn = engine::command::outcome::Turn {
             active: &active,
             now: Timestamp::from_ms(0),
             before: &[],

@@ -9,9 +9,9 @@ use crate::callers::{Call, Seen};
 use crate::scenario::Breaks;
 use crate::store::{REPLICAS, Replica, Wish};
 use crate::world::all_take_turns;
-use actors::Timestamp;
 use actors::serving::options::Uptime;
 use cluster::{Epoch, Lease, NodeId, Placement, ShardCount, View};
+use playbook::Timestamp;
 use std::sync::Arc;
 
 /// Every replica.

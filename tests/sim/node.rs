@@ -3,7 +3,6 @@
 use crate::actors::{Actors, Clocks, Keeps};
 use crate::disk::SimDisk;
 use crate::scenario::{Breaks, MS, Scenario};
-use actors::Timestamp;
 use actors::serving::options::Uptime;
 use cluster::driver::Driver;
 use cluster::handoff::changes;
@@ -11,6 +10,7 @@ use cluster::placement::policy::Policy;
 use cluster::{
     Lease, MemberOptions, NodeId, OwnershipChange, Placement, Refusal, ShardCount, Standing, View,
 };
+use playbook::Timestamp;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tests::chance::Chance;

@@ -6,8 +6,8 @@
 use crate::scenario::{Breaks, Faults, Scenario};
 use crate::store::Client;
 use crate::world::{Report, in_paused_time, run};
-use actors::playbook::compile::compile;
-use actors::playbook::{Dictionary, Playbook};
+use compiler::compile::compile;
+use playbook::{Dictionary, Playbook};
 use std::cell::RefCell;
 use std::sync::Arc;
 use storage::{Memory, StoreError, StoreFuture, TotalLease, TotalStore};

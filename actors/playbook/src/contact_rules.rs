@@ -41,9 +41,7 @@ pub enum CapWindow {
     /// A calendar unit in the customer's zone.
     Calendar(CalendarUnit),
     /// Every stretch of this length.
-    Rolling {
-        length_ms: i64,
-    },
+    Rolling { length_ms: i64 },
     /// From the first contact on, for ever. Only for totals.
     Life,
 }

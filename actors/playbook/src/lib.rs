@@ -51,6 +51,8 @@ pub use crate::diagnostic::{Diagnostic, Severity};
 pub use crate::life_cycle::{LifeCycle, LifeStage, Move, Pause};
 pub use affinity::Affinity;
 pub use alias_kinds::AliasKind;
+pub use base::timestamp::Timestamp;
+pub use base::value::{Name, Value};
 pub use channels::{Adapter, Channel, Destination, PreferredChannel};
 pub use contents::Contents;
 pub use dictionary::{Dictionary, TagKind, TagNumber, TagValue};
@@ -69,7 +71,6 @@ pub use use_cases::UseCase;
 pub use vocabulary::Vocabulary;
 pub use vouchers::VoucherPool;
 
-use crate::base::value::Name;
 use crate::contact_rules::{CalendarEntry, Cap, OffLimits, QuietHours, Suppress};
 use crate::experiments::{Experiment, Explore, Holdout};
 use crate::index::OfferIndex;

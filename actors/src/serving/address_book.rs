@@ -1,8 +1,8 @@
 //! What shards need to know of addresses. The node implements it over the store.
 
-use crate::base::customer_id::CustomerId;
-use crate::decision::blocklists::Listing;
-use crate::playbook::Playbook;
+use engine::decision::blocklists::Listing;
+use playbook::Playbook;
+use playbook::base::customer_id::CustomerId;
 use std::fmt::Debug;
 use storage::StoreFuture;
 

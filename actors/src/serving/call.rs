@@ -1,9 +1,9 @@
 //! One call for one customer, and its answer.
 
-use crate::Name;
-use crate::base::customer_id::CustomerId;
-use crate::base::identity::Via;
-use crate::command::{Command, Reply};
+use engine::command::{Command, Reply};
+use playbook::Name;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::Via;
 use std::sync::Arc;
 
 /// One command for one customer, with how long the caller will wait.

@@ -1,6 +1,6 @@
 //! Why a call got no answer, sorted by what the caller may do.
 
-use crate::base::word::Word;
+use playbook::base::word::Word;
 
 /// Why a turn did not happen, or may not have.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
@@ -9,7 +9,7 @@ pub enum TurnError {
     #[error("overloaded: {what}; try again in {retry_after_ms} ms")]
     Overloaded {
         /// Which queue is full.
-        #[serde(deserialize_with = "crate::base::word::known")]
+        #[serde(deserialize_with = "playbook::base::word::known")]
         what: Word,
         /// When to come back.
         retry_after_ms: u64,

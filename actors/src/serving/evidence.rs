@@ -2,10 +2,10 @@
 //!
 //! A turn saves its changes of the counts with its facts. Leaves out who adds those up and publishes tables (the node's analytics).
 
-use crate::base::timestamp::Timestamp;
-use crate::base::unreadable::Unreadable;
-use crate::learning::{EvidenceTable, OutcomeCounts};
 use crate::serving::tables::{self, Chain};
+use learning::{EvidenceTable, OutcomeCounts};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::unreadable::Unreadable;
 use std::sync::Arc;
 use storage::evidence_store::{RELEASED_PARTS, released_counts};
 use storage::{Store, StoreError};

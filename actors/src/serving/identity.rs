@@ -4,7 +4,7 @@
 //! between. A change of who is who is a row of steps, each a turn of one entry and harmless when repeated. Whoever dies between two
 //! steps leaves a state that answers truly, and the same call again completes it.
 //!
-//! Knows no shard and no node: entries are reached through [`Entries`]. Leaves out what each step does ([`crate::customer`]).
+//! Knows no shard and no node: entries are reached through [`Entries`]. Leaves out what each step does ([`engine::customer`]).
 
 mod alias;
 mod merge;
@@ -16,14 +16,14 @@ pub use erase::erase;
 pub use merge::{MergeOutcome, merge, unmerge};
 pub use sign_in::{link_previous_id, sign_in};
 
-use crate::base::command_error::CommandError;
-use crate::base::customer_id::CustomerId;
-use crate::base::identity::{Elsewhere, IdentityReply, IdentityStep, Pointer, Via};
-use crate::base::question::DecisionRequest;
-use crate::base::value::Name;
-use crate::command::{Command, Reply};
 use crate::serving::call::Answer;
 use crate::serving::error::TurnError;
+use engine::command::{Command, Reply};
+use playbook::base::command_error::CommandError;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::{Elsewhere, IdentityReply, IdentityStep, Pointer, Via};
+use playbook::base::question::DecisionRequest;
+use playbook::base::value::Name;
 use std::future::Future;
 use std::sync::Arc;
 

@@ -4,12 +4,12 @@
 //! recent demand, and returns the spare units when demand ends. Leases live in memory, so a crash loses them: a total may be
 //! undersold and is never oversold. Leaves out how a turn uses units ([`super::shard`]).
 
-use crate::base::timestamp::Timestamp;
-use crate::base::value::Name;
-use crate::customer::contact_history::Unit;
-use crate::decision::totals::{TakenUnit, UnitsLeft};
 use crate::serving::options::Uptime;
+use engine::customer::contact_history::Unit;
+use engine::decision::totals::{TakenUnit, UnitsLeft};
 use futures_util::future::join_all;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};

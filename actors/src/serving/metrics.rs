@@ -3,11 +3,11 @@
 //! What is counted with every turn is looked up in the installed recorder once and kept: a look-up makes texts and hashes them,
 //! which costs more than to count. The recorder has to be there before the first turn.
 
-use crate::command::Command;
-use crate::customer::orders::Order;
-use crate::customer::plans::LedgerEntry;
-use crate::decision::Decision;
 use crate::serving::error::TurnError;
+use engine::command::Command;
+use engine::customer::orders::Order;
+use engine::customer::plans::LedgerEntry;
+use engine::decision::Decision;
 use metrics::{Counter, Histogram};
 use std::sync::OnceLock;
 use std::time::Duration;

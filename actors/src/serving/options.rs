@@ -1,8 +1,8 @@
 //! How the actors of a node are set up.
 
-use crate::base::timestamp::Timestamp;
-use crate::command::send_and_retry::OutboundMessage;
 use crate::serving::address_book::AddressBook;
+use engine::command::send_and_retry::OutboundMessage;
+use playbook::base::timestamp::Timestamp;
 use std::fmt;
 use std::sync::Arc;
 use tokio::time::Instant;

@@ -2,7 +2,7 @@
 //!
 //! They are stored nowhere: whoever sent them was told, and mends them. The count shows whose data are bad.
 
-use crate::playbook::TagNumber;
+use playbook::TagNumber;
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 

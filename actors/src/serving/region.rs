@@ -8,7 +8,6 @@ pub mod wakes;
 pub mod batch;
 mod fallback;
 
-use crate::learning::active::ActivePlaybook;
 use crate::serving::call::{Answer, CustomerCall, Urgency};
 pub(crate) use crate::serving::calls_in_hand::Ticket;
 use crate::serving::error::TurnError;
@@ -23,6 +22,7 @@ use crate::serving::timers::Timers;
 use actix::{Actor, Addr, Arbiter, ArbiterHandle};
 use cluster::{Epoch, ShardId};
 use fallback::Fallbacks;
+use learning::active::ActivePlaybook;
 use place::{RunningShard, ShardAccess, ShardPlace};
 use std::cell::Cell;
 use std::pin::pin;

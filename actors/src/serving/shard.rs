@@ -15,8 +15,6 @@ mod shared_turn;
 pub use due::due_row;
 pub use turn::decision_rows;
 
-use crate::base::customer_id::CustomerId;
-use crate::customer::snapshot::Snapshot;
 use crate::serving::bulk_turns::BulkTurn;
 use crate::serving::call::{Answer, CustomerCall, Urgency};
 use crate::serving::error::TurnError;
@@ -24,7 +22,9 @@ use crate::serving::region::Ticket;
 use crate::serving::shared::SharedState;
 use activation::{Activations, ArrivalOutcome};
 use actix::{Actor, Context, Handler, Message};
+use engine::customer::snapshot::Snapshot;
 use passivation::Resident;
+use playbook::base::customer_id::CustomerId;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use storage::{DueRow, OwnerCheck};
@@ -123,7 +123,7 @@ impl Shard {
 
     /// Lets a call wait for its customer, and serves the customer on this thread if nobody does yet.
     pub fn enqueue(self: &Arc<Self>, waiting: QueuedCall) {
-        if let crate::command::Command::Relay(message) = &*waiting.call.command {
+        if let engine::command::Command::Relay(message) = &*waiting.call.command {
             let queued = self.relay(&waiting.call, message);
             return waiting.reply.send(queued);
         }

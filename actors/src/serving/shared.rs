@@ -1,6 +1,5 @@
 //! What all shards of a node share.
 
-use crate::learning::active::ActivePlaybook;
 use crate::serving::bulk_turns::BulkTurns;
 use crate::serving::call::Urgency;
 use crate::serving::leases::Leases;
@@ -8,6 +7,7 @@ use crate::serving::options::{Clock, RegionOptions};
 use crate::serving::pace::Pace;
 use crate::serving::refused_values::RefusedValues;
 use crate::serving::timers::Timers;
+use learning::active::ActivePlaybook;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use storage::Store;

@@ -3,9 +3,9 @@
 //! Every day has a note of the tables that decisions of that day may name. When the rows of such a day have expired, those of its tables go
 //! that no later day names. Tables that earlier releases stored are in no note, and stay.
 
-use crate::base::timestamp::{DAY_MS, Timestamp};
-use crate::base::value::Name;
-use crate::learning::difference::{base_of, difference, whole};
+use learning::difference::{base_of, difference, whole};
+use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::base::value::Name;
 use std::collections::BTreeSet;
 use storage::key_value::{Change, all_keys, update};
 use storage::{Store, StoreError};

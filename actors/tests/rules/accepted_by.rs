@@ -1,18 +1,18 @@
 //! Recharge and get: events accept an offer, and its bonus is ordered once.
 
 use crate::fixture::{Subject, map, playbook_of, request, response};
-use actors::base::question::{DecisionRequest, Delivery, Direction};
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS, Timestamp};
-use actors::base::value::Value;
-use actors::command::Command;
-use actors::command::dispatch_report::{DispatchReport, DispatchResult};
-use actors::command::event::Event;
-use actors::command::outcome::Outcome;
-use actors::command::respond::Response;
-use actors::decision::Decision;
-use actors::playbook::Dictionary;
-use actors::playbook::compile::compile;
+use compiler::compile::compile;
+use engine::command::Command;
+use engine::command::dispatch_report::{DispatchReport, DispatchResult};
+use engine::command::event::Event;
+use engine::command::outcome::Outcome;
+use engine::command::respond::Response;
+use engine::decision::Decision;
+use playbook::Dictionary;
+use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS, Timestamp};
+use playbook::base::value::Value;
 
 const PLAYBOOK: &str = r#"
 tags: [{id: usual, type: number}]

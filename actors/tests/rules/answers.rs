@@ -2,17 +2,17 @@
 
 use crate::delivery::{CHANNELS, to_deliver};
 use crate::fixture::{PLAYBOOK, Subject, playbook_of, request, response};
-use actors::base::consent::ConsentState;
-use actors::base::question::{DecisionRequest, Delivery, Direction};
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
-use actors::base::value::Value;
-use actors::command::dispatch_report::{DispatchReport, DispatchResult};
-use actors::command::respond::{Response, ResponseOutcome};
-use actors::command::send_and_retry::OutboundMessage;
-use actors::command::text_reply::{TextOutcome, TextReply};
-use actors::command::{Command, Reply};
-use actors::playbook::Playbook;
+use engine::command::dispatch_report::{DispatchReport, DispatchResult};
+use engine::command::respond::{Response, ResponseOutcome};
+use engine::command::send_and_retry::OutboundMessage;
+use engine::command::text_reply::{TextOutcome, TextReply};
+use engine::command::{Command, Reply};
+use playbook::Playbook;
+use playbook::base::consent::ConsentState;
+use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
+use playbook::base::value::Value;
 use std::sync::Arc;
 
 const REPLIES: (&str, &str) =
@@ -378,8 +378,8 @@ fn a_wrong_time_to_answer_is_refused_with_the_fix() {
         let offer = format!("  - id: data-s\n    answer_within: {time}\n");
         let text = PLAYBOOK.replace("  - id: data-s\n", &offer);
         let files = [("p.yaml".to_owned(), text)];
-        let dictionary = actors::playbook::Dictionary::default();
-        let found = actors::playbook::compile::compile(&files, &dictionary).expect_err("refused");
+        let dictionary = playbook::Dictionary::default();
+        let found = compiler::compile::compile(&files, &dictionary).expect_err("refused");
         let found: Vec<String> = found.iter().map(ToString::to_string).collect();
         assert!(found.iter().any(|one| one.contains(expected)), "{expected}: {found:?}");
     };

@@ -7,22 +7,21 @@
 use crate::answers::playbook_with;
 use crate::delivery::to_deliver;
 use crate::fixture::{Subject, is_seen, map, response};
-use actors::Timestamp;
-use actors::base::consent::ConsentState;
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
-use actors::base::value::Value;
-use actors::command::dispatch_report::{DispatchReport, DispatchResult};
-use actors::command::event::Event;
-use actors::command::outcome::Outcome;
-use actors::command::respond::Response;
-use actors::command::send_and_retry::OutboundMessage;
-use actors::command::text_reply::TextReply;
-use actors::command::{Command, Reply};
-use actors::decision::windows::calendar_window;
-use actors::playbook::Playbook;
-use actors::playbook::contact_rules::CalendarUnit;
+use engine::command::dispatch_report::{DispatchReport, DispatchResult};
+use engine::command::event::Event;
+use engine::command::outcome::Outcome;
+use engine::command::respond::Response;
+use engine::command::send_and_retry::OutboundMessage;
+use engine::command::text_reply::TextReply;
+use engine::command::{Command, Reply};
+use engine::decision::windows::calendar_window;
+use playbook::base::consent::ConsentState;
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
+use playbook::base::value::Value;
+use playbook::contact_rules::CalendarUnit;
+use playbook::{Playbook, Timestamp};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
@@ -163,7 +162,7 @@ impl World<'_> {
             Step::Ask(channel) => {
                 let request_id = Some(format!("r{}", self.count));
                 let question = to_deliver(CHANNELS[channel]);
-                let question = actors::base::question::DecisionRequest { request_id, ..question };
+                let question = playbook::base::question::DecisionRequest { request_id, ..question };
                 self.apply(&Command::Decide(Box::new(question)), dies)?;
             }
             Step::Show => self.show(dies)?,

@@ -1,16 +1,16 @@
 //! Named audiences in rules, and the members of lists.
 
 use crate::fixture::{ExplainExactly, Subject, playbook_of, response};
-use actors::base::consent::ConsentState;
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
-use actors::base::value::Value;
-use actors::command::audiences::{Membership, MembershipChange};
-use actors::command::tags::TagPatch;
-use actors::command::{Command, Reply};
-use actors::playbook::Dictionary;
-use actors::playbook::compile::compile;
+use compiler::compile::compile;
+use engine::command::audiences::{Membership, MembershipChange};
+use engine::command::tags::TagPatch;
+use engine::command::{Command, Reply};
+use playbook::Dictionary;
+use playbook::base::consent::ConsentState;
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS};
+use playbook::base::value::Value;
 
 const PLAYBOOK: &str = r#"
 tags: [{id: age, type: int}, {id: welcomed, type: bool}]

@@ -2,16 +2,16 @@
 
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::{Subject, at, response};
-use actors::base::consent::ConsentState;
-use actors::base::question::{Delivery, Direction};
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::DAY_MS;
-use actors::base::value::Value;
-use actors::command::outcome::Outcome;
-use actors::command::respond::Response;
-use actors::command::{Command, Reply};
-use actors::decision::{Decision, Moment, decide};
-use actors::learning::PriorTable;
+use engine::command::outcome::Outcome;
+use engine::command::respond::Response;
+use engine::command::{Command, Reply};
+use engine::decision::{Decision, Moment, decide};
+use learning::PriorTable;
+use playbook::base::consent::ConsentState;
+use playbook::base::question::{Delivery, Direction};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::DAY_MS;
+use playbook::base::value::Value;
 use std::sync::Arc;
 
 const RULE: &str = "{match: \"c.purpose == 'marketing'\", looks_min: 5, otherwise: 18}";
@@ -182,7 +182,7 @@ fn a_decision_to_wait_replays_to_the_same_bytes() {
     looks(&mut ann, 5, "11:20");
     waits_until(&mut ann).expect("it waits");
     let logged = ann.logged.last().expect("logged").clone();
-    let customer = actors::customer::Customer::decode(&ann.id, &logged.snapshot).expect("readable");
+    let customer = engine::customer::Customer::decode(&ann.id, &logged.snapshot).expect("readable");
     let playbook = &ann.active.playbook;
     let moment = Moment {
         now: logged.decision.at,

@@ -1,19 +1,19 @@
 //! Billing is told of every plan: at least once, under one key, a customer's entries in the order of the ledger.
 
 use crate::fixture::{Subject, at, playbook_of, request, response};
-use actors::base::question::{DecisionRequest, Direction};
-use actors::base::response::{ResponseBy, ResponseKind};
-use actors::base::timestamp::{DAY_MS, HOUR_MS, Timestamp};
-use actors::base::value::Value;
-use actors::command::dispatch_report::{DispatchReport, DispatchResult};
-use actors::command::outcome::Outcome;
-use actors::command::plans::PlanCancel;
-use actors::command::respond::Response;
-use actors::command::send_and_retry::OutboundMessage;
-use actors::command::{Command, Reply};
-use actors::customer::plans::LedgerEntry;
-use actors::learning::active::Active;
-use actors::playbook::Playbook;
+use engine::command::dispatch_report::{DispatchReport, DispatchResult};
+use engine::command::outcome::Outcome;
+use engine::command::plans::PlanCancel;
+use engine::command::respond::Response;
+use engine::command::send_and_retry::OutboundMessage;
+use engine::command::{Command, Reply};
+use engine::customer::plans::LedgerEntry;
+use learning::active::Active;
+use playbook::Playbook;
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::response::{ResponseBy, ResponseKind};
+use playbook::base::timestamp::{DAY_MS, HOUR_MS, Timestamp};
+use playbook::base::value::Value;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::sync::Arc;

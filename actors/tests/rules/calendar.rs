@@ -1,10 +1,10 @@
 //! The campaign calendar at decision time: while one campaign has a segment to itself, nothing else is sold to it.
 
 use crate::fixture::{Subject, at, playbook_with};
-use actors::base::consent::ConsentState;
-use actors::base::question::Direction;
-use actors::base::timestamp::{DAY_MS, Timestamp};
-use actors::base::value::Value;
+use playbook::base::consent::ConsentState;
+use playbook::base::question::Direction;
+use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::base::value::Value;
 
 const BEGINS: &str = "2026-12-19T23:00:00Z";
 const ENDS: &str = "2026-12-27T23:00:00Z";

@@ -1,11 +1,11 @@
 //! Caps and quiet hours: never a fifth marketing contact in a month, whatever happens to the first four.
 
 use crate::fixture::{Subject, at, playbook, playbook_with, response};
-use actors::Timestamp;
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
-use actors::command::respond::Response;
+use ::playbook::Timestamp;
+use ::playbook::base::question::Direction;
+use ::playbook::base::response::ResponseKind;
+use ::playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
+use engine::command::respond::Response;
 use jiff::tz::TimeZone;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
@@ -134,7 +134,7 @@ fn nothing_goes_out_in_the_quiet_hours_and_the_answer_says_when() {
 fn the_customers_own_zone_counts_before_the_tenants() {
     let mut ann = Subject::consenting(playbook());
     ann.now = at("2026-11-10T12:00:00Z");
-    ann.tag("zone", actors::Value::Text("Asia/Tokyo".into()));
+    ann.tag("zone", ::playbook::Value::Text("Asia/Tokyo".into()));
     assert_eq!(outbound(&mut ann), None, "it is nine in the evening in Tokyo");
 }
 
@@ -143,7 +143,7 @@ fn what_is_shown_counts_only_for_caps_that_say_so() {
     let shown = ("counts: reserved}", "counts: shown}");
     for (changes, slots) in [(&[][..], [0, 0, 0]), (&[shown][..], [3, 1, 0])] {
         let mut ann = Subject::consenting(playbook_with(changes));
-        ann.tag("age", actors::Value::Int(40));
+        ann.tag("age", ::playbook::Value::Int(40));
         for expected in slots {
             let decision = ann.decide("app", Direction::Inbound);
             let taken = decision.items.iter().filter(|item| item.contact_id.is_some()).count();

@@ -3,19 +3,18 @@
 
 use crate::caps_model::{Asked, CAPS, Flaw, Model, ModelCap, Sent};
 use crate::fixture::{Subject, at, is_seen, request, response};
-use actors::Timestamp;
-use actors::base::limits::ITEMS_MAX;
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
-use actors::base::value::Value;
-use actors::command::respond::Response;
-use actors::command::view::CustomerView;
-use actors::command::{Command, Reply};
-use actors::decision::{CapUse, Decision};
-use actors::playbook::compile::compile;
-use actors::playbook::{Dictionary, Playbook};
+use compiler::compile::compile;
+use engine::command::respond::Response;
+use engine::command::view::CustomerView;
+use engine::command::{Command, Reply};
+use engine::decision::{CapUse, Decision};
 use jiff::tz::TimeZone;
+use playbook::base::limits::ITEMS_MAX;
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS};
+use playbook::base::value::Value;
+use playbook::{Dictionary, Playbook, Timestamp};
 use proptest::prelude::*;
 use std::sync::{Arc, LazyLock};
 

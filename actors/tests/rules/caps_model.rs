@@ -4,11 +4,11 @@
 //! the day, week, month or quarter that a moment falls into, not by their first and last moments. Its playbook is
 //! `caps_model.yaml`, written a second time below as plain functions.
 
-use actors::Timestamp;
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
 use jiff::tz::TimeZone;
+use playbook::Timestamp;
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What may be wrong with a model on purpose, to show that the comparison sees it.

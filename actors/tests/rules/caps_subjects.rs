@@ -1,9 +1,9 @@
 //! What a cap counts together: a customer's contacts over all lines or those of each line, and what one provider carries.
 
 use crate::fixture::{Subject, playbook_with, request};
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::HOUR_MS;
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::HOUR_MS;
 
 const LINES: [Option<&str>; 3] = [Some("mobile"), Some("fixed"), Some("broadband")];
 

@@ -1,19 +1,18 @@
 //! Random playbooks, customers and questions, drawn from a seed: small, and full of what two ways of deciding could disagree on.
 
 use crate::fixture::{Subject, request, response};
-use actors::Name;
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::hold::{Hold, HoldScope, Holds};
-use actors::base::question::{DecisionRequest, Direction, OfferChoice};
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS, Timestamp};
-use actors::base::value::Value;
-use actors::command::Command;
-use actors::command::tags::TagPatch;
-use actors::customer::overrides::{Override, OverrideAction};
-use actors::decision::totals::UnitsLeft;
-use actors::playbook::compile::compile_stored;
-use actors::playbook::{Dictionary, Playbook};
+use compiler::compile::compile_stored;
+use engine::command::Command;
+use engine::command::tags::TagPatch;
+use engine::customer::overrides::{Override, OverrideAction};
+use engine::decision::totals::UnitsLeft;
+use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::hold::{Hold, HoldScope, Holds};
+use playbook::base::question::{DecisionRequest, Direction, OfferChoice};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS, Timestamp};
+use playbook::base::value::Value;
+use playbook::{Dictionary, Name, Playbook};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::Arc;
@@ -576,7 +575,7 @@ pub fn live_on(draw: &mut Draw, subject: &mut Subject, request: DecisionRequest)
         let kind =
             [ResponseKind::Rejected, ResponseKind::Ignored, ResponseKind::Clicked, ResponseKind::Accepted]
                 [draw.below(4) as usize];
-        subject.respond(actors::command::respond::Response {
+        subject.respond(engine::command::respond::Response {
             decision_id: Some(decision.decision_id.clone()),
             offer: Some(item.offer.to_string()),
             at: Some(subject.now),
@@ -601,7 +600,7 @@ pub fn live_on(draw: &mut Draw, subject: &mut Subject, request: DecisionRequest)
         && draw.chance(40)
     {
         let kind = [ResponseKind::Sent, ResponseKind::Seen][draw.below(2) as usize];
-        subject.respond(actors::command::respond::Response {
+        subject.respond(engine::command::respond::Response {
             decision_id: Some(decision.decision_id.clone()),
             offer: Some(item.offer.to_string()),
             at: Some(subject.now),

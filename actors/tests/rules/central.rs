@@ -3,16 +3,16 @@
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of};
 use crate::rungs::draw;
-use actors::Timestamp;
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::DAY_MS;
-use actors::learning::InteractionTable;
-use actors::learning::active::Active;
-use actors::learning::central::{CentralPolicy, Occasion};
-use actors::learning::gate::Standing;
-use actors::learning::rungs::RungFault;
-use actors::learning::upper::UpperRungs;
+use learning::InteractionTable;
+use learning::active::Active;
+use learning::central::{CentralPolicy, Occasion};
+use learning::gate::Standing;
+use learning::rungs::RungFault;
+use learning::upper::UpperRungs;
+use playbook::Timestamp;
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::DAY_MS;
 use std::sync::Arc;
 
 const BEGINNING: Timestamp = Timestamp::MIN;

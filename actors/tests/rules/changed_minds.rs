@@ -4,13 +4,13 @@ use crate::answers::playbook_with;
 use crate::delivery::to_deliver;
 use crate::fixture::Subject;
 use crate::journeys::pass;
-use actors::base::timestamp::DAY_MS;
-use actors::base::value::Value;
-use actors::command::Command;
-use actors::command::dispatch_report::{DispatchReport, DispatchResult};
-use actors::command::outcome::Outcome;
-use actors::command::send_and_retry::OutboundMessage;
-use actors::playbook::Playbook;
+use engine::command::Command;
+use engine::command::dispatch_report::{DispatchReport, DispatchResult};
+use engine::command::outcome::Outcome;
+use engine::command::send_and_retry::OutboundMessage;
+use playbook::Playbook;
+use playbook::base::timestamp::DAY_MS;
+use playbook::base::value::Value;
 use std::sync::Arc;
 
 const ROLLED_OUT: (&str, &str) = ("  - id: data-s\n", "  - id: data-s\n    use_case: plans\n");
@@ -97,7 +97,7 @@ fn what_a_rule_can_not_read_at_the_dispatch_holds_nothing_back() {
 #[test]
 fn a_journey_that_is_gone_or_back_in_draft_stops_sending() {
     let usage = |ann: &mut Subject, n: i64| {
-        let event = actors::command::event::Event {
+        let event = engine::command::event::Event {
             id: format!("usage {n}").into(),
             source: "/test".into(),
             kind: "usage".into(),

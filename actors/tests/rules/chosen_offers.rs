@@ -3,13 +3,13 @@
 use crate::delivery::to_deliver;
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of, request};
-use actors::base::consent::ConsentState;
-use actors::base::question::{DecisionRequest, Direction, OfferChoice};
-use actors::base::timestamp::HOUR_MS;
-use actors::base::value::Value;
-use actors::command::{Command, Reply};
-use actors::decision::obstacle::main_reason;
-use actors::decision::reach::{Reach, has_control_group};
+use engine::command::{Command, Reply};
+use engine::decision::obstacle::main_reason;
+use engine::decision::reach::{Reach, has_control_group};
+use playbook::base::consent::ConsentState;
+use playbook::base::question::{DecisionRequest, Direction, OfferChoice};
+use playbook::base::timestamp::HOUR_MS;
+use playbook::base::value::Value;
 
 const PLAYBOOK: &str = "
 tenant: {zone: UTC}

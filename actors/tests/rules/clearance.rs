@@ -1,16 +1,16 @@
 //! Before a contact leaves, everything that may have changed since its decision is asked again (I5).
 
 use crate::fixture::{Subject, at, is_seen, playbook, playbook_with, response};
-use actors::Timestamp;
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
-use actors::base::value::Value;
-use actors::command::respond::Response;
-use actors::command::{Command, Reply};
-use actors::decision::clearance::Objection;
-use actors::playbook::lawful::DefaultBases;
+use ::playbook::Timestamp;
+use ::playbook::base::consent::{ConsentRecord, ConsentState};
+use ::playbook::base::question::Direction;
+use ::playbook::base::response::ResponseKind;
+use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
+use ::playbook::base::value::Value;
+use ::playbook::lawful::DefaultBases;
+use engine::command::respond::Response;
+use engine::command::{Command, Reply};
+use engine::decision::clearance::Objection;
 use proptest::prelude::*;
 
 fn reserved(subject: &mut Subject) -> String {

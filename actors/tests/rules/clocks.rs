@@ -3,10 +3,10 @@
 
 use crate::clearance::objections;
 use crate::fixture::{Subject, at, playbook_with, request};
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS, Timestamp};
-use actors::base::value::Value;
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS, Timestamp};
+use playbook::base::value::Value;
 use proptest::prelude::*;
 use proptest::sample::select;
 

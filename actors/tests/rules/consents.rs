@@ -1,13 +1,13 @@
 //! Consent: nothing without it, and without profiling nothing personal.
 
 use crate::fixture::{Subject, at, map, playbook, request};
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::question::Direction;
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
-use actors::base::value::Value;
-use actors::command::{Command, Reply};
-use actors::decision::Basis;
-use actors::playbook::lawful::DefaultBases;
+use ::playbook::base::consent::{ConsentRecord, ConsentState};
+use ::playbook::base::question::Direction;
+use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
+use ::playbook::base::value::Value;
+use ::playbook::lawful::DefaultBases;
+use engine::command::{Command, Reply};
+use engine::decision::Basis;
 use proptest::prelude::*;
 
 #[test]

@@ -4,16 +4,16 @@ use crate::fixture::{ExplainExactly, Subject, at, id, map};
 use crate::replays::{Dice, ask, playbook};
 use crate::timers::Bench;
 use crate::turns::unavailable;
-use actors::base::question::DecisionRequest;
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
-use actors::base::value::Value;
-use actors::command::event::Event;
-use actors::command::tags::TagPatch;
-use actors::command::{Command, Reply};
-use actors::customer::Customer;
-use actors::decision::log::LoggedDecision;
-use actors::learning::active::Active;
+use ::playbook::base::question::DecisionRequest;
+use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
+use ::playbook::base::value::Value;
 use cluster::Epoch;
+use engine::command::event::Event;
+use engine::command::tags::TagPatch;
+use engine::command::{Command, Reply};
+use engine::customer::Customer;
+use engine::decision::log::LoggedDecision;
+use learning::active::Active;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use storage::faulty::{Fault, Operation};
@@ -60,7 +60,7 @@ fn a_chain_of_frames_decodes_to_the_decisions_that_were_taken() {
                 _ => Command::Decide(Box::new(DecisionRequest { request_id, ..ask(&mut dice) })),
             };
             let mut customer = ann.customer();
-            let turn = actors::command::outcome::Turn {
+            let turn = engine::command::outcome::Turn {
                 active: &ann.active,
                 now: ann.now,
                 before: &ann.snapshot,

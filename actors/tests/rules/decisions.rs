@@ -2,13 +2,13 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, map, playbook, playbook_with, request};
-use actors::base::question::{DecisionRequest, Direction};
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
-use actors::base::value::Value;
-use actors::command::{Command, Reply};
-use actors::decision::explanation::DecisionStage;
-use actors::decision::log::LoggedDecision;
-use actors::decision::{Arm, Decision};
+use ::playbook::base::question::{DecisionRequest, Direction};
+use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
+use ::playbook::base::value::Value;
+use engine::command::{Command, Reply};
+use engine::decision::explanation::DecisionStage;
+use engine::decision::log::LoggedDecision;
+use engine::decision::{Arm, Decision};
 use proptest::prelude::*;
 
 fn adult() -> Subject {

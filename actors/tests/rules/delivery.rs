@@ -2,17 +2,17 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, map, playbook_with, request, response};
-use actors::base::consent::ConsentState;
-use actors::base::question::{DecisionRequest, Delivery, Direction};
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::HOUR_MS;
-use actors::base::value::Value;
-use actors::command::dispatch_report::{DispatchReport, DispatchResult};
-use actors::command::outcome::Outcome;
-use actors::command::respond::Response;
-use actors::command::send_and_retry::{MessageToSend, OutboundMessage};
-use actors::command::{Command, Reply};
-use actors::playbook::Playbook;
+use engine::command::dispatch_report::{DispatchReport, DispatchResult};
+use engine::command::outcome::Outcome;
+use engine::command::respond::Response;
+use engine::command::send_and_retry::{MessageToSend, OutboundMessage};
+use engine::command::{Command, Reply};
+use playbook::Playbook;
+use playbook::base::consent::ConsentState;
+use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::HOUR_MS;
+use playbook::base::value::Value;
 use std::sync::Arc;
 
 pub const CHANNELS: &str = "channels: {sms: {kind: webhook, url: \"http://gateway/sms\", timeout: 5s, retry_first: 30s, \

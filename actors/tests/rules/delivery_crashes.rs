@@ -4,17 +4,17 @@
 
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::Subject;
-use actors::Timestamp;
-use actors::base::consent::ConsentState;
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::MINUTE_MS;
-use actors::base::value::Value;
-use actors::command::Command;
-use actors::command::dispatch_report::{DispatchReport, DispatchResult};
-use actors::command::outcome::Outcome;
-use actors::command::send_and_retry::OutboundMessage;
-use actors::decision::windows::calendar_window;
-use actors::playbook::contact_rules::CalendarUnit;
+use engine::command::Command;
+use engine::command::dispatch_report::{DispatchReport, DispatchResult};
+use engine::command::outcome::Outcome;
+use engine::command::send_and_retry::OutboundMessage;
+use engine::decision::windows::calendar_window;
+use playbook::Timestamp;
+use playbook::base::consent::ConsentState;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::MINUTE_MS;
+use playbook::base::value::Value;
+use playbook::contact_rules::CalendarUnit;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -68,7 +68,7 @@ impl World {
         match action {
             0 => {
                 self.asked += 1;
-                let request = actors::base::question::DecisionRequest {
+                let request = playbook::base::question::DecisionRequest {
                     request_id: Some(format!("r{}", self.asked)),
                     ..to_deliver(["sms", "push"][draw % 2])
                 };

@@ -1,17 +1,16 @@
 //! Derived tags as a playbook declares them: late events leave the customer that events in time would have left.
 
 use crate::fixture::{Subject, at, map};
-use actors::Timestamp;
-use actors::base::command_error::CommandError;
-use actors::base::limits::LATE_MAX_MS;
-use actors::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
-use actors::base::value::Value;
-use actors::command::event::{Event, EventOutcome};
-use actors::command::tags::TagPatch;
-use actors::command::{Command, Reply};
-use actors::customer::section::SectionFormat;
-use actors::playbook::compile::compile;
-use actors::playbook::{Dictionary, Playbook};
+use compiler::compile::compile;
+use engine::command::event::{Event, EventOutcome};
+use engine::command::tags::TagPatch;
+use engine::command::{Command, Reply};
+use engine::customer::section::SectionFormat;
+use playbook::base::command_error::CommandError;
+use playbook::base::limits::LATE_MAX_MS;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
+use playbook::base::value::Value;
+use playbook::{Dictionary, Playbook, Timestamp};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,12 +1,12 @@
 //! Events and tags: what is heard is seen by the very next decision, once, and all or nothing.
 
 use crate::fixture::{Subject, at, map, playbook};
-use actors::base::command_error::CommandError;
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
-use actors::base::value::Value;
-use actors::command::event::{Event, EventOutcome};
-use actors::command::tags::TagPatch;
-use actors::command::{Command, Reply};
+use ::playbook::base::command_error::CommandError;
+use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
+use ::playbook::base::value::Value;
+use engine::command::event::{Event, EventOutcome};
+use engine::command::tags::TagPatch;
+use engine::command::{Command, Reply};
 
 fn code(outcome: &EventOutcome) -> &'static str {
     match outcome {

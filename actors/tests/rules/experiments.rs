@@ -2,13 +2,13 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of, playbook_with};
-use actors::base::question::{DecisionRequest, Direction};
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::MINUTE_MS;
-use actors::base::value::Value;
-use actors::command::respond::Response;
-use actors::decision::{Arm, Decision, Treatment};
-use actors::playbook::Playbook;
+use engine::command::respond::Response;
+use engine::decision::{Arm, Decision, Treatment};
+use playbook::Playbook;
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::MINUTE_MS;
+use playbook::base::value::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -177,7 +177,7 @@ fn a_use_case_is_held_out_of_its_own_group_and_the_rest_goes_on() {
         let mut subject = subject(&name, &playbook);
         let decision = subject.decide("sms", Direction::Inbound);
         replays(&subject);
-        let is_in = |salt: &str, share: u64| actors::playbook::arms::bucket(salt, &name) < share;
+        let is_in = |salt: &str, share: u64| playbook::arms::bucket(salt, &name) < share;
         let shows = |offer: &str| decision.items.iter().any(|item| &*item.offer == offer);
         if is_in("u", 3_000) {
             universal += 1;

@@ -1,15 +1,15 @@
 //! What a turn tells others: each change once, in words that stay, and nothing when nothing happened.
 
 use crate::fixture::{Subject, playbook_with};
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::DAY_MS;
-use actors::base::value::Value;
-use actors::command::Command;
-use actors::command::respond::Response;
-use actors::customer::fact::{Fact, decode, encode};
-use actors::customer::overrides::{Override, OverrideAction};
+use engine::command::Command;
+use engine::command::respond::Response;
+use engine::customer::fact::{Fact, decode, encode};
+use engine::customer::overrides::{Override, OverrideAction};
+use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::DAY_MS;
+use playbook::base::value::Value;
 use std::collections::BTreeMap;
 
 /// A fact as a reader sees it.

@@ -2,13 +2,13 @@
 
 use crate::fixture::{Subject, at, id, playbook_with, request};
 use crate::turns::{Bench, bench, usage};
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::question::Direction;
-use actors::base::timestamp::DAY_MS;
-use actors::base::value::Value;
-use actors::command::{Command, Reply};
-use actors::decision::fallback::decide_without_turn;
-use actors::decision::{Decision, Moment};
+use engine::command::{Command, Reply};
+use engine::decision::fallback::decide_without_turn;
+use engine::decision::{Decision, Moment};
+use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::question::Direction;
+use playbook::base::timestamp::DAY_MS;
+use playbook::base::value::Value;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::faulty::{Fault, Gate, Operation};

@@ -3,23 +3,23 @@
 //! Whoever adds a section lets this customer do what fills it. The tests in `snapshots.rs` fail until that is done.
 
 use crate::fixture::{PLAYBOOK, Subject, id, map, playbook, playbook_after, request, response};
-use actors::base::consent::ConsentState;
-use actors::base::identity::IdentityStep;
-use actors::base::question::{DecisionRequest, Delivery, Direction};
-use actors::base::response::{ResponseBy, ResponseKind};
-use actors::base::timestamp::DAY_MS;
-use actors::base::value::Value;
-use actors::command::Command;
-use actors::command::tags::TagPatch;
-use actors::customer::addresses::UsedAddress;
-use actors::customer::billing::Instruction;
-use actors::customer::outbox::{DeliveryState, WaitingMessage};
-use actors::customer::overrides::{Override, OverrideAction};
-use actors::customer::plans::{Cancelled, LedgerEntry};
-use actors::customer::targets::{Amount, Target, TargetState};
-use actors::decision::PlanTerms;
-use actors::learning::Outcomes;
-use actors::playbook::Playbook;
+use ::playbook::Playbook;
+use ::playbook::base::consent::ConsentState;
+use ::playbook::base::identity::IdentityStep;
+use ::playbook::base::question::{DecisionRequest, Delivery, Direction};
+use ::playbook::base::response::{ResponseBy, ResponseKind};
+use ::playbook::base::timestamp::DAY_MS;
+use ::playbook::base::value::Value;
+use engine::command::Command;
+use engine::command::tags::TagPatch;
+use engine::customer::addresses::UsedAddress;
+use engine::customer::billing::Instruction;
+use engine::customer::outbox::{DeliveryState, WaitingMessage};
+use engine::customer::overrides::{Override, OverrideAction};
+use engine::customer::plans::{Cancelled, LedgerEntry};
+use engine::customer::targets::{Amount, Target, TargetState};
+use engine::decision::PlanTerms;
+use learning::Outcomes;
 use std::sync::Arc;
 
 /// The fixture's playbook with what fills the sections that it leaves empty. It follows the fixture's, so that tags that the
@@ -59,13 +59,13 @@ pub fn with_a_past() -> Subject {
     ann.receipt(&contact, ResponseKind::Delivered);
     ann.receipt(&contact, ResponseKind::Rejected);
     ann.consent("marketing", "email", ConsentState::Withdrawn);
-    ann.respond(actors::command::respond::Response {
+    ann.respond(engine::command::respond::Response {
         decision_id: Some(first.decision_id.clone()),
         offer: Some("data-s".into()),
         response_id: Some("r-1".into()),
         ..response(ResponseKind::Ignored)
     });
-    ann.respond(actors::command::respond::Response {
+    ann.respond(engine::command::respond::Response {
         decision_id: Some(first.decision_id),
         offer: Some("phone".into()),
         shown: Some(vec!["phone".into()]),

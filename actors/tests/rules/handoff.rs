@@ -1,12 +1,9 @@
 //! Two regions over one store, and a placement moved by hand: what a shard's move means for who calls its customers.
 
 use crate::fixture::{id, map, playbook};
-use actors::Timestamp;
-use actors::base::value::Value;
-use actors::command::event::Event;
-use actors::command::{Command, Reply};
-use actors::learning::active::{Active, ActivePlaybook};
-use actors::playbook::Playbook;
+use ::playbook::Playbook;
+use ::playbook::Timestamp;
+use ::playbook::base::value::Value;
 use actors::serving::call::{Answer, CustomerCall, Urgency};
 use actors::serving::error::TurnError;
 use actors::serving::identity::{Ask as EntryAsk, Entries, add_alias};
@@ -19,7 +16,10 @@ use cluster::placement::policy::Policy;
 use cluster::state::{Refusal, State};
 use cluster::view::{Standing, View};
 use cluster::{Epoch, Handle, Incarnation, Lease, NodeId, ShardCount, ShardId};
+use engine::command::event::Event;
+use engine::command::{Command, Reply};
 use futures_util::future::join;
+use learning::active::{Active, ActivePlaybook};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

@@ -3,16 +3,16 @@
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, request};
-use actors::base::consent::ConsentState;
-use actors::base::hold::{Hold, HoldScope, Holds};
-use actors::base::question::{DecisionRequest, Direction};
-use actors::base::timestamp::HOUR_MS;
-use actors::base::value::Value;
-use actors::command::dispatch_report::{DispatchReport, DispatchResult};
-use actors::command::outcome::Outcome;
-use actors::command::send_and_retry::{MessageToSend, OutboundMessage};
-use actors::command::{Command, Reply};
-use actors::decision::Decision;
+use engine::command::dispatch_report::{DispatchReport, DispatchResult};
+use engine::command::outcome::Outcome;
+use engine::command::send_and_retry::{MessageToSend, OutboundMessage};
+use engine::command::{Command, Reply};
+use engine::decision::Decision;
+use playbook::base::consent::ConsentState;
+use playbook::base::hold::{Hold, HoldScope, Holds};
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::timestamp::HOUR_MS;
+use playbook::base::value::Value;
 use std::sync::Arc;
 
 fn ann() -> Subject {

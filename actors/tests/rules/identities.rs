@@ -1,21 +1,21 @@
 //! Several ids for one customer: what callers record, whoever dies in between.
 
 use crate::fixture::{at, id, map, playbook};
-use actors::base::customer_id::CustomerId;
-use actors::base::identity::{Elsewhere, LinkState};
-use actors::base::value::Value;
-use actors::command::entry::StoredEntry;
-use actors::command::event::{Event, EventOutcome};
-use actors::command::view::CustomerView;
-use actors::command::{Command, Reply};
-use actors::customer::snapshot::Snapshot;
-use actors::learning::active::{Active, ActivePlaybook};
+use ::playbook::base::customer_id::CustomerId;
+use ::playbook::base::identity::{Elsewhere, LinkState};
+use ::playbook::base::value::Value;
 use actors::serving::call::{Answer, CustomerCall, Urgency};
 use actors::serving::error::TurnError;
 use actors::serving::identity::{Ask, Entries, IdentityChange, add_alias, call, erase, remove_alias};
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
+use engine::command::entry::StoredEntry;
+use engine::command::event::{Event, EventOutcome};
+use engine::command::view::CustomerView;
+use engine::command::{Command, Reply};
+use engine::customer::snapshot::Snapshot;
+use learning::active::{Active, ActivePlaybook};
 use proptest::prelude::*;
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -232,7 +232,7 @@ async fn an_alias_that_its_customer_does_not_know_is_nobodys() {
     world.die_in(None);
     let pointer = world.view("ann").await.links[0].pointer.clone();
     assert_eq!(world.remove("ann", "x").await, Ok("done".into()));
-    let late = actors::base::identity::IdentityStep::BecomeAlias(pointer);
+    let late = ::playbook::base::identity::IdentityStep::BecomeAlias(pointer);
     let command = Arc::new(Command::Identity(Box::new(late)));
     world.ask(Ask { customer: id("x"), via: None, command }).await.expect("a late step");
     let raw = Ask { customer: id("x"), via: None, command: Arc::new(Command::View) };

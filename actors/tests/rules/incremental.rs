@@ -1,16 +1,15 @@
 //! The incremental objective in decisions: whom it leaves alone, what it leaves untouched, and that logged probabilities are true.
 
 use crate::fixture::{ExplainExactly, Subject, playbook_of, request};
-use actors::Timestamp;
-use actors::base::consent::ConsentState;
-use actors::base::question::{DecisionRequest, Direction};
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
-use actors::base::value::Value;
-use actors::decision::Decision;
-use actors::decision::log::LoggedDecision;
-use actors::learning::active::Active;
-use actors::learning::uplift::{EffectModel, TrialExample, with_effects};
-use actors::playbook::{TagNumber, TagValue};
+use engine::decision::Decision;
+use engine::decision::log::LoggedDecision;
+use learning::active::Active;
+use learning::uplift::{EffectModel, TrialExample, with_effects};
+use playbook::base::consent::ConsentState;
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::timestamp::{DAY_MS, HOUR_MS};
+use playbook::base::value::Value;
+use playbook::{TagNumber, TagValue, Timestamp};
 use std::sync::Arc;
 
 const PLAYBOOK: &str = "

@@ -1,13 +1,13 @@
 //! Journeys, step by step, on a simulated clock.
 
 use crate::fixture::{Subject, map, playbook_of, request, response};
-use actors::base::question::Direction;
-use actors::base::response::{ResponseBy, ResponseKind};
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
-use actors::base::value::Value;
-use actors::command::{Command, Reply};
-use actors::customer::journey::INSTANCES_MAX;
-use actors::customer::snapshot::Snapshot;
+use engine::command::{Command, Reply};
+use engine::customer::journey::INSTANCES_MAX;
+use engine::customer::snapshot::Snapshot;
+use playbook::base::question::Direction;
+use playbook::base::response::{ResponseBy, ResponseKind};
+use playbook::base::timestamp::{DAY_MS, HOUR_MS};
+use playbook::base::value::Value;
 use std::sync::Arc;
 
 pub const JOURNEYS: &str = include_str!("journeys.yaml");
@@ -72,7 +72,7 @@ pub fn says(ann: &mut Subject, offer: &str, kind: ResponseKind) {
     let decision = ann.decide("app", Direction::Inbound);
     let shown = decision.items.iter().any(|item| &*item.offer == offer);
     assert!(shown, "{offer} is not offered: {:?}", decision.items);
-    ann.respond(actors::command::respond::Response {
+    ann.respond(engine::command::respond::Response {
         decision_id: Some(decision.decision_id),
         offer: Some(offer.into()),
         by: ResponseBy::Customer,
@@ -179,14 +179,14 @@ fn each_key_enters_once_and_each_waits_for_its_own() {
 fn happened(ann: &mut Subject, ago_ms: i64, kind: &str, data: &[(&str, Value)]) {
     let id = format!("{kind} of {ago_ms} ago");
     let at = Some(ann.now.plus_ms(-ago_ms));
-    let event = actors::command::event::Event {
+    let event = engine::command::event::Event {
         id: id.into(),
         source: "/past".into(),
         kind: kind.into(),
         at,
         data: map(data),
     };
-    assert_eq!(ann.record(event), actors::command::event::EventOutcome::Accepted);
+    assert_eq!(ann.record(event), engine::command::event::EventOutcome::Accepted);
 }
 
 #[test]
@@ -245,7 +245,7 @@ fn a_rule_that_time_alone_makes_true_is_waited_for() {
 fn a_journey_that_finds_no_room_is_told_of() {
     let mut ann = consenting(JOURNEYS);
     let trip = |ann: &mut Subject, n: usize| {
-        let outcome = ann.apply(&Command::Events(vec![actors::command::event::Event {
+        let outcome = ann.apply(&Command::Events(vec![engine::command::event::Event {
             id: format!("trip {n}").into(),
             source: "/test".into(),
             kind: "trip".into(),
@@ -327,7 +327,7 @@ fn a_customer_keeps_the_version_it_entered_until_it_is_led_out() {
     let changed =
         JOURNEYS.replace("on_ignore: {after: 14d, then: s1, max: 2}", "on_ignore: {after: 1d, then: end}");
     let switch = |ann: &mut Subject, text: &str| {
-        let next = actors::learning::active::Active::new(playbook_of(text), ann.now);
+        let next = learning::active::Active::new(playbook_of(text), ann.now);
         let all = before.playbook.journeys.iter();
         ann.active = next.with_former(all);
     };
@@ -352,11 +352,11 @@ fn who_is_asked_to_move_goes_on_in_the_version_in_force_once() {
     let changed =
         JOURNEYS.replace("on_ignore: {after: 14d, then: s1, max: 2}", "on_ignore: {after: 1d, then: end}");
     let former = ann.active.clone();
-    let next = actors::learning::active::Active::new(playbook_of(&changed), ann.now);
+    let next = learning::active::Active::new(playbook_of(&changed), ann.now);
     ann.active = next.with_former(former.playbook.journeys.iter());
     let moves = |ann: &mut Subject, journey: &str, from: &str, to: &str| {
         let steps = [(from.into(), to.into())].into_iter().collect();
-        let wanted = actors::command::journey::change_version::JourneyMove { journey: journey.into(), steps };
+        let wanted = engine::command::journey::change_version::JourneyMove { journey: journey.into(), steps };
         ann.apply(&Command::MoveJourney(Box::new(wanted))).reply
     };
     let refused = |reply: Reply| match reply {
@@ -382,10 +382,10 @@ fn who_is_led_to_the_end_has_migrated() {
     watched(&mut ann);
     let changed = JOURNEYS.replace("max: 2}", "max: 3}");
     let former = ann.active.clone();
-    let next = actors::learning::active::Active::new(playbook_of(&changed), ann.now);
+    let next = learning::active::Active::new(playbook_of(&changed), ann.now);
     ann.active = next.with_former(former.playbook.journeys.iter());
     let steps = [("s1".into(), "end".into())].into_iter().collect();
-    let wanted = actors::command::journey::change_version::JourneyMove { journey: "sports-4g".into(), steps };
+    let wanted = engine::command::journey::change_version::JourneyMove { journey: "sports-4g".into(), steps };
     ann.apply(&Command::MoveJourney(Box::new(wanted)));
     assert_eq!(ended(&ann), [("sports-4g".into(), "migrated".into())]);
     assert!(!offered(&mut ann, "sports-info"));
@@ -396,7 +396,7 @@ fn a_version_that_nobody_knows_any_more_ends() {
     let mut ann = consenting(JOURNEYS);
     watched(&mut ann);
     let without = JOURNEYS.replace("id: sports-4g", "id: sports-5g");
-    ann.active = actors::learning::active::Active::new(playbook_of(&without), ann.now);
+    ann.active = learning::active::Active::new(playbook_of(&without), ann.now);
     pass(&mut ann, 15 * DAY_MS);
     assert_eq!(ended(&ann), [("sports-4g".into(), "definition_gone".into())]);
 }
@@ -432,7 +432,7 @@ fn mistakes_are_found_with_their_place_and_their_fix() {
         assert!(JOURNEYS.contains(from), "{from}");
         let text = JOURNEYS.replace(from, to);
         let files = [("j.yaml".to_owned(), text)];
-        let compiled = actors::playbook::compile::compile(&files, &actors::playbook::Dictionary::default());
+        let compiled = compiler::compile::compile(&files, &playbook::Dictionary::default());
         let found: Vec<String> = match compiled {
             Ok(compiled) => compiled.warnings.iter().map(ToString::to_string).collect(),
             Err(mistakes) => mistakes.iter().map(ToString::to_string).collect(),

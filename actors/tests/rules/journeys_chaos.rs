@@ -6,20 +6,19 @@
 
 use crate::fixture::{at, id, map, playbook_of, request, response};
 use crate::timers::Bench;
-use actors::Value;
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
-use actors::command::dispatch_report::{DispatchReport, DispatchResult};
-use actors::command::event::Event;
-use actors::command::respond::Response;
-use actors::command::send_and_retry::OutboundMessage;
-use actors::command::{Command, Reply};
-use actors::customer::Customer;
-use actors::playbook::Playbook;
 use actors::serving::options::{MessageSink, RegionOptions};
 use cluster::Epoch;
+use engine::command::dispatch_report::{DispatchReport, DispatchResult};
+use engine::command::event::Event;
+use engine::command::respond::Response;
+use engine::command::send_and_retry::OutboundMessage;
+use engine::command::{Command, Reply};
+use engine::customer::Customer;
+use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS};
+use playbook::{Playbook, Value};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -156,8 +155,8 @@ impl World {
         Ok(())
     }
 
-    fn now(&self) -> actors::Timestamp {
-        actors::Timestamp::from_ms(self.bench.now_ms.load(std::sync::atomic::Ordering::Relaxed))
+    fn now(&self) -> playbook::Timestamp {
+        playbook::Timestamp::from_ms(self.bench.now_ms.load(std::sync::atomic::Ordering::Relaxed))
     }
 
     /// Each arrival at `ask` made one contact at most, and none is out of sight: it was taken, it waits, or it was given up.

@@ -2,15 +2,15 @@
 
 use crate::fixture::{Subject, at, playbook_of};
 use crate::journeys::{JOURNEYS, at_step, consenting, ended, pass, stands, tag};
-use actors::Timestamp;
-use actors::base::hold::{Hold, HoldScope, Holds};
-use actors::base::question::{DecisionRequest, Delivery, Direction};
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
-use actors::base::value::Value;
-use actors::command::journey::change_version::JourneyMove;
-use actors::command::outcome::Outcome;
-use actors::command::{Command, Reply};
-use actors::learning::active::Active;
+use engine::command::journey::change_version::JourneyMove;
+use engine::command::outcome::Outcome;
+use engine::command::{Command, Reply};
+use learning::active::Active;
+use playbook::Timestamp;
+use playbook::base::hold::{Hold, HoldScope, Holds};
+use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::timestamp::{DAY_MS, HOUR_MS};
+use playbook::base::value::Value;
 use std::sync::Arc;
 
 fn text(text: &str) -> Value {
@@ -62,7 +62,7 @@ fn who_waits_for_a_date_waits_for_where_it_is_now() {
     let unset = |ann: &mut Subject| {
         let unset = vec!["trip_ends_at".to_owned()];
         let as_of = Some(ann.now);
-        let patch = actors::command::tags::TagPatch { source: "crm".into(), as_of, set: vec![], unset };
+        let patch = engine::command::tags::TagPatch { source: "crm".into(), as_of, set: vec![], unset };
         ann.apply(&Command::PatchTags(patch));
     };
     let mut gone = waits_until(JOURNEYS);
@@ -189,9 +189,9 @@ fn an_offer_that_was_held_for_its_text_leaves_with_the_mended_one() {
     };
     ann.active.holds = Arc::new(Holds::of(vec![hold]));
     let result =
-        actors::command::dispatch_report::DispatchResult::NotSent { why: "held".into(), not_before: None };
+        engine::command::dispatch_report::DispatchResult::NotSent { why: "held".into(), not_before: None };
     let (contact_id, attempt, at) = (sent.contact_id.clone(), sent.attempt, ann.now);
-    let report = actors::command::dispatch_report::DispatchReport { contact_id, attempt, result, at };
+    let report = engine::command::dispatch_report::DispatchReport { contact_id, attempt, result, at };
     ann.apply(&Command::Dispatched(report));
     assert!(wake(&mut ann).dispatches.is_empty());
     switch(&mut ann, &mended("text: old}", "text: new}"));
@@ -271,7 +271,7 @@ fn who_accepted_to_stay_is_no_longer_leaving_and_gets_no_second_discount() {
     assert!(offered(&mut ann));
     let sent = wake(&mut ann).dispatches.remove(0);
     ann.wait(HOUR_MS);
-    ann.receipt(&sent.contact_id, actors::base::response::ResponseKind::Accepted);
+    ann.receipt(&sent.contact_id, playbook::base::response::ResponseKind::Accepted);
     assert_eq!((tag(&ann, "stage"), tag(&ann, "asked_at")), (Some(text("active")), None));
     assert!(!offered(&mut ann));
 }

@@ -2,14 +2,14 @@
 
 use crate::fixture::{at, request, response};
 use crate::turns::{Bench, bench, bench_over};
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::command::respond::Response;
-use actors::command::{Command, Reply};
-use actors::decision::Decision;
 use actors::serving::options::RegionOptions;
 use cluster::Epoch;
+use engine::command::respond::Response;
+use engine::command::{Command, Reply};
+use engine::decision::Decision;
+use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
 use storage::{CustomerKey, DecisionLog, Page, RowsBefore};
 
 async fn decide(bench: &Bench, channel: &str, direction: Direction) -> Decision {

@@ -2,14 +2,14 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_with, request};
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::question::Direction;
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
-use actors::base::value::Value;
-use actors::command::event::EventOutcome;
-use actors::command::tags::TagPatch;
-use actors::command::{Command, Reply};
-use actors::playbook::Playbook;
+use engine::command::event::EventOutcome;
+use engine::command::tags::TagPatch;
+use engine::command::{Command, Reply};
+use playbook::Playbook;
+use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::question::Direction;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS};
+use playbook::base::value::Value;
 use proptest::prelude::*;
 use std::sync::Arc;
 

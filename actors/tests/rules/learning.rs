@@ -2,25 +2,23 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook, playbook_with, request, response};
-use actors::Timestamp;
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
-use actors::base::value::Value;
-use actors::command::respond::Response;
-use actors::command::{Command, Reply};
-use actors::decision::Decision;
-use actors::decision::log::LoggedDecision;
-use actors::learning::active::{Active, ActivePlaybook};
-use actors::learning::audience::Showing;
-use actors::learning::gate::Standing;
-use actors::learning::interactions::InteractionBody;
-use actors::learning::upper::UpperRungs;
-use actors::learning::{
-    EvidenceTable, InteractionTable, Lesson, OutcomeChange, OutcomeCounts, Outcomes, PriorTable,
-};
-use actors::playbook::affinity::logit;
-use actors::playbook::{Playbook, TagValue};
+use ::playbook::Timestamp;
+use ::playbook::affinity::logit;
+use ::playbook::base::question::Direction;
+use ::playbook::base::response::ResponseKind;
+use ::playbook::base::timestamp::{DAY_MS, HOUR_MS};
+use ::playbook::base::value::Value;
+use ::playbook::{Playbook, TagValue};
+use engine::command::respond::Response;
+use engine::command::{Command, Reply};
+use engine::decision::Decision;
+use engine::decision::log::LoggedDecision;
+use learning::active::{Active, ActivePlaybook};
+use learning::audience::Showing;
+use learning::gate::Standing;
+use learning::interactions::InteractionBody;
+use learning::upper::UpperRungs;
+use learning::{EvidenceTable, InteractionTable, Lesson, OutcomeChange, OutcomeCounts, Outcomes, PriorTable};
 use proptest::prelude::*;
 use std::sync::Arc;
 

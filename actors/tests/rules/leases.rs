@@ -1,16 +1,16 @@
 //! A node's leases of totals: what a failing store means for callers, and which units return.
 
 use crate::fixture::{at, id, playbook_of, request};
-use actors::base::question::Direction;
-use actors::command::{Command, Reply};
-use actors::learning::active::{Active, ActivePlaybook};
-use actors::playbook::Dictionary;
-use actors::playbook::compile::compile;
 use actors::serving::call::{CustomerCall, Urgency};
 use actors::serving::error::TurnError;
 use actors::serving::options::{RegionOptions, Uptime};
 use actors::serving::region::Region;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
+use compiler::compile::compile;
+use engine::command::{Command, Reply};
+use learning::active::{Active, ActivePlaybook};
+use playbook::Dictionary;
+use playbook::base::question::Direction;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::faulty::{Fault, Faulty, Gate, Operation};

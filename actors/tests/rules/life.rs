@@ -1,15 +1,15 @@
 //! Where customers are: in which fence, in which stage of their life, and what rests while something is wrong.
 
 use crate::fixture::{Subject, at, map, playbook_with, request};
-use actors::base::command_error::CommandError;
-use actors::base::consent::ConsentState;
-use actors::base::question::Direction;
-use actors::base::timestamp::{HOUR_MS, MINUTE_MS};
-use actors::base::value::Value;
-use actors::command::event::{Event, EventOutcome};
-use actors::command::tags::TagPatch;
-use actors::command::{Command, Reply};
-use actors::playbook::Playbook;
+use engine::command::event::{Event, EventOutcome};
+use engine::command::tags::TagPatch;
+use engine::command::{Command, Reply};
+use playbook::Playbook;
+use playbook::base::command_error::CommandError;
+use playbook::base::consent::ConsentState;
+use playbook::base::question::Direction;
+use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
+use playbook::base::value::Value;
 use std::sync::Arc;
 
 fn playbook() -> Arc<Playbook> {

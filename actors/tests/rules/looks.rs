@@ -2,13 +2,13 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_with, request, response};
-use actors::base::question::{DecisionRequest, Direction};
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::HOUR_MS;
-use actors::base::value::Value;
-use actors::command::respond::Response;
-use actors::command::{Command, Reply};
-use actors::decision::log::LoggedDecision;
+use engine::command::respond::Response;
+use engine::command::{Command, Reply};
+use engine::decision::log::LoggedDecision;
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::HOUR_MS;
+use playbook::base::value::Value;
 use proptest::prelude::*;
 
 /// Something that happens to a customer before somebody looks.

@@ -2,13 +2,13 @@
 
 use crate::fixture::id;
 use crate::turns::{Bench, bench, bench_with, unavailable, usage};
-use actors::base::value::Value;
-use actors::command::Reply;
-use actors::command::event::EventOutcome;
 use actors::serving::call::{Answer, CustomerCall, Urgency};
 use actors::serving::error::TurnError;
 use actors::serving::options::RegionOptions;
 use cluster::Epoch;
+use engine::command::Reply;
+use engine::command::event::EventOutcome;
+use playbook::base::value::Value;
 use proptest::prelude::*;
 use std::sync::Arc;
 use std::time::Duration;

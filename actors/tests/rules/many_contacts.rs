@@ -3,16 +3,16 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, playbook_of};
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
-use actors::command::external_contact::ExternalContact;
-use actors::command::view::CustomerView;
-use actors::command::{Command, Reply};
-use actors::customer::contact_history::{Contact, ContactSubject, Reservation};
-use actors::customer::dedupe::IdHash;
-use actors::decision::Decision;
-use actors::playbook::Playbook;
+use engine::command::external_contact::ExternalContact;
+use engine::command::view::CustomerView;
+use engine::command::{Command, Reply};
+use engine::customer::contact_history::{Contact, ContactSubject, Reservation};
+use engine::customer::dedupe::IdHash;
+use engine::decision::Decision;
+use playbook::Playbook;
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
 use std::sync::Arc;
 
 /// Room for 30 contacts, 13 of which the next decision may need.

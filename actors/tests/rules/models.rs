@@ -2,12 +2,12 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of};
-use actors::base::question::Direction;
-use actors::base::timestamp::DAY_MS;
-use actors::base::value::Value;
-use actors::decision::propensity::probability;
-use actors::playbook::Dictionary;
-use actors::playbook::compile::compile;
+use compiler::compile::compile;
+use engine::decision::propensity::probability;
+use playbook::Dictionary;
+use playbook::base::question::Direction;
+use playbook::base::timestamp::DAY_MS;
+use playbook::base::value::Value;
 
 const PLAYBOOK: &str = "
 tags: [{id: complaints, type: int}, {id: risk, type: number}]

@@ -2,12 +2,12 @@
 
 use crate::delivery::to_deliver;
 use crate::fixture::{Subject, at, playbook_with};
-use actors::base::question::{DecisionRequest, Delivery, Direction};
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS, Timestamp};
-use actors::base::value::Value;
-use actors::command::external_contact::ExternalContact;
-use actors::command::{Command, Reply};
+use engine::command::external_contact::ExternalContact;
+use engine::command::{Command, Reply};
+use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS, Timestamp};
+use playbook::base::value::Value;
 
 fn ann() -> Subject {
     let off_limits = ("holdouts: []", "holdouts: []\noff_limits: {for: 7d, engaged_for: 5d}");

@@ -1,19 +1,19 @@
 //! What is promised is ordered: once, from the system that does it, until it says what became of it.
 
 use crate::fixture::{Subject, id, playbook_of, request, response};
-use actors::base::question::{DecisionRequest, Direction};
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, MINUTE_MS, Timestamp};
-use actors::base::value::Value;
-use actors::command::dispatch_report::{DispatchReport, DispatchResult};
-use actors::command::orders::OrderReport;
-use actors::command::outcome::Outcome;
-use actors::command::respond::{Response, ResponseOutcome};
-use actors::command::send_and_retry::OutboundMessage;
-use actors::command::{Command, Reply};
-use actors::customer::orders::{OPEN_MAX, Order, OrderState};
-use actors::playbook::Dictionary;
-use actors::playbook::compile::compile;
+use compiler::compile::compile;
+use engine::command::dispatch_report::{DispatchReport, DispatchResult};
+use engine::command::orders::OrderReport;
+use engine::command::outcome::Outcome;
+use engine::command::respond::{Response, ResponseOutcome};
+use engine::command::send_and_retry::OutboundMessage;
+use engine::command::{Command, Reply};
+use engine::customer::orders::{OPEN_MAX, Order, OrderState};
+use playbook::Dictionary;
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, MINUTE_MS, Timestamp};
+use playbook::base::value::Value;
 
 const PLAYBOOK: &str = "
 tags: [{id: phone, type: string}, {id: age, type: int}, {id: told, type: string}]

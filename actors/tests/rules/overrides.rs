@@ -2,16 +2,16 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_with, response};
-use actors::base::consent::ConsentState;
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
-use actors::base::value::Value;
-use actors::command::respond::Response;
-use actors::command::{Command, Reply};
-use actors::customer::overrides::{OVERRIDES_MAX, Override, OverrideAction, Overrides};
-use actors::decision::{Arm, Decision};
-use actors::playbook::Playbook;
+use engine::command::respond::Response;
+use engine::command::{Command, Reply};
+use engine::customer::overrides::{OVERRIDES_MAX, Override, OverrideAction, Overrides};
+use engine::decision::{Arm, Decision};
+use playbook::Playbook;
+use playbook::base::consent::ConsentState;
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS};
+use playbook::base::value::Value;
 use std::sync::Arc;
 
 fn customer(playbook: Arc<Playbook>) -> Subject {

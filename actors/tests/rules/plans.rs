@@ -2,17 +2,16 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, playbook_of, request, response};
-use actors::Timestamp;
-use actors::base::question::Direction;
-use actors::base::response::{ResponseBy, ResponseKind};
-use actors::base::timestamp::DAY_MS;
-use actors::base::value::Value;
-use actors::command::plans::PlanCancel;
-use actors::command::respond::Response;
-use actors::command::{Command, Reply};
-use actors::customer::plans::{Issued, IssuedPlans, LedgerEntry, NoPlan, Rate, issued_by, rates};
-use actors::decision::{Decision, Item, PlanTerms};
-use actors::playbook::Playbook;
+use engine::command::plans::PlanCancel;
+use engine::command::respond::Response;
+use engine::command::{Command, Reply};
+use engine::customer::plans::{Issued, IssuedPlans, LedgerEntry, NoPlan, Rate, issued_by, rates};
+use engine::decision::{Decision, Item, PlanTerms};
+use playbook::base::question::Direction;
+use playbook::base::response::{ResponseBy, ResponseKind};
+use playbook::base::timestamp::DAY_MS;
+use playbook::base::value::Value;
+use playbook::{Playbook, Timestamp};
 use proptest::prelude::*;
 use std::sync::Arc;
 
@@ -444,7 +443,7 @@ fn lines_and_units_are_rated_apart() {
     let (whole, _) = told(&mut subject, "app");
     ledger.accept(&mut subject, &whole);
     subject.wait(DAY_MS * 2);
-    let asked = actors::base::question::DecisionRequest {
+    let asked = playbook::base::question::DecisionRequest {
         line: Some("tablet".into()),
         ..request("app", Direction::Inbound)
     };
@@ -550,7 +549,7 @@ proptest! {
                 let cancelled = plan.cancelled_at.map(|at| {
                     let instance = plan.terms.instance.clone();
                     let by = ResponseBy::Agent;
-                    LedgerEntry::Cancelled(actors::customer::plans::Cancelled { instance, at, reason: None, by })
+                    LedgerEntry::Cancelled(engine::customer::plans::Cancelled { instance, at, reason: None, by })
                 });
                 let open = Issued { cancelled_at: None, ..plan.clone() };
                 [Some(LedgerEntry::Issued(open.clone())), cancelled, Some(LedgerEntry::Issued(open))]

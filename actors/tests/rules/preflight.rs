@@ -1,13 +1,12 @@
 //! What a preflight makes of what it counted: failures only where they are certain.
 
 use crate::fixture::{Subject, playbook_of};
-use actors::Name;
-use actors::base::consent::ConsentState;
-use actors::base::value::Value;
-use actors::decision::coverage::{Group, TagGroups};
-use actors::decision::impact::Impact;
-use actors::decision::preflight::{Extent, Gravity, Preflight, PreflightLimits, Report};
-use actors::playbook::Playbook;
+use engine::decision::coverage::{Group, TagGroups};
+use engine::decision::impact::Impact;
+use engine::decision::preflight::{Extent, Gravity, Preflight, PreflightLimits, Report};
+use playbook::base::consent::ConsentState;
+use playbook::base::value::Value;
+use playbook::{Name, Playbook};
 use std::sync::Arc;
 
 /// One offer for somebody rare (when it begins changes nothing about that), one of a partner's for few, and a formula that divides by zero for some.

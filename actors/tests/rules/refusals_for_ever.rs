@@ -1,12 +1,12 @@
 //! Refusals for ever: no time, no channel, no other answer and no new offer of the same kind brings back what was refused.
 
 use crate::fixture::{Subject, is_seen, playbook_with, request, response};
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::DAY_MS;
-use actors::base::value::Value;
-use actors::command::respond::Response;
-use actors::playbook::contact_rules::SuppressScope;
+use engine::command::respond::Response;
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::DAY_MS;
+use playbook::base::value::Value;
+use playbook::contact_rules::SuppressScope;
 use proptest::prelude::*;
 
 const OFFERS: [(&str, &str, &str, &str); 5] = [

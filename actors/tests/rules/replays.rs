@@ -4,17 +4,17 @@
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of, request};
 use crate::many_contacts::contacted;
-use actors::base::question::{DecisionRequest, Direction};
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{HOUR_MS, MINUTE_MS};
-use actors::base::value::Value;
-use actors::base::zones::zones_in_use;
-use actors::command::Command;
-use actors::customer::overrides::{Override, OverrideAction};
-use actors::decision::log::LoggedDecision;
-use actors::decision::totals::UnitsLeft;
-use actors::decision::{Arm, Decision, Treatment, Withheld};
-use actors::playbook::Playbook;
+use engine::command::Command;
+use engine::customer::overrides::{Override, OverrideAction};
+use engine::decision::log::LoggedDecision;
+use engine::decision::totals::UnitsLeft;
+use engine::decision::{Arm, Decision, Treatment, Withheld};
+use playbook::Playbook;
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
+use playbook::base::value::Value;
+use playbook::base::zones::zones_in_use;
 use std::fmt::Write;
 use std::sync::Arc;
 

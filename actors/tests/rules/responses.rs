@@ -1,13 +1,13 @@
 //! Responses: heard once, in any order; what was refused never returns.
 
 use crate::fixture::{Subject, is_seen, playbook, playbook_with, response};
-use actors::base::question::Direction;
-use actors::base::response::{ResponseBy, ResponseKind};
-use actors::base::timestamp::DAY_MS;
-use actors::base::value::Value;
-use actors::command::outcome::Turn;
-use actors::command::respond::Response;
-use actors::command::{Command, Reply};
+use ::playbook::base::question::Direction;
+use ::playbook::base::response::{ResponseBy, ResponseKind};
+use ::playbook::base::timestamp::DAY_MS;
+use ::playbook::base::value::Value;
+use engine::command::outcome::Turn;
+use engine::command::respond::Response;
+use engine::command::{Command, Reply};
 use proptest::prelude::*;
 
 fn reject(subject: &mut Subject, offer: &str) {

@@ -2,18 +2,18 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_with, response};
-use actors::base::hold::{Hold, HoldScope, Holds};
-use actors::base::question::{DecisionRequest, Direction};
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::DAY_MS;
-use actors::base::value::Value;
-use actors::command::Command;
-use actors::command::event::Event;
-use actors::command::respond::Response;
-use actors::customer::fact::{Fact, decode, encode};
-use actors::customer::results::ReportKind;
-use actors::decision::totals::UnitsLeft;
-use actors::playbook::Playbook;
+use engine::command::Command;
+use engine::command::event::Event;
+use engine::command::respond::Response;
+use engine::customer::fact::{Fact, decode, encode};
+use engine::customer::results::ReportKind;
+use engine::decision::totals::UnitsLeft;
+use playbook::Playbook;
+use playbook::base::hold::{Hold, HoldScope, Holds};
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::DAY_MS;
+use playbook::base::value::Value;
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -281,8 +281,8 @@ fn an_experiment_that_can_not_be_is_refused_with_its_fix() {
     let check = |from: &str, to: &str, expected: &str| {
         let text = crate::fixture::PLAYBOOK.to_owned() + &EXPERIMENT.replace(from, to) + "\n" + OUTCOMES;
         let text = text.replace("data: {offer: string}", "data: {offer: string, amount: number}");
-        let dictionary = actors::playbook::Dictionary::default();
-        let compiled = actors::playbook::compile::compile(&[("p.yaml".to_owned(), text)], &dictionary);
+        let dictionary = playbook::Dictionary::default();
+        let compiled = compiler::compile::compile(&[("p.yaml".to_owned(), text)], &dictionary);
         let mistakes = compiled.err().unwrap_or_default();
         let told: Vec<String> = mistakes.iter().map(ToString::to_string).collect();
         assert!(told.iter().any(|mistake| mistake.contains(expected)), "{expected}: {told:?}");

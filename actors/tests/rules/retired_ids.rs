@@ -3,14 +3,14 @@
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::{Subject, at, id};
 use crate::identities::{World, word};
-use actors::base::identity::{IdentityReply, IdentityStep, Via};
-use actors::base::question::DecisionRequest;
-use actors::base::timestamp::{DAY_MS, Timestamp};
-use actors::base::value::Value;
-use actors::command::outcome::Outcome;
-use actors::command::{Command, Reply};
 use actors::serving::error::TurnError;
 use actors::serving::identity::{add_alias, merge, retire_alias};
+use engine::command::outcome::Outcome;
+use engine::command::{Command, Reply};
+use playbook::base::identity::{IdentityReply, IdentityStep, Via};
+use playbook::base::question::DecisionRequest;
+use playbook::base::timestamp::{DAY_MS, Timestamp};
+use playbook::base::value::Value;
 
 const NUMBER: &str = "msisdn:1";
 

@@ -2,21 +2,20 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, request};
-use actors::Timestamp;
-use actors::base::question::Direction;
-use actors::base::value::Value;
-use actors::decision::log::LoggedDecision;
-use actors::decision::{Moment, decide};
-use actors::learning::active::{Active, ActivePlaybook};
-use actors::learning::forest::Forest;
-use actors::learning::gate::Standing;
-use actors::learning::rungs::{RungFault, Scorer};
-use actors::learning::upper::{Report, UpperRungs, UpperStandings};
-use actors::learning::{InteractionTable, Lesson};
-use actors::playbook::affinity::logit;
-use actors::playbook::arms::tie_break;
-use actors::playbook::compile::compile;
-use actors::playbook::{Dictionary, Playbook, TagNumber, TagValue};
+use compiler::compile::compile;
+use engine::decision::log::LoggedDecision;
+use engine::decision::{Moment, decide};
+use learning::active::{Active, ActivePlaybook};
+use learning::forest::Forest;
+use learning::gate::Standing;
+use learning::rungs::{RungFault, Scorer};
+use learning::upper::{Report, UpperRungs, UpperStandings};
+use learning::{InteractionTable, Lesson};
+use playbook::affinity::logit;
+use playbook::arms::tie_break;
+use playbook::base::question::Direction;
+use playbook::base::value::Value;
+use playbook::{Dictionary, Playbook, TagNumber, TagValue, Timestamp};
 use std::sync::Arc;
 use std::time::Duration;
 

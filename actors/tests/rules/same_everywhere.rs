@@ -2,20 +2,20 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook, playbook_with, request, response};
-use actors::base::consent::ConsentState;
-use actors::base::question::{DecisionRequest, Direction};
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
-use actors::base::value::Value;
-use actors::command::respond::Response;
-use actors::decision::Decision;
-use actors::learning::active::Active;
-use actors::playbook::Playbook;
+use ::playbook::Playbook;
+use ::playbook::base::consent::ConsentState;
+use ::playbook::base::question::{DecisionRequest, Direction};
+use ::playbook::base::response::ResponseKind;
+use ::playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
+use ::playbook::base::value::Value;
+use engine::command::respond::Response;
+use engine::decision::Decision;
+use learning::active::Active;
 use proptest::prelude::*;
 
 const CHANNELS: [&str; 5] = ["sms", "app", "desk", "web", "ivr"];
 
-fn adult(playbook: std::sync::Arc<actors::playbook::Playbook>, name: &str) -> Subject {
+fn adult(playbook: std::sync::Arc<::playbook::Playbook>, name: &str) -> Subject {
     let mut subject = Subject::named(name, playbook);
     subject.consent_all();
     subject.tag("age", Value::Int(40));

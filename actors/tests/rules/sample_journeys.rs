@@ -4,19 +4,19 @@
 use crate::fixture::{Subject, map, response};
 use crate::journeys::{at_step, ended, stands, tag};
 use crate::sample_playbook::telco_without_exploring;
-use actors::base::consent::ConsentState;
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
-use actors::base::value::Value;
-use actors::command::dispatch_report::{DispatchReport, DispatchResult};
-use actors::command::event::Event;
-use actors::command::orders::OrderReport;
-use actors::command::outcome::Outcome;
-use actors::command::respond::Response;
-use actors::command::send_and_retry::OutboundMessage;
-use actors::command::{Command, Reply};
-use actors::decision::totals::UnitsLeft;
+use engine::command::dispatch_report::{DispatchReport, DispatchResult};
+use engine::command::event::Event;
+use engine::command::orders::OrderReport;
+use engine::command::outcome::Outcome;
+use engine::command::respond::Response;
+use engine::command::send_and_retry::OutboundMessage;
+use engine::command::{Command, Reply};
+use engine::decision::totals::UnitsLeft;
+use playbook::base::consent::ConsentState;
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
+use playbook::base::value::Value;
 
 /// A customer and everything that left for them, each message taken by its gateway at once.
 struct Play {
@@ -68,7 +68,7 @@ impl Play {
         let outcome = self.apply(&Command::Events(vec![event]));
         assert_eq!(
             outcome.reply,
-            Reply::Events(vec![actors::command::event::EventOutcome::Accepted]),
+            Reply::Events(vec![engine::command::event::EventOutcome::Accepted]),
             "{kind}"
         );
         self.passes(0);

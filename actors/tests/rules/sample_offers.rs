@@ -2,13 +2,13 @@
 
 use crate::fixture::{Subject, request};
 use crate::sample_playbook::telco_without_exploring;
-use actors::base::question::{DecisionRequest, Direction};
-use actors::base::timestamp::DAY_MS;
-use actors::base::value::Value;
-use actors::command::external_contact::ExternalContact;
-use actors::command::{Command, Reply};
-use actors::decision::preflight::{Extent, Preflight};
-use actors::playbook::offer::Offer;
+use engine::command::external_contact::ExternalContact;
+use engine::command::{Command, Reply};
+use engine::decision::preflight::{Extent, Preflight};
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::timestamp::DAY_MS;
+use playbook::base::value::Value;
+use playbook::offer::Offer;
 
 fn text(text: &str) -> Value {
     Value::Text(text.into())

@@ -1,9 +1,9 @@
 //! The sample playbook is valid, stays what it was after being stored, and has something for everybody.
 
 use crate::fixture::{Subject, request};
-use actors::base::question::Direction;
-use actors::playbook::compile::{CompiledPlaybook, compile, from_canonical};
-use actors::playbook::{Dictionary, Playbook};
+use compiler::compile::{CompiledPlaybook, compile, from_canonical};
+use playbook::base::question::Direction;
+use playbook::{Dictionary, Playbook};
 use std::sync::{Arc, OnceLock};
 
 fn telco() -> CompiledPlaybook {

@@ -2,15 +2,15 @@
 
 use crate::delivery::{CHANNELS, to_deliver, with_channels};
 use crate::fixture::{PLAYBOOK, Subject, at, playbook_of};
-use actors::Timestamp;
-use actors::base::hold::{Hold, HoldScope, Holds};
-use actors::base::timestamp::{HOUR_MS, MINUTE_MS};
-use actors::base::value::Value;
-use actors::command::Command;
-use actors::command::dispatch_report::{DispatchReport, DispatchResult};
-use actors::command::outcome::Outcome;
-use actors::command::send_and_retry::{MessageToSend, OutboundMessage};
-use actors::command::waiting::WaitReason;
+use engine::command::Command;
+use engine::command::dispatch_report::{DispatchReport, DispatchResult};
+use engine::command::outcome::Outcome;
+use engine::command::send_and_retry::{MessageToSend, OutboundMessage};
+use engine::command::waiting::WaitReason;
+use playbook::Timestamp;
+use playbook::base::hold::{Hold, HoldScope, Holds};
+use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
+use playbook::base::value::Value;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -199,7 +199,7 @@ fn a_message_that_became_pointless_is_dropped_by_its_rule() {
           content: \"100\"}, then: end}]}\n  - {id: notice,";
     let text = PLAYBOOK.replace("holdouts: []", &CHANNELS.replace("  - {id: notice,", journeys));
     let called = |ann: &mut Subject, times: usize| {
-        let event = |n: usize| actors::command::event::Event {
+        let event = |n: usize| engine::command::event::Event {
             id: format!("{} {n}", ann.now).into(),
             source: "/test".into(),
             kind: "usage".into(),

@@ -2,19 +2,18 @@
 
 use crate::fixture::{Subject, id, map, playbook_of, request};
 use crate::{answers, fixture};
-use actors::Timestamp;
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::question::{DecisionRequest, Direction};
-use actors::base::value::Value;
-use actors::command::event::Event;
-use actors::command::tags::TagPatch;
-use actors::command::{Command, Reply};
-use actors::learning::active::{Active, ActivePlaybook};
-use actors::playbook::Playbook;
 use actors::serving::call::{CustomerCall, Urgency};
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
+use engine::command::event::Event;
+use engine::command::tags::TagPatch;
+use engine::command::{Command, Reply};
+use learning::active::{Active, ActivePlaybook};
+use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::value::Value;
+use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::memory::Memory;
@@ -66,8 +65,8 @@ fn a_wrong_subject_is_refused_with_the_fix() {
         );
         let text = fixture::PLAYBOOK.replace("caps:", &cap).replace(TAG.0, TAG.1);
         let files = [("p.yaml".to_owned(), text)];
-        let dictionary = actors::playbook::Dictionary::default();
-        let found = actors::playbook::compile::compile(&files, &dictionary).expect_err("refused");
+        let dictionary = playbook::Dictionary::default();
+        let found = compiler::compile::compile(&files, &dictionary).expect_err("refused");
         assert!(found.iter().any(|one| one.to_string().contains(expected)), "{expected}: {found:?}");
     };
     check("{tag: t.hom}", "calendar: month", "did you mean home?");
@@ -164,8 +163,8 @@ async fn a_home_is_never_contacted_more_often_than_its_cap_allows() {
 fn a_cap_shared_by_a_tag_reads_back_from_its_canonical_form() {
     let text = fixture::PLAYBOOK.replace(TAG.0, TAG.1).replace("subject: customer", "subject: {tag: home}");
     let files = [("p.yaml".to_owned(), text.clone())];
-    let dictionary = actors::playbook::Dictionary::default();
-    let compiled = actors::playbook::compile::compile(&files, &dictionary).expect("sound");
-    let read = actors::playbook::compile::from_canonical(&compiled.canonical, &dictionary).expect("sound");
+    let dictionary = playbook::Dictionary::default();
+    let compiled = compiler::compile::compile(&files, &dictionary).expect("sound");
+    let read = compiler::compile::from_canonical(&compiled.canonical, &dictionary).expect("sound");
     assert_eq!(read.caps[0].subject, playbook_of(&text).caps[0].subject);
 }

@@ -2,14 +2,14 @@
 
 use crate::fixture::id;
 use crate::turns::{Bench, bench_with, unavailable, usage};
-use actors::base::limits::EVENTS_PER_TURN_MAX;
-use actors::base::value::Value;
-use actors::command::event::EventOutcome::{self, Accepted, Duplicate};
-use actors::command::{Command, Reply};
 use actors::serving::call::{CustomerCall, Urgency};
 use actors::serving::error::TurnError;
 use actors::serving::options::RegionOptions;
+use engine::command::event::EventOutcome::{self, Accepted, Duplicate};
+use engine::command::{Command, Reply};
 use futures_util::future::join_all;
+use playbook::base::limits::EVENTS_PER_TURN_MAX;
+use playbook::base::value::Value;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::faulty::{Fault, Operation};

@@ -2,12 +2,12 @@
 
 use crate::fixture::id;
 use crate::identities::{Dies, World, word};
-use actors::base::identity::{IdKind, IdentityStep};
-use actors::command::Command;
-use actors::customer::ANONYMOUS_IDS_MAX;
 use actors::serving::call::Answer;
 use actors::serving::error::TurnError;
 use actors::serving::identity::{Ask, Entries, call, erase, sign_in};
+use engine::command::Command;
+use engine::customer::ANONYMOUS_IDS_MAX;
+use playbook::base::identity::{IdKind, IdentityStep};
 use std::sync::Arc;
 
 async fn visit(world: &World, browser: &str) {

@@ -7,15 +7,15 @@
 
 use crate::fixture::{Subject, at, id, map};
 use crate::golden_sample::{golden_playbook, with_a_past};
-use actors::base::customer_id::CustomerId;
-use actors::base::timestamp::DAY_MS;
-use actors::base::value::Value;
-use actors::command::event::{Event, EventOutcome};
-use actors::command::view::CustomerView;
-use actors::command::{Command, Reply};
-use actors::customer::Customer;
-use actors::customer::overrides::OverrideAction;
-use actors::customer::snapshot::{SECTIONS, Snapshot, VERSION};
+use engine::command::event::{Event, EventOutcome};
+use engine::command::view::CustomerView;
+use engine::command::{Command, Reply};
+use engine::customer::Customer;
+use engine::customer::overrides::OverrideAction;
+use engine::customer::snapshot::{SECTIONS, Snapshot, VERSION};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::timestamp::DAY_MS;
+use playbook::base::value::Value;
 use proptest::prelude::*;
 use std::path::PathBuf;
 
@@ -127,7 +127,7 @@ fn the_newest_golden_file_holds_every_section_there_is() {
 #[should_panic(expected = "has nothing in [\"feedback\"]")]
 fn a_section_that_no_golden_file_holds_is_seen() {
     let mut without = Customer::decode(&id("ann"), &with_a_past().snapshot).expect("readable");
-    *without.feedback = actors::customer::feedback::Feedback::default();
+    *without.feedback = engine::customer::feedback::Feedback::default();
     check_holds_every_section("a customer", without.encode());
 }
 

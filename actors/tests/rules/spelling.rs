@@ -2,15 +2,15 @@
 
 use crate::delivery::with_channels;
 use crate::fixture::{Subject, playbook_with, request};
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::question::{DecisionRequest, Direction};
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
-use actors::base::value::Value;
-use actors::command::external_contact::ExternalContact;
-use actors::command::{Command, Reply};
-use actors::decision::Decision;
-use actors::playbook::lawful::DefaultBases;
+use engine::command::external_contact::ExternalContact;
+use engine::command::{Command, Reply};
+use engine::decision::Decision;
+use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS};
+use playbook::base::value::Value;
+use playbook::lawful::DefaultBases;
 use proptest::prelude::*;
 
 /// Where the caps of the fixture stand.

@@ -2,14 +2,13 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, map, playbook_of, request};
-use actors::Timestamp;
-use actors::base::consent::ConsentState;
-use actors::base::question::{DecisionRequest, Delivery, Direction};
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{HOUR_MS, MINUTE_MS};
-use actors::base::value::Value;
-use actors::decision::explanation::{DecisionStage, Fate};
-use actors::playbook::Playbook;
+use engine::decision::explanation::{DecisionStage, Fate};
+use playbook::base::consent::ConsentState;
+use playbook::base::question::{DecisionRequest, Delivery, Direction};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
+use playbook::base::value::Value;
+use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
 
 const TAGS: &str = "tenant: {zone: Europe/Berlin}

@@ -2,12 +2,12 @@
 //! Responses come in any order, late ones included; what is suppressed then, and how long, is the same.
 
 use crate::fixture::is_seen;
-use actors::Timestamp;
-use actors::base::limits::RESPONSES_MAX;
-use actors::base::response::{ResponseBy, ResponseKind};
-use actors::base::timestamp::DAY_MS;
-use actors::customer::suppression::{Refusals, Subject, SuppressionInput};
-use actors::playbook::contact_rules::{Suppress, SuppressScope};
+use engine::customer::suppression::{Refusals, Subject, SuppressionInput};
+use playbook::Timestamp;
+use playbook::base::limits::RESPONSES_MAX;
+use playbook::base::response::{ResponseBy, ResponseKind};
+use playbook::base::timestamp::DAY_MS;
+use playbook::contact_rules::{Suppress, SuppressScope};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 

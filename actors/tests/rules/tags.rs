@@ -1,17 +1,17 @@
 //! The dictionary of tags while the playbook changes, and what of a customer's history stays in its snapshot.
 
 use crate::fixture::{PLAYBOOK, Subject, playbook, playbook_with};
-use actors::base::question::Direction;
-use actors::base::timestamp::DAY_MS;
-use actors::base::value::Value;
-use actors::command::event::EventOutcome;
-use actors::command::tags::{PatchOutcome, TagPatch};
-use actors::command::{Command, Reply};
-use actors::customer::tag_quality::TagQuality;
-use actors::learning::active::Active;
-use actors::playbook::compile::compile;
-use actors::playbook::dictionary::Declaration;
-use actors::playbook::{Dictionary, Playbook, TagKind};
+use ::playbook::base::question::Direction;
+use ::playbook::base::timestamp::DAY_MS;
+use ::playbook::base::value::Value;
+use ::playbook::dictionary::Declaration;
+use ::playbook::{Dictionary, Playbook, TagKind};
+use compiler::compile::compile;
+use engine::command::event::EventOutcome;
+use engine::command::tags::{PatchOutcome, TagPatch};
+use engine::command::{Command, Reply};
+use engine::customer::tag_quality::TagQuality;
+use learning::active::Active;
 use std::sync::Arc;
 
 /// As in a large company.

@@ -2,12 +2,12 @@
 
 use crate::clearance::objections;
 use crate::fixture::{Subject, at, playbook_with, request};
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::question::{DecisionRequest, Direction};
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
-use actors::command::Command;
-use actors::decision::Decision;
+use engine::command::Command;
+use engine::decision::Decision;
+use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use proptest::prelude::*;
 use proptest::sample::select;
 

@@ -2,16 +2,16 @@
 
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::{Subject, playbook_with};
-use actors::base::command_error::CommandError;
-use actors::base::consent::ConsentState;
-use actors::base::timestamp::DAY_MS;
-use actors::base::value::Value;
-use actors::command::dispatch_report::{DispatchReport, DispatchResult};
-use actors::command::send_and_retry::MessageToSend;
-use actors::command::text_reply::{TextOutcome, TextReply};
-use actors::command::{Command, Reply};
-use actors::playbook::lawful::DefaultBases;
-use actors::playbook::replies::Meaning;
+use engine::command::dispatch_report::{DispatchReport, DispatchResult};
+use engine::command::send_and_retry::MessageToSend;
+use engine::command::text_reply::{TextOutcome, TextReply};
+use engine::command::{Command, Reply};
+use playbook::base::command_error::CommandError;
+use playbook::base::consent::ConsentState;
+use playbook::base::timestamp::DAY_MS;
+use playbook::base::value::Value;
+use playbook::lawful::DefaultBases;
+use playbook::replies::Meaning;
 
 const REPLIES: &str = "family_max: 3\nlanguages: {tag: lang}\n\
     replies: {de: {stop: [stopp], \"yes\": [ja], \"no\": [nein]}, xx: {\"no\": [ja]}, en: {stop: [stop], \"yes\": [ok]}}";

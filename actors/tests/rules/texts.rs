@@ -3,11 +3,11 @@
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::{Subject, map, playbook_of, request};
 use crate::journeys::{ended, pass};
-use actors::base::question::{DecisionRequest, Direction};
-use actors::base::timestamp::HOUR_MS;
-use actors::base::value::Value;
-use actors::command::outcome::Outcome;
-use actors::command::{Command, Reply};
+use engine::command::outcome::Outcome;
+use engine::command::{Command, Reply};
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::timestamp::HOUR_MS;
+use playbook::base::value::Value;
 
 fn text(text: &str) -> Value {
     Value::Text(text.into())

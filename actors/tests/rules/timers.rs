@@ -1,10 +1,8 @@
 //! The due index is read and customers are woken: over a store that fails on demand, with a clock of the test's own.
 
 use crate::fixture::{at, id, playbook};
-use actors::Timestamp;
-use actors::command::Command;
-use actors::learning::active::{Active, ActivePlaybook};
-use actors::playbook::Playbook;
+use ::playbook::Playbook;
+use ::playbook::Timestamp;
 use actors::serving::call::{Answer, CustomerCall, Urgency};
 use actors::serving::error::TurnError;
 use actors::serving::identity::{Ask, Entries};
@@ -12,6 +10,8 @@ use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
 use actors::serving::region::wakes::TimerRound;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
+use engine::command::Command;
+use learning::active::{Active, ActivePlaybook};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;

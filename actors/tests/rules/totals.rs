@@ -2,13 +2,13 @@
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, playbook_with, request, response};
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
-use actors::command::Command;
-use actors::command::respond::Response;
-use actors::decision::totals::{UnitMoves, UnitsLeft};
-use actors::decision::{Arm, Decision};
+use engine::command::Command;
+use engine::command::respond::Response;
+use engine::decision::totals::{UnitMoves, UnitsLeft};
+use engine::decision::{Arm, Decision};
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 
 /// A total over all contacts with the coupon.
 fn with_total(window: &str, counts: &str) -> Subject {
@@ -105,7 +105,7 @@ fn a_list_takes_no_more_units_than_there_are() {
     let cap = "caps:\n  - {id: stock, match: \"c.purpose == 'marketing'\", subject: offer_total, limit: 9, counts: shown}";
     for units in [0usize, 1, 2, 9] {
         let mut ann = Subject::consenting(playbook_with(&[("caps:", cap), ("limit: 4", "limit: 99")]));
-        ann.tag("age", actors::Value::Int(40));
+        ann.tag("age", playbook::Value::Int(40));
         ann.left = vec![UnitsLeft { name: "stock@".into(), units: units as u32 }];
         let outcome = ann.apply(&Command::Decide(Box::new(request("app", Direction::Inbound))));
         assert_eq!(outcome.units.taken.len(), units.min(3), "data-s, coupon and phone could be shown");

@@ -1,18 +1,18 @@
 //! Totals over many shards, with crashes, takeovers, lost answers and retries: never more contacts than units.
 
 use crate::fixture::{id, playbook_with, request, response};
-use actors::Timestamp;
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::command::respond::Response;
-use actors::command::{Command, Reply};
-use actors::learning::active::{Active, ActivePlaybook};
 use actors::serving::call::{Answer, CustomerCall, Urgency};
 use actors::serving::error::TurnError;
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
+use engine::command::respond::Response;
+use engine::command::{Command, Reply};
+use learning::active::{Active, ActivePlaybook};
+use playbook::Timestamp;
+use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::faulty::{Fault, Faulty, Operation};

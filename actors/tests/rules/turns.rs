@@ -1,19 +1,19 @@
 //! Turns over a store that fails on demand: what the caller hears, and whether it was true afterwards.
 
 use crate::fixture::{id, map, playbook};
+use ::playbook::Timestamp;
+use ::playbook::base::consent::{ConsentRecord, ConsentState};
+use ::playbook::base::value::Value;
 use actix::Arbiter;
-use actors::Timestamp;
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::value::Value;
-use actors::command::event::{Event, EventOutcome};
-use actors::command::{Command, Reply};
-use actors::learning::active::{Active, ActivePlaybook};
 use actors::serving::call::{Answer, CustomerCall, Urgency};
 use actors::serving::error::TurnError;
 use actors::serving::options::RegionOptions;
 use actors::serving::region::{Region, take_turns_here};
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
+use engine::command::event::{Event, EventOutcome};
+use engine::command::{Command, Reply};
 use futures_util::future::join_all;
+use learning::active::{Active, ActivePlaybook};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::faulty::{Fault, Faulty, Operation};

@@ -2,14 +2,14 @@
 
 use crate::fixture::{Subject, playbook_of, playbook_with, response};
 use crate::journeys::pass;
-use actors::base::question::Direction;
-use actors::base::response::ResponseKind;
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
-use actors::base::value::Value;
-use actors::command::respond::Response;
-use actors::command::view::CustomerView;
-use actors::command::{Command, Reply};
-use actors::customer::trace::{row_with_steps, view_of_row};
+use engine::command::respond::Response;
+use engine::command::view::CustomerView;
+use engine::command::{Command, Reply};
+use engine::customer::trace::{row_with_steps, view_of_row};
+use playbook::base::question::Direction;
+use playbook::base::response::ResponseKind;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS};
+use playbook::base::value::Value;
 
 fn view(ann: &mut Subject) -> CustomerView {
     match ann.apply(&Command::View).reply {

@@ -2,12 +2,12 @@
 
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::{Subject, at};
-use actors::base::timestamp::HOUR_MS;
-use actors::base::value::Value;
-use actors::command::Command;
-use actors::command::dispatch_report::{DispatchReport, DispatchResult};
-use actors::command::send_and_retry::MessageToSend;
-use actors::command::waiting::{KeptBack, PendingDispatch, WaitReason};
+use engine::command::Command;
+use engine::command::dispatch_report::{DispatchReport, DispatchResult};
+use engine::command::send_and_retry::MessageToSend;
+use engine::command::waiting::{KeptBack, PendingDispatch, WaitReason};
+use playbook::base::timestamp::HOUR_MS;
+use playbook::base::value::Value;
 
 fn ann() -> Subject {
     let mut ann = Subject::consenting(with_channels(&[]));

@@ -1,9 +1,9 @@
 //! What people read: scripts, reasons and content, in the customer's language and tone.
 
 use crate::fixture::{Subject, map, playbook_of, request};
-use actors::base::question::{DecisionRequest, Direction};
-use actors::base::value::Value;
-use actors::decision::Item;
+use engine::decision::Item;
+use playbook::base::question::{DecisionRequest, Direction};
+use playbook::base::value::Value;
 
 const PLAYBOOK: &str = r#"
 tags:

@@ -151,17 +151,13 @@ pub enum Refusal {
     },
     /// The shard is paused.
     #[error("shard {shard} is paused; `rapport shard unpause {shard}` first")]
-    Paused {
-        shard: ShardId,
-    },
+    Paused { shard: ShardId },
     /// The cluster is frozen.
     #[error("the cluster is frozen; `rapport cluster thaw` first")]
     Frozen,
     /// The shard has had as many owners as a store can tell apart.
     #[error("shard {shard} has run out of epochs; export the store into a new cluster")]
-    EpochsUsedUp {
-        shard: ShardId,
-    },
+    EpochsUsedUp { shard: ShardId },
     /// Something changed since the operator looked.
     #[error(
         "the cluster has changed since (version {seen} then, {version} now); check again with `rapport \

@@ -3,7 +3,7 @@
 //! All nodes draw the sample as they count their logs (`sources`, `sample`). One node learns at a time: it reads the matured decisions
 //! with the tags as they were then (`examples`, `trials`) and some customers' histories (`histories`), judges the tiers and freezes
 //! tables of them (`shared`). All nodes read the table that its record names. The learner keeps no other state, so its successor reads
-//! the sample and publishes at once. Leaves out what is learned ([`actors::learning`]).
+//! the sample and publishes at once. Leaves out what is learned ([`learning`]).
 
 pub mod news;
 pub(crate) mod sample;
@@ -17,25 +17,24 @@ pub mod model_files;
 
 use crate::counting::{MERGED, UNWOKEN_EVERY, is_woken_within};
 use crate::metrics;
-use actors::Timestamp;
-use actors::base::timestamp::DAY_MS;
-use actors::learning::InteractionTable;
-use actors::learning::active::Active;
-use actors::learning::rungs::Fallback;
-use actors::learning::rungs::RungFault;
-use actors::learning::schedule::{self, BETWEEN_MODELS, MANY_EXAMPLES};
-use actors::learning::training::{Gates, Training, lay_out};
-use actors::learning::uplift::with_effects;
-use actors::learning::upper::UpperRungs;
-use actors::playbook::{ModelChoice, Playbook};
 use actors::serving::options::Clock;
 use examples::{CACHED_FOR, Examples};
 use histories::Histories;
+use learning::InteractionTable;
+use learning::active::Active;
+use learning::rungs::Fallback;
+use learning::rungs::RungFault;
+use learning::schedule::{self, BETWEEN_MODELS, MANY_EXAMPLES};
+use learning::training::{Gates, Training, lay_out};
+use learning::uplift::with_effects;
+use learning::upper::UpperRungs;
 use node_runtime::jobs::{Job, JobContext};
 use node_runtime::routing::NodeState;
 use node_runtime::store::kv::Revision;
 use node_runtime::store::model_tables::find_table;
 use node_web::Core;
+use playbook::base::timestamp::DAY_MS;
+use playbook::{ModelChoice, Playbook, Timestamp};
 use sample::{Entry, Pointer, Sample, Stratum};
 use shared::{LEARNER, LearnerState};
 use std::cell::Cell;

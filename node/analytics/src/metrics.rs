@@ -1,9 +1,9 @@
 //! Metrics of reports and learning.
 
-use actors::learning::PriorTable;
-use actors::learning::rungs::RungFault;
-use actors::playbook::ModelChoice;
+use learning::PriorTable;
+use learning::rungs::RungFault;
 use metrics::{counter, describe_counter, describe_gauge, gauge};
+use playbook::ModelChoice;
 
 const COUNTED_TURNS: &str = "node_counted_turns_total";
 const DRIFTED_RATES: &str = "node_drifted_rates";

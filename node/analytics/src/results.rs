@@ -1,8 +1,8 @@
 //! What decisions brought: counts kept beside the log of facts, and the reports made of them.
 //!
-//! Every turn records what it adds to which count ([`actors::command::results`]). All nodes add that up ([`crate::counting`]) in a row
+//! Every turn records what it adds to which count ([`engine::command::results`]). All nodes add that up ([`crate::counting`]) in a row
 //! for each day ([`rows`]). So a report reads a few rows, however many customers there are, and stays when the offer or the experiment
-//! is gone. Leaves out how sure a difference is ([`actors::statistics`]).
+//! is gone. Leaves out how sure a difference is ([`playbook::statistics`]).
 
 pub mod counts;
 pub mod rows;

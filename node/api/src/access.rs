@@ -4,8 +4,8 @@ use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::strict;
 use crate::time::Time;
-use actors::base::timestamp::DAY_MS;
-use actors::{Name, Timestamp};
+use playbook::base::timestamp::DAY_MS;
+use playbook::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,7 @@
 //! People like these.
 
 use crate::limits::FieldError;
-use actors::base::customer_id::CustomerId;
+use playbook::base::customer_id::CustomerId;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! Named audiences, and changes of the members of those that are lists.
 
-use actors::Name;
+use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -4,8 +4,8 @@ use crate::lenient;
 use crate::playbook::{BringsPlaybook, PlaybookFile};
 use crate::strict;
 use crate::time::Time;
-use actors::Name;
-use actors::statistics::off_policy::{Estimate, PolicyValue};
+use playbook::Name;
+use playbook::statistics::off_policy::{Estimate, PolicyValue};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,7 @@
 //! Blocklists: their state, changes of them, and whether an address is on them.
 
 use crate::time::Time;
-use actors::Name;
+use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -5,11 +5,11 @@
 
 use crate::time::Time;
 use crate::words::{PhaseWord, StandingWord, Word};
-use actors::Timestamp;
 use cluster::placement::Placement;
 use cluster::placement::planner::{Plan, PlannedMove};
 use cluster::view::{Handover, MemberStatus, Standing, Status};
 use cluster::{NodeId, ShardId};
+use playbook::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

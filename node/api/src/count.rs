@@ -3,7 +3,7 @@
 use crate::campaign::SEGMENT_BYTES_MAX;
 use crate::job::ScanAnswer;
 use crate::limits::{self, FieldError, NAME_BYTES_MAX};
-use actors::Name;
+use playbook::Name;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

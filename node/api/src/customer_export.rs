@@ -4,7 +4,7 @@ use crate::consent::ConsentAnswer;
 use crate::strict;
 use crate::time::Time;
 use crate::words::Word;
-use actors::Name;
+use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;

@@ -9,16 +9,15 @@ use crate::time::Time;
 use crate::understood::UnderstoodWord;
 use crate::words::{ArmWord, BasisWord, OfferKindWord, Word};
 use crate::{strict, value};
-use actors::base::customer_id::CustomerId;
-use actors::base::hold::Hold;
-use actors::base::limits::ITEMS_MAX;
-use actors::base::question::{DecisionRequest, Delivery, Direction, OfferChoice};
-use actors::base::value_map::ValueMap;
-use actors::command::look::LOOK_ID_PREFIX;
-use actors::customer::standing::Telling;
-use actors::decision::{Decision, Item, Lineage, ReasonText, Treatment, Withheld, holds};
-use actors::playbook::Playbook;
-use actors::{Name, Value};
+use engine::command::look::LOOK_ID_PREFIX;
+use engine::customer::standing::Telling;
+use engine::decision::{Decision, Item, Lineage, ReasonText, Treatment, Withheld, holds};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::hold::Hold;
+use playbook::base::limits::ITEMS_MAX;
+use playbook::base::question::{DecisionRequest, Delivery, Direction, OfferChoice};
+use playbook::base::value_map::ValueMap;
+use playbook::{Name, Playbook, Value};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -447,8 +446,8 @@ impl LineageAnswer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use actors::Timestamp;
-    use actors::decision::CapUse;
+    use engine::decision::CapUse;
+    use playbook::Timestamp;
     use serde_json::json;
 
     fn read(json: Json) -> Result<DecisionRequest, FieldError> {
@@ -459,7 +458,7 @@ mod tests {
     fn what_a_question_leaves_out_has_its_default() {
         let request = read(json!({"channel": "app"})).unwrap();
         assert_eq!((request.limit, request.direction), (13, Direction::Inbound));
-        assert_eq!((request.purpose, request.context), (None, actors::Value::Map(Default::default())));
+        assert_eq!((request.purpose, request.context), (None, playbook::Value::Map(Default::default())));
         let line = |question| read(question).unwrap().line;
         assert_eq!(line(json!({"channel": "app"})), None);
         assert_eq!(line(json!({"channel": "app", "context": {"line": "fixed"}})), Some("fixed".into()));

@@ -3,7 +3,7 @@
 use crate::playbook_edit::{ItemEdit, Rejection};
 use crate::strict;
 use crate::time::Time;
-use actors::Name;
+use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -3,11 +3,11 @@
 use crate::limits::{FieldError, ID_BYTES_MAX};
 use crate::strict;
 use crate::words::ErrorCode;
-use actors::base::customer_id::CustomerId;
-use actors::base::value_map::ShortText;
-use actors::command::event::Event;
-use actors::{Timestamp, Value};
 use base64::prelude::{BASE64_STANDARD, Engine};
+use engine::command::event::Event;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::value_map::ShortText;
+use playbook::{Timestamp, Value};
 use schemars::JsonSchema;
 use serde::de::{Deserializer, Error, MapAccess, Visitor};
 use serde::{Deserialize, Serialize};
@@ -302,7 +302,7 @@ mod tests {
         assert_eq!((event.id.as_str(), event.source.as_str()), ("e1", "/bss"));
         assert_eq!(event.kind, "telco.usage.data");
         assert_eq!(event.at.map(|at| at.to_string()).as_deref(), Some("2026-03-01T09:00:00Z"));
-        assert_eq!(event.data.at("mb"), Some(&actors::Value::Number(12.5)));
+        assert_eq!(event.data.at("mb"), Some(&playbook::Value::Number(12.5)));
         let (_, event) = read(good(), "time", Json::Null).unwrap();
         assert_eq!(event.at, None);
     }

@@ -2,9 +2,9 @@
 
 use crate::cursor::{decode_hex, encode_hex, read_place};
 use crate::words::{VerdictWord, Word};
-use actors::Name;
-use actors::learning::lift::{ArmCounts, Lift};
-use actors::playbook::experiments::Experiment;
+use learning::lift::{ArmCounts, Lift};
+use playbook::Name;
+use playbook::experiments::Experiment;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use storage::WalkPlace;
@@ -110,25 +110,24 @@ impl ReportProgress {
         self.place = next.map(|place| place.as_str().to_owned());
         let next_cursor = next.and_then(|_| serde_json::to_string(&self).ok()).map(|text| encode_hex(&text));
         let arms = experiment.arms.iter().zip(&self.arms).enumerate();
-        let of =
-            |(ix, (arm, counts)): (usize, (&actors::playbook::experiments::ExperimentArm, &ArmCounts))| {
-                let lift = (ix != control).then(|| Lift::of(counts, &self.arms[control])).flatten();
-                ArmReport {
-                    arm: Name::clone(&arm.id),
-                    customers: counts.dealt,
-                    shown: counts.shown,
-                    clicked: counts.clicked,
-                    accepted: counts.accepted,
-                    acceptance: counts.acceptance(),
-                    told: sentence(
-                        &arm.id,
-                        counts,
-                        lift.as_ref(),
-                        (ix != control).then(|| &*experiment.arms[control].id),
-                    ),
-                    lift: lift.map(LiftAnswer::of),
-                }
-            };
+        let of = |(ix, (arm, counts)): (usize, (&playbook::experiments::ExperimentArm, &ArmCounts))| {
+            let lift = (ix != control).then(|| Lift::of(counts, &self.arms[control])).flatten();
+            ArmReport {
+                arm: Name::clone(&arm.id),
+                customers: counts.dealt,
+                shown: counts.shown,
+                clicked: counts.clicked,
+                accepted: counts.accepted,
+                acceptance: counts.acceptance(),
+                told: sentence(
+                    &arm.id,
+                    counts,
+                    lift.as_ref(),
+                    (ix != control).then(|| &*experiment.arms[control].id),
+                ),
+                lift: lift.map(LiftAnswer::of),
+            }
+        };
         ExperimentReport {
             experiment: Name::clone(&experiment.id),
             control: Name::clone(&experiment.arms[control].id),
@@ -169,7 +168,7 @@ fn sentence(arm: &str, counts: &ArmCounts, lift: Option<&Lift>, control: Option<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use actors::playbook::experiments::ExperimentArm;
+    use playbook::experiments::ExperimentArm;
 
     fn experiment() -> Experiment {
         let arm = |id: &str, upto_bucket| ExperimentArm {

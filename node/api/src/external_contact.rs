@@ -4,8 +4,8 @@ use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX, SOURCE_BYTES_MAX};
 use crate::time::Time;
 use crate::understood::UnderstoodWord;
-use actors::Name;
-use actors::command::external_contact::ExternalContact;
+use engine::command::external_contact::ExternalContact;
+use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -5,10 +5,10 @@ use crate::limits::FieldError;
 use crate::strict;
 use crate::time::Time;
 use crate::words::Word;
-use actors::base::unreadable::Unreadable;
-use actors::customer::fact::{FactKind, ToldFact, decode};
-use actors::playbook::feeds::JOURNAL_KINDS;
-use actors::{Name, Timestamp};
+use engine::customer::fact::{FactKind, ToldFact, decode};
+use playbook::base::unreadable::Unreadable;
+use playbook::feeds::JOURNAL_KINDS;
+use playbook::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -210,7 +210,7 @@ pub fn lines_of(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use actors::customer::fact::{Fact, FactFields, encode};
+    use engine::customer::fact::{Fact, FactFields, encode};
 
     fn turn(at_us: i64, log: u32) -> StoredFacts {
         let fact = |kind, what: &str| Fact {

@@ -9,7 +9,7 @@ use crate::limits::FieldError;
 use crate::plan::LedgerEntryAnswer;
 use crate::strict;
 use crate::time::Time;
-use actors::Name;
+use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;

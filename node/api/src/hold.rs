@@ -5,9 +5,9 @@ use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::time::Time;
 use crate::words::Word;
-use actors::base::hold::{Hold, HoldScope, Holds};
-use actors::customer::overrides::OVERRIDE_TEXT_BYTES_MAX;
-use actors::{Name, Timestamp};
+use engine::customer::overrides::OVERRIDE_TEXT_BYTES_MAX;
+use playbook::base::hold::{Hold, HoldScope, Holds};
+use playbook::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -4,10 +4,10 @@ use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX, SOURCE_BYTES_MAX};
 use crate::time::Time;
 use crate::words::{LinkStateWord, Word};
-use actors::Name;
-use actors::base::customer_id::CustomerId;
-use actors::base::identity::{Link, LinkState};
-use actors::command::view::MergeView;
+use engine::command::view::MergeView;
+use playbook::Name;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::{Link, LinkState};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -2,7 +2,7 @@
 
 use crate::playbook::{BringsPlaybook, PlaybookFile};
 use crate::strict;
-use actors::Name;
+use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -5,7 +5,7 @@ use crate::external_contact::ContactReport;
 use crate::strict;
 use crate::time::Time;
 use crate::understood::UnderstoodWord;
-use actors::{Name, Value};
+use playbook::{Name, Value};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;

@@ -3,7 +3,7 @@
 use crate::strict;
 use crate::time::Time;
 use crate::words::Word;
-use actors::Name;
+use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,9 +1,9 @@
 //! How long texts may be that are stored with a customer or a decision: a caller that sends a book in place
 //! of a name must not fill the customer's state for good.
 //!
-//! Customer ids have a limit of their own ([`actors::base::customer_id::CustomerId`]).
+//! Customer ids have a limit of their own ([`playbook::base::customer_id::CustomerId`]).
 
-use actors::base::value_map::ValueMap;
+use playbook::base::value_map::ValueMap;
 
 /// Names of channels, placements and purposes, in bytes: no playbook has longer ones.
 pub const NAME_BYTES_MAX: usize = 128;
@@ -106,7 +106,7 @@ pub fn check_context(context: &ValueMap) -> Result<(), FieldError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use actors::Value;
+    use playbook::Value;
 
     #[test]
     fn a_text_may_have_exactly_the_bytes_allowed() {

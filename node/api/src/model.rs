@@ -4,7 +4,7 @@ use crate::playbook::{ScheduledEntry, SentFileAnswer};
 use crate::strict;
 use crate::time::Time;
 use crate::words::Word;
-use actors::Name;
+use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;

@@ -5,7 +5,7 @@ use crate::hold::HoldAnswer;
 use crate::time::Time;
 use crate::words::StatusWord;
 use crate::words::Word;
-use actors::Name;
+use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -3,11 +3,11 @@
 use crate::plan::LedgerEntryAnswer;
 use crate::time::Time;
 use crate::value;
-use actors::Name;
-use actors::base::customer_id::CustomerId;
-use actors::command::send_and_retry::OutboundMessage;
-use actors::customer::billing::Instruction;
-use actors::customer::outbox::{Deferred, Outbox, UnsentMessage, WaitingMessage};
+use engine::command::send_and_retry::OutboundMessage;
+use engine::customer::billing::Instruction;
+use engine::customer::outbox::{Deferred, Outbox, UnsentMessage, WaitingMessage};
+use playbook::Name;
+use playbook::base::customer_id::CustomerId;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;

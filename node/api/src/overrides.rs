@@ -4,8 +4,8 @@ use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::time::Time;
 use crate::words::Word;
-use actors::customer::overrides::{OVERRIDE_TEXT_BYTES_MAX, Override, OverrideAction};
-use actors::{Name, Timestamp};
+use engine::customer::overrides::{OVERRIDE_TEXT_BYTES_MAX, Override, OverrideAction};
+use playbook::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

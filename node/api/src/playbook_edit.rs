@@ -4,7 +4,7 @@ use crate::impact::ImpactAnswer;
 use crate::limits::{self, FieldError, NAME_BYTES_MAX};
 use crate::playbook::PlaybookAnswer;
 use crate::{strict, value};
-use actors::Name;
+use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value as Json;
@@ -155,5 +155,5 @@ pub fn check_edits(edits: &[ItemEdit]) -> Result<(), FieldError> {
 }
 
 pub(crate) fn item<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Json>, D::Error> {
-    Ok(strict::map_or_null(deserializer)?.map(|fields| value::to_json(&actors::Value::Map(fields))))
+    Ok(strict::map_or_null(deserializer)?.map(|fields| value::to_json(&playbook::Value::Map(fields))))
 }

@@ -4,11 +4,10 @@ use crate::playbook::{BringsPlaybook, PlaybookFile};
 use crate::strict;
 use crate::time::Time;
 use crate::words::{FindingWord, PreflightStateWord, Word};
-use actors::Name;
-use actors::decision::calendar::CalendarMeeting;
-use actors::decision::coverage::{CoverageReport, Disparity, Exclusion, Group, TagGroups};
-use actors::decision::preflight::{Finding, OfferCount};
-use actors::playbook::Playbook;
+use engine::decision::calendar::CalendarMeeting;
+use engine::decision::coverage::{CoverageReport, Disparity, Exclusion, Group, TagGroups};
+use engine::decision::preflight::{Finding, OfferCount};
+use playbook::{Name, Playbook};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -4,7 +4,7 @@ use crate::playbook::{BringsPlaybook, MistakeAnswer, PlaybookFile};
 use crate::playbook_edit::ItemEdit;
 use crate::strict;
 use crate::time::Time;
-use actors::Name;
+use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;

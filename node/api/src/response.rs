@@ -5,12 +5,12 @@ use crate::limits::{FieldError, NAME_BYTES_MAX, NOTE_BYTES_MAX};
 use crate::order::OrderReceiptAnswer;
 use crate::time::Time;
 use crate::words::{ContactStateWord, NotAppliedWord, NotIssuedWord, Word};
-use actors::Name;
-use actors::base::response::{ResponseBy, ResponseKind};
-use actors::command::respond::{Response, ResponseOutcome};
-use actors::customer::plans::Acceptance;
-use actors::decision::clearance::Objection;
-use actors::playbook::addresses::ADDRESS_BYTES_MAX;
+use engine::command::respond::{Response, ResponseOutcome};
+use engine::customer::plans::Acceptance;
+use engine::decision::clearance::Objection;
+use playbook::Name;
+use playbook::addresses::ADDRESS_BYTES_MAX;
+use playbook::base::response::{ResponseBy, ResponseKind};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -9,9 +9,9 @@ pub const PLAYBOOK: &str = include_str!("../../../playbooks/schema.json");
 #[cfg(test)]
 mod tests {
     use super::*;
-    use actors::playbook::Dictionary;
-    use actors::playbook::compile::compile;
-    use actors::playbook::text::{Findings, Node, NodeKind, read_all};
+    use compiler::compile::compile;
+    use compiler::text::{Findings, Node, NodeKind, read_all};
+    use playbook::Dictionary;
     use serde_json::{Map, Value as Json, json};
     use std::collections::BTreeSet;
 

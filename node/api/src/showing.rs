@@ -2,7 +2,7 @@
 
 use crate::time::Time;
 use crate::words::Word;
-use actors::Name;
+use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};

@@ -7,8 +7,8 @@
 //! what is right costs nothing more.
 
 use crate::limits::{VALUES_MAX, shortened};
-use actors::Value;
-use actors::base::value_map::{ShortText, ValueMap};
+use playbook::Value;
+use playbook::base::value_map::{ShortText, ValueMap};
 use serde::de::{
     DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Unexpected, Visitor,
 };

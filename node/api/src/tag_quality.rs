@@ -1,7 +1,7 @@
 //! How many customers have each tag, page by page.
 
 use crate::strict;
-use actors::Name;
+use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

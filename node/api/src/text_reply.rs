@@ -4,9 +4,9 @@ use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::time::Time;
 use crate::words::{MeaningWord, NotAppliedWord, Word};
-use actors::Name;
-use actors::command::text_reply::{TextOutcome, TextReply};
-use actors::playbook::replies::Meaning;
+use engine::command::text_reply::{TextOutcome, TextReply};
+use playbook::Name;
+use playbook::replies::Meaning;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! A moment on the wire: RFC 3339, read with any offset, written in UTC with `Z`.
 
-use actors::Timestamp;
+use playbook::Timestamp;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::borrow::Cow;

@@ -5,10 +5,10 @@ use crate::outbound::UnsentAnswer;
 use crate::time::Time;
 use crate::waiting::WaitingDispatch;
 use crate::words::{AnswerWord, ChosenByWord, ContactStateWord, TraceWord, Word};
-use actors::Name;
-use actors::base::response::ResponseKind;
-use actors::customer::contact_history::{Contact, EXTERNAL, MESSAGE};
-use actors::customer::trace::{TraceEvent, TraceStep};
+use engine::customer::contact_history::{Contact, EXTERNAL, MESSAGE};
+use engine::customer::trace::{TraceEvent, TraceStep};
+use playbook::Name;
+use playbook::base::response::ResponseKind;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -81,7 +81,7 @@ pub struct TraceStepAnswer {
 
 impl TracedMessage {
     /// What its contact says of it.
-    pub fn of(contact: &Contact, now: actors::Timestamp) -> Self {
+    pub fn of(contact: &Contact, now: playbook::Timestamp) -> Self {
         let from = match &*contact.kind {
             MESSAGE => "journey",
             EXTERNAL => "external",

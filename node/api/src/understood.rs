@@ -1,11 +1,11 @@
 //! Words that were understood differently than they were written, told beside the answer.
 //!
-//! The customer's own turn decides by the same vocabulary ([`actors::playbook::vocabulary`]); this only tells.
+//! The customer's own turn decides by the same vocabulary ([`playbook::vocabulary`]); this only tells.
 
-use actors::base::consent::ConsentRecord;
-use actors::base::question::DecisionRequest;
-use actors::command::external_contact::ExternalContact;
-use actors::playbook::Vocabulary;
+use engine::command::external_contact::ExternalContact;
+use playbook::Vocabulary;
+use playbook::base::consent::ConsentRecord;
+use playbook::base::question::DecisionRequest;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -30,7 +30,7 @@ mod tests {
     use super::*;
     use crate::audit::AuditQuery;
     use crate::time::Time;
-    use actors::Timestamp;
+    use playbook::Timestamp;
 
     #[test]
     fn any_id_stays_one_path_segment() {

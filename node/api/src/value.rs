@@ -1,6 +1,6 @@
 //! Loose values as JSON. How they are read is in [`super::strict`].
 
-use actors::Value;
+use playbook::Value;
 use serde_json::{Number, Value as Json};
 
 /// The JSON for a value.

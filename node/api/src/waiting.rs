@@ -3,8 +3,8 @@
 use crate::strict;
 use crate::time::Time;
 use crate::words::{WaitWord, Word};
-use actors::Name;
-use actors::command::waiting::PendingDispatch;
+use engine::command::waiting::PendingDispatch;
+use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -3,7 +3,7 @@
 use crate::backtest::{BacktestReport, OfferShift};
 use crate::playbook_edit::ItemEdit;
 use crate::strict;
-use actors::Name;
+use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

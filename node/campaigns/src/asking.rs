@@ -6,19 +6,19 @@
 use super::audience::Member;
 use super::rejects::RejectedCustomer;
 use super::run::{CampaignRun, RunCounts};
-use actors::Timestamp;
-use actors::base::customer_id::CustomerId;
-use actors::base::question::DecisionRequest;
-use actors::command::{Command, Reply};
-use actors::decision::Decision;
-use actors::decision::best_hour;
-use actors::decision::blocklists::retry_after_ms;
-use actors::decision::log::LoggedDecision;
-use actors::decision::obstacle::main_reason;
-use actors::playbook::text_message::parts_paid;
+use engine::command::{Command, Reply};
+use engine::decision::Decision;
+use engine::decision::best_hour;
+use engine::decision::blocklists::retry_after_ms;
+use engine::decision::log::LoggedDecision;
+use engine::decision::obstacle::main_reason;
 use node_outbound::signature::hmac_sha256;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::{Priority, Router};
+use playbook::Timestamp;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::question::DecisionRequest;
+use playbook::text_message::parts_paid;
 use std::sync::Arc;
 use storage::{CustomerKey, Page, Store, StoreError};
 
@@ -219,10 +219,10 @@ fn key(customer: &CustomerId) -> CustomerKey {
 mod tests {
     use super::*;
     use crate::run::{RunPace, RunQuestion};
-    use actors::base::consent::{ConsentRecord, ConsentState};
-    use actors::base::timestamp::DAY_MS;
     use actors::serving::options::Clock;
     use node_runtime::routing::test_node;
+    use playbook::base::consent::{ConsentRecord, ConsentState};
+    use playbook::base::timestamp::DAY_MS;
     use std::sync::atomic::{AtomicI64, Ordering};
     use std::time::Duration;
     use storage::Memory;

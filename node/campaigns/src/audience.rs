@@ -4,17 +4,16 @@
 
 use super::ranking::bucket;
 use super::run::{CampaignRun, RunQuestion};
-use actors::base::customer_id::CustomerId;
-use actors::command::campaign::Forecast;
-use actors::customer::Customer;
-use actors::customer::dedupe::IdHash;
-use actors::decision::segment::{is_hidden, is_in};
-use actors::learning::active::Active;
-use actors::playbook::Rule;
-use actors::{Name, Timestamp};
+use engine::command::campaign::Forecast;
+use engine::customer::Customer;
+use engine::customer::dedupe::IdHash;
+use engine::decision::segment::{is_hidden, is_in};
+use learning::active::Active;
 use node_api::campaign::audience_rule;
 use node_delivery::gateway::MessageLinks;
 use node_web::scan::compile_segment;
+use playbook::base::customer_id::CustomerId;
+use playbook::{Name, Rule, Timestamp};
 use std::sync::Arc;
 
 /// The reason of customers whose priority was too low for the budget.
@@ -106,7 +105,7 @@ pub fn check_question(question: &RunQuestion, active: &Active) -> Result<Option<
             .map(|_| rule)
             .ok_or_else(|| format!("the active playbook has no journey {id}"));
     }
-    let is_preferred = *question.channel == *actors::playbook::channels::PREFERRED;
+    let is_preferred = *question.channel == *playbook::channels::PREFERRED;
     let can_send = match is_preferred {
         true => playbook.preferred_channel.order.iter().any(|channel| playbook.adapter(channel).is_some()),
         false => playbook.adapter(&question.channel).is_some(),
@@ -117,7 +116,7 @@ pub fn check_question(question: &RunQuestion, active: &Active) -> Result<Option<
             question.channel
         ));
     }
-    let is_meant = |offer: &&actors::playbook::offer::Offer| {
+    let is_meant = |offer: &&playbook::offer::Offer| {
         let use_case: Option<&Name> = offer.use_case().map(|it| &it.id);
         question.about.as_ref().is_none_or(|about| about.includes(&offer.id, use_case))
     };

@@ -4,7 +4,7 @@
 //! a partitioned scan on all nodes ([`pass`]), or two if the customers are ranked first ([`ranking`]). A page that was interrupted is
 //! evaluated again under the same request ids ([`asking`]), so each customer is decided for once and counted once.
 //!
-//! Leaves out what a customer gets and what it costs (`actors::command::campaign`), and how messages leave (`node_delivery`).
+//! Leaves out what a customer gets and what it costs (`engine::command::campaign`), and how messages leave (`node_delivery`).
 
 mod run;
 mod registry;

@@ -9,17 +9,17 @@ use super::ranking;
 use super::rejects::{self, RejectedCustomer};
 use super::rounds::{self, registry, run_of};
 use super::run::{BUSY_MS, CampaignRun, RunCounts, RunEnd, RunFailure, RunState, RunStep};
-use actors::base::timestamp::DAY_MS;
-use actors::command::campaign::OVER_BUDGET;
-use actors::decision::holds;
-use actors::learning::active::Active;
 use actors::serving::rate_limiter::RateLimiter;
+use engine::command::campaign::OVER_BUDGET;
+use engine::decision::holds;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use learning::active::Active;
 use node_delivery::gateway::Gateway;
 use node_runtime::jobs::{JobContext, JobResult};
 use node_runtime::store::secret_key::{self, SecretKey};
 use node_web::Core;
 use node_web::scan::{Part, PartPage, ScanKind, Sums};
+use playbook::base::timestamp::DAY_MS;
 use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
@@ -154,7 +154,7 @@ impl<'a> Worker<'a> {
         part.read(rows, move |customer| selector.examine(customer)).await
     }
 
-    fn selector(&self, active: Active, rule: Option<Arc<actors::playbook::Rule>>) -> Selector {
+    fn selector(&self, active: Active, rule: Option<Arc<playbook::Rule>>) -> Selector {
         let (links, now) = (Arc::clone(&self.core.state::<Gateway>().links), (self.core.clock)());
         Selector { run: self.run(), rule, active: Active { holds: Arc::default(), ..active }, links, now }
     }

@@ -165,7 +165,7 @@ pub fn is_over(run: &CampaignRun) -> bool {
 mod tests {
     use super::*;
     use crate::run::{RunEnd, RunPace, RunQuestion};
-    use actors::Timestamp;
+    use playbook::Timestamp;
     use storage::Memory;
 
     async fn begin(book: &RunRegistry, run: CampaignRun) -> Result<CampaignRun, RunError> {

@@ -1,10 +1,10 @@
 //! The customers for whom a run decided nothing: one partition for each run, whose rows are erased with their customers.
 
-use actors::base::customer_id::CustomerId;
 use node_runtime::store::kv::Document;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::personal_rows::{RowWrites, Upgrade, decode, digest, encode, shared, with_prefix};
+use playbook::base::customer_id::CustomerId;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use storage::StoreError;

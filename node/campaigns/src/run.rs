@@ -6,16 +6,15 @@ use super::audience::Member;
 use super::ranking::{self, Cutoff};
 use super::registry::RunError;
 use super::schedule::{Anchor, Interval};
-use actors::base::hold::{Hold, HoldMarks, HoldScope, Holds, RunDeadline};
-use actors::base::question::{DecisionRequest, Delivery, Direction, OfferChoice, RunTerms};
-use actors::command::journey::entry::RunEntry;
-use actors::decision::place::{is_open, opens_at};
-use actors::playbook::Playbook;
-use actors::playbook::extras::OpenHours;
-use actors::{Name, Timestamp};
+use engine::command::journey::entry::RunEntry;
+use engine::decision::place::{is_open, opens_at};
 use jiff::tz::TimeZone;
 use node_api::job::ScanState;
 use node_web::scan::{Scan, Sums};
+use playbook::base::hold::{Hold, HoldMarks, HoldScope, Holds, RunDeadline};
+use playbook::base::question::{DecisionRequest, Delivery, Direction, OfferChoice, RunTerms};
+use playbook::extras::OpenHours;
+use playbook::{Name, Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -580,8 +579,8 @@ impl CampaignRun {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use actors::playbook::Dictionary;
-    use actors::playbook::compile::compile;
+    use compiler::compile::compile;
+    use playbook::Dictionary;
 
     fn playbook() -> Playbook {
         let text = "tenant: {zone: Europe/Berlin}\ntags: [{id: age, type: int}]\noffers: [{id: a, value: {clv: 1}}]\n";

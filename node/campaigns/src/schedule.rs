@@ -1,11 +1,11 @@
 //! When the rounds of a repeating run begin. Each is computed from the first, so a late round, a short month or a clock change moves
 //! no other.
 
-use actors::Timestamp;
-use actors::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
-use actors::playbook::compile::duration_ms;
+use compiler::compile::duration_ms;
 use jiff::Span;
 use jiff::tz::TimeZone;
+use playbook::Timestamp;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
 use std::fmt;
 
 /// The units of fixed intervals, the largest first.

@@ -17,7 +17,6 @@ use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
 use crate::{campaigns, rules};
 use actix_web::{HttpResponse, web};
-use actors::playbook::Playbook;
 use maud::{Markup, html};
 use node_api::audience::{AudienceAnswer, AudiencesAnswer};
 use node_api::campaign::{CampaignsAnswer, ReachBody};
@@ -25,6 +24,7 @@ use node_api::url::encode;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::page_session::PAGES;
+use playbook::Playbook;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Registers the pages of audiences.
@@ -254,7 +254,7 @@ async fn uses(visit: &Visit) -> Uses {
         note(journey.entry.when.as_ref().map_or("", |rule| rule.text()), &user);
     }
     for (id, audience) in &playbook.audiences {
-        if let actors::playbook::audiences::Audience::Rule { public_text, .. } = audience {
+        if let playbook::audiences::Audience::Rule { public_text, .. } = audience {
             note(public_text, &|| ("Audience", title_in(playbook, id), path(id)));
         }
     }

@@ -18,7 +18,6 @@ use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
 use actix_web::http::header::{CONTENT_SECURITY_POLICY, HeaderValue};
 use actix_web::{HttpResponse, web};
-use actors::Name;
 use futures_util::future::join4;
 use maud::{Markup, html};
 use node_api::customer::CustomerAnswer;
@@ -28,6 +27,7 @@ use node_api::look::LookQuestion;
 use node_api::url::customer_path;
 use node_web::page_session::PAGES;
 use node_web::request;
+use playbook::Name;
 
 /// The channel through which an agent speaks.
 const DESK: &str = "desk";

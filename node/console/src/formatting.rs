@@ -1,10 +1,10 @@
 //! How moments, amounts and names are told on a page: in the words of the playbook, in the time of its tenant.
 
-use actors::playbook::Playbook;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
 use maud::{Markup, html};
 use node_api::time::Time;
+use playbook::Playbook;
 use serde_json::Value as Json;
 use std::sync::Arc;
 
@@ -101,7 +101,7 @@ impl Formatter {
             Json::Null => html! { "unknown" },
             Json::Bool(is) => html! { (if *is { "yes" } else { "no" }) },
             Json::Number(number) => html! { (written(number.as_f64().unwrap_or_default())) },
-            Json::String(text) if is_moment(text) => self.moment(actors::Timestamp::parse(text).map(Time)),
+            Json::String(text) if is_moment(text) => self.moment(playbook::Timestamp::parse(text).map(Time)),
             Json::String(text) => html! { bdi { (text) } },
             Json::Array(all) => {
                 html! { @for (at, one) in all.iter().enumerate() { @if at > 0 { ", " } (self.value(one)) } }
@@ -227,7 +227,7 @@ mod tests {
     fn a_moment_is_told_from_where_the_reader_stands() {
         let teller = Formatter::new(1_798_000_000_000, None);
         let check = |at: &str, expected: &str, distance: &str| {
-            let time = Time(actors::Timestamp::parse(at).expect("a time"));
+            let time = Time(playbook::Timestamp::parse(at).expect("a time"));
             let told = teller.moment(time).into_string();
             assert!(told.contains(&format!(">{expected}</time>")), "{told}");
             assert_eq!(teller.distance(time), distance, "{at}");

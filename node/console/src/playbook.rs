@@ -26,11 +26,11 @@ pub(crate) use offer_editor::control_rule;
 use crate::own_api::ApiRefusal;
 use crate::visit::Visit;
 use actix_web::web;
-use actors::playbook::Playbook;
 use node_api::url::encode;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::page_session::PAGES;
+use playbook::Playbook;
 
 pub fn configure(pages: &mut web::ServiceConfig) {
     pages

@@ -13,11 +13,11 @@ use crate::own_api::ApiRefusal;
 use crate::playbook::partner;
 use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
-use actors::playbook::Rule;
-use actors::playbook::rules::parse::parse;
 use maud::{Markup, html};
 use node_api::campaign::ReachBody;
 use node_web::access::rights::Right;
+use playbook::Rule;
+use playbook::rules::parse::parse;
 use rows::{RowErrors, Rows, Terms};
 
 /// Registers the parts that the script fetches.
@@ -99,7 +99,7 @@ impl RuleField {
             ("rows", Ok(rule)) => field.input = Input::of(visit, rule),
             _ => {}
         }
-        let chosen = |key: &str| Some(form.text(key)).filter(|id| !id.is_empty()).map(actors::Name::from);
+        let chosen = |key: &str| Some(form.text(key)).filter(|id| !id.is_empty()).map(playbook::Name::from);
         let question = &mut field.question;
         question.channel = chosen("channel").unwrap_or_else(|| question.channel.clone());
         (question.audience, question.offers) = (chosen("audience"), chosen("offer").map(|id| vec![id]));

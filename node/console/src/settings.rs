@@ -9,11 +9,11 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
-use actors::playbook::Playbook;
 use maud::{Markup, html};
 use node_api::access::TokensAnswer;
 use node_web::access::rights::Right;
 use node_web::page_session::PAGES;
+use playbook::Playbook;
 
 /// Path below `/settings`, title and description.
 const PARTS: [(&str, &str, &str); 3] = [

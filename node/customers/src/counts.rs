@@ -2,10 +2,8 @@
 
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::customer::Customer;
-use actors::decision::segment::{is_hidden, is_in};
-use actors::playbook::{Playbook, Rule};
-use actors::{Name, Timestamp};
+use engine::customer::Customer;
+use engine::decision::segment::{is_hidden, is_in};
 use node_api::count::{CountAnswer, CountBody};
 use node_api::job::ScanState;
 use node_runtime::jobs::JobResult;
@@ -14,6 +12,7 @@ use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::scan::{self, NewScan, Part, Scan, ScanKind, Sums, read_segment};
 use node_web::{Core, reply, request};
+use playbook::{Name, Playbook, Rule, Timestamp};
 use serde::Deserialize;
 use serde_json::json;
 use std::sync::Arc;

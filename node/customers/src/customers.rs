@@ -1,15 +1,11 @@
 //! A customer's data: the 360-degree view, consents, tags, overrides, journeys.
 
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::Name;
-use actors::base::consent::ANY_CHANNEL;
-use actors::base::customer_id::CustomerId;
-use actors::command::tags::{PatchOutcome, TagPatch};
-use actors::command::{Command, Reply};
-use actors::customer::consent::PROFILING;
-use actors::customer::overrides::OVERRIDE_TEXT_BYTES_MAX;
-use actors::playbook::Playbook;
 use bytes::Bytes;
+use engine::command::tags::{PatchOutcome, TagPatch};
+use engine::command::{Command, Reply};
+use engine::customer::consent::PROFILING;
+use engine::customer::overrides::OVERRIDE_TEXT_BYTES_MAX;
 use node_api::consent::{ConsentAnswer, ConsentBody, ConsentsAnswer, PutConsentsAnswer, StandingNoAnswer};
 use node_api::customer::{CustomerAnswer, TagsAnswer, TagsPatch};
 use node_api::journey::{JourneyMoveBody, MoveJourneyAnswer};
@@ -26,6 +22,9 @@ use node_web::masks::TagMask;
 use node_web::reply;
 use node_web::reply::Origin;
 use node_web::{Core, request};
+use playbook::base::consent::ANY_CHANNEL;
+use playbook::base::customer_id::CustomerId;
+use playbook::{Name, Playbook};
 use std::collections::BTreeSet;
 
 /// Consents in one request at most: all purposes in all channels fit.

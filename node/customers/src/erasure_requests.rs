@@ -3,7 +3,6 @@
 use crate::identity::ids_of;
 use crate::search::is_customer;
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::base::customer_id::CustomerId;
 use node_api::identity::{ErasureRequest, ErasureRequestsAnswer};
 use node_api::time::Time;
 use node_web::access::caller::Caller;
@@ -11,6 +10,7 @@ use node_web::customer::load_view;
 use node_web::error::Problem;
 use node_web::personal_rows::{RowWrites, decode, digest, encode, shared, with_prefix};
 use node_web::{Core, reply, request};
+use playbook::base::customer_id::CustomerId;
 use serde_json::{Value as Json, json};
 use storage::Row;
 

@@ -6,14 +6,11 @@
 use crate::history::explain_logged;
 use crate::scans::waiting_answer;
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::Name;
-use actors::Timestamp;
-use actors::base::customer_id::CustomerId;
-use actors::customer::Customer;
-use actors::customer::contact_history::{Contact, MESSAGE};
-use actors::customer::trace::{TraceStep, read_row_with_steps};
-use actors::decision::holds::holds_on;
-use actors::decision::log::LoggedDecision;
+use engine::customer::Customer;
+use engine::customer::contact_history::{Contact, MESSAGE};
+use engine::customer::trace::{TraceStep, read_row_with_steps};
+use engine::decision::holds::holds_on;
+use engine::decision::log::LoggedDecision;
 use node_api::explanation::ExplanationAnswer;
 use node_api::history::OfferQuery;
 use node_api::outbound::UnsentAnswer;
@@ -25,6 +22,8 @@ use node_web::customer_rows::{CustomerRows, first_page};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::{Core, reply, request};
+use playbook::base::customer_id::CustomerId;
+use playbook::{Name, Timestamp};
 use storage::Page;
 
 /// What is known of a contact.

@@ -6,11 +6,10 @@
 use crate::history::contact_answer;
 use crate::identity::ids_of;
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::base::customer_id::CustomerId;
-use actors::command::export::KeptState;
-use actors::command::{Command, Reply};
-use actors::decision::log::LoggedDecision;
 use bytes::Bytes;
+use engine::command::export::KeptState;
+use engine::command::{Command, Reply};
+use engine::decision::log::LoggedDecision;
 use futures_util::stream;
 use node_api::consent::ConsentAnswer;
 use node_api::customer::CustomerAnswer;
@@ -28,6 +27,7 @@ use node_web::masks::TagMask;
 use node_web::reply;
 use node_web::reply::Origin;
 use node_web::{Core, request};
+use playbook::base::customer_id::CustomerId;
 use serde::Serialize;
 use storage::{DecisionRow, FactPlace, Page};
 

@@ -2,24 +2,24 @@
 //!
 //! The customer's turn gets most of the deadline, the fallback the rest. A turn that ends after its caller was answered may have
 //! reserved a contact: it is given back, unless the caller can still ask for it by its `request_id`. Leaves out what a
-//! fallback shows ([`actors::decision::fallback`]).
+//! fallback shows ([`engine::decision::fallback`]).
 
 use crate::decisions::{DecisionReply, take_decision, understood_words, with_titles};
 use crate::metrics;
 use actix_web::http::StatusCode;
 use actix_web::{HttpResponse, rt, web};
-use actors::base::customer_id::CustomerId;
-use actors::base::question::DecisionRequest;
-use actors::base::response::ResponseKind;
-use actors::command::Command;
-use actors::command::look::LOOK_ID_PREFIX;
-use actors::command::respond::Response;
-use actors::decision::fallback::FALLBACK_ID_PREFIX;
+use engine::command::Command;
+use engine::command::look::LOOK_ID_PREFIX;
+use engine::command::respond::Response;
+use engine::decision::fallback::FALLBACK_ID_PREFIX;
 use node_api::decision::DecisionAnswer;
 use node_runtime::routing::Priority;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::{Core, reply};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::question::DecisionRequest;
+use playbook::base::response::ResponseKind;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};

@@ -2,15 +2,13 @@
 
 use crate::decisions::{find_decision, with_titles};
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::base::customer_id::CustomerId;
-use actors::command::view::CustomerView;
-use actors::customer::trace::view_of_row;
-use actors::decision::log::LoggedDecision;
-use actors::learning::PriorTable;
-use actors::learning::priors::LearnedRungs;
-use actors::learning::rungs::Scorer;
-use actors::playbook::Playbook;
 use actors::serving::evidence::evidence_table;
+use engine::command::view::CustomerView;
+use engine::customer::trace::view_of_row;
+use engine::decision::log::LoggedDecision;
+use learning::PriorTable;
+use learning::priors::LearnedRungs;
+use learning::rungs::Scorer;
 use node_api::cursor::write_row_cursor;
 use node_api::customer::ContactAnswer;
 use node_api::decision::DecisionAnswer;
@@ -23,6 +21,8 @@ use node_web::customer_rows::CustomerRows;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::{Core, reply, request};
+use playbook::Playbook;
+use playbook::base::customer_id::CustomerId;
 use std::sync::Arc;
 use storage::{ContactRow, DecisionRow};
 

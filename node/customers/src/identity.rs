@@ -1,13 +1,11 @@
 //! The identity of a customer: aliases, merging two customers and undoing it, and erasure under all ids.
 
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::base::customer_id::CustomerId;
-use actors::command::view::CustomerView;
-use actors::command::{Receipt, Reply};
 use actors::serving::error::TurnError;
 use actors::serving::identity::{Aliased, IdentityChange, MergeOutcome};
-use actors::{Name, Timestamp};
 use bytes::Bytes;
+use engine::command::view::CustomerView;
+use engine::command::{Receipt, Reply};
 use node_api::customer::ReceiptAnswer;
 use node_api::identity::{AliasAnswer, AliasBody, MergeAnswer, MergeBody, UnmergeBody};
 use node_runtime::call_error::CallError;
@@ -18,6 +16,8 @@ use node_web::error::Problem;
 use node_web::reply;
 use node_web::reply::Origin;
 use node_web::{Core, journal, personal_rows, request};
+use playbook::base::customer_id::CustomerId;
+use playbook::{Name, Timestamp};
 
 /// `PUT /v1/customers/{id}/aliases/{alias}`
 ///

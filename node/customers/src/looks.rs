@@ -1,23 +1,19 @@
 //! Looks: what a customer would get now, by the active playbook or by a draft, and why. Nothing is decided by it.
 //!
 //! By the active playbook the customer's own turn looks. A draft is known to this node alone, so it looks here, at the customer as
-//! saved last. Leaves out how a look leaves no trace ([`actors::command::look`]).
+//! saved last. Leaves out how a look leaves no trace ([`engine::command::look`]).
 
 use crate::decisions::{understood_words, with_titles};
 use crate::history::explain_logged;
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::Timestamp;
-use actors::base::customer_id::CustomerId;
-use actors::base::question::DecisionRequest;
-use actors::command::entry::StoredEntry;
-use actors::command::outcome::Turn;
-use actors::command::{Command, Reply};
-use actors::customer::snapshot::Snapshot;
-use actors::decision::log::LoggedDecision;
-use actors::learning::active::{Active, ActivePlaybook};
-use actors::playbook::Playbook;
 use actors::serving::error::TurnError;
 use bytes::Bytes;
+use engine::command::entry::StoredEntry;
+use engine::command::outcome::Turn;
+use engine::command::{Command, Reply};
+use engine::customer::snapshot::Snapshot;
+use engine::decision::log::LoggedDecision;
+use learning::active::{Active, ActivePlaybook};
 use node_api::decision::DecisionAnswer;
 use node_api::explanation::ExplanationAnswer;
 use node_api::look::LookQuestion;
@@ -35,6 +31,9 @@ use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::reply::Origin;
 use node_web::{Core, reply, request};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::question::DecisionRequest;
+use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 

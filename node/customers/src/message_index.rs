@@ -4,9 +4,8 @@
 //! A customer with a waiting message has a timer, so the timer table serves as that index and costs a message no further write.
 //! Unsent messages have an [index of their own](unsent_index). Earlier releases wrote none, so one scan fills it.
 
-use actors::base::customer_id::CustomerId;
-use actors::customer::Customer;
 use actors::serving::shard::unsent_index;
+use engine::customer::Customer;
 use futures_util::future::try_join_all;
 use node_api::cursor::{read_row_cursor, write_row_cursor};
 use node_api::job::ScanState;
@@ -16,6 +15,7 @@ use node_runtime::jobs::{Job, JobResult};
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::scan::{self, NewScan, Part, Scan, ScanKind, Sums, open_customer, scan_page};
+use playbook::base::customer_id::CustomerId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::{CustomerKey, Row, RowRange, StoreError};

@@ -1,7 +1,7 @@
 //! Orders to other systems: these report here what became of them.
 
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::command::{Command, Reply};
+use engine::command::{Command, Reply};
 use node_api::order::{OrderResult, OrderResultAnswer};
 use node_runtime::routing::Priority;
 use node_web::error::Problem;

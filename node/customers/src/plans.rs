@@ -4,11 +4,9 @@
 //! ledger, by the same function.
 
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::Name;
-use actors::base::customer_id::CustomerId;
-use actors::command::plans::entries_due;
-use actors::command::{Command, Reply};
-use actors::customer::plans::{IssuedPlans, issued_by, rates};
+use engine::command::plans::entries_due;
+use engine::command::{Command, Reply};
+use engine::customer::plans::{IssuedPlans, issued_by, rates};
 use node_api::cursor::{read_scan_cursor, write_scan_cursor};
 use node_api::plan::{
     BillingAnswer, CancelAnswer, CancelQuery, LedgerEntryAnswer, LedgerPage, LedgerQuery, RateAnswer,
@@ -22,6 +20,8 @@ use node_web::error::Problem;
 use node_web::reply;
 use node_web::reply::Origin;
 use node_web::{Core, request};
+use playbook::Name;
+use playbook::base::customer_id::CustomerId;
 use storage::{Store, StoredCustomer};
 
 /// Customers looked at for one page of the ledger, a hundred at a time: some ten milliseconds of work.

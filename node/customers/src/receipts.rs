@@ -7,13 +7,9 @@ use crate::decisions::{record_response, wait_for_code};
 use crate::replies::required_address;
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::base::consent::{ANY_CHANNEL, ConsentRecord};
-use actors::base::customer_id::CustomerId;
-use actors::base::question::Direction;
-use actors::command::respond::{Response, ResponseOutcome};
-use actors::command::view::CustomerView;
-use actors::customer::contact_history::ContactView;
-use actors::playbook::Playbook;
+use engine::command::respond::{Response, ResponseOutcome};
+use engine::command::view::CustomerView;
+use engine::customer::contact_history::ContactView;
 use node_api::response::{ResponseAnswer, ResponseReport, ResponseWord};
 use node_delivery::addresses::{Addresses, Cause};
 use node_runtime::routing::Priority;
@@ -22,6 +18,10 @@ use node_web::admission::{note_change, require_channel};
 use node_web::customer::{load_view, record_consents};
 use node_web::error::Problem;
 use node_web::{Core, reply, request};
+use playbook::Playbook;
+use playbook::base::consent::{ANY_CHANNEL, ConsentRecord};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::question::Direction;
 
 /// `POST /v1/customers/{id}/responses`
 pub async fn post_for_customer(
@@ -95,7 +95,7 @@ pub(crate) async fn about_address(
         // With no address to list, a complaint is an opt-out from the channel.
         (Some(Cause::Complained), None, Some(customer)) => {
             let channel = contact.map_or(ANY_CHANNEL, |contact| &contact.channel);
-            let withdrawal = |purpose: &actors::Name| {
+            let withdrawal = |purpose: &playbook::Name| {
                 ConsentRecord::withdrawal(
                     purpose,
                     channel,

@@ -3,13 +3,9 @@
 //! A STOP from an address that belongs to no customer puts it on the built-in blocklist: it may be in somebody's tag.
 
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::base::customer_id::CustomerId;
-use actors::command::text_reply::{TextOutcome, TextReply};
-use actors::command::{Command, Reply};
-use actors::playbook::Playbook;
-use actors::playbook::addresses::ADDRESS_BYTES_MAX;
-use actors::playbook::replies::Meaning;
 use actors::serving::address_book::AddressBook;
+use engine::command::text_reply::{TextOutcome, TextReply};
+use engine::command::{Command, Reply};
 use node_api::limits::check_name;
 use node_api::text_reply::{ReplyAnswer, ReplyReport};
 use node_delivery::addresses::{Addresses, Cause};
@@ -20,6 +16,10 @@ use node_web::customer::load_view;
 use node_web::error::Problem;
 use node_web::reply::Origin;
 use node_web::{Core, reply, request};
+use playbook::Playbook;
+use playbook::addresses::ADDRESS_BYTES_MAX;
+use playbook::base::customer_id::CustomerId;
+use playbook::replies::Meaning;
 
 /// `POST /v1/customers/{id}/replies`. An id that is no customer's, but an address, is taken as that.
 pub async fn post_for_customer(

@@ -8,11 +8,9 @@ use crate::counts::Segment;
 use crate::message_index::{Index, IndexPage};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::Name;
-use actors::base::customer_id::CustomerId;
-use actors::command::waiting::{KeptBack, PendingDispatch, WaitReason};
-use actors::customer::Customer;
-use actors::decision::holds::holds_on;
+use engine::command::waiting::{KeptBack, PendingDispatch, WaitReason};
+use engine::customer::Customer;
+use engine::decision::holds::holds_on;
 use node_api::journey::{JourneyPositionAnswer, JourneyPositionsPage, JourneyPositionsQuery};
 use node_api::outbound::UnsentAnswer;
 use node_api::scan::{
@@ -29,6 +27,8 @@ use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::scan::{read_segment, scan_page};
 use node_web::{Core, reply};
+use playbook::Name;
+use playbook::base::customer_id::CustomerId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

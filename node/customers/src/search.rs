@@ -3,15 +3,15 @@
 //! An address that is only the value of a tag is found once a message has been sent to it.
 
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::base::customer_id::CustomerId;
-use actors::command::view::CustomerView;
-use actors::playbook::addresses::AddressKind;
 use actors::serving::address_book::AddressBook;
+use engine::command::view::CustomerView;
 use node_api::identity::MatchesAnswer;
 use node_delivery::addresses::Addresses;
 use node_web::customer::load_view;
 use node_web::error::Problem;
 use node_web::{Core, reply, request};
+use playbook::addresses::AddressKind;
+use playbook::base::customer_id::CustomerId;
 
 /// `GET /v1/customers/{id}/matches`: the customer with this very id, or else those under its other spellings.
 pub async fn find(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {

@@ -4,15 +4,14 @@
 //! Refused values are stored nowhere, so each node counts its own, and begins anew when it starts.
 
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::Name;
-use actors::command::tags::declared_tag;
-use actors::customer::Customer;
-use actors::playbook::{Playbook, Tag, TagNumber};
+use engine::command::tags::declared_tag;
+use engine::customer::Customer;
 use node_api::scan::EngagedQuery;
 use node_api::tag_quality::{RefusedValuesBody, TagQualityAnswer, TagQualityPage};
 use node_web::error::Problem;
 use node_web::scan::scan_page;
 use node_web::{Core, reply, request};
+use playbook::{Name, Playbook, Tag, TagNumber};
 use std::collections::HashMap;
 use std::sync::Arc;
 

@@ -1,8 +1,7 @@
 //! `GET /v1/export/customers`: the tags and consents of all customers.
 
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::customer::Customer;
-use actors::playbook::Tag;
+use engine::customer::Customer;
 use node_api::consent::ConsentAnswer;
 use node_api::customer_export::{CustomerExportPage, CustomerExportQuery, ExportedCustomer};
 use node_api::scan::read_part_page;
@@ -13,6 +12,7 @@ use node_web::journal::SubjectKey;
 use node_web::masks::TagMask;
 use node_web::scan::scan_page;
 use node_web::{Core, reply};
+use playbook::Tag;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -13,15 +13,12 @@
 
 pub(crate) mod lists;
 
-use actors::base::customer_id::CustomerId;
-use actors::command::journal::{BlocklistEntries, JournalRecord};
-use actors::decision::blocklists::Listing;
-use actors::playbook::Playbook;
-use actors::playbook::addresses::SUPPRESSION;
 use actors::serving::address_book::{AddressBook, AddressRecord};
 use actors::serving::options::Clock;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use engine::command::journal::{BlocklistEntries, JournalRecord};
+use engine::decision::blocklists::Listing;
 use lists::{ListState, Lists};
 use node_outbound::signature::hmac_sha256;
 use node_runtime::routing::Router;
@@ -29,6 +26,9 @@ use node_runtime::store::secret_key::{self, SecretKey};
 use node_web::customer::load_customer;
 use node_web::error::Problem;
 use node_web::{Core, journal};
+use playbook::Playbook;
+use playbook::addresses::SUPPRESSION;
+use playbook::base::customer_id::CustomerId;
 use serde_json::{Value as Json, json};
 use std::fmt;
 use std::sync::Arc;

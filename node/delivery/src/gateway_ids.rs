@@ -1,11 +1,11 @@
 //! The ids that gateways give to messages, for receipts that name nothing else. Any node finds them, and an erasure deletes them.
 
-use actors::base::customer_id::CustomerId;
-use actors::base::timestamp::DAY_MS;
-use actors::command::send_and_retry::OutboundMessage;
+use engine::command::send_and_retry::OutboundMessage;
 use node_api::limits::ID_BYTES_MAX;
 use node_web::Core;
 use node_web::personal_rows::RowWrites;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::timestamp::DAY_MS;
 use storage::{RowRange, StoreError};
 
 /// Longer than gateways try to deliver a message.

@@ -6,10 +6,8 @@
 mod http;
 
 use crate::gateway::QueuedMessage;
-use actors::command::dispatch_report::DispatchResult;
-use actors::command::send_and_retry::OutboundMessage;
-use actors::playbook::{Adapter, Destination};
-use actors::{Name, Timestamp};
+use engine::command::dispatch_report::DispatchResult;
+use engine::command::send_and_retry::OutboundMessage;
 use futures_util::future::LocalBoxFuture;
 use node_api::order::OrderBody;
 use node_api::outbound::{InstructionBody, MessageBody};
@@ -18,6 +16,7 @@ use node_outbound::kafka::Topic;
 use node_outbound::message_headers::{DeliveryAttempt, JSON};
 use node_outbound::transport::Transport;
 use node_web::Core;
+use playbook::{Adapter, Destination, Name, Timestamp};
 use std::rc::Rc;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

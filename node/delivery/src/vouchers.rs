@@ -12,11 +12,11 @@ mod pool;
 #[cfg(test)]
 mod tests;
 
-use actors::Timestamp;
-use actors::base::timestamp::DAY_MS;
 use actors::serving::options::Clock;
 use futures_util::future::try_join_all;
 use numbers::Numbers;
+use playbook::Timestamp;
+use playbook::base::timestamp::DAY_MS;
 pub use pool::{AddedCodes, FillError, POOL_CODES_MAX, PoolLevel};
 use pool::{Lease, PoolState, StoredPool};
 use std::collections::{BTreeMap, VecDeque};

@@ -2,16 +2,16 @@
 //!
 //! Says which facts were taken, so that only the others are sent again. Leaves out when that is.
 
-use actors::base::customer_id::CustomerId;
-use actors::base::timestamp::Timestamp;
-use actors::command::dispatch_report::DispatchResult;
-use actors::playbook::{Destination, Feed};
+use engine::command::dispatch_report::DispatchResult;
 use futures_util::future::join_all;
 use node_api::fact::{FactAnswer, FactPosition};
 use node_outbound::file;
 use node_outbound::kafka::Topic;
 use node_outbound::message_headers::{DeliveryAttempt, JSON};
 use node_outbound::transport::Transport;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::timestamp::Timestamp;
+use playbook::{Destination, Feed};
 use std::time::Duration;
 use tracing::warn;
 

@@ -6,9 +6,9 @@
 //! A parallel feed has such a state for each log. The feed's own state then only says from where all logs begin, so a replay, or a
 //! switch to `parallel`, is one write.
 
-use actors::base::timestamp::Timestamp;
 use node_api::fact::FactPosition;
 use node_runtime::store::kv::{Document, Revision};
+use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 use storage::key_value::UPDATE_ATTEMPTS_MAX;
 use storage::{Store, StoreError};

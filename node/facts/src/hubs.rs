@@ -4,13 +4,13 @@
 //! beginning on. All nodes share the list, which is a document of the store. Leaves out who may have one.
 
 use crate::delivery::FactLine;
-use actors::base::timestamp::Timestamp;
-use actors::playbook::{Destination, Feed};
 use node_api::fact::{FactAnswer, FactPosition};
 use node_api::time::Time;
 use node_outbound::allowlist;
 use node_runtime::store::kv::Document;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use playbook::base::timestamp::Timestamp;
+use playbook::{Destination, Feed};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use storage::{FactPlace, Store, StoreError};

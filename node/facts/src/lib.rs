@@ -16,10 +16,10 @@ pub mod http;
 mod jobs;
 mod metrics;
 
-use actors::base::customer_id::CustomerId;
 use node_web::error::Problem;
 use node_web::feature::Feature;
 use node_web::{Core, customer};
+use playbook::base::customer_id::CustomerId;
 
 /// The fact log's routes, feeds and hubs.
 pub const FEATURE: Feature = Feature {
@@ -47,8 +47,8 @@ async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
 
 #[cfg(test)]
 mod tests {
-    use actors::customer::fact::FactKind;
-    use actors::playbook::feeds::FACT_KINDS;
+    use engine::customer::fact::FactKind;
+    use playbook::feeds::FACT_KINDS;
 
     #[test]
     fn a_feed_may_choose_every_kind_of_fact() {

@@ -5,13 +5,13 @@
 use crate::delivery::{Delivery, FactLine};
 use crate::feed_sender::FeedSender;
 use crate::hubs::{self, Hub};
-use actors::Timestamp;
-use actors::base::customer_id::CustomerId;
 use node_runtime::random::random;
 use node_runtime::store::kv::{Document, unreadable};
 use node_runtime::store::secret_key::SecretKey;
 use node_web::Core;
 use node_web::personal_rows::{RowWrites, decode, encode};
+use playbook::Timestamp;
+use playbook::base::customer_id::CustomerId;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};

@@ -1,12 +1,12 @@
 //! Reads what happened from a position on, for whoever asks and for feeds.
 
-use actors::Timestamp;
-use actors::base::unreadable::Unreadable;
-use actors::customer::fact;
 use actors::serving::options::Clock;
+use engine::customer::fact;
 use node_api::fact::{FactAnswer, FactPosition, WantedFacts, lines_of};
 use node_runtime::consumer::{Checkpoint, Consumer};
 use node_runtime::jobs::JobContext;
+use playbook::Timestamp;
+use playbook::base::unreadable::Unreadable;
 use std::sync::Arc;
 use storage::{FactPlace, Store, StoreError};
 

@@ -7,12 +7,9 @@ use crate::batches::{self, CommandQueue};
 use crate::lines::group_by_customer;
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::Name;
-use actors::base::customer_id::CustomerId;
-use actors::command::audiences::{Membership, MembershipChange};
-use actors::command::{Command, Reply};
-use actors::customer::Customer;
-use actors::playbook::audiences::{Audience, AudienceLabel};
+use engine::command::audiences::{Membership, MembershipChange};
+use engine::command::{Command, Reply};
+use engine::customer::Customer;
 use node_api::audience::{
     AudienceAnswer, AudienceChange, AudienceChangeAnswer, AudienceLoadAnswer, AudiencesAnswer, CUSTOMERS_MAX,
 };
@@ -22,6 +19,9 @@ use node_runtime::store::kv::Document;
 use node_web::error::Problem;
 use node_web::scan::{self, NewScan, Part, Scan, ScanKind, Sums};
 use node_web::{Core, reply, request};
+use playbook::Name;
+use playbook::audiences::{Audience, AudienceLabel};
+use playbook::base::customer_id::CustomerId;
 use serde_json::json;
 use std::collections::VecDeque;
 

@@ -2,11 +2,11 @@
 //!
 //! Leaves out what the commands are: whoever brings a queue reads its answers.
 
-use actors::base::customer_id::CustomerId;
-use actors::command::{Command, Reply};
+use engine::command::{Command, Reply};
 use futures_util::{StreamExt, stream};
 use node_runtime::call_error::CallError;
 use node_web::Core;
+use playbook::base::customer_id::CustomerId;
 
 /// Customers of one batch: as many share a commit of the store.
 const CUSTOMERS_PER_BATCH: usize = 256;

@@ -3,13 +3,13 @@
 
 use actix_web::http::StatusCode;
 use actix_web::http::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
-use actors::Value;
-use actors::base::value_map::ShortText;
 use bytes::Bytes;
 use node_api::event::{CloudEvent, EventData, is_json};
 use node_api::strict;
 use node_web::error::Problem;
 use node_web::{Core, request};
+use playbook::Value;
+use playbook::base::value_map::ShortText;
 
 /// How events are sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

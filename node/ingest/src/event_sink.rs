@@ -11,13 +11,13 @@ use crate::retirements::{RETIRED_EVENT, retire};
 use actix_web::http::StatusCode;
 use actix_web::http::header::{ALLOW, HeaderName, HeaderValue};
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::base::customer_id::CustomerId;
-use actors::command::event::{Event, EventOutcome};
-use actors::command::{Command, Reply};
+use engine::command::event::{Event, EventOutcome};
+use engine::command::{Command, Reply};
 use node_runtime::routing::Priority;
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
 use node_web::{Core, reply, request};
+use playbook::base::customer_id::CustomerId;
 
 const REQUEST_ORIGIN: HeaderName = HeaderName::from_static("webhook-request-origin");
 const ALLOWED_ORIGIN: HeaderName = HeaderName::from_static("webhook-allowed-origin");

@@ -3,15 +3,15 @@
 //! Held for everybody first, so that nothing slips through. Then all nodes let go of those who are not in the import.
 
 use crate::import_rows::ImportRows;
-use actors::Name;
-use actors::base::hold::{Hold, HoldScope};
-use actors::decision::holds::keys_of_id;
+use engine::decision::holds::keys_of_id;
 use node_delivery::gateway::holds::HeldPart;
 use node_delivery::gateway::holds::HoldRegistry;
 use node_delivery::gateway::holds::POLL_HOLDS_EVERY;
 use node_tables::words::bare_id;
 use node_web::Core;
 use node_web::error::Problem;
+use playbook::Name;
+use playbook::base::hold::{Hold, HoldScope};
 use serde::Deserialize;
 use std::sync::Arc;
 use std::time::Duration;

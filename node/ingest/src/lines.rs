@@ -3,13 +3,13 @@
 //! Knows bytes and lines. Leaves out what a line says ([`super::events`], [`super::imports`]).
 
 use actix_web::web;
-use actors::base::customer_id::CustomerId;
 use bytes::{Bytes, BytesMut};
 use node_runtime::options::NodeOptions;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::request::{ArrivingBody, without_mark};
 use node_web::slow_clients::{HeldBytes, SMALL_BYTES, WaitingBytes};
+use playbook::base::customer_id::CustomerId;
 use std::collections::HashMap;
 use std::iter::Peekable;
 use std::sync::Arc;

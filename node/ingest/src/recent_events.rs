@@ -8,14 +8,14 @@
 //! deletes the events that were still in a node's memory.
 
 use actix_web::{HttpResponse, web};
-use actors::Timestamp;
-use actors::base::customer_id::CustomerId;
 use node_api::recent_event::{RecentEvent, RecentEventsAnswer, RecentEventsQuery};
 use node_api::time::Time;
 use node_runtime::jobs::Job;
 use node_runtime::store::kv::{Document, Format, unreadable};
 use node_web::error::Problem;
 use node_web::{Core, reply};
+use playbook::Timestamp;
+use playbook::base::customer_id::CustomerId;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicI64, Ordering};

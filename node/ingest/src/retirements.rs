@@ -3,16 +3,16 @@
 //! Such an event goes to no customer's turn: it changes who is who, which takes turns of several entries
 //! ([`actors::serving::identity`]). Repeated, it does nothing more, and never ends what the next owner has since.
 
-use actors::Value;
-use actors::base::command_error::CommandError;
-use actors::base::customer_id::CustomerId;
-use actors::base::limits::FUTURE_MAX_MS;
-use actors::command::Reply;
-use actors::command::event::{Event, EventOutcome};
+use engine::command::Reply;
+use engine::command::event::{Event, EventOutcome};
 use node_customers::identity::end_alias;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::Priority;
 use node_web::Core;
+use playbook::Value;
+use playbook::base::command_error::CommandError;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::limits::FUTURE_MAX_MS;
 
 /// The type of these events. Their subject is any id of the customer; `data.alias` is the id that ends, the subject itself when left
 /// out.

@@ -26,17 +26,16 @@ mod own_partition;
 #[cfg(feature = "kafka")]
 mod reader;
 
-use actors::Name;
-use actors::base::customer_id::CustomerId;
-use actors::command::event::Event;
-use actors::playbook::EventSource;
 use actors::serving::options::Clock;
+use engine::command::event::Event;
 use futures_util::future::LocalBoxFuture;
 use health::SourceHealth;
 use node_api::limits::FieldError;
 use node_runtime::jobs::{Job, JobContext, StopPhase};
 use node_runtime::routing::NodeState;
 use node_web::Core;
+use playbook::base::customer_id::CustomerId;
+use playbook::{EventSource, Name};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -4,7 +4,7 @@
 //! inherit from the active one (`node_playbooks`).
 
 use crate::connection::Endpoint;
-use actors::playbook::Destination;
+use playbook::Destination;
 use std::fmt;
 use std::path::{Component, Path, PathBuf};
 
@@ -71,7 +71,7 @@ impl Allowlist {
             Destination::Smtp(smtp) => vec![Place::Host(smtp.host.to_string(), smtp.port)],
             Destination::Http(http) => {
                 // The host has no placeholder, and what follows it may not be a URL yet.
-                let place = |url: &actors::Name| {
+                let place = |url: &playbook::Name| {
                     let literal = url.split_once("{{").map_or(&**url, |(before, _)| before);
                     let is_template = *url == http.address && http.placeholders().next().is_some();
                     Place::of_url(if is_template { literal } else { url })

@@ -3,8 +3,8 @@
 //!
 //! Leaves out the handshake (rustls).
 
-use actors::base::value::Name;
-use actors::playbook::{Destination, Playbook};
+use playbook::base::value::Name;
+use playbook::{Destination, Playbook};
 use std::path::Path;
 use std::sync::Arc;
 use tokio_rustls::TlsConnector;
@@ -77,7 +77,7 @@ fn https_channels(playbook: &Playbook) -> Vec<Name> {
         Destination::Webhook { url } => url.starts_with("https:"),
         Destination::Http(http) => http.addresses().any(|url| url.starts_with("https:")),
         Destination::Smpp(smpp) => smpp.account.is_tls,
-        Destination::Smtp(smtp) => smtp.tls != actors::playbook::protocols::SmtpTls::None,
+        Destination::Smtp(smtp) => smtp.tls != playbook::protocols::SmtpTls::None,
         _ => false,
     };
     let feeds = playbook.feeds.iter().map(|feed| (&*feed.id, &feed.reach));
@@ -93,10 +93,10 @@ mod tests {
     use crate::message_headers::{DeliveryAttempt, JSON};
     use crate::proxy::Proxies;
     use crate::webhook::send;
-    use actors::base::timestamp::Timestamp;
-    use actors::command::dispatch_report::DispatchResult;
-    use actors::playbook::compile::compile;
-    use actors::playbook::dictionary::Dictionary;
+    use compiler::compile::compile;
+    use engine::command::dispatch_report::DispatchResult;
+    use playbook::base::timestamp::Timestamp;
+    use playbook::dictionary::Dictionary;
     use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
     use std::io::{Read, Write};
     use std::net::TcpListener;

@@ -2,8 +2,8 @@
 //!
 //! Others may rename or remove the file at any time: the next message begins a new one.
 
-use actors::base::customer_id::CustomerId;
-use actors::command::dispatch_report::DispatchResult;
+use engine::command::dispatch_report::DispatchResult;
+use playbook::base::customer_id::CustomerId;
 use serde_json::Value;
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};

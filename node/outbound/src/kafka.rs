@@ -13,7 +13,7 @@ mod producer;
 #[cfg(feature = "kafka")]
 pub use producer::Kafka;
 
-use actors::playbook::sources::BrokerAccess;
+use playbook::sources::BrokerAccess;
 use std::time::Duration;
 
 /// Whether this build can send to Kafka.
@@ -53,8 +53,8 @@ impl Kafka {
         _topic: &Topic<'_>,
         _customer: &str,
         _attempt: &super::message_headers::DeliveryAttempt<'_>,
-    ) -> actors::command::dispatch_report::DispatchResult {
-        actors::command::dispatch_report::DispatchResult::NotSent {
+    ) -> engine::command::dispatch_report::DispatchResult {
+        engine::command::dispatch_report::DispatchResult::NotSent {
             why: LACKING.to_owned(),
             not_before: None,
         }

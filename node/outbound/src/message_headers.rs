@@ -2,7 +2,7 @@
 //! gateway.
 
 use crate::signature::{sign, sign_standard};
-use actors::base::timestamp::Timestamp;
+use playbook::base::timestamp::Timestamp;
 
 /// The type of a message.
 pub const JSON: &str = "application/json";

@@ -6,9 +6,9 @@ mod encoder;
 #[cfg(feature = "parquet")]
 pub use encoder::write;
 
-use actors::Timestamp;
-use actors::base::day::Day;
 use bytes::Bytes;
+use playbook::Timestamp;
+use playbook::base::day::Day;
 use serde_json::Value as Json;
 
 /// Whether this build can write Parquet.

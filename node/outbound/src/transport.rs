@@ -10,7 +10,7 @@ use crate::kafka::{Kafka, Topic};
 use crate::message_headers::DeliveryAttempt;
 use crate::proxy::Proxies;
 use crate::{blocking, secret, webhook};
-use actors::command::dispatch_report::DispatchResult;
+use engine::command::dispatch_report::DispatchResult;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;

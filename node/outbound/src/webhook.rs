@@ -4,8 +4,8 @@
 
 use crate::http_client::{HeaderMap, HttpClient, HttpError, Request, RequestLimits};
 use crate::message_headers::DeliveryAttempt;
-use actors::base::timestamp::Timestamp;
-use actors::command::dispatch_report::DispatchResult;
+use engine::command::dispatch_report::DispatchResult;
+use playbook::base::timestamp::Timestamp;
 use std::time::Duration;
 
 /// The longest wait that a gateway may ask for: one hour.

@@ -1,10 +1,10 @@
 //! Sending to a broker that requires TLS and a password. `tests/tls` starts it.
 
-use actors::Timestamp;
-use actors::command::dispatch_report::DispatchResult;
-use actors::playbook::sources::{BrokerAccess, BrokerUser, Mechanism};
+use engine::command::dispatch_report::DispatchResult;
 use node_outbound::kafka::{Kafka, Topic};
 use node_outbound::message_headers::{DeliveryAttempt, JSON};
+use playbook::Timestamp;
+use playbook::sources::{BrokerAccess, BrokerUser, Mechanism};
 use std::path::PathBuf;
 use std::time::Duration;
 

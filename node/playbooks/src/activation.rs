@@ -7,15 +7,14 @@
 use super::compiling::check_build;
 use super::editions::written_id;
 use super::{PlaybookError, Playbooks, ScheduledPlaybook};
-use actors::Timestamp;
-use actors::learning::EvidenceTable;
-use actors::learning::active::Active;
-use actors::playbook::Playbook;
 use cluster::command::Ask;
 use cluster::state::Refusal;
 use cluster::view::Standing;
+use learning::EvidenceTable;
+use learning::active::Active;
 use node_runtime::routing::NodeState;
 use node_runtime::routing::cluster_change::change_cluster;
+use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
 use storage::{Activation, StoreError};
 use tracing::warn;

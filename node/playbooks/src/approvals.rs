@@ -5,9 +5,9 @@
 
 use super::editions::written_id;
 use super::{PlaybookError, Playbooks};
-use actors::{Name, Timestamp};
 use node_api::playbook_edit::Rejection;
 use node_runtime::store::kv::Document;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::{HashMap, HashSet};
 use storage::Activation;

@@ -2,11 +2,10 @@
 //! build.
 
 use super::{AcceptedPlaybook, PlaybookError, PlaybookFiles};
-use actors::Name;
-use actors::playbook::channels::BILLING;
-use actors::playbook::compile::CompiledPlaybook;
-use actors::playbook::{Adapter, Destination, Diagnostic, Dictionary, EventSource, Playbook};
+use compiler::compile::CompiledPlaybook;
 use node_outbound::{kafka, parquet};
+use playbook::channels::BILLING;
+use playbook::{Adapter, Destination, Diagnostic, Dictionary, EventSource, Name, Playbook};
 use std::sync::Arc;
 
 /// How the files are compiled: as new ones, or as those of a playbook that is stored.
@@ -103,10 +102,8 @@ billing: {kind: kafka, brokers: \"127.0.0.1:9092\", topic: plans}
 feeds: [{id: dwh, kind: kafka, brokers: \"127.0.0.1:9092\", topic: facts}, {id: kept, kind: file, path: kept.ndjson}]
 ";
         let files = vec![("all.yaml".to_owned(), text.to_owned())];
-        match (
-            kafka::BUILT,
-            compile_files(actors::playbook::compile::compile, Arc::new(files), Arc::default()).await,
-        ) {
+        match (kafka::BUILT, compile_files(compiler::compile::compile, Arc::new(files), Arc::default()).await)
+        {
             (true, Ok(accepted)) => {
                 let expected = ["sms", BILLING, "feed dwh"].map(Name::from);
                 assert_eq!(kafka_channels(&accepted.playbook), expected);

@@ -6,10 +6,10 @@
 use crate::compiling::run_blocking;
 use crate::directory::read_directory;
 use crate::{PlaybookError, PlaybookFiles, Playbooks};
-use actors::playbook::compile::compile_stored;
-use actors::playbook::{Destination, Diagnostic, Dictionary, Playbook, Severity};
+use compiler::compile::compile_stored;
 use node_outbound::allowlist::{Allowlist, Place, Refusal, address};
 use node_runtime::options::NodeOptions;
+use playbook::{Destination, Diagnostic, Dictionary, Playbook, Severity};
 use std::path::PathBuf;
 use std::sync::Arc;
 

@@ -2,10 +2,10 @@
 
 use super::compiling::run_blocking;
 use crate::PlaybookFiles;
-use actors::Name;
-use actors::base::typed_text::decode;
-use actors::playbook::compile;
+use compiler::compile;
 use node_runtime::error::NodeError;
+use playbook::Name;
+use playbook::base::typed_text::decode;
 use std::fmt::Display;
 use std::fs;
 use std::path::Path;

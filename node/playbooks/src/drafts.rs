@@ -7,7 +7,7 @@ use super::difference::{Loss, difference, undone};
 use super::edits::item_changes;
 use super::patch::patch;
 use super::{AcceptedPlaybook, PlaybookError, Playbooks, compiling::run_blocking};
-use actors::playbook::source::Source;
+use compiler::source::Source;
 use node_api::playbook_edit::ItemChange;
 use node_web::Core;
 use node_web::masks::TagMask;

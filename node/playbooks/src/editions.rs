@@ -8,11 +8,10 @@ use super::{AcceptedPlaybook, PlaybookError, PlaybookFiles, Playbooks, list_mist
 use crate::catalogue::Catalogue;
 use crate::catalogue::edition::Edition;
 use crate::catalogue::offer::add_offerings;
-use actors::Name;
-use actors::learning::active::Active;
-use actors::playbook::Playbook;
-use actors::playbook::source::Source;
+use compiler::source::Source;
+use learning::active::Active;
 use node_runtime::routing::NodeState;
+use playbook::{Name, Playbook};
 use std::sync::Arc;
 use tracing::warn;
 

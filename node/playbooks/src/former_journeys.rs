@@ -3,9 +3,8 @@
 use super::PlaybookError;
 use super::compiling::run_blocking;
 use super::editions::written_id;
-use actors::Name;
-use actors::playbook::compile::journeys_from_canonical;
-use actors::playbook::{Dictionary, Journey, Playbook};
+use compiler::compile::journeys_from_canonical;
+use playbook::{Dictionary, Journey, Name, Playbook};
 use std::collections::HashSet;
 use std::sync::Arc;
 use storage::{Activation, Store};

@@ -3,9 +3,9 @@
 use crate::catalogue::log::HEAD_KEY;
 use crate::spelling_links::{self, SpellingLinks};
 use crate::{PlaybookError, Playbooks, activation_preflight, schedule};
-use actors::base::timestamp::DAY_MS;
 use node_runtime::jobs::Job;
 use node_web::Core;
+use playbook::base::timestamp::DAY_MS;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::StoreError;

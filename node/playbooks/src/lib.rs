@@ -37,19 +37,18 @@ mod jobs;
 
 use crate::catalogue::Catalogue;
 use crate::destinations::DestinationPolicy;
-use actors::Name;
-use actors::learning::active::Active;
-use actors::playbook::compile::{self, from_canonical};
-use actors::playbook::source::Source;
-use actors::playbook::{Diagnostic, Dictionary, Playbook};
 use actors::serving::options::Clock;
 use cluster::state::Refusal;
+use compiler::compile::{self, from_canonical};
+use compiler::source::Source;
 use compiling::{compile_files, run_blocking};
 pub use drafts::draft_use;
 use editions::{edition_in, written_id};
 use former_journeys::FormerJourneys;
+use learning::active::Active;
 use node_outbound::kafka;
 use node_web::feature::Feature;
+use playbook::{Diagnostic, Dictionary, Name, Playbook};
 pub use preflight::as_if_active;
 pub use schedule::ScheduledPlaybook;
 use sent_files::SentFiles;
@@ -369,7 +368,7 @@ pub fn list_mistakes(mistakes: &[Diagnostic]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use actors::Timestamp;
+    use playbook::Timestamp;
     use std::collections::HashSet;
     use storage::Memory;
 

@@ -10,12 +10,12 @@ use crate::edits::{apply_all, conflicts};
 use crate::sent_files::SentFiles;
 use crate::{PlaybookError, PlaybookFiles, Playbooks};
 use actix_web::http::StatusCode;
-use actors::Timestamp;
 use node_api::limits::shortened;
 use node_api::playbook_edit::{EditAction, ItemEdit};
 use node_runtime::routing::NodeState;
 use node_runtime::store::kv::Document;
 use node_web::error::Problem;
+use playbook::Timestamp;
 use serde::{Deserialize, Serialize};
 
 /// The key of a draft, before its id.

@@ -1,9 +1,9 @@
 //! What a partner may see of the playbook: some keys of its own offers, and diagnostics that name nothing else.
 
-use actors::playbook::offer::Offer;
-use actors::playbook::{Partner, Playbook, Rule, Tag};
 use node_api::playbook::MistakeAnswer;
 use node_api::proposal::PARTNER_KEYS;
+use playbook::offer::Offer;
+use playbook::{Partner, Playbook, Rule, Tag};
 use serde_json::Value as Json;
 use std::collections::HashSet;
 

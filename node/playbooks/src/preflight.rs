@@ -2,17 +2,17 @@
 //! not in force yet decide for each of them.
 //!
 //! One at a time, since it takes a share of the machine. Leaves out what is counted and judged
-//! ([`actors::decision::preflight`]).
+//! ([`engine::decision::preflight`]).
 
 use crate::http::playbooks::active_id;
-use actors::base::customer_id::CustomerId;
-use actors::command::entry::StoredEntry;
-use actors::customer::snapshot::Snapshot;
-use actors::decision::preflight::{Extent, Finding, Gravity, Preflight, PreflightLimits, Report};
-use actors::learning::active::Active;
-use actors::playbook::Playbook;
 use actors::serving::options::Clock;
+use engine::command::entry::StoredEntry;
+use engine::customer::snapshot::Snapshot;
+use engine::decision::preflight::{Extent, Finding, Gravity, Preflight, PreflightLimits, Report};
+use learning::active::Active;
 use node_web::Core;
+use playbook::Playbook;
+use playbook::base::customer_id::CustomerId;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
@@ -265,7 +265,7 @@ fn try_customer(
     (preflight, cost): &mut (Preflight, DecisionCost),
     id: &str,
     stored: &StoredCustomer,
-    now: actors::Timestamp,
+    now: playbook::Timestamp,
 ) {
     let entry = CustomerId::new(id).and_then(|id| {
         Some(StoredEntry::open(&id, &Snapshot::check_entry(Arc::clone(&stored.snapshot)).ok()?))

@@ -1,6 +1,6 @@
 //! What can go wrong when an offer's price changes: a slipped decimal point, and texts that still name the old price.
 
-use actors::playbook::fields::PRICE;
+use playbook::fields::PRICE;
 use serde_json::Value as Json;
 use std::ops::Range;
 

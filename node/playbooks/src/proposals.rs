@@ -5,13 +5,12 @@
 
 use super::{PlaybookError, PlaybookFiles, Playbooks};
 use crate::yaml_edit::is_same;
-use actors::playbook::Playbook;
-use actors::playbook::compile::proposal::{SoundProposal, is_in_force, propose};
-use actors::playbook::source::Source;
-use actors::{Name, Timestamp};
+use compiler::compile::proposal::{SoundProposal, is_in_force, propose};
+use compiler::source::Source;
 use node_api::playbook_edit::ItemEdit;
 use node_api::proposal::PARTNER_KEYS;
 use node_runtime::store::kv::Document;
+use playbook::{Name, Playbook, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;

@@ -5,16 +5,16 @@
 //! kinds are declared, after its start, and once a day, since nodes of older versions know no spellings. Two customers who share
 //! a spelling are left alone: `rapport customer duplicates` lists them.
 
-use actors::base::customer_id::CustomerId;
-use actors::command::entry::StoredEntry;
-use actors::customer::snapshot::Snapshot;
-use actors::playbook::{AliasKind, Playbook};
 use actors::serving::identity::add_alias;
+use engine::command::entry::StoredEntry;
+use engine::customer::snapshot::Snapshot;
 use futures_util::{StreamExt, stream};
 use node_runtime::call_error::CallError;
 use node_runtime::jobs::{self, Job};
 use node_runtime::routing::Router;
 use node_runtime::routing::spelling::other_spelling;
+use playbook::base::customer_id::CustomerId;
+use playbook::{AliasKind, Playbook};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::{Store, StoredCustomer};

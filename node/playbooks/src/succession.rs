@@ -4,8 +4,8 @@
 //! may not overwrite later changes either.
 
 use super::{PlaybookError, Playbooks, ScheduledPlaybook};
-use actors::playbook::Playbook;
-use actors::playbook::use_cases::skipped;
+use playbook::Playbook;
+use playbook::use_cases::skipped;
 use storage::Activation;
 
 impl Playbooks {

@@ -2,8 +2,8 @@
 //!
 //! Knows nothing of playbooks. Every result is parsed again and compared with what was wanted.
 
-use actors::base::typed_text::BOM;
-use actors::playbook::text::{NodeKind, plain_scalar};
+use compiler::text::{NodeKind, plain_scalar};
+use playbook::base::typed_text::BOM;
 use saphyr_parser::{Event, Parser, ScalarStyle};
 use serde_json::{Map, Value as Json};
 use std::collections::HashMap;

@@ -6,11 +6,10 @@ mod smpp;
 mod smtp;
 mod metrics;
 
-use actors::Name;
-use actors::playbook::Destination;
 use node_delivery::kinds::{ChannelKind, Kinds};
 use node_web::Core;
 use node_web::feature::Feature;
+use playbook::{Destination, Name};
 use std::rc::Rc;
 use std::sync::Arc;
 

@@ -14,19 +14,18 @@ mod receipt;
 #[cfg(test)]
 mod tests;
 
-use actors::Value;
-use actors::command::send_and_retry::OutboundMessage;
-use actors::playbook::Adapter;
-use actors::playbook::addresses::AddressKind;
-use actors::playbook::protocols::{Smpp, TLV_BYTES_MAX, tlv_tag};
-use actors::playbook::text_message::text_message;
 use bind::{Bind, State};
 use binds::{Binds, POLL_EVERY};
 use bytes::Bytes;
+use engine::command::send_and_retry::OutboundMessage;
 use futures_util::future::LocalBoxFuture;
 use node_delivery::gateway_ids;
 use node_delivery::kinds::{Attempt, ChannelKind, Outgoing};
 use node_web::Core;
+use playbook::addresses::AddressKind;
+use playbook::protocols::{Smpp, TLV_BYTES_MAX, tlv_tag};
+use playbook::text_message::text_message;
+use playbook::{Adapter, Value};
 use std::cell::Cell;
 use std::sync::Arc;
 use tokio::time::{Instant, sleep};

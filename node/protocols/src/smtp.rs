@@ -9,14 +9,14 @@ mod bounce;
 #[cfg(test)]
 mod tests;
 
-use actors::command::dispatch_report::DispatchResult;
-use actors::playbook::protocols::{Mailbox, Smtp};
+use engine::command::dispatch_report::DispatchResult;
 use futures_util::future::LocalBoxFuture;
 use mail::Mail;
 use node_delivery::gateway_ids;
 use node_delivery::kinds::{Attempt, ChannelKind, Outgoing};
 use node_outbound::socket::Connector;
 use node_web::Core;
+use playbook::protocols::{Mailbox, Smtp};
 use session::{Reply, Session};
 use std::cell::RefCell;
 use std::io;

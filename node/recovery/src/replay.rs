@@ -3,10 +3,7 @@
 //! The caller finds the customers of erasures, and leaves out consents that an erasure followed.
 
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::base::consent::ConsentRecord;
-use actors::base::customer_id::CustomerId;
-use actors::command::journal::{BlocklistEntries, Erasure, Revocation};
-use actors::{Name, Timestamp};
+use engine::command::journal::{BlocklistEntries, Erasure, Revocation};
 use futures_util::{StreamExt, stream};
 use node_api::consent::ConsentBody;
 use node_api::fact::FactAnswer;
@@ -20,6 +17,9 @@ use node_web::admission::note_change;
 use node_web::customer::record_consents;
 use node_web::error::Problem;
 use node_web::{Core, journal, reply, request};
+use playbook::base::consent::ConsentRecord;
+use playbook::base::customer_id::CustomerId;
+use playbook::{Name, Timestamp};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value as Json;

@@ -4,8 +4,8 @@
 //! go out again, HTTP reads code, status and what the caller has to do, docs/reference/errors.md shows all of it. Leaves
 //! out why a node does not start: [`super::error`].
 
-use actors::command::Command;
 use actors::serving::error::TurnError;
+use engine::command::Command;
 
 /// Why a call got no answer. Nodes send it to each other: variants and fields keep the names under which it
 /// travels.

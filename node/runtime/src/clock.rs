@@ -3,8 +3,8 @@
 //! Everything else gets the time as an argument. Leaves out waiting: deadlines are on the monotonic clock of
 //! tokio.
 
-use actors::Timestamp;
 use actors::serving::options::{Clock, Uptime};
+use playbook::Timestamp;
 use rustix::time::{ClockId, clock_gettime};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};

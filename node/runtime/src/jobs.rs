@@ -13,10 +13,10 @@ mod tests;
 
 use crate::metrics;
 use crate::routing::NodeState;
-use actors::base::customer_id::CustomerId;
 use cluster::{Handle, Route};
 use futures_util::future::LocalBoxFuture;
 use node_api::job::{JobAnswer, JobScope, JobState, JobsHealth};
+use playbook::base::customer_id::CustomerId;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;

@@ -3,7 +3,7 @@
 //! Read once, when the process starts: a node that runs never changes its mind about a local day. Leaves out what zones are
 //! for.
 
-use actors::base::zones::{built_in_zones, use_zones, zones_in_use};
+use playbook::base::zones::{built_in_zones, use_zones, zones_in_use};
 use std::fs;
 use std::path::Path;
 use tracing::{info, warn};

@@ -12,7 +12,7 @@ use crate::text_form::shown;
 use crate::words::{
     TruthWords, bare_id, consent_state, is_no_value, is_nothing, is_total, unwrapped, was_taken_for_number,
 };
-use actors::playbook::text::nearest;
+use compiler::text::nearest;
 use jiff::tz::TimeZone;
 use serde_json::Value;
 use std::borrow::Cow;

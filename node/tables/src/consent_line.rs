@@ -3,8 +3,8 @@
 use crate::dates::DateStyle;
 use crate::mapping::Mapping;
 use crate::words::bare_id;
-use actors::Timestamp;
-use actors::base::consent::CONSENT_AT_MS_MIN;
+use playbook::Timestamp;
+use playbook::base::consent::CONSENT_AT_MS_MIN;
 use serde_json::{Map, Value};
 
 /// The field that marks an `at` which had no offset and was read as UTC.

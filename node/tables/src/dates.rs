@@ -1,8 +1,8 @@
 //! Days and times as people write them. A time without an offset is in the mapping's zone, or else in UTC.
 
-use actors::Timestamp;
-use actors::base::timestamp::DAY_MS;
 use jiff::tz::TimeZone;
+use playbook::Timestamp;
+use playbook::base::timestamp::DAY_MS;
 
 /// A time as it was written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

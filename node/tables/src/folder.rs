@@ -3,8 +3,8 @@
 use crate::column_plan::{ColumnPlan, TableSubject};
 use crate::fields::{FieldKind, FieldList, RowKind};
 use crate::mapping::Mapping;
-use actors::playbook::sources::FolderSource;
-use actors::playbook::{Diagnostic, Playbook, Severity};
+use playbook::sources::FolderSource;
+use playbook::{Diagnostic, Playbook, Severity};
 
 /// The id of the event of a row that has none, until the reader of the folder gives it one.
 pub const NO_ID: &str = "row-without-id";

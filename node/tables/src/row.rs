@@ -1,7 +1,7 @@
 //! A row of a file: ready to be used, or rejected with its line and a reason.
 
 use crate::words::was_taken_for_number;
-use actors::base::customer_id::CustomerId;
+use playbook::base::customer_id::CustomerId;
 
 /// What became of reading one row.
 #[derive(Debug)]

@@ -1,7 +1,7 @@
 //! Words that stand for something else in tables: for nothing, for yes and no, for an id that was taken for a number.
 
-use actors::base::spelling::is_same_word;
-use actors::base::typed_text::is_invisible;
+use playbook::base::spelling::is_same_word;
+use playbook::base::typed_text::is_invisible;
 
 /// What databases and spreadsheets write into a cell that has no value.
 const NOTHING: [&str; 13] = [

@@ -5,9 +5,9 @@ mod tenant;
 
 use crate::opt_outs::site::{ok, until};
 use crate::{Json, json};
-use actors::Timestamp;
-use actors::playbook::text_message::TextMessageLength;
 use node::harness::TestCluster;
+use playbook::Timestamp;
+use playbook::text_message::TextMessageLength;
 use std::time::Duration;
 use storage::faulty::{Fault, Operation};
 use storage::{KeyValueStore, StoreError};

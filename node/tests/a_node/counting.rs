@@ -2,10 +2,10 @@
 
 use super::jobs::wait_until;
 use super::{Client, Json, json};
-use actors::Timestamp;
-use actors::base::timestamp::HOUR_MS;
 use node::NodeOptions;
 use node::harness::{TestClock, TestCluster};
+use playbook::Timestamp;
+use playbook::base::timestamp::HOUR_MS;
 use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;

@@ -2,9 +2,9 @@
 
 use super::jobs::wait_until;
 use super::{Client, Json, json};
-use actors::Timestamp;
 use node::NodeOptions;
 use node::harness::{TestClock, TestCluster};
+use playbook::Timestamp;
 use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -2,9 +2,9 @@
 
 use super::jobs::wait_until;
 use super::{Client, Json, json};
-use actors::Timestamp;
 use node::NodeOptions;
 use node::harness::{TestClock, TestCluster};
+use playbook::Timestamp;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::{Memory, Store};

@@ -1,9 +1,9 @@
 //! Whole nodes with their jobs, in one process and under a test clock.
 
 use super::{Client, Json, PLAYBOOK, json};
-use actors::Timestamp;
 use node::NodeOptions;
 use node::harness::{TestClock, TestCluster};
+use playbook::Timestamp;
 use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,12 +3,12 @@
 use super::jobs::wait_until;
 use super::opt_outs::site::{Site, ok, until};
 use super::{Client, Json, PLAYBOOK, json};
-use actors::Timestamp;
-use actors::base::customer_id::CustomerId;
 use actors::serving::shard::unsent_index;
 use node::harness::{TestClock, TestCluster};
 use node::{Background, Environment, NodeOptions};
 use node_runtime::peer::in_process::InProcessNetwork;
+use playbook::Timestamp;
+use playbook::base::customer_id::CustomerId;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;

@@ -243,7 +243,7 @@ fn an_odd_call_is_read_or_dropped_and_never_fails_its_batch() {
         assert_eq!(site.value(customer, tag), expected, "{customer} {tag}");
     }
     let as_of = |customer: &str| {
-        actors::Timestamp::parse(site.view(customer)["tags"]["city"]["as_of"].as_str().unwrap()).unwrap()
+        playbook::Timestamp::parse(site.view(customer)["tags"]["city"]["as_of"].as_str().unwrap()).unwrap()
     };
     assert_eq!(as_of("c").since_ms(as_of("b")), 60_000);
     let codes = ["bad_event_data", "bad_event", "bad_customer_id", "bad_request"];

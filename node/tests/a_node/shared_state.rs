@@ -3,9 +3,9 @@
 use super::access::{ADMIN, ask, closed, token};
 use super::jobs::wait_until;
 use super::{Client, Json, PLAYBOOK, event, json};
-use actors::Timestamp;
 use node::NodeOptions;
 use node::harness::{TestClock, TestCluster};
+use playbook::Timestamp;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use storage::faulty::{Faulty, Operation};

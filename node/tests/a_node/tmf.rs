@@ -7,10 +7,10 @@ mod stored;
 
 use super::jobs::wait_until;
 use super::{Client, Json, json};
-use actors::Timestamp;
 use node::NodeOptions;
 use node::harness::{TestClock, TestCluster};
 use node_api::url::encode;
+use playbook::Timestamp;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::{Faulty, Memory, Store};

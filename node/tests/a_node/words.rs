@@ -1,8 +1,8 @@
 //! Words of channels and purposes at a running node: understood in any spelling, refused or heeded where they name nothing.
 
 use super::{start, start_with};
-use actors::playbook::Dictionary;
-use actors::playbook::compile::compile_stored;
+use compiler::compile::compile_stored;
+use playbook::Dictionary;
 use serde_json::{Value as Json, json};
 use storage::{Activation, Embedded, EmbeddedOptions, PlaybookRow, PlaybookStore};
 

@@ -8,12 +8,12 @@ use actix_web::dev::ServiceResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderName, HeaderValue, LINK, LOCATION};
 use actix_web::{HttpRequest, HttpResponse};
-use actors::Timestamp;
-use actors::command::tags::plausible_time;
 use bytes::Bytes;
+use engine::command::tags::plausible_time;
 use node_api::limits::ID_BYTES_MAX;
 use node_web::error::Problem;
 use node_web::reply;
+use playbook::Timestamp;
 use serde_json::{Map, Value as Json, json};
 use std::collections::HashSet;
 

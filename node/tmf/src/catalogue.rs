@@ -8,7 +8,6 @@ use super::query::ResourceQuery;
 use super::{answers, ids};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::Name;
 use node_facts::hubs::CHANGES;
 use node_playbooks::Playbooks;
 use node_playbooks::catalogue::change::{CatalogueChange, ChangeRefusal, ChangeTerms, ResourceEdit};
@@ -17,6 +16,7 @@ use node_playbooks::http::playbooks;
 use node_web::admission::note_change;
 use node_web::error::Problem;
 use node_web::{Core, reply, request};
+use playbook::Name;
 use serde_json::{Map, Value as Json};
 
 /// Where the kind stands in `/tmf-api/productCatalogManagement/v4/{kind}`.

@@ -2,15 +2,14 @@
 //!
 //! Leaves out whose they are ([`super::privacy`]).
 
-use actors::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState, MARKETING};
-use actors::base::spelling::is_same_word;
-use actors::playbook::Vocabulary;
-use actors::{Name, Timestamp};
 use node_api::consent::{ConsentBody, ConsentWord};
 use node_api::time::Time;
 use node_playbooks::catalogue::resource::is_among;
 use node_web::Core;
 use node_web::error::Problem;
+use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState, MARKETING};
+use playbook::base::spelling::is_same_word;
+use playbook::{Name, Timestamp, Vocabulary};
 use serde_json::{Map, Value as Json, json};
 
 /// Where a profile has them.

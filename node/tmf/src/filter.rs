@@ -1,7 +1,7 @@
 //! Holds a resource against a query: whether it is meant, where it stands in the list, and what is told of it.
 
 use super::query::{Comparison, Condition, ResourceQuery, SortKey};
-use actors::Timestamp;
+use playbook::Timestamp;
 use serde_json::{Map, Value as Json};
 use std::cmp::Ordering;
 

@@ -2,12 +2,12 @@
 
 use actix_web::HttpRequest;
 use actix_web::http::Uri;
-use actors::base::customer_id::CustomerId;
 use node_facts::hubs::percent_encoded;
 use node_web::access::token::new_id;
 use node_web::error::Problem;
 use node_web::personal_rows::digest;
 use node_web::request::{path_id, percent_decoded};
+use playbook::base::customer_id::CustomerId;
 use serde_json::{Map, Value as Json, json};
 
 /// Below this are all routes of this kind.

@@ -8,8 +8,6 @@ use super::resource_store::{IMPORT_JOBS, LATEST_MAX, Resource, check_size, nobod
 use super::{answers, catalogue, ids};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, rt, web};
-use actors::Timestamp;
-use actors::playbook::Destination;
 use actors::serving::error::TurnError;
 use node_api::time::Time;
 use node_outbound::allowlist::address;
@@ -21,6 +19,7 @@ use node_runtime::call_error::CallError;
 use node_web::admission::note_subject;
 use node_web::error::Problem;
 use node_web::{Core, request};
+use playbook::{Destination, Timestamp};
 use serde_json::{Map, Value as Json, json};
 use std::error::Error;
 use std::time::Duration;

@@ -11,7 +11,6 @@ use super::resource_store::{LATEST_MAX, MESSAGES, OF_HOLDER_MAX, Resource, check
 use super::{answers, ids};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::base::customer_id::CustomerId;
 use node_api::customer::ContactAnswer;
 use node_api::merge_patch::merged;
 use node_api::response::{ResponseReport, ResponseWord};
@@ -24,6 +23,7 @@ use node_web::customer_rows::{CustomerRows, first_page};
 use node_web::error::Problem;
 use node_web::personal_rows::{RowWrites, digest};
 use node_web::{Core, request};
+use playbook::base::customer_id::CustomerId;
 use serde_json::{Map, Value as Json, json};
 
 const COLLECTION: &str = "communicationManagement/v4/communicationMessage";

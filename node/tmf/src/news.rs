@@ -3,7 +3,6 @@
 //! Whoever may have a hub need not be allowed to see customers: of their resources only id, address and state are told.
 
 use super::ids;
-use actors::base::customer_id::CustomerId;
 use node_facts::hubs;
 use node_facts::hubs::notification;
 use node_facts::notices;
@@ -11,6 +10,7 @@ use node_facts::notices::HubNotice;
 use node_playbooks::catalogue::resource::type_name;
 use node_web::Core;
 use node_web::error::Problem;
+use playbook::base::customer_id::CustomerId;
 use serde_json::Value as Json;
 use tracing::warn;
 

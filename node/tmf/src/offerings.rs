@@ -6,9 +6,6 @@
 use super::query::ResourceQuery;
 use super::{filter, ids};
 use actix_web::HttpRequest;
-use actors::playbook::Playbook;
-use actors::playbook::offer::Offer;
-use actors::{Name, Timestamp};
 use node_api::time::Time;
 use node_facts::hubs::percent_encoded;
 use node_playbooks::Playbooks;
@@ -18,6 +15,8 @@ use node_playbooks::catalogue::resource::{ResourceKind, type_name};
 use node_playbooks::editions::{edition_in, written_id};
 use node_web::Core;
 use node_web::error::Problem;
+use playbook::offer::Offer;
+use playbook::{Name, Playbook, Timestamp};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 use std::sync::Arc;

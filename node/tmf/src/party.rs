@@ -2,14 +2,14 @@
 
 use super::resource_store::{ALL, nobody};
 use super::upgrade::ensure_upgraded;
-use actors::base::customer_id::CustomerId;
-use actors::command::view::CustomerView;
+use engine::command::view::CustomerView;
 use node_delivery::addresses::addresses_of;
 use node_runtime::routing::spelling::other_spelling;
 use node_web::Core;
 use node_web::customer::load_view;
 use node_web::error::Problem;
 use node_web::personal_rows;
+use playbook::base::customer_id::CustomerId;
 use serde_json::{Map, Value as Json};
 
 /// A customer, named by any of its ids in any spelling.

@@ -10,15 +10,15 @@ use super::query::ResourceQuery;
 use super::resource_store::{LATEST_MAX, OF_HOLDER_MAX, PRODUCTS, Resource, check_size, is_customer, nobody};
 use super::{answers, ids, offerings};
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::Timestamp;
-use actors::base::customer_id::CustomerId;
-use actors::command::tags::plausible_time;
+use engine::command::tags::plausible_time;
 use node_api::merge_patch::merged;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::personal_rows::{RowWrites, digest};
 use node_web::{Core, request};
+use playbook::Timestamp;
+use playbook::base::customer_id::CustomerId;
 use serde_json::{Map, Value as Json, json};
 
 const COLLECTION: &str = "productInventory/v4/product";

@@ -3,9 +3,9 @@
 //! Leaves out how a resource is held against it ([`super::filter`]).
 
 use actix_web::http::StatusCode;
-use actors::base::customer_id::CustomerId;
 use node_web::error::Problem;
 use node_web::request::percent_decoded;
+use playbook::base::customer_id::CustomerId;
 
 /// Resources of a page at most, and when the client does not say.
 const PAGE_MAX: usize = 1_000;

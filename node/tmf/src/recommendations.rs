@@ -8,11 +8,8 @@ use super::recommended_item::recommended_items;
 use super::resource_store::{RECOMMENDATIONS, Resource, check_size, is_customer, nobody};
 use super::{answers, ids};
 use actix_web::{HttpRequest, HttpResponse, rt, web};
-use actors::base::customer_id::CustomerId;
-use actors::base::question::{DecisionRequest, OfferChoice};
-use actors::decision::Decision;
-use actors::decision::log::LoggedDecision;
-use actors::{Name, Value};
+use engine::decision::Decision;
+use engine::decision::log::LoggedDecision;
 use node_api::decision::{DecisionAnswer, DecisionQuestion};
 use node_api::event::EventData;
 use node_api::time::Time;
@@ -27,6 +24,9 @@ use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::personal_rows::RowWrites;
 use node_web::{Core, request};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::question::{DecisionRequest, OfferChoice};
+use playbook::{Name, Value};
 use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
 
@@ -223,7 +223,7 @@ fn question(core: &Core, asked: &Map<String, Json>) -> Result<DecisionRequest, P
         .flatten()
         .filter_map(|category| category["id"].as_str().or(category["name"].as_str()))
         .collect();
-    let is_of_category = |offer: &&actors::playbook::offer::Offer| {
+    let is_of_category = |offer: &&playbook::offer::Offer| {
         categories.iter().any(|id| *id == &*offer.family || *id == &*offer.group)
     };
     let offers: Vec<Name> =

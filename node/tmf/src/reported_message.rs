@@ -4,10 +4,7 @@ use super::ids;
 use super::party::Party;
 use super::resource_store::{is_customer, nobody};
 use actix_web::http::StatusCode;
-use actors::Timestamp;
-use actors::base::customer_id::CustomerId;
-use actors::base::spelling::is_same_word;
-use actors::command::external_contact::external_contact_id;
+use engine::command::external_contact::external_contact_id;
 use node_api::external_contact::ContactReport;
 use node_api::time::Time;
 use node_customers::decisions::note_external;
@@ -15,6 +12,9 @@ use node_customers::replies::customer_at;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::personal_rows::digest;
+use playbook::Timestamp;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::spelling::is_same_word;
 use serde_json::Value as Json;
 
 /// Customers and addresses of one message: each is a turn.

@@ -6,12 +6,12 @@
 
 use super::upgrade::ensure_upgraded;
 use actix_web::http::StatusCode;
-use actors::base::customer_id::CustomerId;
 use actors::serving::rate_limiter::RateLimiter;
 use futures_util::future::try_join_all;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::personal_rows::{RowWrites, decode, digest, encode, with_prefix};
+use playbook::base::customer_id::CustomerId;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::slice::from_ref;

@@ -3,13 +3,13 @@
 use super::party::{Party, spelled};
 use super::resource_store::{ALL, CUSTOMERS, MESSAGES, PRIVACY, PRODUCTS, Resource, ResourceStore, nobody};
 use super::{customers, ids, messages, ownership, privacy};
-use actors::base::customer_id::CustomerId;
 use futures_util::future::try_join_all;
 use node_facts::notices;
 use node_runtime::store::kv::Document;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::personal_rows::{RowWrites, Upgrade, digest};
+use playbook::base::customer_id::CustomerId;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 

@@ -403,7 +403,7 @@ fn begin_entry(core: &Core, caller: &Caller, route: &Route, request: &HttpReques
     let token = caller.token();
     AuditEntry {
         id: String::new(),
-        at: Time(actors::Timestamp::from_ms(0)),
+        at: Time(playbook::Timestamp::from_ms(0)),
         who: caller.name().into(),
         token: token.map(|token| token.stored.id.clone()),
         role: token.map(|token| token.stored.role.as_str().into()),

@@ -5,12 +5,12 @@
 
 use crate::metrics;
 use actix_web::rt::net::TcpStream;
-use actors::Timestamp;
 use node_runtime::error::NodeError;
 use node_runtime::options::NodeOptions;
 use node_runtime::peer::certificate::expires_at;
 use node_runtime::peer::renewal::Renewable;
 use node_runtime::peer::tls::{certificates, named};
+use playbook::Timestamp;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock};

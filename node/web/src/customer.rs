@@ -6,14 +6,14 @@ use crate::error::Problem;
 use crate::reply::{self, Origin};
 use crate::scan::open_customer;
 use actix_web::web;
-use actors::base::consent::ConsentRecord;
-use actors::base::customer_id::CustomerId;
-use actors::command::view::CustomerView;
-use actors::command::{Command, Reply};
-use actors::customer::Customer;
-use actors::playbook::Destination;
+use engine::command::view::CustomerView;
+use engine::command::{Command, Reply};
+use engine::customer::Customer;
 use node_outbound::file::erase_lines;
 use node_runtime::routing::Priority;
+use playbook::Destination;
+use playbook::base::consent::ConsentRecord;
+use playbook::base::customer_id::CustomerId;
 use std::path::PathBuf;
 
 /// Everything known of a customer. Asking first makes every answer about the past follow the customer's last

@@ -4,11 +4,11 @@
 //! Pages of several ids are merged into one order, newest first. Leaves out what the rows say.
 
 use crate::error::Problem;
-use actors::Timestamp;
-use actors::base::customer_id::CustomerId;
-use actors::command::view::CustomerView;
-use actors::customer::plans::LedgerEntry;
-use actors::decision::log::LoggedDecision;
+use engine::command::view::CustomerView;
+use engine::customer::plans::LedgerEntry;
+use engine::decision::log::LoggedDecision;
+use playbook::Timestamp;
+use playbook::base::customer_id::CustomerId;
 use storage::{ContactRow, CustomerKey, DecisionRow, Page, Store, StoreError};
 
 /// The ids under which a customer's rows are kept, its own first.

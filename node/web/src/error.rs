@@ -4,8 +4,6 @@
 use actix_web::http::StatusCode;
 use actix_web::http::header::RETRY_AFTER;
 use actix_web::{HttpRequest, HttpResponse, Responder, ResponseError};
-use actors::base::command_error::CommandError;
-use actors::base::unreadable::Unreadable;
 use actors::serving::error::TurnError;
 use node_api::event::{EventsAnswer, RejectedEvent};
 use node_api::limits::{FieldError, shortened};
@@ -13,6 +11,8 @@ use node_api::playbook::MistakeAnswer;
 use node_api::problem::ProblemAnswer;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::readiness::NotReady;
+use playbook::base::command_error::CommandError;
+use playbook::base::unreadable::Unreadable;
 use std::fmt;
 use storage::StoreError;
 use tracing::error;

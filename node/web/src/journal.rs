@@ -5,16 +5,16 @@
 use crate::Core;
 use crate::error::Problem;
 use actix_web::http::StatusCode;
-use actors::base::customer_id::CustomerId;
-use actors::command::Command;
-use actors::command::journal::{Erasure, JournalRecord, Revocation};
-use actors::customer::fact::FactKind;
-use actors::playbook::feeds::is_listed;
-use actors::{Name, Timestamp};
+use engine::command::Command;
+use engine::command::journal::{Erasure, JournalRecord, Revocation};
+use engine::customer::fact::FactKind;
 use node_outbound::signature::hmac_sha256;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::{Priority, Router};
 use node_runtime::store::secret_key::{self, SecretKey};
+use playbook::base::customer_id::CustomerId;
+use playbook::feeds::is_listed;
+use playbook::{Name, Timestamp};
 use std::collections::BTreeSet;
 use storage::{Row, RowRange, Store, StoreError};
 

@@ -14,8 +14,8 @@ use crate::access::rights::Right;
 use crate::error::Problem;
 use actix_web::http::StatusCode;
 use actix_web::{HttpMessage, HttpRequest};
-use actors::playbook::{Playbook, Rule, Tag, TagKind, TagNumber};
 use node_api::customer::CustomerAnswer;
+use playbook::{Playbook, Rule, Tag, TagKind, TagNumber};
 use serde_json::Value as Json;
 use std::sync::Arc;
 

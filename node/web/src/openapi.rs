@@ -20,7 +20,7 @@ use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value as Json, json};
 
 const SCHEMAS: &str = "/components/schemas";
-/// As [`actors::base::customer_id::CustomerId`] has it.
+/// As [`playbook::base::customer_id::CustomerId`] has it.
 const CUSTOMER_ID_BYTES_MAX: usize = 128;
 const PROBLEM: &str = "application/problem+json";
 const ABOUT: &str = "Customer state and the next best action. Times are RFC 3339, in UTC with Z in \

@@ -8,7 +8,7 @@ use crate::admission::require_channel;
 use crate::customer::load_view;
 use crate::customer_rows::CustomerRows;
 use crate::error::Problem;
-use actors::base::customer_id::CustomerId;
+use playbook::base::customer_id::CustomerId;
 
 /// Refuses a report about something of another channel. What the customer does not know is the customer's to refuse.
 pub async fn check_report(

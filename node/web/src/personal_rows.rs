@@ -5,9 +5,9 @@
 
 use crate::Core;
 use crate::error::Problem;
-use actors::base::customer_id::CustomerId;
 use futures_util::future::{LocalBoxFuture, try_join_all};
 use node_runtime::store::kv::unreadable;
+use playbook::base::customer_id::CustomerId;
 use ring::digest::SHA256;
 use serde::Serialize;
 use serde::de::DeserializeOwned;

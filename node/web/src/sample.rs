@@ -3,10 +3,9 @@
 use crate::Core;
 use crate::error::Problem;
 use crate::scan::fold_page;
-use actors::Timestamp;
-use actors::customer::Customer;
-use actors::playbook::Playbook;
+use engine::customer::Customer;
 use node_api::scan::ScanPage;
+use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::WalkPlace;

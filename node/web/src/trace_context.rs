@@ -6,9 +6,9 @@ use crate::metrics::Stopwatch;
 use actix_web::HttpResponse;
 use actix_web::dev::ServiceResponse;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
-use actors::Name;
 use futures_util::future::LocalBoxFuture;
 use node_runtime::routing::TRACEPARENT;
+use playbook::Name;
 use tracing::{Instrument, debug, info, info_span};
 
 const HEADER: HeaderName = HeaderName::from_static("traceparent");

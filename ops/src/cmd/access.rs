@@ -4,11 +4,11 @@ use crate::client::Answer;
 use crate::cmd::flags::{CallArgs, optional_time};
 use crate::error::Failure;
 use crate::output::{Shape, Show, Table, say};
-use actors::Name;
-use actors::base::timestamp::Timestamp;
 use clap::{Args, Subcommand};
 use node_api::access::{MadeTokenAnswer, TokenAnswer, TokenBody, TokensAnswer};
 use node_api::url::encode;
+use playbook::Name;
+use playbook::base::timestamp::Timestamp;
 use serde::de::IgnoredAny;
 
 /// `rapport access`.

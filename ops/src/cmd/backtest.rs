@@ -3,14 +3,14 @@
 //!
 //! A log of any system is lines of `{id, arm, probability, reward, ..features}`: what was shown, how likely that was, what came of it,
 //! and whatever the policy goes by. A policy is lines of `{arm, probability, ..features}`: how likely it shows each arm where the
-//! features are these, and perhaps the `reward` that is expected of it. Leaves out the formulas ([`actors::statistics::off_policy`]).
+//! features are these, and perhaps the `reward` that is expected of it. Leaves out the formulas ([`::playbook::statistics::off_policy`]).
 
 mod playbook;
 
 use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
 use crate::output::{Shape, Table, format_count, format_number, print, print_json};
-use actors::statistics::off_policy::{PolicyValue, WeighedRow, judge};
+use ::playbook::statistics::off_policy::{PolicyValue, WeighedRow, judge};
 use clap::Args;
 use node_api::backtest::EstimateAnswer;
 use serde_json::{Map, Value, json};

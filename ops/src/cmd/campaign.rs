@@ -10,10 +10,10 @@ mod told;
 use crate::client::Answer;
 use crate::cmd::flags::{CallArgs, run_name};
 use crate::error::Failure;
-use actors::Name;
 use clap::{Args, Subcommand};
 use node_api::campaign::{CampaignAnswer, CampaignBody, CampaignsAnswer, ReachBody};
 use node_api::url::encode;
+use playbook::Name;
 use std::path::PathBuf;
 
 /// `rapport campaign`.

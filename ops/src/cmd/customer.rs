@@ -17,7 +17,6 @@ use crate::client::{Answer, Client, raw_items};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, print, print_json};
-use actors::base::customer_id::CustomerId;
 use clap::Subcommand;
 use decide::DecideArgs;
 use identity::AliasCommand;
@@ -27,6 +26,7 @@ use node_api::history::{ContactsPage, DecisionsPage, PageQuery};
 use node_api::look::LookQuestion;
 use node_api::url::customer_path;
 use overrides::OverrideCommand;
+use playbook::base::customer_id::CustomerId;
 use serde::de::IgnoredAny;
 use serde_json::json;
 

@@ -66,7 +66,7 @@ pub fn run(args: &DemoArgs) -> Result<(), Failure> {
     let world = World::new(args.seed, args.customers, args.days, now(), playbook::compiled()?);
     // A store's clock never goes back, so a history can be played only into a new one.
     let is_new = !data_dir.join("store.db").exists();
-    let simulated = TestClock::at(if is_new { world.start() } else { actors::Timestamp::MAX });
+    let simulated = TestClock::at(if is_new { world.start() } else { ::playbook::Timestamp::MAX });
     let (past, present) = (simulated.clock(), Environment::system().clock);
     let environment = Environment { clock: Arc::new(move || past().min(present())), ..Environment::system() };
     // A node that is reachable from other machines requires a token.

@@ -3,10 +3,10 @@
 use crate::client::{Client, Credentials, Secret};
 use crate::error::Failure;
 use crate::output::Shape;
-use actors::base::timestamp::Timestamp;
 use clap::Args;
 use node_api::time::Time;
 use node_outbound::authorities::Authorities;
+use playbook::base::timestamp::Timestamp;
 use std::path::Path;
 
 /// Which node a command calls, and how the command prints.

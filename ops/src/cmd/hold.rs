@@ -3,10 +3,10 @@
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::Show;
-use actors::Name;
 use clap::{ArgGroup, Args};
 use node_api::hold::{HeldAnswer, HoldAnswer, HoldBody, HoldScopeWord};
 use node_api::url::encode;
+use playbook::Name;
 
 /// `rapport message hold`.
 #[derive(Debug, Args)]

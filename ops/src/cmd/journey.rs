@@ -8,12 +8,12 @@ use crate::cmd::decide_many::RateLimit;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, Table, format_count, print, print_json};
-use actors::Name;
 use clap::{Args, Subcommand};
 use node_api::journey::{
     JourneyMoveBody, JourneyPositionAnswer, JourneyPositionsPage, JourneyPositionsQuery, MoveJourneyAnswer,
 };
 use node_api::url::customer_path;
+use playbook::Name;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 

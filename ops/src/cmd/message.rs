@@ -8,12 +8,12 @@ use crate::cmd::flags::CallArgs;
 use crate::cmd::hold::{self, HoldArgs};
 use crate::error::Failure;
 use crate::output::{Shape, Show, Table, print, print_json, say, show_or};
-use actors::Name;
 use clap::Subcommand;
 use node_api::message_test::{MessageTest, MessageTestAnswer};
 use node_api::outbound::ResendAnswer;
 use node_api::scan::{EngagedQuery, UnsentMessage, UnsentPage};
 use node_api::url::{customer_path, encode};
+use playbook::Name;
 use serde_json::json;
 
 /// `rapport message`.

@@ -4,8 +4,6 @@ use crate::client::{Client, pages, raw_items};
 use crate::cmd::flags::{CallArgs, optional_time};
 use crate::error::Failure;
 use crate::output::{Shape, Show, Table, print, say, show_or};
-use actors::Name;
-use actors::playbook::price_plans::currency_decimals;
 use clap::Subcommand;
 use node_api::plan::{
     CancelAnswer, CancelQuery, IssuedAnswer, LedgerEntryAnswer, LedgerPage, LedgerQuery, PlanAnswer,
@@ -14,6 +12,8 @@ use node_api::plan::{
 use node_api::playbook::PlaybooksAnswer;
 use node_api::response::ByWord;
 use node_api::url::{customer_path, encode, with_query};
+use playbook::Name;
+use playbook::price_plans::currency_decimals;
 use serde_json::json;
 use std::collections::BTreeSet;
 

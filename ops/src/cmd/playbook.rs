@@ -8,9 +8,8 @@ use crate::client::{Answer, CallError, Client, raw_items};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, Show, Table, print, print_json, say, show_or};
-use actors::playbook::compile::{self, CompiledPlaybook};
-use actors::playbook::{Diagnostic, Dictionary, Severity};
 use clap::Subcommand;
+use compiler::compile::{self, CompiledPlaybook};
 use diff::Changes;
 use files::Files;
 use node_api::playbook::{
@@ -19,6 +18,7 @@ use node_api::playbook::{
 };
 use node_api::url::encode;
 use node_playbooks::directory::Directory;
+use playbook::{Diagnostic, Dictionary, Severity};
 use preflight::PreflightArgs;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};

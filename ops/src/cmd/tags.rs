@@ -6,10 +6,10 @@ use crate::cmd::flags::CallArgs;
 use crate::cmd::segment_scan::spinner;
 use crate::error::Failure;
 use crate::output::{Shape, Show, Table, format_count, print, print_json, say};
-use actors::Name;
 use clap::{Args, Subcommand};
 use node_api::scan::{EngagedQuery, SAMPLE_CUSTOMERS};
 use node_api::tag_quality::{TagQualityAnswer, TagQualityPage};
+use playbook::Name;
 use serde_json::json;
 
 use std::collections::BTreeMap;

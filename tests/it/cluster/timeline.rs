@@ -70,5 +70,5 @@ fn last(fleet: &Fleet, message: &str, after_ms: i64) -> Option<i64> {
 
 /// Of RFC 3339 in UTC; of the day only the time counts, for both ends of a failover are near.
 fn at_ms(text: &str) -> Option<i64> {
-    actors::Timestamp::parse(text).map(|at| at.ms())
+    playbook::Timestamp::parse(text).map(|at| at.ms())
 }

@@ -3,9 +3,9 @@
 use super::browser::Browser;
 use crate::harness::Client;
 use crate::harness::wait::until;
-use actors::Timestamp;
 use node::NodeOptions;
 use node::harness::{TestClock, TestCluster};
+use playbook::Timestamp;
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
 use std::time::Duration;

@@ -4,19 +4,19 @@
 
 use super::answers::Answer;
 use crate::harness::Home;
-use actors::base::customer_id::CustomerId;
-use actors::base::timestamp::Timestamp;
-use actors::base::value::Value;
-use actors::command::event::{Event, EventOutcome};
-use actors::command::export::KeptState;
-use actors::command::{Command, Reply};
-use actors::learning::active::ActivePlaybook;
 use actors::serving::call::{CustomerCall, Urgency};
 use actors::serving::options::{Clock, RegionOptions};
 use actors::serving::region::Region;
 use cluster::{ClusterOptions, Epoch, Handle, Lease, NodeId, Placement, ShardCount};
+use engine::command::event::{Event, EventOutcome};
+use engine::command::export::KeptState;
+use engine::command::{Command, Reply};
+use learning::active::ActivePlaybook;
 use node_api::customer::CustomerAnswer;
 use node_playbooks::Playbooks;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Value;
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};

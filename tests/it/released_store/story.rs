@@ -3,8 +3,8 @@
 //! Times are counted from the making, so that windows, late events and timers are as they would be in service.
 
 use crate::harness::{Client, Home, until};
-use actors::Timestamp;
-use actors::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
+use playbook::Timestamp;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
 use serde_json::{Value as Json, json};
 use std::fs;
 

@@ -227,11 +227,7 @@ pub enum DispatchResult {
         not_before: Option<Timestamp>,
     },
     /// Nobody knows; it is tried again under the same key, unless its channel delivers at most once.
-    Doubtful {
-        why: String,
-    },
+    Doubtful { why: String },
     /// It was certainly not taken, and never will be.
-    Refused {
-        why: String,
-    },
+    Refused { why: String },
 }

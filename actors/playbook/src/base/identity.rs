@@ -151,9 +151,7 @@ pub enum IdentityStep {
     },
     /// To the survivor: where does a merge stand? Answered [`IdentityReply::Merge`], `Done` when it was undone, or
     /// `NotListed`.
-    FindMerge {
-        merge_id: Name,
-    },
+    FindMerge { merge_id: Name },
     /// To the survivor: give up what was taken over. Answered [`IdentityReply::Released`].
     Release {
         /// The number of the merge.

@@ -4,13 +4,13 @@
 //! empty its entry, drop it from the list. At every moment the list names every entry that points to the customer.
 
 use super::{Entries, IdentityChange, check_joinable, noted, out_of_place, step, step_of_customer};
-use crate::base::command_error::CommandError;
-use crate::base::customer_id::CustomerId;
-use crate::base::identity::{IdentityReply, IdentityStep, Pointer, Via};
-use crate::base::timestamp::Timestamp;
-use crate::base::value::Name;
-use crate::command::Reply;
 use crate::serving::call::Answer;
+use engine::command::Reply;
+use playbook::base::command_error::CommandError;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::{IdentityReply, IdentityStep, Pointer, Via};
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
 
 /// What a change of an alias did.
 #[derive(Debug)]

@@ -4,11 +4,11 @@
 //! call still finds the customer.
 
 use super::{Entries, IdentityChange, call, out_of_place, step, step_of_customer};
-use crate::base::customer_id::CustomerId;
-use crate::base::identity::{IdentityReply, IdentityStep, Pointer};
-use crate::command::{Command, Reply};
 use crate::serving::call::Answer;
 use crate::serving::error::TurnError;
+use engine::command::{Command, Reply};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::{IdentityReply, IdentityStep, Pointer};
 use std::sync::Arc;
 
 /// Rounds of ending links at most. The list can't grow once the erasure has begun: a second round is rare.

@@ -5,13 +5,15 @@
 //! still possible ([`settle`]). So nothing is ever served from two states, and nothing waits for somebody who died.
 
 use super::{Entries, IdentityChange, check_joinable, noted, out_of_place, step, step_of_customer};
-use crate::base::command_error::CommandError;
-use crate::base::customer_id::CustomerId;
-use crate::base::identity::{Elsewhere, IdentityReply, IdentityStep, MergeRef, Unfinished, UnfinishedStage};
-use crate::base::value::Name;
-use crate::command::Reply;
 use crate::serving::call::Answer;
 use crate::serving::error::TurnError;
+use engine::command::Reply;
+use playbook::base::command_error::CommandError;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::{
+    Elsewhere, IdentityReply, IdentityStep, MergeRef, Unfinished, UnfinishedStage,
+};
+use playbook::base::value::Name;
 use std::sync::Arc;
 
 /// Other merges that stand in the way and are settled at most.

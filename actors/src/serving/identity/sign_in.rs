@@ -3,17 +3,17 @@
 //! * A placeholder joins nobody.
 //! * A sign-in links an anonymous id to a customer. It never merges two known customers.
 //! * An anonymous id stays with the first customer who signed in with it.
-//! * Beyond [`ANONYMOUS_IDS_MAX`](crate::customer::ANONYMOUS_IDS_MAX) the oldest anonymous id is dropped, never the sign-in.
+//! * Beyond [`ANONYMOUS_IDS_MAX`](engine::customer::ANONYMOUS_IDS_MAX) the oldest anonymous id is dropped, never the sign-in.
 //! * Only [`link_previous_id`] merges known customers.
 
 use super::alias::{link, unlink};
 use super::merge::take_in;
 use super::{Entries, IdentityChange, add_alias, check_joinable, merge, out_of_place, step_of_customer};
-use crate::base::command_error::CommandError;
-use crate::base::customer_id::CustomerId;
-use crate::base::identity::{IdKind, IdentityReply, IdentityStep};
-use crate::base::value::Name;
-use crate::command::Reply;
+use engine::command::Reply;
+use playbook::base::command_error::CommandError;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::{IdKind, IdentityReply, IdentityStep};
+use playbook::base::value::Name;
 
 /// Makes an anonymous id an id of a customer, with all that its visitor did. Repeated, it does nothing more.
 ///

@@ -1,19 +1,19 @@
 //! A decision without a turn, for a caller whom the customer's owner or the store does not answer in time.
 //!
 //! The customer is read as it was saved last: from memory where its shard is served here, else from the store. Nothing is
-//! queued, taken, kept or saved. Leaves out what may be shown then ([`crate::decision::fallback`]).
+//! queued, taken, kept or saved. Leaves out what may be shown then ([`engine::decision::fallback`]).
 
 use super::Region;
-use crate::base::command_error::CommandError;
-use crate::base::customer_id::CustomerId;
-use crate::base::question::DecisionRequest;
-use crate::base::value::Name;
-use crate::command::entry::StoredEntry;
-use crate::customer::Customer;
-use crate::customer::snapshot::Snapshot;
-use crate::decision::fallback::{FALLBACK_ID_PREFIX, decide_without_turn};
-use crate::decision::{Decision, Moment};
 use crate::serving::shard::turn;
+use engine::command::entry::StoredEntry;
+use engine::customer::Customer;
+use engine::customer::snapshot::Snapshot;
+use engine::decision::fallback::{FALLBACK_ID_PREFIX, decide_without_turn};
+use engine::decision::{Decision, Moment};
+use playbook::base::command_error::CommandError;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::question::DecisionRequest;
+use playbook::base::value::Name;
 use std::sync::atomic::{AtomicU64, Ordering};
 use storage::CustomerKey;
 use tokio::sync::Semaphore;

@@ -140,13 +140,13 @@ impl Drop for ParkedCall<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::timestamp::Timestamp;
-    use crate::learning::active::{Active, ActivePlaybook};
-    use crate::playbook::Dictionary;
-    use crate::playbook::compile::compile;
     use crate::serving::options::RegionOptions;
     use crate::serving::region::Region;
     use cluster::{Handle, Lease, NodeId, Placement, ShardCount, ShardId};
+    use compiler::compile::compile;
+    use learning::active::{Active, ActivePlaybook};
+    use playbook::Dictionary;
+    use playbook::base::timestamp::Timestamp;
     use storage::memory::Memory;
 
     #[actix::test]

@@ -7,16 +7,16 @@
 //!
 //! Leaves out what a wake does (the customer).
 
-use crate::base::customer_id::CustomerId;
-use crate::base::timestamp::Timestamp;
-use crate::command::{Command, Reply};
 use crate::serving::call::{Answer, CustomerCall, Urgency};
 use crate::serving::error::TurnError;
 use crate::serving::identity::{Ask, Entries};
 use crate::serving::metrics;
 use crate::serving::region::Region;
 use crate::serving::timers::queue::{Row, ShardRead, TimerQueue};
+use engine::command::{Command, Reply};
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::timestamp::Timestamp;
 use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 use storage::StoreError;

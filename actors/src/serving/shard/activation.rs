@@ -2,9 +2,9 @@
 //!
 //! An idle customer has no queue. Leaves out idle customers ([`super::passivation`]).
 
-use crate::base::customer_id::CustomerId;
 use crate::serving::call::CustomerCall;
 use crate::serving::shard::QueuedCall;
+use playbook::base::customer_id::CustomerId;
 use std::collections::{HashMap, VecDeque};
 
 /// The customers being served, and what waits for each.

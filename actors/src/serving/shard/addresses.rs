@@ -1,11 +1,11 @@
 //! A turn's lookups of addresses, and its changes of the address index.
 
-use crate::command::addresses::{AddressLookups, RecipientChange};
 use crate::serving::address_book::AddressRecord;
 use crate::serving::call::CustomerCall;
 use crate::serving::error::TurnError;
 use crate::serving::shard::Shard;
 use crate::serving::shard::turn::{not_applied, nothing_asked};
+use engine::command::addresses::{AddressLookups, RecipientChange};
 use std::slice;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};

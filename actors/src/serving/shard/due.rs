@@ -2,17 +2,17 @@
 //!
 //! Whatever fails in between leaves a row too many, never one too few, and a row too many wakes its customer for nothing.
 
-use crate::base::customer_id::CustomerId;
-use crate::base::timestamp::Timestamp;
-use crate::base::unreadable::Unreadable;
-use crate::customer::Customer;
-use crate::customer::alias::ALIAS_VERSION;
 use crate::serving::call::{CustomerCall, Urgency};
 use crate::serving::error::TurnError;
 use crate::serving::metrics;
 use crate::serving::shard::Shard;
 use crate::serving::shard::turn::{not_applied, nothing_asked, patiently};
 use crate::serving::timers::queue::Row;
+use engine::customer::Customer;
+use engine::customer::alias::ALIAS_VERSION;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::unreadable::Unreadable;
 use storage::DueRow;
 use tokio::time::Instant;
 

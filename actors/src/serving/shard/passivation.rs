@@ -9,11 +9,11 @@ mod slots;
 #[cfg(test)]
 mod tests;
 
-use crate::base::customer_id::CustomerId;
-use crate::customer::snapshot::Snapshot;
 use crate::serving::shard::Shard;
+use engine::customer::snapshot::Snapshot;
 use hashbrown::HashTable;
 use kept_id::KeptId;
+use playbook::base::customer_id::CustomerId;
 use slots::{IdleQueue, IdleSlots};
 use std::collections::VecDeque;
 use std::sync::atomic::Ordering;

@@ -3,12 +3,12 @@
 //! A busy customer is in every body, and would be written once for each. An event that comes by itself keeps a turn of its own: its
 //! sender may count revisions. Leaves out the queue ([`super::activation`]).
 
-use crate::base::limits::EVENTS_PER_TURN_MAX;
-use crate::command::event::Event;
-use crate::command::{Command, Reply};
 use crate::serving::call::{Answer, CustomerCall, Urgency};
 use crate::serving::error::TurnError;
 use crate::serving::shard::{QueuedCall, Shard};
+use engine::command::event::Event;
+use engine::command::{Command, Reply};
+use playbook::base::limits::EVENTS_PER_TURN_MAX;
 use std::iter::once;
 use std::sync::Arc;
 

@@ -3,15 +3,15 @@
 //! A command is applied as if there were units. If the node is short of some, it leases them and applies the command again. Only the
 //! store's answer makes a total "used up": a lease that fails is an error that the caller may retry.
 
-use crate::command::entry::EntryAfter;
-use crate::command::outcome::Outcome;
-use crate::decision::totals::{UnitMoves, UnitsLeft};
 use crate::serving::call::CustomerCall;
 use crate::serving::error::TurnError;
 use crate::serving::leases::Shortage;
 use crate::serving::shard::Shard;
 use crate::serving::shard::addresses::TurnAddresses;
 use crate::serving::shard::turn::{ActiveCustomer, patiently};
+use engine::command::entry::EntryAfter;
+use engine::command::outcome::Outcome;
+use engine::decision::totals::{UnitMoves, UnitsLeft};
 use tokio::time::Instant;
 
 /// Shortages of a turn that are handled even after its deadline: a lease, its result, and a second total.

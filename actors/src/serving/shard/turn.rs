@@ -2,24 +2,24 @@
 //!
 //! Start reading here. The reply leaves only after the save: it never speaks of a state that a crash could take back.
 
-use crate::base::customer_id::CustomerId;
-use crate::base::limits::{CONSENT_RESERVE_BYTES, SNAPSHOT_BYTES_MAX};
-use crate::base::timestamp::Timestamp;
-use crate::command::addresses::AddressLookups;
-use crate::command::entry::{EntryAfter, StoredEntry};
-use crate::command::outcome::{Outcome, Turn};
-use crate::command::send_and_retry::OutboundMessage;
-use crate::command::{Command, Receipt, Reply};
-use crate::customer::fact;
-use crate::customer::snapshot::Snapshot;
-use crate::customer::trace::row_with_steps;
-use crate::decision::holds::active_for;
-use crate::decision::log::{CHAIN_SPAN_MS, Frame, LoggedDecision};
-use crate::decision::totals::UnitsLeft;
 use crate::serving::call::{Answer, CustomerCall};
 use crate::serving::error::TurnError;
 use crate::serving::metrics;
 use crate::serving::shard::Shard;
+use engine::command::addresses::AddressLookups;
+use engine::command::entry::{EntryAfter, StoredEntry};
+use engine::command::outcome::{Outcome, Turn};
+use engine::command::send_and_retry::OutboundMessage;
+use engine::command::{Command, Receipt, Reply};
+use engine::customer::fact;
+use engine::customer::snapshot::Snapshot;
+use engine::customer::trace::row_with_steps;
+use engine::decision::holds::active_for;
+use engine::decision::log::{CHAIN_SPAN_MS, Frame, LoggedDecision};
+use engine::decision::totals::UnitsLeft;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::limits::{CONSENT_RESERVE_BYTES, SNAPSHOT_BYTES_MAX};
+use playbook::base::timestamp::Timestamp;
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::future::Future;
@@ -410,7 +410,7 @@ fn lost_lease(outcome: &Outcome) -> TurnError {
 
 fn contact_rows(outcome: &Outcome) -> Vec<ContactRow> {
     let steps = |id: &str| outcome.traces.iter().find(|trace| trace.contact_id == *id);
-    let row = |contact: &crate::customer::contact_history::Contact| ContactRow {
+    let row = |contact: &engine::customer::contact_history::Contact| ContactRow {
         contact_id: contact.id.clone(),
         at_ms: contact.reserved_at.ms(),
         body: row_with_steps(contact, steps(&contact.id).map_or(&[], |trace| &trace.steps)).into(),
@@ -431,7 +431,7 @@ pub fn decision_rows(outcome: &Outcome) -> Vec<DecisionRow> {
 }
 
 fn plan_rows(outcome: &Outcome) -> Vec<PlanRow> {
-    let row = |entry: &crate::customer::plans::LedgerEntry| PlanRow {
+    let row = |entry: &engine::customer::plans::LedgerEntry| PlanRow {
         entry_id: entry.id(),
         at_ms: entry.at().ms(),
         body: entry.to_row().into(),

@@ -2,12 +2,12 @@
 //!
 //! A row is written before the save that needs it, so none is missing. Readers load the customer, so a row too many is harmless.
 
-use crate::base::customer_id::CustomerId;
-use crate::base::limits::UNSENT_KEPT_MS;
 use crate::serving::call::CustomerCall;
 use crate::serving::error::TurnError;
 use crate::serving::shard::Shard;
 use crate::serving::shard::turn::{not_applied, nothing_asked, patiently};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::limits::UNSENT_KEPT_MS;
 use storage::Row;
 
 /// The partitions of the index. They stay below 100,000 rows when a campaign to 25 million customers is given up.

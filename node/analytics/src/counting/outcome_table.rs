@@ -3,14 +3,14 @@
 use super::merger::Merger;
 use super::{TICK, UNWOKEN_EVERY, is_woken_within};
 use crate::learner::apart;
-use actors::Timestamp;
-use actors::learning::EvidenceTable;
-use actors::learning::schedule::table_is_due;
 use actors::serving::evidence::{CURRENT_TABLE, evidence_table, evidence_table_after};
 use actors::serving::tables::Chain;
+use learning::EvidenceTable;
+use learning::schedule::table_is_due;
 use node_runtime::jobs::{Job, JobContext};
 use node_runtime::store::kv::{Document, Format, Revision};
 use node_web::Core;
+use playbook::Timestamp;
 use std::sync::Arc;
 use storage::{Store, StoreError};
 use tokio::time::Instant;
@@ -54,7 +54,7 @@ impl Publisher {
         let (id, revision) = Document::with_format(store, CURRENT_TABLE, Format::TEXT).read().await?;
         let last = match id {
             Some(id) => evidence_table(store, &id).await?,
-            None => EvidenceTable::freeze(actors::learning::OutcomeCounts::default()),
+            None => EvidenceTable::freeze(learning::OutcomeCounts::default()),
         };
         let next_silence = last.counts().next_silence();
         Ok(Publisher { revision, chain: Chain::default(), last, next_silence, published_at: Instant::now() })

@@ -1,9 +1,9 @@
 //! How far the totals have come, and the encoding of all rows of counts.
 
-use actors::base::msgpack;
 use node_api::fact::FactPosition;
 use node_api::time::Time;
 use node_runtime::consumer::Checkpoint;
+use playbook::base::msgpack;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

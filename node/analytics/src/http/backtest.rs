@@ -4,9 +4,7 @@ use crate::results::backtest_run::Backtests;
 use crate::results::backtest_run::{BacktestFindings, BacktestRun, DecisionSpan};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::Name;
-use actors::base::timestamp::DAY_MS;
-use actors::learning::active::Active;
+use learning::active::Active;
 use node_api::backtest::{
     BacktestAnswer, BacktestQuestion, BacktestReport, BacktestState, OfferMove, OfferShift, PolicyAnswer,
 };
@@ -14,6 +12,8 @@ use node_playbooks::Playbooks;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::{Core, reply, request};
+use playbook::Name;
+use playbook::base::timestamp::DAY_MS;
 use std::sync::Arc;
 
 /// Decisions taken again when the question does not say.

@@ -4,17 +4,17 @@
 //! what came of it; who was never asked counts nowhere. Reports from kept counts are in [`super::reports`].
 
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::command::results::OFFERED;
-use actors::customer::Customer;
-use actors::customer::results::ReportKind;
-use actors::customer::trials::Trial;
-use actors::learning::lift::TrialReach;
-use actors::playbook::experiments::Experiment;
+use engine::command::results::OFFERED;
+use engine::customer::Customer;
+use engine::customer::results::ReportKind;
+use engine::customer::trials::Trial;
+use learning::lift::TrialReach;
 use node_api::experiment::{ReportProgress, ReportQuery};
 use node_api::scan::ScanPage;
 use node_web::error::Problem;
 use node_web::scan::fold_page;
 use node_web::{Core, reply, request};
+use playbook::experiments::Experiment;
 use std::sync::Arc;
 use storage::WalkPlace;
 

@@ -8,16 +8,15 @@ pub mod alike;
 
 use crate::counting::progress::Progress;
 use actix_web::{HttpResponse, web};
-use actors::Name;
-use actors::decision::propensity::probability;
-use actors::learning::Outcomes;
-use actors::learning::active::Active;
-use actors::learning::rungs::{Fallback, RungFault};
-use actors::playbook::{Learning, ModelChoice, Playbook};
+use engine::decision::propensity::probability;
+use learning::Outcomes;
+use learning::active::Active;
+use learning::rungs::{Fallback, RungFault};
 use node_api::learning::{LearnedModelAnswer, LearnedPriorAnswer, LearningAnswer, LearningQuery, PAIRS_MAX};
 use node_api::time::Time;
 use node_web::error::Problem;
 use node_web::{Core, reply};
+use playbook::{Learning, ModelChoice, Name, Playbook};
 
 /// Pairs shown when the query does not say.
 const PAIRS_DEFAULT: usize = 1_000;

@@ -7,8 +7,7 @@ use crate::results::query::report_of;
 use crate::results::watch::{days_of, drifts_until};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::base::day::{Day, TimeZone};
-use actors::customer::results::ReportKind;
+use engine::customer::results::ReportKind;
 use node_api::proposal::PartnerLeadsAnswer;
 use node_api::report::{
     KpisAnswer, KpisQuery, LeadLedgerAnswer, LeadsQuery, OverviewQuery, ResultsQuery, read_day,
@@ -16,6 +15,7 @@ use node_api::report::{
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
 use node_web::{Core, reply, request};
+use playbook::base::day::{Day, TimeZone};
 use std::collections::BTreeMap;
 
 /// Days of one answer at most: each is a row.

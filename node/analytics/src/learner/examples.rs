@@ -5,15 +5,14 @@
 use super::news::{logged, turn_at};
 use super::sample::{Entry, Pointer, Stratum};
 use super::sources::{LOOKUPS_AT_ONCE, Sampled, sources_of};
-use actors::base::customer_id::CustomerId;
-use actors::decision::lessons::ToldLesson;
-use actors::learning::active::Active;
-use actors::learning::training::Gates;
-pub use actors::learning::training::TAGS_MAX;
-use actors::learning::{Lesson, OfferModel};
-use actors::playbook::Playbook;
-use actors::{Name, Timestamp};
+use engine::decision::lessons::ToldLesson;
 use futures_util::future::try_join_all;
+use learning::active::Active;
+use learning::training::Gates;
+pub use learning::training::TAGS_MAX;
+use learning::{Lesson, OfferModel};
+use playbook::base::customer_id::CustomerId;
+use playbook::{Name, Playbook, Timestamp};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -175,8 +174,8 @@ async fn read_lesson(
 mod tests {
     use super::*;
     use Stratum::{Accepted, Decisions};
-    use actors::playbook::Dictionary;
-    use actors::playbook::compile::compile;
+    use compiler::compile::compile;
+    use playbook::Dictionary;
     use storage::{FactPlace, Memory};
 
     #[tokio::test]

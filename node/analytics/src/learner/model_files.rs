@@ -12,8 +12,7 @@ mod check;
 pub use check::{CHECKED_ROWS_MAX, check};
 pub(crate) use features::GivenFeatures;
 
-use actors::Timestamp;
-use actors::playbook::Playbook;
+use playbook::{Playbook, Timestamp};
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
 use trees::{Encoding, Feature, Node, Translator};

@@ -2,11 +2,11 @@
 //!
 //! Leaves out how tables are stored ([`actors::serving::tables`]).
 
-use actors::Timestamp;
 use actors::serving::tables;
 use node_runtime::jobs::Job;
 use node_runtime::store::retention::expiry;
 use node_web::Core;
+use playbook::Timestamp;
 use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;

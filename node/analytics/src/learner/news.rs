@@ -1,12 +1,11 @@
 //! What learning reads of the log: facts about offers, and the rows of decisions.
 
-use actors::base::customer_id::CustomerId;
-use actors::base::question::Direction;
-use actors::customer::fact::{ToldFact, decode};
-use actors::decision::log::LoggedDecision;
-use actors::playbook::Playbook;
-use actors::playbook::offer::Offer;
-use actors::{Name, Timestamp};
+use engine::customer::fact::{ToldFact, decode};
+use engine::decision::log::LoggedDecision;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::question::Direction;
+use playbook::offer::Offer;
+use playbook::{Name, Playbook, Timestamp};
 use serde::Deserialize;
 use storage::{CustomerKey, FactPlace, Store, StoreError, StoredFacts};
 use tracing::{debug, warn};

@@ -10,10 +10,10 @@
 
 use crate::counting::progress::{ANY_AGE, decode, for_each_row, unreadable};
 use crate::results::rows::Total;
-use actors::Timestamp;
-use actors::base::customer_id::CustomerId;
-use actors::base::msgpack;
-use actors::base::timestamp::{DAY_MS, HOUR_MS};
+use playbook::Timestamp;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::msgpack;
+use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use storage::{FactPlace, Row, RowRange, Store, StoreError};

@@ -1,9 +1,9 @@
 //! What learners and nodes share: the document that names the active table, and the tables themselves.
 
-use actors::learning::InteractionTable;
 use actors::serving::tables::Chain;
-use actors::{Name, Timestamp};
+use learning::InteractionTable;
 use node_runtime::store::kv::Document;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use storage::{Store, StoreError};
 

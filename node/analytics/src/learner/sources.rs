@@ -2,13 +2,12 @@
 
 use super::news::{OfferNews, ShowingFact, customer_key, logged, news_of, ripe_at};
 use super::sample::{Candidate, Pointer, Stratum, level_of};
-use actors::base::question::Direction;
-use actors::customer::fact::{ToldFact, decode, outcome_changes};
-use actors::decision::log::LoggedDecision;
-use actors::learning::OutcomeChange;
-use actors::playbook::{ModelChoice, Playbook};
-use actors::{Name, Timestamp};
+use engine::customer::fact::{ToldFact, decode, outcome_changes};
+use engine::decision::log::LoggedDecision;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use learning::OutcomeChange;
+use playbook::base::question::Direction;
+use playbook::{ModelChoice, Name, Playbook, Timestamp};
 use storage::{Page, Store, StoreError, StoredFacts};
 
 /// Turns whose decisions are looked up at once.

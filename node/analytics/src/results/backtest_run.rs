@@ -2,19 +2,19 @@
 //!
 //! One at a time, since it takes a share of the machine. The log of facts tells which decisions there are, their own rows what the customer
 //! was then. Both playbooks decide with a model that a logged decision names, and never with one that is newer than the decision.
-//! Leaves out what is counted ([`actors::decision::backtest`]).
+//! Leaves out what is counted ([`engine::decision::backtest`]).
 
-use actors::base::customer_id::CustomerId;
-use actors::customer::fact::decode;
-use actors::decision::backtest::{Backtest, BacktestResult};
-use actors::decision::log::LoggedDecision;
-use actors::learning::active::Active;
-use actors::learning::rungs::Scorer;
-use actors::learning::{EvidenceTable, InteractionTable};
 use actors::serving::evidence::evidence_table;
-use actors::{Name, Timestamp};
+use engine::customer::fact::decode;
+use engine::decision::backtest::{Backtest, BacktestResult};
+use engine::decision::log::LoggedDecision;
+use learning::active::Active;
+use learning::rungs::Scorer;
+use learning::{EvidenceTable, InteractionTable};
 use node_runtime::consumer::{Checkpoint, Consumer};
 use node_runtime::store::model_tables::read_table;
+use playbook::base::customer_id::CustomerId;
+use playbook::{Name, Timestamp};
 use serde::Deserialize;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -3,7 +3,7 @@
 //! Adding is all that happens here. Facts of different logs are added in any order, so a retraction may come before what it takes
 //! back: counts of groups wrap around below zero, until a reader [settles](GroupCounts::settle) them.
 
-use actors::Name;
+use playbook::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

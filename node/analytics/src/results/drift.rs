@@ -4,10 +4,10 @@
 //! Leaves out why.
 
 use crate::results::counts::{Activity, ActivityCounts};
-use actors::base::day::Day;
-use actors::statistics::sequence::{in_balance, reach};
-use actors::statistics::shares::Share;
 use node_api::report::DriftAnswer;
+use playbook::base::day::Day;
+use playbook::statistics::sequence::{in_balance, reach};
+use playbook::statistics::shares::Share;
 
 /// Days that are new, and days before them that they are held against.
 pub const NEW_DAYS: usize = 7;

@@ -2,9 +2,9 @@
 
 use crate::results::counts::{Activity, ActivityCounts, FeedbackCount, Outcomes, ResultCount};
 use crate::results::report::unit_of;
-use actors::playbook::Playbook;
-use actors::statistics::shares::Share;
 use node_api::report::{FeedbackAnswer, KpiAnswer, KpiOutcomeAnswer, LeadsAnswer, ShareAnswer};
+use playbook::Playbook;
+use playbook::statistics::shares::Share;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The row of what has no offer, channel or arm.

@@ -6,14 +6,13 @@ use crate::results::query::programme;
 use crate::results::report::{Filter, Groups, Reported, Span, add_up};
 use crate::results::rows::groups_of;
 use crate::results::watch::days_of;
-use actors::Name;
-use actors::base::day::{Day, Period};
-use actors::customer::results::{OPTIMISED, ReportKind};
-use actors::playbook::Playbook;
-use actors::playbook::outcomes::CountedEvent;
-use actors::statistics::difference::Wanted;
+use engine::customer::results::{OPTIMISED, ReportKind};
 use node_api::report::{EstimateAnswer, OverviewAnswer, PeriodAnswer, ProgrammeAnswer};
 use node_web::error::Problem;
+use playbook::base::day::{Day, Period};
+use playbook::outcomes::CountedEvent;
+use playbook::statistics::difference::Wanted;
+use playbook::{Name, Playbook};
 use storage::{Store, StoreError};
 
 /// The length of the trend.

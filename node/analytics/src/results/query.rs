@@ -5,12 +5,12 @@ use crate::results::counts::GroupCounts;
 use crate::results::report::{Filter, Groups, Reported, Span, add_up};
 use crate::results::rows::{GroupsByDay, groups_of};
 use crate::results::summary::sentences;
-use actors::base::day::{Day, Period};
-use actors::customer::results::{FOLLOW_UP, ReportKind, period_id};
-use actors::playbook::Playbook;
+use engine::customer::results::{FOLLOW_UP, ReportKind, period_id};
 use node_api::report::{ResultsAnswer, ResultsQuery, read_day};
 use node_api::time::Time;
 use node_web::error::Problem;
+use playbook::Playbook;
+use playbook::base::day::{Day, Period};
 use storage::{Store, StoreError};
 
 /// The report of something, by its kind and id.

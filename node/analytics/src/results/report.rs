@@ -5,19 +5,19 @@
 
 use crate::results::counts::{GroupCounts, ResultCount};
 use crate::results::rows::GroupsByDay;
-use actors::command::results::OFFERED;
-use actors::customer::results::{OPTIMISED, ReportKind, UNCOMPARED};
-use actors::playbook::Playbook;
-use actors::playbook::experiments::Experiment;
-use actors::playbook::journeys::Action;
-use actors::playbook::outcomes::{CountedEvent, SurveyScore};
-use actors::statistics::difference::{Comparison, Difference, GroupVerdict, Wanted, of_means, of_shares};
-use actors::statistics::group_sizes::{self, GroupSize};
-use actors::statistics::means::Amounts;
-use actors::statistics::shares::Share;
+use engine::command::results::OFFERED;
+use engine::customer::results::{OPTIMISED, ReportKind, UNCOMPARED};
 use node_api::report::{
     EstimateAnswer, GroupAnswer, MoneyAnswer, NetValueAnswer, OutcomeAnswer, ResultWord, ShareAnswer,
 };
+use playbook::Playbook;
+use playbook::experiments::Experiment;
+use playbook::journeys::Action;
+use playbook::outcomes::{CountedEvent, SurveyScore};
+use playbook::statistics::difference::{Comparison, Difference, GroupVerdict, Wanted, of_means, of_shares};
+use playbook::statistics::group_sizes::{self, GroupSize};
+use playbook::statistics::means::Amounts;
+use playbook::statistics::shares::Share;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The largest estimate of the days still needed: ten years.

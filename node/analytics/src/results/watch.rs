@@ -1,6 +1,6 @@
 //! Looks at the counts now and then: tells of rates that left what they were, and stops experiments whose rule asks for it.
 //!
-//! Each runs on one node, after counts have changed. An experiment is stopped as by hand, by a [hold](actors::base::hold): releasing that lets it go on.
+//! Each runs on one node, after counts have changed. An experiment is stopped as by hand, by a [hold](playbook::base::hold): releasing that lets it go on.
 
 use crate::counting::{MERGED, UNWOKEN_EVERY, wait_for_change};
 use crate::metrics;
@@ -9,17 +9,16 @@ use crate::results::drift::{NEW_DAYS, OLD_DAYS, find_drifts};
 use crate::results::report::{Filter, Reported, Span, add_up};
 use crate::results::rows::{activity_of, groups_of};
 use crate::results::summary::worse_figure;
-use actors::Timestamp;
-use actors::base::day::Day;
-use actors::base::hold::{Hold, HoldScope};
-use actors::customer::results::ReportKind;
-use actors::playbook::Playbook;
-use actors::playbook::experiments::{Experiment, Measure, StopRule};
+use engine::customer::results::ReportKind;
 use node_api::report::{DriftAnswer, GroupAnswer, ResultWord};
 use node_delivery::gateway::holds::{HoldError, HoldRegistry};
 use node_runtime::jobs::Job;
 use node_runtime::routing::NodeState;
 use node_web::Core;
+use playbook::base::day::Day;
+use playbook::base::hold::{Hold, HoldScope};
+use playbook::experiments::{Experiment, Measure, StopRule};
+use playbook::{Playbook, Timestamp};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;

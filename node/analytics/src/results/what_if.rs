@@ -2,9 +2,8 @@
 
 use super::backtest_run::{BacktestRun, DecisionSpan};
 use crate::http::backtest::report;
-use actors::Name;
-use actors::decision::comparison::{PlaybookComparison, TopOfferSums};
-use actors::learning::active::Active;
+use engine::decision::comparison::{PlaybookComparison, TopOfferSums};
+use learning::active::Active;
 use node_api::backtest::OfferShift;
 use node_api::scan::ScanPage;
 use node_api::what_if::{
@@ -14,6 +13,7 @@ use node_web::Core;
 use node_web::error::Problem;
 use node_web::masks::counts::Rounding;
 use node_web::scan::fold_page;
+use playbook::Name;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -2,21 +2,20 @@
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-use actors::Timestamp;
-use actors::base::day::{Day, TimeZone};
-use actors::base::timestamp::DAY_MS;
-use actors::customer::fact::{Fact, FactFields, FactKind, append_outcome_changes, encode};
-use actors::learning::audience::Showing;
-use actors::learning::{OutcomeChange, OutcomeCounts, Outcomes};
-use actors::playbook::compile::compile;
-use actors::playbook::{Dictionary, Playbook};
 use actors::serving::evidence::evidence_before;
+use compiler::compile::compile;
+use engine::customer::fact::{Fact, FactFields, FactKind, append_outcome_changes, encode};
+use learning::audience::Showing;
+use learning::{OutcomeChange, OutcomeCounts, Outcomes};
 use node_analytics::counting::delta::Submission;
 use node_analytics::counting::merger::{Merged, Merger};
 use node_analytics::counting::progress::Progress;
 use node_analytics::results::report::{Filter, Span, add_up};
 use node_analytics::results::rows::{activity_of, groups_of};
 use node_runtime::consumer::{Checkpoint, Consumer};
+use playbook::base::day::{Day, TimeZone};
+use playbook::base::timestamp::DAY_MS;
+use playbook::{Dictionary, Playbook, Timestamp};
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;

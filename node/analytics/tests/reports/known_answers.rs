@@ -1,16 +1,16 @@
 //! Small cases whose figures can be worked out by hand.
 
 use crate::tenant::{Person, Tenant, active, day, group};
-use actors::Value;
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::response::ResponseKind::{Accepted, Delivered, Rejected, Sent};
-use actors::command::Command;
-use actors::customer::fact::{Fact, FactFields, FactKind, encode};
-use actors::customer::results::ReportKind::{Campaign, Experiment, Journey, Offer};
-use actors::decision::backtest::Backtest;
-use actors::playbook::arms::is_in;
+use engine::command::Command;
+use engine::customer::fact::{Fact, FactFields, FactKind, encode};
+use engine::customer::results::ReportKind::{Campaign, Experiment, Journey, Offer};
+use engine::decision::backtest::Backtest;
 use node_analytics::results::kpis::{KpisBy, feedback, total_of};
 use node_api::report::{ResultWord, ResultsAnswer, ResultsQuery};
+use playbook::Value;
+use playbook::arms::is_in;
+use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::response::ResponseKind::{Accepted, Delivered, Rejected, Sent};
 use storage::{FactPlace, StoredFacts};
 
 pub const PLAYBOOK: &str = r#"
@@ -144,7 +144,7 @@ async fn net_value_is_gains_minus_churn_minus_costs() {
         // Each customer's own net value: 20 of 27.5, 2 of -100.5 and 18 of -0.5, against one of -100.
         let variance = |sum: f64, squares: f64| (squares - sum * sum / 40.0) / 39.0;
         let error = ((variance(340.0, 35_330.0) + variance(-100.0, 10_000.0)) / 40.0).sqrt();
-        assert_near(net.high - net.total, 40.0 * actors::statistics::Z_95 * error);
+        assert_near(net.high - net.total, 40.0 * playbook::statistics::Z_95 * error);
         assert_eq!(
             (report.currency.as_deref(), net.per_customer.unit.as_deref()),
             (Some("EUR"), Some("EUR"))
@@ -368,8 +368,7 @@ fn faulty_keys_of_an_experiment_are_refused_with_their_fix() {
         ("{app: {text: 'At {{ t.age }}'}}", "Hello", "a map by channel"),
     ] {
         let files = [("p.yaml".to_owned(), format!("{PLAYBOOK}{}", WORDING.replace(from, to)))];
-        let errors =
-            actors::playbook::compile::compile(&files, &actors::playbook::Dictionary::default()).err();
+        let errors = compiler::compile::compile(&files, &playbook::Dictionary::default()).err();
         let errors = String::from_iter(errors.iter().flatten().map(ToString::to_string));
         assert!(errors.contains(expected), "{to}: {errors}");
     }

@@ -4,14 +4,14 @@
 //! A hidden mood drives both a customer's answers and its outcomes, so a report that selects or observes by the answers shows an effect.
 
 use crate::tenant::{Person, Random, Tenant, active, day, group, long_runs};
-use actors::Value;
-use actors::base::consent::ConsentState;
-use actors::base::response::ResponseKind;
-use actors::customer::results::ReportKind;
-use actors::learning::active::Active;
-use actors::playbook::arms::held_out;
+use engine::customer::results::ReportKind;
+use learning::active::Active;
 use node_analytics::results::kpis::{KpisBy, figures};
 use node_api::report::{KpiAnswer, ResultWord, ResultsQuery};
+use playbook::Value;
+use playbook::arms::held_out;
+use playbook::base::consent::ConsentState;
+use playbook::base::response::ResponseKind;
 use std::collections::BTreeMap;
 
 const PLAYBOOK: &str = include_str!("simulation.yaml");

@@ -2,7 +2,7 @@
 
 use crate::known_answers::PLAYBOOK;
 use crate::tenant::{Random, Tenant, active, group, long_runs};
-use actors::customer::results::ReportKind;
+use engine::customer::results::ReportKind;
 use node_analytics::results::counts::{GroupCounts, ResultCount};
 use node_analytics::results::report::{Groups, Reported};
 use node_analytics::results::watch::why_stop;

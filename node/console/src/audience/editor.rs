@@ -11,12 +11,12 @@ use crate::rules::RuleField;
 use crate::ui::{self, Header};
 use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
-use actors::playbook::Playbook;
-use actors::playbook::outcomes::SEGMENTS_MAX;
 use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
 use node_web::access::rights::Right;
 use node_web::page_session::PAGES;
+use playbook::Playbook;
+use playbook::outcomes::SEGMENTS_MAX;
 use serde_json::{Value as Json, json};
 
 const SECTION: &str = "audiences";

@@ -6,14 +6,14 @@ use crate::own_api::ApiRefusal;
 use crate::sample::{Looked, scan};
 use crate::ui::{self, Tone};
 use crate::visit::Visit;
-use actors::playbook::channels::PREFERRED;
-use actors::statistics::shares::Share;
 use maud::{Markup, html};
 use node_api::campaign::{ReachBody, ReachPage, audience_rule};
 use node_api::plain_words::reason;
 use node_api::scan::{SegmentPage, SegmentQuery};
 use node_api::url::encode;
 use node_web::page_session::PAGES;
+use playbook::channels::PREFERRED;
+use playbook::statistics::shares::Share;
 use std::time::Duration;
 
 /// How long a sample of reach may take.

@@ -10,13 +10,13 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use crate::visit::Visit;
 use actix_web::HttpResponse;
-use actors::Timestamp;
-use actors::playbook::contact_rules::CalendarEntry;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{Span, ToSpan};
 use maud::{Markup, html};
 use node_api::campaign::CampaignAnswer;
+use playbook::Timestamp;
+use playbook::contact_rules::CalendarEntry;
 
 /// Rounds of a run that are followed: ten years of daily ones.
 const ROUNDS_MAX: usize = 3_660;

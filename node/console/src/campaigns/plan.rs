@@ -5,19 +5,18 @@ use crate::form::{Form, id_from};
 use crate::formatting::{channel, grouped, many, percent, plain, sentence};
 use crate::rules;
 use crate::visit::Visit;
-use actors::decision::holdout::Marketing;
-use actors::decision::protection::is_service;
-use actors::playbook::Playbook;
-use actors::playbook::arms::BUCKETS;
-use actors::playbook::channels::PREFERRED;
-use actors::playbook::compile::span_minutes;
-use actors::playbook::experiments::Holdout;
-use actors::playbook::offer::Offer;
-use actors::{Name, Timestamp};
+use compiler::compile::span_minutes;
+use engine::decision::holdout::Marketing;
+use engine::decision::protection::is_service;
 use maud::{Markup, html};
 use node_api::campaign::{CampaignAnswer, CampaignBody};
 use node_api::limits::NAME_BYTES_MAX;
 use node_api::time::Time;
+use playbook::arms::BUCKETS;
+use playbook::channels::PREFERRED;
+use playbook::experiments::Holdout;
+use playbook::offer::Offer;
+use playbook::{Name, Playbook, Timestamp};
 
 /// The API's limit for a run's rate.
 const RATE_MAX: u64 = 100_000;

@@ -16,9 +16,6 @@ use crate::ui::{self, Tone};
 use crate::visit::Visit;
 use actix_web::HttpResponse;
 use actix_web::http::Method;
-use actors::playbook::Playbook;
-use actors::playbook::audiences::Audience;
-use actors::playbook::channels::PREFERRED;
 use maud::{Markup, html};
 use node_api::campaign::{CampaignAnswer, CampaignQuery, ReachBody};
 use node_api::message_test::{MessagePreview, MessagePreviewAnswer};
@@ -26,6 +23,9 @@ use node_api::playbook_edit::{ItemEdit, PlaybookEdit};
 use node_api::url::{encode, with_query};
 use node_web::access::rights::Right;
 use node_web::personal_rows::digest;
+use playbook::Playbook;
+use playbook::audiences::Audience;
+use playbook::channels::PREFERRED;
 use serde_json::json;
 
 pub(super) async fn respond(

@@ -12,14 +12,14 @@ use crate::ui::{self, Header};
 use crate::visit::Visit;
 use actix_web::http::StatusCode;
 use actix_web::{HttpResponse, web};
-use actors::playbook::Playbook;
-use actors::playbook::channels::PREFERRED;
-use actors::playbook::compile::DAYS;
-use actors::playbook::offer::{Offer, OfferKind};
+use compiler::compile::DAYS;
 use maud::{Markup, html};
 use node_api::url::encode;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
+use playbook::Playbook;
+use playbook::channels::PREFERRED;
+use playbook::offer::{Offer, OfferKind};
 
 pub(super) const REVIEW: usize = 4;
 /// Each step with its fields. The others travel as hidden inputs.

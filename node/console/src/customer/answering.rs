@@ -11,8 +11,6 @@ use crate::ui::{self, Confirm, Tone};
 use crate::visit::Visit;
 use actix_web::HttpResponse;
 use actix_web::http::{Method, StatusCode};
-use actors::Name;
-use actors::base::timestamp::DAY_MS;
 use maud::{Markup, html};
 use node_api::consent::{ConsentBody, ConsentWord};
 use node_api::customer::CustomerAnswer;
@@ -23,6 +21,8 @@ use node_api::time::Time;
 use node_api::url::with_query;
 use node_web::error::Problem;
 use node_web::page_session::PAGES;
+use playbook::Name;
+use playbook::base::timestamp::DAY_MS;
 
 /// Why a customer declines.
 const REASONS: [&str; 5] = ["too expensive", "not needed", "has it elsewhere", "contract too long", "other"];

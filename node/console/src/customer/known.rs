@@ -3,10 +3,10 @@
 use crate::formatting::{plain, sentence};
 use crate::ui::{self, Tone};
 use crate::visit::Visit;
-use actors::Timestamp;
 use maud::{Markup, html};
 use node_api::customer::{CustomerAnswer, TagAnswer};
 use node_api::time::Time;
+use playbook::Timestamp;
 use std::collections::BTreeMap;
 
 /// Where tags stand that the playbook puts in no group.

@@ -2,7 +2,7 @@
 
 use crate::formatting::{channel, plain, sentence};
 use crate::visit::Visit;
-use actors::customer::trace::words_of;
+use engine::customer::trace::words_of;
 use maud::{Markup, html};
 use node_api::customer::{ContactAnswer, CustomerAnswer};
 use node_api::decision::DecisionAnswer;

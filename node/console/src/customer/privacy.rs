@@ -10,7 +10,6 @@ use crate::ui::{self, Tone};
 use crate::visit::Visit;
 use actix_web::HttpResponse;
 use actix_web::http::header::CONTENT_DISPOSITION;
-use actors::base::consent::ANY_CHANNEL;
 use maud::{Markup, html};
 use node_api::consent::{ConsentAnswer, ConsentWord, ConsentsAnswer};
 use node_api::customer::CustomerAnswer;
@@ -18,6 +17,7 @@ use node_api::identity::{ErasureRequest, ErasureRequestsAnswer};
 use node_api::url::{customer_path, encode};
 use node_web::access::rights::Right;
 use node_web::page_session::PAGES;
+use playbook::base::consent::ANY_CHANNEL;
 use serde_json::value::RawValue;
 
 /// Each purpose as a whole, and by channel for marketing and where a channel differs.

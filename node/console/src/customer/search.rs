@@ -8,7 +8,6 @@ use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use actors::base::customer_id::CustomerId;
 use futures_util::future::try_join;
 use maud::{Markup, html};
 use node_api::customer::CustomerAnswer;
@@ -17,6 +16,7 @@ use node_api::url::encode;
 use node_web::access::rights::Right;
 use node_web::page_session::PAGES;
 use node_web::request;
+use playbook::base::customer_id::CustomerId;
 
 /// `GET /console/customers`
 pub(super) async fn page(visit: Visit) -> Result<HttpResponse, ApiRefusal> {

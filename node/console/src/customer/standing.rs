@@ -4,13 +4,13 @@ use super::answering::button;
 use crate::formatting::{Formatter, channel, many, plain, sentence};
 use crate::ui;
 use crate::visit::Visit;
-use actors::playbook::Playbook;
-use actors::playbook::contact_rules::{CalendarUnit, CapWindow};
 use maud::{Markup, html};
 use node_api::customer::{CustomerAnswer, RefusalAnswer};
 use node_api::explanation::{CapAnswer, ExplanationAnswer};
 use node_api::plain_words::answer;
 use node_web::access::rights::Right;
+use playbook::Playbook;
+use playbook::contact_rules::{CalendarUnit, CapWindow};
 
 const DAY_MS: i64 = 86_400_000;
 

@@ -4,11 +4,11 @@ use super::answering::button;
 use crate::formatting::sentence;
 use crate::rules;
 use crate::visit::Visit;
-use actors::playbook::Playbook;
 use maud::{Markup, html};
 use node_api::explanation::{CandidateAnswer, ExplanationAnswer};
 use node_api::plain_words::reason;
 use node_web::access::rights::Right;
+use playbook::Playbook;
 
 /// With more offers than this, the page suggests no names.
 const LISTED_MAX: usize = 500;

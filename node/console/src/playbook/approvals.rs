@@ -12,7 +12,6 @@ use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
-use actors::Name;
 use maud::{Markup, html};
 use node_api::draft::{DraftAnswer, DraftState};
 use node_api::impact::{ImpactAnswer, ImpactQuestion};
@@ -24,6 +23,7 @@ use node_api::url::{encode, with_query};
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::page_session::PAGES;
+use playbook::Name;
 
 /// A row of the inbox: a draft, a partner's proposal, or a version that was submitted through the API.
 struct Entry {

@@ -116,7 +116,7 @@ pub(super) async fn act(
         "submit" => (Some((Method::POST, api_path(&id, "/submit"))), "Submitted for review."),
         "publish" => (Some(publish(None)), "The draft was published."),
         "schedule" => {
-            let at = actors::Timestamp::parse_in(form.required("at"), visit.teller.now().time_zone());
+            let at = playbook::Timestamp::parse_in(form.required("at"), visit.teller.now().time_zone());
             if at.is_some_and(|at| at.ms() <= visit.teller.now().timestamp().as_millisecond()) {
                 form.fail("at", "Choose a time in the future.");
             }

@@ -12,7 +12,6 @@ use crate::rules::RuleField;
 use crate::ui::{self, Header};
 use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
-use actors::Timestamp;
 use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
 use node_api::url::encode;
@@ -20,6 +19,7 @@ use node_api::value::plain_text;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::page_session::PAGES;
+use playbook::Timestamp;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 

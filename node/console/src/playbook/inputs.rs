@@ -5,9 +5,9 @@
 use crate::form::Form;
 use crate::formatting::{channel, plain, sentence};
 use crate::numbers;
-use actors::playbook::Playbook;
 use maud::Markup;
 use node_api::value::plain_text;
+use playbook::Playbook;
 use serde_json::{Value as Json, json};
 use std::sync::LazyLock;
 

@@ -9,14 +9,12 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Header};
 use crate::visit::Visit;
 use actix_web::HttpResponse;
-use actors::playbook::Rule;
-use actors::playbook::contact_rules::{
-    CalendarUnit, Cap, CapSubject, CapWindow, CountedContacts, SuppressScope,
-};
 use maud::html;
 use node_api::time::Time;
 use node_web::access::rights::Right;
 use node_web::page_session::PAGES;
+use playbook::Rule;
+use playbook::contact_rules::{CalendarUnit, Cap, CapSubject, CapWindow, CountedContacts, SuppressScope};
 
 /// `GET /console/settings/contact-policy`
 pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {

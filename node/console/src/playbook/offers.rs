@@ -13,8 +13,6 @@ use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
 use crate::{results, rules};
 use actix_web::{HttpResponse, web};
-use actors::playbook::Playbook;
-use actors::playbook::offer::{Offer, OfferKind};
 use maud::{Markup, html};
 use node_api::message_test::MessagePreview;
 use node_api::time::Time;
@@ -22,6 +20,8 @@ use node_api::value::to_json;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::page_session::PAGES;
+use playbook::Playbook;
+use playbook::offer::{Offer, OfferKind};
 use std::collections::BTreeMap;
 
 const ARCHIVED: (&str, Tone) = ("Archived", Tone::Neutral);

@@ -5,7 +5,6 @@ use crate::ui::{self, Tone};
 use crate::visit::Visit;
 use actix_web::dev::ServiceRequest;
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
-use actors::playbook::Playbook;
 use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
 use node_api::url::encode;
@@ -15,6 +14,7 @@ use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::page_session::cookie;
 use node_web::{Core, request};
+use playbook::Playbook;
 use std::rc::Rc;
 use std::sync::Arc;
 

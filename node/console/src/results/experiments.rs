@@ -17,8 +17,6 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
-use actors::playbook::arms::BUCKETS;
-use actors::playbook::experiments::Experiment;
 use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
 use node_api::report::{GroupAnswer, ResultWord, ResultsAnswer};
@@ -26,6 +24,8 @@ use node_api::url::encode;
 use node_api::value::to_json;
 use node_web::access::rights::Right;
 use node_web::page_session::PAGES;
+use playbook::arms::BUCKETS;
+use playbook::experiments::Experiment;
 use std::collections::BTreeMap;
 
 const RUNNING: &str = "Running";

@@ -12,13 +12,13 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
 use actix_web::HttpResponse;
-use actors::playbook::offer::OfferKind;
 use maud::{Markup, html};
 use node_api::report::{
     EstimateAnswer, KpiAnswer, NetValueAnswer, OverviewAnswer, OverviewQuery, PeriodAnswer, ProgrammeAnswer,
 };
 use node_web::access::rights::Right;
 use node_web::page_session::PAGES;
+use playbook::offer::OfferKind;
 
 /// Until this day of a month, Home opens with the month before.
 const EARLY_DAYS: i8 = 7;

@@ -227,7 +227,7 @@ fn calibration(card: &ModelCard) -> Markup {
 }
 
 fn attributes(visit: &Visit, card: &ModelCard) -> Markup {
-    let names = |tags: &[actors::Name]| {
+    let names = |tags: &[playbook::Name]| {
         let names = Vec::from_iter(tags.iter().take(NAMED_MAX).map(|tag| visit.teller.tag(tag))).join(", ");
         html! { bdi { (names) } @if tags.len() > NAMED_MAX { ", …" } }
     };

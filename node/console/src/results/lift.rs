@@ -9,7 +9,7 @@ use crate::layout::refusal;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use crate::visit::Visit;
-use actors::customer::results::OPTIMISED;
+use engine::customer::results::OPTIMISED;
 use maud::{Markup, html};
 use node_api::report::{GroupAnswer, NetValueAnswer, OutcomeAnswer, ResultWord, ResultsAnswer};
 use node_web::access::rights::Right;

@@ -11,7 +11,7 @@ use crate::table::{Cell, Table};
 use crate::ui;
 use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
-use actors::customer::results::OPTIMISED;
+use engine::customer::results::OPTIMISED;
 use maud::{Markup, html};
 use node_api::campaign::CampaignsAnswer;
 use node_api::report::{GroupAnswer, KpiAnswer, NetValueAnswer};

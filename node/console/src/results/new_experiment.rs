@@ -12,15 +12,15 @@ use crate::playbook::message::{HEADINGS, bubble};
 use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
-use actors::playbook::Playbook;
-use actors::playbook::arms::BUCKETS;
-use actors::playbook::contents::ANY_CHANNEL;
-use actors::playbook::experiments::{Experiment, StopRule};
 use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
 use node_api::value::to_json;
 use node_web::access::rights::Right;
 use node_web::page_session::PAGES;
+use playbook::Playbook;
+use playbook::arms::BUCKETS;
+use playbook::contents::ANY_CHANNEL;
+use playbook::experiments::{Experiment, StopRule};
 use serde_json::{Value as Json, json};
 
 /// With more offers than this, the offer's id is typed.

@@ -4,7 +4,7 @@ use super::period::Period;
 use super::{kpis, report_of};
 use crate::own_api::ApiRefusal;
 use crate::visit::Visit;
-use actors::customer::results::{OPTIMISED, UNCOMPARED};
+use engine::customer::results::{OPTIMISED, UNCOMPARED};
 use futures_util::{StreamExt, stream};
 use node_api::report::{GroupAnswer, KpiAnswer, ResultsAnswer};
 use std::collections::BTreeMap;

@@ -11,7 +11,7 @@ use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
-use actors::customer::results::OPTIMISED;
+use engine::customer::results::OPTIMISED;
 use futures_util::future::join3;
 use maud::{Markup, html};
 use node_api::campaign::CampaignAnswer;

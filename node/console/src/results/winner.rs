@@ -5,10 +5,10 @@ use crate::own_api::ApiRefusal;
 use crate::playbook::change::{self, Change};
 use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
-use actors::playbook::contents::ANY_CHANNEL;
-use actors::playbook::experiments::ExperimentArm;
 use node_api::playbook_edit::ItemEdit;
 use node_web::error::Problem;
+use playbook::contents::ANY_CHANNEL;
+use playbook::experiments::ExperimentArm;
 use serde_json::Value as Json;
 
 /// Whether the offers already have the variant's texts.

@@ -4,11 +4,11 @@ use crate::form::Form;
 use crate::formatting::sentence;
 use crate::numbers::{self, editable};
 use crate::visit::Visit;
-use actors::playbook::rules::Scope;
-use actors::playbook::rules::expr::ANY_OFFER;
-use actors::playbook::rules::parse::{RuleTree, parse};
-use actors::playbook::{Playbook, Tag, TagKind};
 use node_web::masks::TagMask;
+use playbook::rules::Scope;
+use playbook::rules::expr::ANY_OFFER;
+use playbook::rules::parse::{RuleTree, parse};
+use playbook::{Playbook, Tag, TagKind};
 use std::collections::BTreeMap;
 
 /// More rows would hardly fit the 4,096 bytes of a rule.

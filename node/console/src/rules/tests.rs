@@ -1,10 +1,10 @@
 use super::on_one_line;
 use super::rows::{Rows, Terms};
 use crate::form::Form;
-use actors::playbook::compile::compile;
-use actors::playbook::{Dictionary, Rule};
+use compiler::compile::compile;
 use node_web::access::caller::Caller;
 use node_web::masks::TagMask;
+use playbook::{Dictionary, Rule};
 use std::sync::Arc;
 
 const PLAYBOOK: &str = r"

@@ -5,9 +5,9 @@ use super::{Input, RuleField};
 use crate::audience;
 use crate::formatting::{plain, sentence};
 use crate::visit::Visit;
-use actors::playbook::rules::expr::ANY_OFFER;
-use actors::playbook::{Tag, TagKind};
 use maud::{Markup, html};
+use playbook::rules::expr::ANY_OFFER;
+use playbook::{Tag, TagKind};
 use std::collections::BTreeMap;
 
 /// Options of a list of offers. With more offers than this, the id is typed.

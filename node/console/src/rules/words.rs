@@ -3,9 +3,9 @@
 use super::rows::{AUDIENCE, PRODUCT, RESPONSE, Row, Terms, items};
 use crate::formatting::{decimals, many, plain, sentence};
 use crate::{audience, numbers};
-use actors::playbook::rules::expr::ANY_OFFER;
-use actors::playbook::rules::parse::{RuleTree, parse};
-use actors::playbook::{Tag, TagKind};
+use playbook::rules::expr::ANY_OFFER;
+use playbook::rules::parse::{RuleTree, parse};
+use playbook::{Tag, TagKind};
 
 impl Terms<'_> {
     pub fn sentence(&self, rule: &str) -> String {

@@ -2,11 +2,8 @@
 
 use super::*;
 use actix_web::body::to_bytes;
-use actors::Timestamp;
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::question::Direction;
-use actors::command::Reply;
 use actors::serving::options::Clock;
+use engine::command::Reply;
 use node_runtime::jobs::Jobs;
 use node_runtime::options::NodeOptions;
 use node_runtime::routing::test_node;
@@ -14,6 +11,9 @@ use node_web::Parts;
 use node_web::access::caller::Caller;
 use node_web::feature::States;
 use node_web::routes::RouteTable;
+use playbook::Timestamp;
+use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::question::Direction;
 use serde_json::Value as Json;
 use std::sync::Arc;
 use storage::faulty::{Fault, Faulty, Gate, Operation};
@@ -100,7 +100,7 @@ async fn a_wrong_question_is_refused_as_ever() {
     let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
     let core = core(&store);
     let question = DecisionRequest {
-        delivery: actors::base::question::Delivery::Outbox,
+        delivery: playbook::base::question::Delivery::Outbox,
         ..DecisionRequest::plain("sms", Direction::Inbound)
     };
     let ann = CustomerId::new("ann").expect("an id");

@@ -2,12 +2,12 @@
 
 use super::Addresses;
 use crate::metrics;
-use actors::playbook::addresses::Blocklist;
-use actors::{Name, Timestamp};
 use node_runtime::jobs::Job;
 use node_runtime::store::kv::Document;
 use node_web::Core;
 use node_web::error::Problem;
+use playbook::addresses::Blocklist;
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};

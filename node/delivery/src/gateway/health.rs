@@ -5,12 +5,12 @@
 //! attempt is made (`gateway/lane.rs`) and the whole list, which customers keep (`http/scans.rs`).
 
 use crate::gateway::breaker::FAILURES_MAX;
-use actors::base::timestamp::Timestamp;
-use actors::base::value::Name;
-use actors::command::dispatch_report::DispatchResult;
-use actors::command::send_and_retry::OutboundMessage;
-use actors::customer::outbox::patience_ms;
-use actors::playbook::{Adapter, Playbook};
+use engine::command::dispatch_report::DispatchResult;
+use engine::command::send_and_retry::OutboundMessage;
+use engine::customer::outbox::patience_ms;
+use playbook::base::timestamp::Timestamp;
+use playbook::base::value::Name;
+use playbook::{Adapter, Playbook};
 use std::collections::hash_map::RandomState;
 use std::collections::{BTreeMap, HashMap};
 use std::hash::BuildHasher;
@@ -182,10 +182,10 @@ impl GatewayRecord {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use actors::base::customer_id::CustomerId;
-    use actors::base::value::Value;
-    use actors::playbook::compile::compile;
-    use actors::playbook::dictionary::Dictionary;
+    use compiler::compile::compile;
+    use playbook::base::customer_id::CustomerId;
+    use playbook::base::value::Value;
+    use playbook::dictionary::Dictionary;
 
     fn playbook(channels: &str) -> Playbook {
         let text = format!(

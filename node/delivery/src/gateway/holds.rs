@@ -1,18 +1,18 @@
 //! The switch that stops sending: which holds there are, agreed on through the store, and followed by every node.
 //!
 //! Holds are one key-value document. They are in the shared store and not in the Raft log, so that the switch works without a
-//! leader. Leaves out what a held message does ([`actors::command::send_and_retry`]).
+//! leader. Leaves out what a held message does ([`engine::command::send_and_retry`]).
 
 mod named;
 
-use actors::Timestamp;
-use actors::base::held_customers::HeldCustomers;
-use actors::base::hold::{HOLDS_MAX, Hold, HoldMarks, HoldScope, Holds, RunDeadline, RunDeadlines};
-use actors::base::timestamp::DAY_MS;
 use node_runtime::jobs::{Job, StopPhase};
 use node_runtime::routing::NodeState;
 use node_runtime::store::kv::{Document, Format};
 use node_web::Core;
+use playbook::Timestamp;
+use playbook::base::held_customers::HeldCustomers;
+use playbook::base::hold::{HOLDS_MAX, Hold, HoldMarks, HoldScope, Holds, RunDeadline, RunDeadlines};
+use playbook::base::timestamp::DAY_MS;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};

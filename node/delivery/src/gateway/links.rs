@@ -6,14 +6,14 @@
 pub mod targets;
 pub mod token;
 
-use actors::Value;
-use actors::base::customer_id::CustomerId;
-use actors::command::send_and_retry::OutboundMessage;
-use actors::learning::active::Active;
-use actors::links::{ShortenedUrls, with_links};
-use actors::playbook::text_message::TextMessageLength;
+use engine::command::send_and_retry::OutboundMessage;
+use engine::links::{ShortenedUrls, with_links};
+use learning::active::Active;
 use node_runtime::options::NodeOptions;
 use node_runtime::store::secret_key::{self, SecretKey};
+use playbook::Value;
+use playbook::base::customer_id::CustomerId;
+use playbook::text_message::TextMessageLength;
 use std::collections::HashMap;
 use std::sync::Arc;
 use storage::{Store, StoreError};

@@ -4,7 +4,7 @@
 //! takes the last place. Leaves out how fast the line moves ([`super::lane`]).
 
 use super::QueuedMessage;
-use actors::decision::protection::is_service;
+use engine::decision::protection::is_service;
 use tokio::sync::mpsc;
 
 /// The end of a line.
@@ -63,9 +63,9 @@ fn comes_first(queued: &QueuedMessage) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use actors::base::customer_id::CustomerId;
-    use actors::command::send_and_retry::OutboundMessage;
-    use actors::{Timestamp, Value};
+    use engine::command::send_and_retry::OutboundMessage;
+    use playbook::base::customer_id::CustomerId;
+    use playbook::{Timestamp, Value};
 
     fn message(contact_id: usize, purpose: &str) -> QueuedMessage {
         let at = Timestamp::from_ms(0);

@@ -2,15 +2,15 @@
 //! so that a full queue never leaves a doubt.
 
 use crate::metrics;
-use actors::base::customer_id::CustomerId;
-use actors::command::Command;
-use actors::command::dispatch_report::{DispatchReport, DispatchResult};
-use actors::command::send_and_retry::OutboundMessage;
-use actors::command::waiting::KeptBack;
 use actors::serving::options::Clock;
+use engine::command::Command;
+use engine::command::dispatch_report::{DispatchReport, DispatchResult};
+use engine::command::send_and_retry::OutboundMessage;
+use engine::command::waiting::KeptBack;
 use futures_util::StreamExt;
 use futures_util::stream::poll_fn;
 use node_runtime::routing::{Priority, Router};
+use playbook::base::customer_id::CustomerId;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 

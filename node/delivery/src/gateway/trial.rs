@@ -6,9 +6,9 @@
 
 use super::QueuedMessage;
 use super::priority_queue::QueueSender;
-use actors::base::customer_id::CustomerId;
-use actors::command::dispatch_report::DispatchResult;
-use actors::command::send_and_retry::OutboundMessage;
+use engine::command::dispatch_report::DispatchResult;
+use engine::command::send_and_retry::OutboundMessage;
+use playbook::base::customer_id::CustomerId;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::timeout;

@@ -4,11 +4,8 @@ use crate::addresses::Addresses;
 use crate::addresses::lists::ListState;
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::Timestamp;
-use actors::playbook::Playbook;
-use actors::playbook::addresses::{ADDRESS_BYTES_MAX, AddressKind, Blocklist, SUPPRESSION};
-use actors::playbook::text::or_nearest;
 use actors::serving::address_book::AddressBook;
+use compiler::text::or_nearest;
 use node_api::blocklist::{
     ADDRESSES_MAX, AddressLookup, BlocklistAnswer, BlocklistChange, BlocklistChangeAnswer,
     BlocklistLoadAnswer, BlocklistsAnswer, ListedAnswer, RejectedAddress,
@@ -17,6 +14,8 @@ use node_api::time::Time;
 use node_web::admission::note_change;
 use node_web::error::Problem;
 use node_web::{Core, reply, request};
+use playbook::addresses::{ADDRESS_BYTES_MAX, AddressKind, Blocklist, SUPPRESSION};
+use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
 
 /// A list of the active playbook.

@@ -4,17 +4,16 @@ use crate::gateway::holds::HoldRegistry;
 use crate::gateway::holds::{HeldPart, HoldError, run_key};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::Name;
-use actors::base::customer_id::CustomerId;
-use actors::base::hold::{Hold, HoldScope};
-use actors::decision::holds::keys_of_id;
-use actors::playbook::Playbook;
-use actors::playbook::text::or_nearest;
+use compiler::text::or_nearest;
+use engine::decision::holds::keys_of_id;
 use node_api::hold::{HeldAnswer, HeldCustomersAnswer, HeldCustomersBody, HoldAnswer, HoldBody, HoldsAnswer};
 use node_web::access::caller::Caller;
 use node_web::admission::note_change;
 use node_web::error::Problem;
 use node_web::{Core, reply, request};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::hold::{Hold, HoldScope};
+use playbook::{Name, Playbook};
 use std::collections::BTreeSet;
 
 /// `GET /v1/holds`

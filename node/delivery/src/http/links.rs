@@ -14,20 +14,19 @@ use actix_web::http::header::{
     ACCEPT_LANGUAGE, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION, REFERRER_POLICY,
 };
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, rt, web};
-use actors::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState, MARKETING};
-use actors::base::response::ResponseKind;
-use actors::command::Command;
-use actors::command::respond::Response;
-use actors::command::view::CustomerView;
-use actors::playbook::Playbook;
-use actors::playbook::lawful::needs_consent;
-use actors::{Name, Timestamp};
+use engine::command::Command;
+use engine::command::respond::Response;
+use engine::command::view::CustomerView;
 use node_runtime::routing::Priority;
 use node_web::customer::{load_view, record_consents};
 use node_web::error::Problem;
 use node_web::{Core, HeadRequest};
 use page::Preferences;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState, MARKETING};
+use playbook::base::response::ResponseKind;
+use playbook::lawful::needs_consent;
+use playbook::{Name, Playbook, Timestamp};
 use scanners::{OpenedLinks, SCANNED_WITHIN_MS};
 use serde::Deserialize;
 use std::collections::BTreeSet;

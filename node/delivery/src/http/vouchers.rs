@@ -3,11 +3,11 @@
 use crate::vouchers::{FillError, POOL_CODES_MAX, PoolLevel, VoucherPools};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::playbook::VoucherPool;
-use actors::playbook::text::or_nearest;
+use compiler::text::or_nearest;
 use node_api::voucher::{AddedCodesAnswer, VoucherCodes, VoucherPoolAnswer, VoucherPoolsAnswer};
 use node_web::error::Problem;
 use node_web::{Core, reply, request};
+use playbook::VoucherPool;
 
 /// `GET /v1/vouchers`
 ///

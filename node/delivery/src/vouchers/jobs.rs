@@ -3,11 +3,11 @@
 
 use super::VoucherPools;
 use crate::metrics;
-use actors::Name;
 use node_runtime::jobs::{self, Job, StopPhase};
 use node_runtime::routing::NodeState;
 use node_runtime::store::kv::Document;
 use node_web::Core;
+use playbook::Name;
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
 use storage::StoreError;

@@ -5,10 +5,10 @@
 
 use super::AT_ONCE;
 use super::numbers::Numbers;
-use actors::base::customer_id::CustomerId;
 use actors::serving::options::Clock;
 use futures_util::future::try_join_all;
 use node_runtime::store::kv::{Document, Revision};
+use playbook::base::customer_id::CustomerId;
 use serde::{Deserialize, Serialize};
 use std::collections::HashSet;
 use std::time::Duration;

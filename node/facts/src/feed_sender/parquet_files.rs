@@ -6,14 +6,14 @@
 use super::{FACTS_MAX, FeedRun, GrowingPause, Interruption, TURNS_AT_ONCE};
 use crate::feed_state::FeedState;
 use crate::metrics;
-use actors::Timestamp;
-use actors::base::day::{Day, TimeZone};
 use node_api::fact::{FactAnswer, FactPosition};
 use node_api::time::Time;
 use node_outbound::GatewayOptions;
 use node_outbound::allowlist::Refusal;
 use node_outbound::parquet::{self, Column, ColumnKind, RowGroup};
 use node_web::journal::SubjectKey;
+use playbook::Timestamp;
+use playbook::base::day::{Day, TimeZone};
 use serde_json::{Value as Json, json};
 use std::convert::Infallible;
 use std::fs::{self, File};

@@ -10,14 +10,10 @@ use crate::metrics;
 use crate::recent_events::RecentEvents;
 use crate::sources::EventFate;
 use actix_web::http::StatusCode;
-use actors::base::consent::ConsentState;
-use actors::base::customer_id::CustomerId;
-use actors::base::identity::{IdKind, IdentityReply, IdentityStep, SEGMENT_SOURCE};
-use actors::command::event::Event;
-use actors::command::tags::TagPatch;
-use actors::command::{Command, Reply};
 use actors::serving::identity::{link_previous_id, sign_in};
-use actors::{Name, Timestamp, Value};
+use engine::command::event::Event;
+use engine::command::tags::TagPatch;
+use engine::command::{Command, Reply};
 use node_api::limits::{FieldError, shortened};
 use node_api::segment::{RejectedCall, SegmentAnswer};
 use node_runtime::call_error::CallError;
@@ -25,6 +21,10 @@ use node_runtime::routing::Priority;
 use node_web::customer::record_consents;
 use node_web::error::Problem;
 use node_web::{Core, reply};
+use playbook::base::consent::ConsentState;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::{IdKind, IdentityReply, IdentityStep, SEGMENT_SOURCE};
+use playbook::{Name, Timestamp, Value};
 use std::collections::{HashMap, HashSet};
 
 /// Rejected calls that are listed.

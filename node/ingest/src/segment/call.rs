@@ -2,16 +2,15 @@
 
 use super::values::{Spellings, key, tag_value, text, time, typed};
 use super::{SharedFields, consent};
-use actors::base::consent::{ConsentRecord, ConsentState};
-use actors::base::customer_id::CustomerId;
-use actors::base::identity::{IdKind, SEGMENT_SOURCE};
-use actors::command::event::Event;
-use actors::command::tags::plausible_time;
-use actors::playbook::Playbook;
-use actors::{Name, Timestamp, Value};
+use engine::command::event::Event;
+use engine::command::tags::plausible_time;
 use node_api::limits::{FieldError, ID_BYTES_MAX, shortened};
 use node_api::strict;
 use node_web::access::write_key::SiteSecret;
+use playbook::base::consent::{ConsentRecord, ConsentState};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::{IdKind, SEGMENT_SOURCE};
+use playbook::{Name, Playbook, Timestamp, Value};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -260,7 +259,7 @@ fn nested(fields: Vec<(&str, Value)>) -> Value {
 
 /// An id from a text or a whole number. Ids with damaged characters are refused: those of two people could be alike.
 fn id(json: &Json) -> Result<CustomerId, FieldError> {
-    let whole = json.as_f64().filter(|_| json.is_f64()).map(actors::playbook::dictionary::whole);
+    let whole = json.as_f64().filter(|_| json.is_f64()).map(playbook::dictionary::whole);
     let text = whole.map_or_else(|| text(json), |whole| whole.map(|whole| whole.to_string()));
     match text
         .filter(|text| !text.contains(char::REPLACEMENT_CHARACTER))

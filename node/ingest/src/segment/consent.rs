@@ -1,10 +1,9 @@
 //! `context.consent` as consent records. What they permit is for the customer to decide.
 
 use super::values::{flag, key};
-use actors::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState, MARKETING};
-use actors::base::identity::SEGMENT_SOURCE;
-use actors::playbook::Vocabulary;
-use actors::{Name, Timestamp};
+use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState, MARKETING};
+use playbook::base::identity::SEGMENT_SOURCE;
+use playbook::{Name, Timestamp, Vocabulary};
 use serde_json::Value as Json;
 
 /// Segment's usual category for marketing. It is mostly asked about cookies, so it can withdraw a consent and never grant one.

@@ -1,7 +1,6 @@
 //! Names and values as applications write them, read as the playbook declares them.
 
-use actors::playbook::{Playbook, TagKind};
-use actors::{Name, Timestamp, Value};
+use playbook::{Name, Playbook, TagKind, Timestamp, Value};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, HashMap};
 

@@ -1,9 +1,9 @@
 //! How brokers are reached: addresses, certificates, and who logs in with which password.
 
 use crate::sources::SourceContext;
-use actors::playbook::EventSource;
 use node_outbound::kafka::access;
 use node_outbound::secret;
+use playbook::EventSource;
 use rdkafka::config::ClientConfig;
 
 /// Between two tries to reach a broker, in milliseconds, at most.

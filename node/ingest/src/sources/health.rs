@@ -1,7 +1,7 @@
 //! What this node knows of its sources, for operators: how far behind it is, and why one stands still.
 
 use crate::metrics;
-use actors::{Name, Timestamp};
+use playbook::{Name, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tracing::{info, warn};

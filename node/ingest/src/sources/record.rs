@@ -4,15 +4,15 @@
 //! read again is the same event. Leaves out Kafka's client: a record comes in as plain data.
 
 use crate::sources::progress::Placed;
-use actors::base::customer_id::CustomerId;
-use actors::command::event::Event;
-use actors::playbook::sources::{RecordData, RecordMapping, RecordType};
-use actors::{Name, Timestamp, Value};
+use engine::command::event::Event;
 use node_api::event::{CloudEvent, EventData, is_json};
 use node_api::limits::FieldError;
 use node_api::strict;
 use node_api::strict::JsonError;
 use node_tables::dates::DateStyle;
+use playbook::base::customer_id::CustomerId;
+use playbook::sources::{RecordData, RecordMapping, RecordType};
+use playbook::{Name, Timestamp, Value};
 
 /// Numbers below this are seconds, those above are milliseconds: 1973 in milliseconds, the year 5138 in seconds.
 const SECONDS_MAX: f64 = 1e11;

@@ -1,6 +1,6 @@
 //! How brokers are reached, by producers and consumers alike: addresses, TLS and login.
 
-use actors::playbook::sources::BrokerAccess;
+use playbook::sources::BrokerAccess;
 use rdkafka::config::ClientConfig;
 use std::path::Path;
 

@@ -11,8 +11,8 @@ use super::access::client_config;
 use super::partition::partition_of;
 use super::record_failure::RecordFailure;
 use crate::message_headers::DeliveryAttempt;
-use actors::command::dispatch_report::DispatchResult;
-use actors::playbook::sources::BrokerAccess;
+use engine::command::dispatch_report::DispatchResult;
+use playbook::sources::BrokerAccess;
 use rdkafka::client::ClientContext;
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
@@ -281,7 +281,7 @@ impl ProducerContext for ProducerEvents {
 mod tests {
     use super::*;
     use crate::message_headers::JSON;
-    use actors::base::timestamp::Timestamp;
+    use playbook::base::timestamp::Timestamp;
     use rdkafka::mocking::MockCluster;
     use rdkafka::producer::DefaultProducerContext;
     use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};

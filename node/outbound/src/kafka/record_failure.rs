@@ -1,7 +1,7 @@
 //! What the code of an error says of a record: "not stored" and "perhaps stored" are two things, for a message that may have been
 //! sent keeps its slot and goes by no other channel.
 
-use actors::command::dispatch_report::DispatchResult;
+use engine::command::dispatch_report::DispatchResult;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 
 /// Why a record was not stored, as far as anybody knows.

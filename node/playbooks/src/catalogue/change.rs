@@ -2,10 +2,9 @@
 
 use super::edition::{CatalogueEntry, Edition};
 use super::resource::{ResourceKind, check_size};
-use actors::playbook::Playbook;
-use actors::{Name, Timestamp};
 use node_api::merge_patch::merged;
 use node_api::time::Time;
+use playbook::{Name, Playbook, Timestamp};
 use serde_json::value::to_raw_value;
 use serde_json::{Map, Value as Json, json};
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! The catalogue after so many changes. Resources are kept as text, which takes a fraction of the memory.
 
 use super::resource::ResourceKind;
-use actors::{Name, Timestamp};
+use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;

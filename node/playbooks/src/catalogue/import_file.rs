@@ -4,8 +4,8 @@
 
 use super::change::{CatalogueChange, ResourceEdit};
 use super::resource::{ResourceKind, check_size, given_id};
-use actors::Name;
-use actors::base::customer_id::CustomerId;
+use playbook::Name;
+use playbook::base::customer_id::CustomerId;
 use serde_json::value::RawValue;
 use serde_json::{Deserializer, Map, Value as Json};
 use std::collections::BTreeMap;

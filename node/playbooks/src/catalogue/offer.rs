@@ -4,12 +4,11 @@
 
 use super::edition::{CatalogueEntry, Edition};
 use super::resource::{ResourceKind, is_among};
-use actors::Name;
-use actors::base::spelling::is_same_word;
-use actors::playbook::compile::added_offers::{compile_with_added, position_of};
-use actors::playbook::source::Source;
-use actors::playbook::text::{FilePosition, Node, NodeKind};
-use actors::playbook::{Diagnostic, Dictionary, Playbook};
+use compiler::compile::added_offers::{compile_with_added, position_of};
+use compiler::source::Source;
+use compiler::text::{FilePosition, Node, NodeKind};
+use playbook::base::spelling::is_same_word;
+use playbook::{Diagnostic, Dictionary, Name, Playbook};
 use serde_json::{Value as Json, json};
 
 /// Characteristics that are keys of an offer. `purpose` and `kind` are not: no catalogue frees an offer from consent or caps.

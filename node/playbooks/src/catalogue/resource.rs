@@ -1,6 +1,6 @@
 //! A resource of the catalogue: its kinds, what it has to say, and what is filled in. Attributes that nobody here knows are kept.
 
-use actors::Timestamp;
+use playbook::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};

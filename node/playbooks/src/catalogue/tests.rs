@@ -3,9 +3,8 @@
 use super::change::ResourceEdit;
 use super::resource::ResourceKind;
 use super::*;
-use actors::Timestamp;
-use actors::playbook::Dictionary;
-use actors::playbook::compile::compile;
+use compiler::compile::compile;
+use playbook::{Dictionary, Timestamp};
 use serde_json::json;
 use storage::faulty::{Faulty, Operation};
 use storage::{KeyValueStore, Memory, RowStore};

@@ -4,13 +4,13 @@ use crate::difference::changed_items;
 use crate::drafts::{document_of, draft_use};
 use crate::{PlaybookFiles, Playbooks};
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::Name;
-use actors::decision::impact::Impact;
+use engine::decision::impact::Impact;
 use node_api::impact::{ImpactAnswer, ImpactQuestion, OfferImpactAnswer, StepImpactAnswer};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::masks::counts::Rounding;
 use node_web::{Core, reply, request, sample};
+use playbook::Name;
 use serde_json::Value as Json;
 use std::sync::Arc;
 

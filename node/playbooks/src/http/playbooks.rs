@@ -10,9 +10,6 @@ use crate::spelling_links::SpellingLinks;
 use crate::{AcceptedPlaybook, PlaybookError, PlaybookFiles, activation_preflight};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, rt, web};
-use actors::Timestamp;
-use actors::base::day::TimeZone;
-use actors::playbook::Playbook;
 use bytes::Bytes;
 use node_api::limits::check_name;
 use node_api::playbook::{
@@ -29,6 +26,8 @@ use node_web::access::token::KnownToken;
 use node_web::admission::{note_change, note_subject, require};
 use node_web::error::Problem;
 use node_web::{Core, reply, request};
+use playbook::base::day::TimeZone;
+use playbook::{Playbook, Timestamp};
 use serde::de::IgnoredAny;
 use std::collections::{HashMap, HashSet};
 use tracing::{info, warn};

@@ -8,9 +8,7 @@ use crate::preflight::{
 use crate::{Playbooks, activation_preflight};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::Name;
-use actors::decision::preflight::PreflightLimits;
-use actors::playbook::Playbook;
+use engine::decision::preflight::PreflightLimits;
 use node_api::limits::FieldError;
 use node_api::preflight::{
     CalendarMeetingAnswer, FindingAnswer, OfferAnswer, PreflightAnswer, PreflightQuery, PreflightQuestion,
@@ -21,6 +19,7 @@ use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::masks::counts::Rounding;
 use node_web::{Core, reply, request};
+use playbook::{Name, Playbook};
 use std::sync::Arc;
 
 /// Customers scanned in a second at most, whoever asks: one takes some hundred microseconds.

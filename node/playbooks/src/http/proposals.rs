@@ -7,8 +7,7 @@ use crate::proposals::{PROPOSAL_BYTES_MAX, Proposal};
 use crate::{PlaybookFiles, Playbooks};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::decision::segment::is_in;
-use actors::playbook::{Partner, Playbook, Rule};
+use engine::decision::segment::is_in;
 use node_api::limits;
 use node_api::playbook::MistakeAnswer;
 use node_api::playbook_edit::ItemEdit;
@@ -21,6 +20,7 @@ use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::{Core, reply, request, sample};
+use playbook::{Partner, Playbook, Rule};
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -5,13 +5,13 @@
 
 use super::bind::{Bind, BindSettings, State};
 use crate::metrics;
-use actors::base::customer_id::CustomerId;
-use actors::playbook::protocols::SmppAccount;
-use actors::playbook::{Destination, Playbook};
 use node_runtime::jobs::{Job, JobContext, JobResult};
 use node_runtime::random::random;
 use node_runtime::store::kv::Document;
 use node_web::Core;
+use playbook::base::customer_id::CustomerId;
+use playbook::protocols::SmppAccount;
+use playbook::{Destination, Playbook};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

@@ -1,8 +1,8 @@
 //! The protocol data units (PDUs) of SMPP 3.4 that a transceiver needs, as bytes and back.
 
-use actors::Timestamp;
-use actors::playbook::protocols::SmppAccount;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use playbook::Timestamp;
+use playbook::protocols::SmppAccount;
 
 pub const GENERIC_NACK: u32 = RESPONSE;
 pub const SUBMIT_SM: u32 = 0x04;

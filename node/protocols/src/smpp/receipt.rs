@@ -1,7 +1,7 @@
 //! Reads delivery receipts, and finds the forms in which a `submit_sm_resp` may have written their message id.
 
 use super::pdu::{Deliver, c_string};
-use actors::playbook::protocols::ReceiptIds;
+use playbook::protocols::ReceiptIds;
 
 const RECEIPTED_MESSAGE_ID: u16 = 0x001E;
 const MESSAGE_STATE: u16 = 0x0427;

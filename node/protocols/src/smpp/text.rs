@@ -1,9 +1,9 @@
 //! Texts as the bytes of short messages and back: alphabets and concatenation.
 
 use super::pdu::{Deliver, HAS_HEADER};
-use actors::playbook::protocols::Alphabet;
-use actors::playbook::text_message::{BASIC, Coding, DOUBLE};
 use bytes::Bytes;
+use playbook::protocols::Alphabet;
+use playbook::text_message::{BASIC, Coding, DOUBLE};
 
 const ESCAPE: u8 = 0x1B;
 /// The codes of [`DOUBLE`], each of which follows an escape.

@@ -1,10 +1,10 @@
 //! Writes a message as a mail (RFC 5322 and MIME) in ASCII, which a relay can sign without converting it.
 
-use actors::playbook::protocols::{Mailbox, Smtp};
-use actors::playbook::text_message::text_message;
-use actors::{Timestamp, Value};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use playbook::protocols::{Mailbox, Smtp};
+use playbook::text_message::text_message;
+use playbook::{Timestamp, Value};
 
 /// Names the contact. Delivery reports quote it, and unlike `Message-ID` no relay replaces it.
 pub const CONTACT_HEADER: &str = "X-Rapport-Contact-Id";

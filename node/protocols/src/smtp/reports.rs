@@ -4,8 +4,7 @@
 
 use super::bounce::{Report, Verdict};
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::command::respond::ResponseOutcome;
-use actors::playbook::Destination;
+use engine::command::respond::ResponseOutcome;
 use node_api::response::{ResponseAnswer, ResponseReport, ResponseWord};
 use node_customers::callbacks;
 use node_delivery::gateway_ids;
@@ -14,6 +13,7 @@ use node_web::error::Problem;
 use node_web::limits::Limits;
 use node_web::routes::{Route, shape};
 use node_web::{Core, reply, request, route};
+use playbook::Destination;
 
 /// What is read of a mail. A report comes before the mail that it quotes.
 const READ_BYTES: usize = 256 << 10;

@@ -1,9 +1,9 @@
 //! One connection to a relay: the greeting, TLS, authentication, and commands with their replies. The caller bounds the time.
 
-use actors::playbook::protocols::{Smtp, SmtpTls};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use node_outbound::socket::{Connector, Socket};
+use playbook::protocols::{Smtp, SmtpTls};
 use std::fmt;
 use std::io::{self, ErrorKind};
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};

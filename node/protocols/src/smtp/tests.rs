@@ -1,9 +1,9 @@
 use super::bounce::{self, Report, Verdict};
 use super::mail::Mail;
 use super::session::Reply;
-use actors::playbook::protocols::{Mailbox, Smtp, SmtpTls};
-use actors::{Timestamp, Value};
 use futures_util::FutureExt;
+use playbook::protocols::{Mailbox, Smtp, SmtpTls};
+use playbook::{Timestamp, Value};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;

@@ -5,9 +5,9 @@
 
 use crate::jobs::{Job, Jobs};
 use crate::routing::Router;
-use actors::Timestamp;
 use actors::serving::options::Clock;
 use node_api::job::{ConsumerAnswer, JobAnswer};
+use playbook::Timestamp;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::{Row, RowRange, Store};

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::routing::test_node;
-use actors::Timestamp;
 use actors::serving::options::Clock;
+use playbook::Timestamp;
 use std::cell::Cell;
 use storage::{Memory, Store};
 

@@ -2,7 +2,7 @@
 //!
 //! Leaves out what the keys mean.
 
-use actors::base::typed_text::{BOM, Damage, find_damage};
+use playbook::base::typed_text::{BOM, Damage, find_damage};
 use saphyr::{LoadableYamlNode, MarkedYaml, Scalar, YamlData};
 use serde_json::Value;
 

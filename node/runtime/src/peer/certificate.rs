@@ -1,8 +1,8 @@
 //! The expiry date of an X.509 certificate (RFC 5280, 4.1). rustls validates certificates but does not expose it.
 
-use actors::Timestamp;
 use der::asn1::{AnyRef, GeneralizedTime, UtcTime};
 use der::{Decode, Reader, SliceReader, Tag, Tagged};
+use playbook::Timestamp;
 
 /// The `notAfter` of a certificate in DER; `None` for bytes that are no certificate.
 pub fn expires_at(certificate: &[u8]) -> Option<Timestamp> {

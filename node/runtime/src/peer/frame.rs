@@ -6,15 +6,15 @@
 //! here. Leaves out lengths and sockets.
 
 use crate::call_error::CallError;
-use actors::base::customer_id::CustomerId;
-use actors::base::identity::Via;
-use actors::command::export::{Export, KeptState};
-use actors::command::view::CustomerView;
-use actors::command::{Command, Reply};
 use actors::serving::call::Answer;
 use bytes::Bytes;
 use cluster::NodeId;
 pub use cluster::command::PROTOCOL;
+use engine::command::export::{Export, KeptState};
+use engine::command::view::CustomerView;
+use engine::command::{Command, Reply};
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::Via;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -93,7 +93,7 @@ pub struct PeerCall {
     pub command: Arc<Command>,
     /// The W3C trace context of the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub traceparent: Option<actors::Name>,
+    pub traceparent: Option<playbook::Name>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -153,7 +153,7 @@ pub fn encode(frame: &Frame) -> Bytes {
 
 /// Reads a frame that [`encode`] wrote.
 pub fn decode(bytes: &[u8]) -> Result<Frame, MalformedFrame> {
-    let mut reader = actors::base::msgpack::Reader::with_depth_limit(bytes, DEPTH_MAX);
+    let mut reader = playbook::base::msgpack::Reader::with_depth_limit(bytes, DEPTH_MAX);
     let frame = Frame::deserialize(&mut reader).map_err(|error| MalformedFrame(error.to_string()))?;
     match reader.is_at_end() {
         true => Ok(frame),

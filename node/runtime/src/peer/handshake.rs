@@ -4,9 +4,9 @@
 //! would ask in vain for ever. Remembers the others' time zones too: where they differ, a local day does.
 
 use super::frame::{Hello, PROTOCOL};
-use actors::base::zones::zones_in_use;
 use cluster::NodeId;
 use cluster::state::Refusal;
+use playbook::base::zones::zones_in_use;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU16, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};

@@ -6,9 +6,9 @@
 use super::tls::{PemFiles, Tls};
 use crate::jobs::{Job, Jobs, StopPhase};
 use crate::metrics;
-use actors::Timestamp;
-use actors::base::timestamp::DAY_MS;
 use actors::serving::options::Clock;
+use playbook::Timestamp;
+use playbook::base::timestamp::DAY_MS;
 use std::path::Path;
 use std::time::Duration;
 use tokio::task::spawn_blocking;

@@ -5,7 +5,7 @@
 //! were in use when it was opened. Leaves out who is called what: [`super::handshake`].
 
 use super::certificate::expires_at;
-use actors::Timestamp;
+use playbook::Timestamp;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock};

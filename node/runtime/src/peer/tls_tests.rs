@@ -5,7 +5,7 @@ use super::tests::{Echo, ask, ask_at, call, not_sent, peers_with};
 use super::tls::{ONLY_HERE, ONLY_THERE, Tls, TlsFiles};
 use super::{PeerError, Peers};
 use crate::peer::frame::CallOutcome;
-use actors::Timestamp;
+use playbook::Timestamp;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, date_time_ymd};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

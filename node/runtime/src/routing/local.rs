@@ -3,12 +3,12 @@
 //! Leaves out whose a customer is: the region refuses calls for shards that it does not own.
 
 use crate::call_error::CallError;
-use actors::learning::active::ActivePlaybook;
 use actors::serving::call::{Answer, CustomerCall};
 use actors::serving::error::TurnError;
 use actors::serving::region::Region;
 use actors::serving::region::batch::CallBatch;
 use cluster::Epoch;
+use learning::active::ActivePlaybook;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 

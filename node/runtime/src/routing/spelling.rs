@@ -7,13 +7,13 @@
 use super::NodeState;
 use super::router::AdmittedCall;
 use crate::call_error::CallError;
-use actors::base::customer_id::CustomerId;
-use actors::base::identity::{IdentityReply, IdentityStep, Link};
-use actors::base::timestamp::Timestamp;
-use actors::command::{Command, Reply};
-use actors::playbook::Playbook;
 use actors::serving::call::Answer;
 use actors::serving::identity;
+use engine::command::{Command, Reply};
+use playbook::Playbook;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::identity::{IdentityReply, IdentityStep, Link};
+use playbook::base::timestamp::Timestamp;
 use std::cmp::Reverse;
 use std::sync::Arc;
 

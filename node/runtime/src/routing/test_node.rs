@@ -2,12 +2,12 @@
 
 use crate::routing::router::CallBounds;
 use crate::routing::{NodeState, Router};
-use actors::learning::active::Active;
-use actors::playbook::Dictionary;
-use actors::playbook::compile::compile;
 use actors::serving::options::{Clock, RegionOptions, Uptime};
 use actors::serving::region::Region;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
+use compiler::compile::compile;
+use learning::active::Active;
+use playbook::Dictionary;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::Store;

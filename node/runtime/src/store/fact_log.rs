@@ -5,10 +5,10 @@
 use crate::jobs::{self, Job, Jobs, StopPhase};
 use crate::metrics;
 use crate::routing::{Priority, Router};
-use actors::base::customer_id::CustomerId;
-use actors::command::Command;
 use actors::serving::options::Clock;
+use engine::command::Command;
 use futures_util::future::LocalBoxFuture;
+use playbook::base::customer_id::CustomerId;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;

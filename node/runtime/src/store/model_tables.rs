@@ -1,8 +1,8 @@
 //! Reads the tables of trained models, which the learner writes and decisions name.
 
-use actors::learning::InteractionTable;
-use actors::learning::rungs::RungFault;
 use actors::serving::tables;
+use learning::InteractionTable;
+use learning::rungs::RungFault;
 use storage::{Store, StoreError};
 
 /// A table by its id, or what is wrong with it.

@@ -4,9 +4,9 @@
 use crate::options::NodeOptions;
 use crate::store::ACCESS_KEY;
 use crate::store::claim::{DRIFT_MARGIN_MS, LEASE_MS, RENEW_EVERY};
-use actors::base::customer_id::CustomerId;
 use actors::serving::shard::due_row;
 use cluster::ShardCount;
+use playbook::base::customer_id::CustomerId;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;

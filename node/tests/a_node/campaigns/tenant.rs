@@ -2,10 +2,10 @@
 
 use crate::opt_outs::site::{GatewayState, LINKS, ok, start_gateway, until};
 use crate::{Client, Json, json};
-use actors::Timestamp;
 use node::harness::{TestClock, TestCluster};
 use node::{Background, Environment, NodeOptions};
 use node_runtime::peer::in_process::InProcessNetwork;
+use playbook::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

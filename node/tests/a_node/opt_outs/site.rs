@@ -1,10 +1,10 @@
 //! A node, its store, its clock, and the gateway of its channels.
 
 use crate::{Client, Json, Reply, json};
-use actors::Timestamp;
 use node::NodeOptions;
 use node::harness::{TestClock, TestCluster};
 use node_api::url::encode;
+use playbook::Timestamp;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};

@@ -2,7 +2,7 @@
 
 use super::{CUSTOMERS, MESSAGES, PRODUCTS, PROFILES, RECOMMENDATIONS, START, Site, message, path, product};
 use crate::{Json, json};
-use actors::Timestamp;
+use playbook::Timestamp;
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::{Config, RngSeed, TestRunner};

@@ -2,7 +2,7 @@
 
 use super::{CUSTOMERS, MESSAGES, PRODUCTS, PROFILES, RECOMMENDATIONS, START, Site, message, path, product};
 use crate::{Json, json};
-use actors::Timestamp;
+use playbook::Timestamp;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use storage::faulty::{Fault, Operation};

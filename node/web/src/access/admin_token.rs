@@ -112,8 +112,8 @@ pub fn access_error(error: AccessError) -> NodeError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use actors::Timestamp;
     use node_runtime::options::AccessMode;
+    use playbook::Timestamp;
     use std::os::unix::fs::PermissionsExt;
     use std::sync::Arc;
     use storage::{Memory, Store};

@@ -9,10 +9,10 @@ mod writer;
 
 use crate::access::pseudonyms::Pseudonyms;
 use crate::metrics;
-use actors::Timestamp;
-use actors::base::customer_id::CustomerId;
-use actors::base::timestamp::DAY_MS;
 use node_api::audit::{AuditEntry, AuditPage};
+use playbook::Timestamp;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::timestamp::DAY_MS;
 use rows::{AuditRows, place_of, time_of};
 use std::sync::Arc;
 use std::time::Duration;

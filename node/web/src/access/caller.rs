@@ -2,8 +2,8 @@
 
 use crate::access::rights::Right;
 use crate::access::token::KnownToken;
-use actors::Name;
-use actors::base::spelling::is_same_word;
+use playbook::Name;
+use playbook::base::spelling::is_same_word;
 use std::sync::Arc;
 
 /// Who calls.

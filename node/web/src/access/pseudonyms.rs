@@ -1,7 +1,7 @@
 //! The pseudonyms by which the audit and the recent events name customers: 128 bits of an HMAC under a key of the store.
 
-use actors::base::customer_id::CustomerId;
 use node_runtime::store::secret_key::SecretKey;
+use playbook::base::customer_id::CustomerId;
 use ring::hmac;
 use std::sync::Arc;
 use storage::{Store, StoreError};

@@ -2,8 +2,8 @@
 //!
 //! A route names the right that it needs, and this is the only place that says who has it. Leaves out who has which role.
 
-use actors::Name;
-use actors::playbook::text::or_nearest;
+use compiler::text::or_nearest;
+use playbook::Name;
 use std::fmt;
 
 /// Every kind of role, as it is written. A partner's has its name behind it: `partner:acme`.

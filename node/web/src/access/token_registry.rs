@@ -8,12 +8,12 @@ use crate::access::token::{
     KnownToken, SecretHash, StoredToken, hash_of, key_of, new_id, new_secret, write_hash,
 };
 use crate::access::write_key::SiteSecret;
-use actors::Timestamp;
 use actors::serving::options::Clock;
 use node_api::access::TokenWish;
 use node_runtime::options::AccessMode;
 use node_runtime::store::ACCESS_KEY;
 use node_runtime::store::kv::Document;
+use playbook::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError, RwLock};

@@ -10,9 +10,9 @@ use crate::error::Problem;
 use crate::{Core, journal, reply, request};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::Timestamp;
 use node_api::access::{DoorAnswer, MadeTokenAnswer, TokenAnswer, TokenBody, TokensAnswer};
 use node_api::time::Time;
+use playbook::Timestamp;
 
 /// `GET /v1/access/tokens`
 pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {

@@ -7,8 +7,8 @@ use crate::error::Problem;
 use crate::routes::{Method, Route};
 use crate::{Core, reply};
 use actix_web::{HttpResponse, web};
-use actors::base::customer_id::CustomerId;
 use node_api::audit::AuditQuery;
+use playbook::base::customer_id::CustomerId;
 use serde_json::{Value as Json, json};
 
 /// Entries that an export reads at once.

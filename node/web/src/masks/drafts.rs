@@ -7,9 +7,8 @@ use super::counts::Rounding;
 use super::{TagMask, forbidden};
 use crate::error::Problem;
 use actix_web::HttpRequest;
-use actors::Timestamp;
-use actors::customer::Customer;
-use actors::playbook::{Playbook, Rule, Tag, TagNumber};
+use engine::customer::Customer;
+use playbook::{Playbook, Rule, Tag, TagNumber, Timestamp};
 use serde_json::Value as Json;
 use std::collections::{BTreeSet, HashMap, HashSet};
 

@@ -5,11 +5,11 @@
 
 use super::TagMask;
 use crate::access::rights::Right;
-use actors::decision::propensity::probability;
-use actors::playbook::{Playbook, TagNumber};
+use engine::decision::propensity::probability;
 use node_api::decision::{DecisionAnswer, ItemAnswer};
 use node_api::explanation::ExplanationAnswer;
 use node_api::words::Word;
+use playbook::{Playbook, TagNumber};
 
 const PROPENSITY: &str = "propensity";
 const CONTEXT_WEIGHT: &str = "context_weight";

@@ -6,8 +6,8 @@
 use super::registry::{Scan, Sums, add};
 use super::scan_page;
 use crate::Core;
-use actors::customer::Customer;
 use cluster::Epoch;
+use engine::customer::Customer;
 use futures_util::future::try_join_all;
 use node_api::scan::ScanPage;
 use node_runtime::jobs::{JobContext, JobResult};

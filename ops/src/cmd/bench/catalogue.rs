@@ -139,8 +139,8 @@ fn condition(chance: &mut Chance) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use actors::playbook::Dictionary;
-    use actors::playbook::compile::compile;
+    use compiler::compile::compile;
+    use playbook::Dictionary;
 
     #[test]
     fn the_made_up_playbook_is_a_playbook() {

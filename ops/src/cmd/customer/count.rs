@@ -4,10 +4,10 @@ use crate::cmd::flags::CallArgs;
 use crate::cmd::segment_scan::spinner;
 use crate::error::Failure;
 use crate::output::format_count;
-use actors::Name;
 use clap::Args;
 use node_api::count::{CountAnswer, CountBody};
 use node_api::job::ScanState;
+use playbook::Name;
 use std::thread::sleep;
 use std::time::Duration;
 

@@ -8,7 +8,7 @@ use crate::cmd::flags::CallArgs;
 use crate::cmd::playbook;
 use crate::error::Failure;
 use crate::output::{Shape, print, print_json, say};
-use actors::Name;
+use ::playbook::Name;
 use clap::{Args, ValueEnum};
 use node_api::decision::{DecisionAnswer, DecisionQuestion, DirectionWord};
 use node_api::explanation::ExplanationAnswer;

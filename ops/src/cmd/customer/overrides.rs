@@ -5,11 +5,11 @@ use crate::client::Answer;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::Shape;
-use actors::Name;
 use clap::{Args, Subcommand};
 use node_api::overrides::{ActionWord, OverrideBody, OverrideChangeAnswer, OverrideQuery};
 use node_api::time::Time;
 use node_api::url::with_query;
+use playbook::Name;
 
 /// `rapport customer override`.
 #[derive(Debug, Subcommand)]

@@ -2,11 +2,11 @@
 
 use super::{summary, words};
 use crate::output::{Show, Table, format_count, show_or};
-use actors::Timestamp;
 use node_api::customer::{ContactAnswer, CustomerAnswer, GivenAnswer, ReceiptAnswer, RemovedRows};
 use node_api::explanation::ExplanationAnswer;
 use node_api::time::Time;
 use node_api::words::word_of;
+use playbook::Timestamp;
 use serde_json::Value;
 
 /// Characters of a message in a table.

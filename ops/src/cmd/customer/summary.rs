@@ -4,13 +4,13 @@
 
 use super::words;
 use crate::output::Show;
-use actors::Name;
-use actors::customer::trace::words_of;
+use engine::customer::trace::words_of;
 use node_api::customer::{ContactAnswer, CustomerAnswer};
 use node_api::decision::{DecisionAnswer, ItemAnswer, LineageAnswer};
 use node_api::explanation::ExplanationAnswer;
 use node_api::strict::value;
 use node_api::time::Time;
+use playbook::Name;
 
 /// Earlier messages and answers that are told.
 const EARLIER_MAX: usize = 3;

@@ -1,12 +1,12 @@
 //! Offers and answers in plain words. Those of single codes are the node's, which tells them on its pages too.
 
 use crate::output::{Show, show_or};
-use actors::Name;
 use node_api::customer::{ContactAnswer, GivenAnswer, JourneyAnswer};
 use node_api::decision::{DecisionAnswer, ItemAnswer};
 use node_api::explanation::ExplanationAnswer;
 use node_api::order::OrderAnswer;
 pub use node_api::plain_words::{answer, arm, basis, reason, step, waiting};
+use playbook::Name;
 
 /// An offer as people call it.
 pub fn title(offer: &str, title: &Option<Name>) -> String {

@@ -8,8 +8,8 @@ use super::events::Event;
 use super::subscribers::{Persona, Subscriber};
 use super::world::{Stream, World};
 use crate::chance::Chance;
-use actors::playbook::offer::{Offer, OfferKind};
 use node_api::response::ResponseWord;
+use playbook::offer::{Offer, OfferKind};
 use serde_json::json;
 
 /// The `worth` of the outcomes in `playbook.yaml`: of a purchase per euro of its amount, and of churn.

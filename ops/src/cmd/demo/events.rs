@@ -5,7 +5,7 @@
 use super::subscribers::{Persona, Subscriber};
 use super::world::{Stream, World};
 use crate::chance::Chance;
-use actors::base::timestamp::DAY_MS;
+use playbook::base::timestamp::DAY_MS;
 use serde_json::{Value, json};
 
 /// An event's type and data.

@@ -10,7 +10,7 @@ use crate::clock::Stopwatch;
 use crate::error::Failure;
 use crate::interrupt::Interrupt;
 use crate::output::bar;
-use actors::Timestamp;
+use ::playbook::Timestamp;
 use node::harness::TestClock;
 use node_api::campaign::{CampaignAnswer, CampaignsAnswer};
 use serde::de::IgnoredAny;

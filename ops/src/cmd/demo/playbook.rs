@@ -3,10 +3,10 @@
 use super::world::World;
 use crate::client::{CallError, Client};
 use crate::error::Failure;
-use actors::playbook::compile::compile;
-use actors::playbook::{Dictionary, Playbook};
+use compiler::compile::compile;
 use node_api::playbook::{PlaybookFile, PlaybookUpload};
 use node_api::playbook_edit::{ItemAnswer, ItemEdit, PlaybookEdit};
+use playbook::{Dictionary, Playbook};
 use serde::de::IgnoredAny;
 use std::net::SocketAddr;
 

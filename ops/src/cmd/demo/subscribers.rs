@@ -4,7 +4,7 @@
 
 use super::world::{Stream, World};
 use crate::chance::Chance;
-use actors::base::timestamp::{DAY_MS, Timestamp};
+use playbook::base::timestamp::{DAY_MS, Timestamp};
 use serde_json::{Map, Value, json};
 
 /// A type of customer. It shapes both the tags and the hidden tastes.

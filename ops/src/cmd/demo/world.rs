@@ -1,9 +1,9 @@
 //! The calendar and the random numbers of one simulation.
 
 use crate::chance::Chance;
-use actors::base::day::Day;
-use actors::base::timestamp::Timestamp;
-use actors::playbook::Playbook;
+use playbook::Playbook;
+use playbook::base::day::Day;
+use playbook::base::timestamp::Timestamp;
 
 /// Customers are active between these local times, which avoids the playbook's quiet hours.
 const ACTIVE_HOURS: [&str; 2] = ["09:00", "20:00"];

@@ -1,9 +1,9 @@
 //! What the playbook in force declares: types of tags, and of what events carry.
 
 use crate::client::{Answer, CallError, Client};
-use actors::playbook::TagKind;
 use node_api::playbook::PlaybookSummary;
 use node_tables::fields::{FieldKind, FieldList};
+use playbook::TagKind;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 

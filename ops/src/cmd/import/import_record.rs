@@ -6,9 +6,9 @@
 use crate::clock;
 use crate::error::{Failure, file_failure};
 use crate::output::say;
-use actors::base::limits::{EVENT_ID_KEPT_MS, EVENT_IDS_MAX};
-use actors::base::timestamp::{HOUR_MS, Timestamp};
 use node_tables::row::Row;
+use playbook::base::limits::{EVENT_ID_KEPT_MS, EVENT_IDS_MAX};
+use playbook::base::timestamp::{HOUR_MS, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
 use std::io::{self, Read};

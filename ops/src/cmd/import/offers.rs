@@ -7,11 +7,11 @@ use super::opened::OpenedFile;
 use super::send::TableArgs;
 use crate::error::{Failure, file_failure};
 use crate::output::{Shape, print, print_json, say};
-use actors::playbook::rules::parse::parse;
 use clap::Args;
 use node_tables::column_plan::TableSubject;
 use node_tables::fields::{FieldList, RowKind};
 use node_tables::row::{Reject, Row, ready};
+use playbook::rules::parse::parse;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs::{File, create_dir_all};
@@ -211,8 +211,8 @@ fn tell(drafts: &[DraftOffer], rejected: &[Reject], path: &Path, shape: Shape) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use actors::playbook::Dictionary;
-    use actors::playbook::compile::compile;
+    use compiler::compile::compile;
+    use playbook::Dictionary;
 
     #[test]
     fn a_table_of_campaigns_becomes_drafts_that_a_playbook_takes() {

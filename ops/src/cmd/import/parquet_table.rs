@@ -3,12 +3,12 @@
 //! Its columns have types, and are written so that each cell leaves one reading, as those of a workbook are.
 
 use super::workbook::{number_text, plain_decimal};
-use actors::base::timestamp::{DAY_MS, Timestamp};
 use node_tables::cells::quoted;
 use parquet::basic::{LogicalType, TimeUnit};
 use parquet::errors::ParquetError;
 use parquet::file::reader::{FileReader, SerializedFileReader};
 use parquet::record::Field;
+use playbook::base::timestamp::{DAY_MS, Timestamp};
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;

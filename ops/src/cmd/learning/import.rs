@@ -6,11 +6,11 @@ use crate::cmd::import::list::read_table_text;
 use crate::cmd::playbook::{print_mistakes, say_scheduled};
 use crate::error::{Failure, file_failure};
 use crate::output::{Show, say};
-use actors::base::typed_text::decode;
 use clap::Args;
 use node_analytics::learner::model_files::CHECKED_ROWS_MAX;
 use node_api::model::{ImportedModelAnswer, ModelUpload};
 use node_api::playbook::SentFileAnswer;
+use playbook::base::typed_text::decode;
 
 use std::path::{Path, PathBuf};
 

@@ -1,14 +1,14 @@
 //! `rapport learning train`: the method of the central policy, over a log from anywhere.
 //!
-//! Leaves out the method ([`actors::learning::fitted_q`]).
+//! Leaves out the method ([`learning::fitted_q`]).
 
 use crate::error::{Failure, file_failure};
 use crate::output::{format_count, say};
-use actors::learning::boosting::{Answers, QUESTIONS_MAX};
-use actors::learning::fitted_q::{ACTIONS_MAX, Experience, Transition, best};
-use actors::learning::traits::{held_of, traits_of};
-use actors::playbook::{TagNumber, TagValue};
 use clap::Args;
+use learning::boosting::{Answers, QUESTIONS_MAX};
+use learning::fitted_q::{ACTIONS_MAX, Experience, Transition, best};
+use learning::traits::{held_of, traits_of};
+use playbook::{TagNumber, TagValue};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, HashMap};

@@ -7,10 +7,10 @@ use crate::cmd::customer::words;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, Table, format_count, print, print_json, show_or};
-use actors::Name;
 use node_api::time::Time;
 use node_api::waiting::{WaitingDispatch, WaitingPage, WaitingQuery};
 use node_api::words::Word;
+use playbook::Name;
 use serde_json::json;
 use std::collections::BTreeMap;
 

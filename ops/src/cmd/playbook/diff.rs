@@ -3,7 +3,7 @@
 //! Compares what the authors wrote (the canonical form), so a comment or another order of files is no change.
 
 use crate::error::Failure;
-use actors::playbook::source::Source;
+use compiler::source::Source;
 use node_api::playbook::PlaybookSummary;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,6 +1,6 @@
 //! The id of an idle customer, kept in place when it is short: most are, and an allocation costs more than they do.
 
-use crate::base::customer_id::CustomerId;
+use playbook::base::customer_id::CustomerId;
 
 /// Bytes of an id kept in place: telephone numbers, account numbers, e-mail addresses that are not long.
 const SHORT_MAX: usize = 22;

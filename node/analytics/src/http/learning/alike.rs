@@ -1,24 +1,23 @@
-//! People like these: a segment or a list, held against a sample of everybody. Leaves out how ([`actors::learning::alike`]).
+//! People like these: a segment or a list, held against a sample of everybody. Leaves out how ([`learning::alike`]).
 
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::Timestamp;
-use actors::base::consent::ANY_CHANNEL;
-use actors::base::customer_id::CustomerId;
-use actors::command::entry::StoredEntry;
-use actors::customer::Customer;
-use actors::customer::snapshot::Snapshot;
-use actors::decision::lessons::teaching_tags;
-use actors::decision::script::outside_value;
-use actors::decision::segment::is_in;
-use actors::learning::alike::{Compared, Likeness, THESE_MIN};
-use actors::learning::traits::TagTest;
-use actors::playbook::{Playbook, Rule, TagNumber, TagValue};
+use engine::command::entry::StoredEntry;
+use engine::customer::Customer;
+use engine::customer::snapshot::Snapshot;
+use engine::decision::lessons::teaching_tags;
+use engine::decision::script::outside_value;
+use engine::decision::segment::is_in;
+use learning::alike::{Compared, Likeness, THESE_MIN};
+use learning::traits::TagTest;
 use node_api::alike::{AlikeAnswer, AlikeQuestion};
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::scan::read_segment;
 use node_web::{Core, reply, request, sample};
+use playbook::base::consent::ANY_CHANNEL;
+use playbook::base::customer_id::CustomerId;
+use playbook::{Playbook, Rule, TagNumber, TagValue, Timestamp};
 use std::collections::HashMap;
 use std::sync::Arc;
 use storage::CustomerKey;

@@ -1,19 +1,18 @@
 //! A card for each model: what it reads, since when, how good it is, and what it was held against.
 
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::Name;
-use actors::learning::InteractionTable;
-use actors::learning::active::Active;
-use actors::learning::calibration::Calibration;
-use actors::learning::traits::Trait;
-use actors::learning::upper::Report;
-use actors::playbook::models::ImportedModel;
-use actors::playbook::{ModelChoice, Playbook, TagKind, TagNumber};
-use actors::statistics::Z_95;
+use learning::InteractionTable;
+use learning::active::Active;
+use learning::calibration::Calibration;
+use learning::traits::Trait;
+use learning::upper::Report;
 use node_api::model::{CalibrationAnswer, LeftOutTags, ModelCard, ModelGate, ModelsAnswer, TagImportance};
 use node_api::time::Time;
 use node_web::error::Problem;
 use node_web::{Core, reply, request};
+use playbook::models::ImportedModel;
+use playbook::statistics::Z_95;
+use playbook::{ModelChoice, Name, Playbook, TagKind, TagNumber};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Tags that are named under one reason at most.

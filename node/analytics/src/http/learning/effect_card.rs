@@ -1,12 +1,12 @@
 //! The card of the incremental model.
 
 use super::cards::{comparison, importance, left_out};
-use actors::Name;
-use actors::learning::active::Active;
-use actors::learning::rungs::RungFault;
-use actors::learning::uplift::{EffectModel, OUTCOMES_MIN, TRIALS_MIN};
+use learning::active::Active;
+use learning::rungs::RungFault;
+use learning::uplift::{EffectModel, OUTCOMES_MIN, TRIALS_MIN};
 use node_api::model::{ModelCard, ModelGate};
 use node_api::time::Time;
+use playbook::Name;
 
 /// `None`: the objective is not incremental.
 pub(super) fn card(active: &Active) -> Option<ModelCard> {

@@ -3,8 +3,6 @@
 use crate::learner::model_files::{GivenFeatures, ModelPlace, ReadOptions, TrainedModel, check};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, web};
-use actors::Timestamp;
-use actors::playbook::Playbook;
 use node_api::model::{ImportedModelAnswer, ModelUpload};
 use node_api::playbook::SentFileAnswer;
 use node_playbooks::PlaybookFiles;
@@ -16,6 +14,7 @@ use node_web::access::rights::Right;
 use node_web::admission::require;
 use node_web::error::Problem;
 use node_web::{Core, reply, request};
+use playbook::{Playbook, Timestamp};
 
 /// `POST /v1/learning/models`
 ///

@@ -2,10 +2,8 @@
 
 use crate::learner::news::{logged, ripe_at};
 use actix_web::{HttpResponse, web};
-use actors::base::question::Delivery;
-use actors::decision::holdout::Marketing;
-use actors::decision::script::outside_value;
-use actors::playbook::{Objective, Playbook};
+use engine::decision::holdout::Marketing;
+use engine::decision::script::outside_value;
 use node_api::fact::{FactAnswer, FactsQuery};
 use node_api::showing::{ShowingAnswer, ShowingsPage, ShowingsQuery};
 use node_api::time::Time;
@@ -15,6 +13,8 @@ use node_facts::reader::FactReader;
 use node_playbooks::Playbooks;
 use node_web::error::Problem;
 use node_web::{Core, reply};
+use playbook::base::question::Delivery;
+use playbook::{Objective, Playbook};
 use std::sync::Arc;
 
 /// Turns of one page.

@@ -2,13 +2,13 @@
 
 use super::TranslatedModel;
 use super::trees::{Encoding, Feature};
-use actors::playbook::models::{ImportedModel, ModelInput, ModelTree};
-use actors::playbook::{Playbook, Tag, TagKind, TagNumber, TagValue};
 use node_tables::cells::Cells;
 use node_tables::fields::name_key;
 use node_tables::table_form::{TableForm, TableRecord};
 use node_tables::text_form::{TextForm, shown};
 use node_tables::words::{TruthWords, is_no_value, unwrapped};
+use playbook::models::{ImportedModel, ModelInput, ModelTree};
+use playbook::{Playbook, Tag, TagKind, TagNumber, TagValue};
 use std::collections::{BTreeMap, HashMap};
 use std::io::Cursor;
 

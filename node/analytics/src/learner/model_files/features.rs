@@ -2,7 +2,7 @@
 
 use super::trees::{Encoding, Feature, Node, Split, Test};
 use super::{Categories, TrainedModel};
-use actors::playbook::{Playbook, Tag, TagKind};
+use playbook::{Playbook, Tag, TagKind};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What pandas and scikit-learn call the one-hot column of missing values, after the tag's name.

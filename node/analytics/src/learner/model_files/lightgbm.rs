@@ -2,7 +2,7 @@
 
 use super::trees::{DAMAGED, Node, POINTS_MAX, Split, Test, too_deep, too_large};
 use super::{Categories, FEATURES_MAX, Library, TrainedModel, too_many_features};
-use actors::playbook::models::LEVELS_MAX;
+use playbook::models::LEVELS_MAX;
 use serde_json::Value as Json;
 use std::str::FromStr;
 

@@ -3,7 +3,7 @@
 //! A library splits on the number in a column. What that number is for a customer depends on how the column was made from a tag
 //! ([`Encoding`]), so each split is translated by asking where the library would send each value.
 
-use actors::playbook::models::{LEVELS_MAX, TreePoint};
+use playbook::models::{LEVELS_MAX, TreePoint};
 use std::collections::HashMap;
 
 /// Splits, leaves and listed categories of all trees: with more the model's file exceeds what a playbook may hold.

@@ -2,7 +2,7 @@
 
 use super::trees::{DAMAGED, Node, POINTS_MAX, Split, Test, too_large};
 use super::{Categories, FEATURES_MAX, Library, ReadOptions, TrainedModel, too_many_features};
-use actors::playbook::models::LEVELS_MAX;
+use playbook::models::LEVELS_MAX;
 use serde::Deserialize;
 use serde::de::{Deserializer, Error, IgnoredAny, SeqAccess, Visitor};
 use serde_json::value::RawValue;

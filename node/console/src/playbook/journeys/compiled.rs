@@ -3,9 +3,9 @@
 use super::duration::written;
 use super::steps::END;
 use crate::playbook::inputs::set;
-use actors::playbook::journeys::{Action, Awaits, JourneyStep, LaterStep, StepTarget};
-use actors::playbook::{Journey, Playbook, Rule, TagNumber};
 use node_api::value::to_json;
+use playbook::journeys::{Action, Awaits, JourneyStep, LaterStep, StepTarget};
+use playbook::{Journey, Playbook, Rule, TagNumber};
 use serde_json::{Value as Json, json};
 
 pub(super) fn item(playbook: &Playbook, journey: &Journey) -> Json {

@@ -9,12 +9,12 @@ use crate::playbook::inputs::{Input, Kind, place_name};
 use crate::playbook::message::bubble;
 use crate::ui::{self, Tone};
 use crate::visit::Visit;
-use actors::playbook::{Playbook, TagKind};
 use maud::{Markup, html};
 use node_api::journey::preview::JourneyPreviewAnswer;
 use node_api::plain_words::reason;
 use node_api::playbook_edit::ItemEdit;
 use node_web::access::rights::Right;
+use playbook::{Playbook, TagKind};
 use serde_json::{Value as Json, json};
 
 /// The names of its fields begin with these.
@@ -40,7 +40,7 @@ impl<'a> DryRun<'a> {
         let offers = all.iter().filter_map(|step| playbook.offer(step["offer"].as_str()?));
         let rules = offers.flat_map(|offer| [&offer.eligible, &offer.applicable, &offer.suitable]).flatten();
         let read = Vec::from_iter(rules.flat_map(|rule| rule.reads_tags()));
-        let input = |part: &str, id: &str, label: &str, kind: TagKind, values: &[actors::Name]| {
+        let input = |part: &str, id: &str, label: &str, kind: TagKind, values: &[playbook::Name]| {
             let control = if kind == TagKind::Time { Kind::Date } else { value_kind(kind, values) };
             labelled(&Json::Null, &[part.to_owned(), id.to_owned()], &sentence(label), "", control)
         };

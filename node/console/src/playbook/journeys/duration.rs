@@ -1,7 +1,7 @@
 //! Durations as playbooks write them (`3d`) and as people do (`3 days`).
 
 use super::steps::text;
-use actors::playbook::compile::duration_ms;
+use compiler::compile::duration_ms;
 use serde_json::Value as Json;
 
 const UNITS: [(&str, i64); 5] =

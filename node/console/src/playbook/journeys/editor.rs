@@ -16,13 +16,13 @@ use crate::playbook::{active, inputs, journey_path, working_draft};
 use crate::ui::Header;
 use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
-use actors::playbook::Playbook;
-use actors::playbook::text_message::{BASIC, DOUBLE};
 use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::page_session::PAGES;
+use playbook::Playbook;
+use playbook::text_message::{BASIC, DOUBLE};
 use serde_json::Value as Json;
 
 /// The names of the fields of [`Panel`] begin with these.

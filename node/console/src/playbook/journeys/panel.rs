@@ -8,9 +8,9 @@ use crate::playbook::edit::apply_rule;
 use crate::playbook::inputs::{self, Input, Kind, place_name};
 use crate::rules::RuleField;
 use crate::visit::Visit;
-use actors::playbook::text_message::is_text_message;
-use actors::playbook::{Playbook, Rule, Tag, TagKind};
 use maud::{Markup, html};
+use playbook::text_message::is_text_message;
+use playbook::{Playbook, Rule, Tag, TagKind};
 use serde_json::{Value as Json, json};
 
 /// With more offers than this, the id is typed.
@@ -480,7 +480,7 @@ pub(super) fn tags(playbook: &Playbook) -> Vec<&Tag> {
 }
 
 /// The input for a value of an attribute or of an event's field.
-pub(super) fn value_kind(kind: TagKind, values: &[actors::Name]) -> Kind {
+pub(super) fn value_kind(kind: TagKind, values: &[playbook::Name]) -> Kind {
     match kind {
         TagKind::Int | TagKind::Number => Kind::Number,
         TagKind::Bool => Kind::Flag,

@@ -8,8 +8,8 @@ use crate::formatting::{channel, plain, sentence, unfilled};
 use crate::playbook::inputs::{at, set};
 use crate::rules;
 use crate::visit::Visit;
-use actors::playbook::TagKind;
 use node_api::value::plain_text;
+use playbook::TagKind;
 use serde_json::{Value as Json, json};
 
 /// The compiler's limit.

@@ -4,9 +4,9 @@ use crate::layout::Place;
 use crate::ui::Header;
 use crate::visit::Visit;
 use actix_web::HttpResponse;
-use actors::playbook::{Playbook, Rule};
 use maud::html;
 use node_web::page_session::PAGES;
+use playbook::{Playbook, Rule};
 use serde_json::{Value as Json, json};
 
 const TEMPLATES: [(&str, &str, &str); 4] = [

@@ -8,12 +8,12 @@ use crate::ui::{self, Tone};
 use crate::visit::Visit;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
-use actors::playbook::{Tag, TagKind};
 use maud::{Markup, html};
 use node_api::identity::MatchesAnswer;
 use node_api::import::ImportAnswer;
 use node_api::url::{customer_path, encode};
 use node_web::access::rights::Right;
+use playbook::{Tag, TagKind};
 use serde_json::{Map, json};
 
 /// Attributes that the form of a test customer asks for.

@@ -4,15 +4,15 @@
 //! them all and lets go of everybody else. On a node that has not loaded them, the hold concerns everybody.
 
 use super::{HELD_CUSTOMERS_MAX, HeldPart, HoldError, HoldRegistry, POLL_HOLDS_EVERY, listed};
-use actors::Timestamp;
-use actors::base::held_customers::HeldCustomers;
-use actors::base::hold::Holds;
-use actors::base::timestamp::DAY_MS;
 use node_runtime::jobs::Job;
 use node_runtime::random::random;
 use node_runtime::routing::NodeState;
 use node_runtime::store::kv::Document;
 use node_web::Core;
+use playbook::Timestamp;
+use playbook::base::held_customers::HeldCustomers;
+use playbook::base::hold::Holds;
+use playbook::base::timestamp::DAY_MS;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};

@@ -4,13 +4,13 @@
 //! with the customer. Releases kept both kinds in key-value records; [`move_released`] makes shared rows of those.
 
 use super::token::LinkPurpose;
-use actors::Timestamp;
-use actors::base::customer_id::CustomerId;
-use actors::base::timestamp::DAY_MS;
 use bytes::Buf;
 use node_runtime::jobs::JobResult;
 use node_web::error::Problem;
 use node_web::{Core, customer_rows};
+use playbook::Timestamp;
+use playbook::base::customer_id::CustomerId;
+use playbook::base::timestamp::DAY_MS;
 use ring::digest::{SHA256, digest};
 use serde_json::Value as Json;
 use std::collections::HashMap;

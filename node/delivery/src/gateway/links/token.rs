@@ -3,10 +3,10 @@
 //! A customer's id of digits takes half a byte a digit. The signature is eight bytes: who guesses is slowed by the network alone, and a hit
 //! ends one customer's marketing.
 
-use actors::base::customer_id::CustomerId;
-use actors::command::send_and_retry::OutboundMessage;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
+use engine::command::send_and_retry::OutboundMessage;
 use node_outbound::signature::hmac_sha256;
+use playbook::base::customer_id::CustomerId;
 use subtle::ConstantTimeEq;
 
 /// Bytes of the signature.

@@ -1,13 +1,12 @@
 //! The page on which a customer sees and changes which messages we may send by which channel.
 
 use super::words::Words;
-use actors::base::consent::{ANY_CHANNEL, MARKETING};
-use actors::command::view::CustomerView;
-use actors::customer::consent::Consents;
-use actors::playbook::Playbook;
-use actors::playbook::lawful::needs_consent;
-use actors::{Name, Timestamp};
+use engine::command::view::CustomerView;
+use engine::customer::consent::Consents;
 use maud::{DOCTYPE, Markup, html};
+use playbook::base::consent::{ANY_CHANNEL, MARKETING};
+use playbook::lawful::needs_consent;
+use playbook::{Name, Playbook, Timestamp};
 use std::iter::once;
 
 const STYLE: &str = "body{font:1.1rem/1.5 system-ui,sans-serif;max-width:34rem;margin:2rem auto;padding:0 1rem;color:#1b2330;background:#fff}\

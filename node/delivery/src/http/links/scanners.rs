@@ -41,7 +41,7 @@ impl OpenedLinks {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use actors::base::customer_id::CustomerId;
+    use playbook::base::customer_id::CustomerId;
 
     #[tokio::test(start_paused = true)]
     async fn only_other_links_of_the_same_message_at_the_same_moment_are_a_scan() {

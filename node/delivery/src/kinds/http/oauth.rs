@@ -2,10 +2,10 @@
 
 use super::template::percent_encoded;
 use crate::kinds::Outgoing;
-use actors::Timestamp;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use node_api::value::text_at;
 use node_outbound::http_client::Request;
+use playbook::Timestamp;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 

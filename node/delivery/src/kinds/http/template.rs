@@ -1,11 +1,11 @@
 //! Fills the templates of an HTTP channel. A value is escaped for its place, so it never changes the structure of a request.
 
-use actors::base::customer_id::CustomerId;
-use actors::command::send_and_retry::OutboundMessage;
-use actors::playbook::http_channel::{Escape, Segment, Template};
-use actors::playbook::text_message::{TextMessageLength, text_message};
+use engine::command::send_and_retry::OutboundMessage;
 use node_api::value::{at_path, plain_text};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use playbook::base::customer_id::CustomerId;
+use playbook::http_channel::{Escape, Segment, Template};
+use playbook::text_message::{TextMessageLength, text_message};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 

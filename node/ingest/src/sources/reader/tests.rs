@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::sources::health::SourceHealth;
-use actors::playbook::sources::BrokerAccess;
 use node_runtime::clock;
+use playbook::sources::BrokerAccess;
 use rdkafka::mocking::MockCluster;
 use rdkafka::producer::{BaseRecord, DefaultProducerContext, Producer as _, ThreadedProducer};
 use std::sync::atomic::AtomicUsize;
@@ -19,20 +19,22 @@ struct Customers {
 
 fn context(customers: &Arc<Customers>, store: &Arc<Memory>) -> SourceContext {
     let customers = Arc::clone(customers);
-    let apply = move |events: Vec<(actors::base::customer_id::CustomerId, actors::command::event::Event)>| {
-        let is_away =
-            customers.away_for.fetch_update(Ordering::AcqRel, Ordering::Acquire, |left| left.checked_sub(1));
-        let fate = |(_, event): &(_, actors::command::event::Event)| match event.data.at("n") {
-            _ if is_away.is_ok() => EventFate::Later("nobody is there".to_owned()),
-            Some(actors::Value::Int(n)) => {
-                customers.applied.lock().expect("a list").push(*n);
-                EventFate::Accepted
-            }
-            _ => EventFate::Refused(FieldError::new("bad_event_data", "n is missing")),
+    let apply =
+        move |events: Vec<(playbook::base::customer_id::CustomerId, engine::command::event::Event)>| {
+            let is_away = customers
+                .away_for
+                .fetch_update(Ordering::AcqRel, Ordering::Acquire, |left| left.checked_sub(1));
+            let fate = |(_, event): &(_, engine::command::event::Event)| match event.data.at("n") {
+                _ if is_away.is_ok() => EventFate::Later("nobody is there".to_owned()),
+                Some(playbook::Value::Int(n)) => {
+                    customers.applied.lock().expect("a list").push(*n);
+                    EventFate::Accepted
+                }
+                _ => EventFate::Refused(FieldError::new("bad_event_data", "n is missing")),
+            };
+            let fates: Vec<EventFate> = events.iter().map(fate).collect();
+            Box::pin(std::future::ready(fates)) as futures_util::future::LocalBoxFuture<'static, _>
         };
-        let fates: Vec<EventFate> = events.iter().map(fate).collect();
-        Box::pin(std::future::ready(fates)) as futures_util::future::LocalBoxFuture<'static, _>
-    };
     SourceContext {
         apply: Arc::new(apply),
         store: Arc::clone(store) as _,
@@ -79,13 +81,13 @@ fn a_reader_goes_on_where_the_last_one_stopped() {
         }
         producer.flush(Duration::from_secs(20)).expect("written");
     };
-    let mapping = actors::playbook::sources::RecordMapping {
-        kind: actors::playbook::sources::RecordType::Fixed("t".into()),
+    let mapping = playbook::sources::RecordMapping {
+        kind: playbook::sources::RecordType::Fixed("t".into()),
         customer: None,
         id: None,
         time: None,
         source: None,
-        data: actors::playbook::sources::RecordData::Whole,
+        data: playbook::sources::RecordData::Whole,
     };
     let source = EventSource {
         id: "usage".into(),

@@ -1,10 +1,10 @@
 //! Moves the entries of release 0.1 from its records into rows, and rekeys their pseudonyms.
 
 use super::AuditLog;
-use actors::Timestamp;
-use actors::base::timestamp::DAY_MS;
 use node_api::audit::AuditEntry;
 use node_runtime::store::kv::{Document, Format, unreadable};
+use playbook::Timestamp;
+use playbook::base::timestamp::DAY_MS;
 use storage::StoreError;
 
 /// The record with the names of all nodes that wrote entries, one a line. It is deleted last.

@@ -4,10 +4,10 @@
 //! the slots that have entries, so a quiet year is read in a moment.
 
 use super::AuditFilter;
-use actors::base::timestamp::{DAY_MS, MINUTE_MS};
 use futures_util::future::try_join_all;
 use node_api::audit::AuditEntry;
 use node_runtime::store::kv::unreadable;
+use playbook::base::timestamp::{DAY_MS, MINUTE_MS};
 use std::sync::Arc;
 use storage::{Row, RowRange, Store, StoreError};
 
