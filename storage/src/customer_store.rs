@@ -11,7 +11,8 @@
 //! [`take_over`](CustomerStore::take_over) before it shows what it has read, and to look at its lease after a save and before
 //! it answers.
 
-use crate::{FactRow, Store, StoreFuture};
+use crate::{FactRow, Store, StoreError};
+use async_trait::async_trait;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -163,6 +164,7 @@ pub struct WalkPage {
 }
 
 /// Remembers customers.
+#[async_trait]
 pub trait CustomerStore: Send + Sync {
     /// The same store for calls of bulk loads: they come after calls whose answers somebody waits for. `None`: this store
     /// does not tell them apart.
@@ -171,11 +173,11 @@ pub trait CustomerStore: Send + Sync {
     }
 
     /// Reads the customer, `None` when there is none (never saved, or erased).
-    fn load<'a>(&'a self, customer: &'a CustomerKey) -> StoreFuture<'a, Option<StoredCustomer>>;
+    async fn load(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError>;
 
     /// The same for somebody who writes nothing of the customer: it may be read while its owner writes it.
-    fn load_to_show<'a>(&'a self, customer: &'a CustomerKey) -> StoreFuture<'a, Option<StoredCustomer>> {
-        self.load(customer)
+    async fn load_to_show(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
+        self.load(customer).await
     }
 
     /// Makes one turn durable, all or nothing. When it answers `Ok`, the turn survives the loss of the process and of
@@ -184,81 +186,77 @@ pub trait CustomerStore: Send + Sync {
     /// Errors: [`Fenced`](crate::StoreError::Fenced) when a newer owner has written,
     /// [`Conflict`](crate::StoreError::Conflict) when the stored revision is not `revision - 1`,
     /// [`MaybeApplied`](crate::StoreError::MaybeApplied) when the outcome is unknown.
-    fn save(&self, save: Save) -> StoreFuture<'_, ()>;
+    async fn save(&self, save: Save) -> Result<(), StoreError>;
 
     /// Makes what was read under an older fence this owner's, so that nothing a former owner still has on its way can
     /// change it. Called before anything of `stored` is shown, unless the same turn saves: that takes over as well. A
     /// store that compares has nothing to do.
     ///
     /// Errors: as [`save`](Self::save).
-    fn take_over<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn take_over(
+        &self,
+        customer: &CustomerKey,
         fence: Fence,
-        stored: &'a StoredCustomer,
-    ) -> StoreFuture<'a, ()> {
+        stored: &StoredCustomer,
+    ) -> Result<(), StoreError> {
         let _nothing_to_do = (customer, fence, stored);
-        Box::pin(async { Ok(()) })
+        Ok(())
     }
 
     /// Makes certain what is stored of a customer, as its owner has just read it (`None`: nobody): no earlier write of which nobody knows
     /// what became of it can change it any more. A store that compares has nothing to do.
     ///
     /// Errors: as [`save`](Self::save).
-    fn make_certain<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn make_certain(
+        &self,
+        customer: &CustomerKey,
         fence: Fence,
-        stored: Option<&'a StoredCustomer>,
-    ) -> StoreFuture<'a, ()> {
+        stored: Option<&StoredCustomer>,
+    ) -> Result<(), StoreError> {
         let _nothing_to_do = (customer, fence, stored);
-        Box::pin(async { Ok(()) })
+        Ok(())
     }
 
     /// Puts a customer with its rows as another store had it, at whatever revision, where nobody is. Repeating it changes
     /// nothing. For stores that nobody serves from.
     ///
     /// Errors: [`Conflict`](crate::StoreError::Conflict) when somebody else is there; as [`save`](Self::save).
-    fn restore(&self, save: Save) -> StoreFuture<'_, ()>;
+    async fn restore(&self, save: Save) -> Result<(), StoreError>;
 
     /// Removes the customer and every row of it. The same fencing as [`save`](Self::save): `revision` is the one
     /// the caller read. Afterwards no read finds anything of the customer; a store says itself what may be left in its
     /// files until they are compacted. Erasing a customer that is not there is `Ok` with zero counts. A former owner
     /// can neither bring the customer back nor erase its successor.
-    fn erase<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
-        fence: Fence,
-        revision: u64,
-    ) -> StoreFuture<'a, Erasure>;
+    async fn erase(&self, customer: &CustomerKey, fence: Fence, revision: u64)
+    -> Result<Erasure, StoreError>;
 
     /// The first customers of a range, in token order, at most `rows_max` of them. Reading on after each page's `next` meets
     /// every customer that was there all the time exactly once; one that comes or goes meanwhile may be met or not.
-    fn scan(&self, tokens: TokenRange, rows_max: usize) -> StoreFuture<'_, WalkPage> {
+    async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<WalkPage, StoreError> {
         let _not_by_this_store = (tokens, rows_max);
-        Box::pin(async { Err(crate::StoreError::Unavailable("this store can't be scanned".into())) })
+        Err(StoreError::Unavailable("this store can't be scanned".into()))
     }
 
     /// [`scan`](Self::scan) of all tokens after a place (`None`: from the beginning).
-    fn walk(&self, after: Option<WalkPlace>, rows_max: usize) -> StoreFuture<'_, WalkPage> {
-        self.walk_range(i64::MIN..=i64::MAX, after, rows_max)
+    async fn walk(&self, after: Option<WalkPlace>, rows_max: usize) -> Result<WalkPage, StoreError> {
+        self.walk_range(i64::MIN..=i64::MAX, after, rows_max).await
     }
 
     /// The same within a range.
-    fn walk_range(
+    async fn walk_range(
         &self,
         tokens: TokenRange,
         after: Option<WalkPlace>,
         rows_max: usize,
-    ) -> StoreFuture<'_, WalkPage> {
+    ) -> Result<WalkPage, StoreError> {
         let (first, last) = tokens.into_inner();
         match after.map(|place| place.token()) {
-            None => self.scan(first..=last, rows_max),
-            Some(Some(token)) if token < last => self.scan(first.max(token + 1)..=last, rows_max),
-            Some(Some(_)) => Box::pin(async { Ok(WalkPage { customers: Vec::new(), next: None }) }),
-            Some(None) => Box::pin(async {
-                Err(crate::StoreError::Unavailable("a scan continues from a place that a page named".into()))
-            }),
+            None => self.scan(first..=last, rows_max).await,
+            Some(Some(token)) if token < last => self.scan(first.max(token + 1)..=last, rows_max).await,
+            Some(Some(_)) => Ok(WalkPage { customers: Vec::new(), next: None }),
+            Some(None) => {
+                Err(StoreError::Unavailable("a scan continues from a place that a page named".into()))
+            }
         }
     }
 }

@@ -3,7 +3,8 @@
 //! Rows are written by [`CustomerStore::save`](crate::CustomerStore::save), in the same atomic write as their
 //! customer; here they are only read.
 
-use crate::{ContactRow, CustomerKey, DecisionRow, Forgotten, PlanRow, RowsBefore, StoreFuture};
+use crate::{ContactRow, CustomerKey, DecisionRow, Forgotten, PlanRow, RowsBefore, StoreError};
+use async_trait::async_trait;
 
 /// Which rows to read, newest first.
 #[derive(Clone, Debug)]
@@ -26,31 +27,32 @@ impl Page {
 }
 
 /// Reads a customer's past.
+#[async_trait]
 pub trait DecisionLog: Send + Sync {
     /// Contacts, newest first; equal times by descending id.
-    fn contacts<'a>(&'a self, customer: &'a CustomerKey, page: Page) -> StoreFuture<'a, Vec<ContactRow>>;
+    async fn contacts(&self, customer: &CustomerKey, page: Page) -> Result<Vec<ContactRow>, StoreError>;
 
     /// Decisions as they were saved, newest first, including expired ones that later ones may need. For copying a store.
-    fn stored_decisions<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn stored_decisions(
+        &self,
+        customer: &CustomerKey,
         page: Page,
-    ) -> StoreFuture<'a, Vec<DecisionRow>>;
+    ) -> Result<Vec<DecisionRow>, StoreError>;
 
     /// Decisions, newest first; equal times by descending id. Each body stands alone ([`crate::decision_chain`]).
-    fn decisions<'a>(&'a self, customer: &'a CustomerKey, page: Page) -> StoreFuture<'a, Vec<DecisionRow>>;
+    async fn decisions(&self, customer: &CustomerKey, page: Page) -> Result<Vec<DecisionRow>, StoreError>;
 
     /// One decision of a customer, whose body stands alone.
-    fn decision<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
-        decision_id: &'a str,
-    ) -> StoreFuture<'a, Option<DecisionRow>>;
+    async fn decision(
+        &self,
+        customer: &CustomerKey,
+        decision_id: &str,
+    ) -> Result<Option<DecisionRow>, StoreError>;
 
     /// Entries of the ledger of plans, newest first; equal times by descending id.
-    fn plans<'a>(&'a self, customer: &'a CustomerKey, page: Page) -> StoreFuture<'a, Vec<PlanRow>>;
+    async fn plans(&self, customer: &CustomerKey, page: Page) -> Result<Vec<PlanRow>, StoreError>;
 
     /// Lets go of rows that are past, of all customers: from now on no read of this store finds them, and this step
     /// removes some. Moments earlier than those told before change nothing. Told again after every opening.
-    fn forget(&self, before: RowsBefore) -> StoreFuture<'_, Forgotten>;
+    async fn forget(&self, before: RowsBefore) -> Result<Forgotten, StoreError>;
 }

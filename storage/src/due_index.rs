@@ -3,7 +3,8 @@
 //! A row is written before the save that needs it and removed after what it was for is done, so being woken twice, or for
 //! nothing, has to be harmless. Leaves out what is due: a row names a customer and a key of the customer's own.
 
-use crate::{Fence, StoreFuture};
+use crate::{Fence, StoreError};
+use async_trait::async_trait;
 use std::sync::Arc;
 
 /// Something that is due. The whole row is its name: the same row noted again is one row.
@@ -20,13 +21,14 @@ pub struct DueRow {
 }
 
 /// Remembers what is due.
+#[async_trait]
 pub trait DueIndex: Send + Sync {
     /// Notes rows of one shard.
-    fn put_due(&self, fence: Fence, rows: Vec<DueRow>) -> StoreFuture<'_, ()>;
+    async fn put_due(&self, fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError>;
 
     /// Removes rows of one shard. Those that are not there are no error. A former owner's removal never removes what a later
     /// owner has noted.
-    fn remove_due(&self, fence: Fence, rows: Vec<DueRow>) -> StoreFuture<'_, ()>;
+    async fn remove_due(&self, fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError>;
 
     /// Lets a store remove rows of one shard with a later request that it makes anyway, at the latest when the shard is read. They may
     /// survive a crash. Returns those that the caller has to remove itself.
@@ -35,13 +37,13 @@ pub trait DueIndex: Send + Sync {
     }
 
     /// What is due in a shard before `until_ms`, the oldest first, at most `rows_max`. Fewer than that: there are no more.
-    fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> StoreFuture<'_, Vec<DueRow>>;
+    async fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<DueRow>, StoreError>;
 
     /// All rows of a shard, for a reader that need not own it. [`due`](Self::due) is for the owner, since it may tidy up.
-    fn peek_due(&self, shard: u32) -> StoreFuture<'_, Vec<DueRow>> {
-        self.due(shard, i64::MAX, usize::MAX)
+    async fn peek_due(&self, shard: u32) -> Result<Vec<DueRow>, StoreError> {
+        self.due(shard, i64::MAX, usize::MAX).await
     }
 
     /// The next `limit` shards after `after` that may have rows, in an order of the store's own. An empty page is the end.
-    fn due_shards(&self, after: Option<u32>, limit: usize) -> StoreFuture<'_, Vec<u32>>;
+    async fn due_shards(&self, after: Option<u32>, limit: usize) -> Result<Vec<u32>, StoreError>;
 }

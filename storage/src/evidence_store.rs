@@ -3,34 +3,36 @@
 //! A table is bytes under an id that its author computed from them; it stays as long as decisions are replayed with it. Earlier
 //! releases also stored outcome counts for each shard; those are read once, by the upgrade. Leaves out what is counted.
 
-use crate::{RowRange, Store, StoreError, StoreFuture};
+use crate::{RowRange, Store, StoreError};
+use async_trait::async_trait;
 use std::sync::Arc;
 
 /// The counts of an earlier release are read in this many parts: shard `n` is in part `n % RELEASED_PARTS`.
 pub const RELEASED_PARTS: u32 = 64;
 
 /// Stores frozen tables.
+#[async_trait]
 pub trait EvidenceStore: Send + Sync {
     /// The encoded outcome counts that an earlier release stored for the shards of one part. Use [`released_counts`].
-    fn shard_evidence(&self, _part: u32) -> StoreFuture<'_, Vec<Vec<u8>>> {
-        Box::pin(async { Ok(Vec::new()) })
+    async fn shard_evidence(&self, _part: u32) -> Result<Vec<Vec<u8>>, StoreError> {
+        Ok(Vec::new())
     }
 
     /// Deletes those counts, of all parts.
-    fn delete_shard_evidence(&self) -> StoreFuture<'_, ()> {
-        Box::pin(async { Ok(()) })
+    async fn delete_shard_evidence(&self) -> Result<(), StoreError> {
+        Ok(())
     }
 
     /// Stores a table. Storing the same id again changes nothing.
-    fn put_evidence_table<'a>(&'a self, id: &'a str, body: Arc<[u8]>) -> StoreFuture<'a, ()>;
+    async fn put_evidence_table(&self, id: &str, body: Arc<[u8]>) -> Result<(), StoreError>;
 
     /// The ids of all tables, in no order. Not for serving.
-    fn evidence_tables(&self) -> StoreFuture<'_, Vec<String>>;
+    async fn evidence_tables(&self) -> Result<Vec<String>, StoreError>;
 
     /// Deletes a table that no decision names any more. One that is not there is no error.
-    fn delete_evidence_table<'a>(&'a self, id: &'a str) -> StoreFuture<'a, ()>;
+    async fn delete_evidence_table(&self, id: &str) -> Result<(), StoreError>;
 
-    fn evidence_table<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<Arc<[u8]>>>;
+    async fn evidence_table(&self, id: &str) -> Result<Option<Arc<[u8]>>, StoreError>;
 }
 
 /// The partition that holds one part of an earlier release's counts after a transfer between stores.

@@ -8,7 +8,8 @@
 //! the upkeep of [`SharedLog`].
 
 use crate::shared_log::{LogCluster, SharedLog};
-use crate::{CustomerKey, StoreFuture};
+use crate::{CustomerKey, StoreError};
+use async_trait::async_trait;
 use std::fmt;
 use std::sync::Arc;
 
@@ -121,27 +122,33 @@ impl LogInfo {
 }
 
 /// Remembers what happened.
+#[async_trait]
 pub trait FactLog: Send + Sync {
     /// What follows a place, of `turns_max` turns at most; `None`: from the first that is kept. An empty page: nothing more can be told
     /// by now.
-    fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> StoreFuture<'_, FactPage>;
+    async fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> Result<FactPage, StoreError>;
 
     /// The same in one log. What lies up to a place of a log never changes, but for erasure and expiry.
-    fn facts_of_log(&self, log: u32, after_us: Option<i64>, turns_max: usize) -> StoreFuture<'_, FactPage>;
+    async fn facts_of_log(
+        &self,
+        log: u32,
+        after_us: Option<i64>,
+        turns_max: usize,
+    ) -> Result<FactPage, StoreError>;
 
     /// All logs, by number. What other nodes have done shows within seconds.
-    fn fact_logs(&self) -> StoreFuture<'_, Vec<LogInfo>>;
+    async fn fact_logs(&self) -> Result<Vec<LogInfo>, StoreError>;
 
     /// The facts of one customer before a place, newest first, of `turns_max` turns at most. An empty page is the end.
-    fn facts_of<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn facts_of(
+        &self,
+        customer: &CustomerKey,
         before: Option<FactPlace>,
         turns_max: usize,
-    ) -> StoreFuture<'a, Vec<StoredFacts>>;
+    ) -> Result<Vec<StoredFacts>, StoreError>;
 
     /// Puts facts where another store had them, in the same logs. Repeating it changes nothing. For stores that nobody serves from.
-    fn restore_facts(&self, turns: Vec<StoredFacts>) -> StoreFuture<'_, ()>;
+    async fn restore_facts(&self, turns: Vec<StoredFacts>) -> Result<(), StoreError>;
 
     /// The upkeep of the logs; `None`: this store needs none.
     fn shared_log(&self) -> Option<SharedLog<'_>> {

@@ -8,10 +8,11 @@ use crate::key_value::ChangeListener;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerStore, DecisionLog, DecisionRow, DueIndex, DueRow, Erasure,
     EvidenceStore, FactLog, FactPage, FactPlace, Fence, Forgotten, KeyValueStore, Page, PlanRow, PlaybookRow,
-    PlaybookStore, Record, RecordWrite, RowsBefore, Save, Store, StoreError, StoreFuture, StoredCustomer,
+    PlaybookStore, Record, RecordWrite, RowsBefore, Save, Store, StoreError, StoredCustomer,
     StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore, WalkPage,
 };
 use crate::{Row, RowRange, RowStore};
+use async_trait::async_trait;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Semaphore;
@@ -201,28 +202,30 @@ impl Faulty {
         script.decide.as_mut().map_or(Fault::Pass, |decide| decide(call))
     }
 
-    fn suffer<'a, T: Send + 'a>(&'a self, call: Call<'a>, inner: StoreFuture<'a, T>) -> StoreFuture<'a, T> {
-        Box::pin(async move {
-            match self.fault(&call) {
-                Fault::Pass => inner.await,
-                Fault::FailBefore(error) => Err(error),
-                Fault::ApplyThenUnknown => {
-                    let _unseen = inner.await;
-                    Err(StoreError::MaybeApplied("scripted fault".into()))
-                }
-                Fault::SkipThenUnknown => Err(StoreError::MaybeApplied("scripted fault".into())),
-                Fault::Busy => Err(StoreError::Busy { waiting_max: 0 }),
-                Fault::HoldBefore(gate) => {
-                    gate.pass().await;
-                    inner.await
-                }
-                Fault::HoldAfter(gate) => {
-                    let answer = inner.await;
-                    gate.pass().await;
-                    answer
-                }
+    async fn suffer<T>(
+        &self,
+        call: Call<'_>,
+        inner: impl Future<Output = Result<T, StoreError>>,
+    ) -> Result<T, StoreError> {
+        match self.fault(&call) {
+            Fault::Pass => inner.await,
+            Fault::FailBefore(error) => Err(error),
+            Fault::ApplyThenUnknown => {
+                let _unseen = inner.await;
+                Err(StoreError::MaybeApplied("scripted fault".into()))
             }
-        })
+            Fault::SkipThenUnknown => Err(StoreError::MaybeApplied("scripted fault".into())),
+            Fault::Busy => Err(StoreError::Busy { waiting_max: 0 }),
+            Fault::HoldBefore(gate) => {
+                gate.pass().await;
+                inner.await
+            }
+            Fault::HoldAfter(gate) => {
+                let answer = inner.await;
+                gate.pass().await;
+                answer
+            }
+        }
     }
 }
 
@@ -234,183 +237,189 @@ fn of_all(operation: Operation) -> Call<'static> {
     Call { operation, customer: None, fence: None }
 }
 
+#[async_trait]
 impl CustomerStore for Faulty {
-    fn scan(&self, tokens: TokenRange, rows_max: usize) -> StoreFuture<'_, WalkPage> {
+    async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<WalkPage, StoreError> {
         let call = Call { operation: Operation::Walk, customer: None, fence: None };
         let counted = async move {
             let page = self.inner.scan(tokens, rows_max).await?;
             self.script().rows_scanned += page.customers.len();
             Ok(page)
         };
-        self.suffer(call, Box::pin(counted))
+        self.suffer(call, counted).await
     }
 
-    fn load<'a>(&'a self, customer: &'a CustomerKey) -> StoreFuture<'a, Option<StoredCustomer>> {
-        self.suffer(of(Operation::Load, customer), self.inner.load(customer))
+    async fn load(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
+        self.suffer(of(Operation::Load, customer), self.inner.load(customer)).await
     }
 
-    fn save(&self, save: Save) -> StoreFuture<'_, ()> {
+    async fn save(&self, save: Save) -> Result<(), StoreError> {
         let (customer, fence) = (save.customer.clone(), save.fence);
-        Box::pin(async move {
-            let call = Call { operation: Operation::Save, customer: Some(&customer), fence: Some(fence) };
-            self.suffer(call, self.inner.save(save)).await
-        })
+        let call = Call { operation: Operation::Save, customer: Some(&customer), fence: Some(fence) };
+        self.suffer(call, self.inner.save(save)).await
     }
 
-    fn restore(&self, save: Save) -> StoreFuture<'_, ()> {
+    async fn restore(&self, save: Save) -> Result<(), StoreError> {
         let (customer, fence) = (save.customer.clone(), save.fence);
-        Box::pin(async move {
-            let call = Call { operation: Operation::Restore, customer: Some(&customer), fence: Some(fence) };
-            self.suffer(call, self.inner.restore(save)).await
-        })
+        let call = Call { operation: Operation::Restore, customer: Some(&customer), fence: Some(fence) };
+        self.suffer(call, self.inner.restore(save)).await
     }
 
-    fn take_over<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn take_over(
+        &self,
+        customer: &CustomerKey,
         fence: Fence,
-        stored: &'a StoredCustomer,
-    ) -> StoreFuture<'a, ()> {
+        stored: &StoredCustomer,
+    ) -> Result<(), StoreError> {
         let call = Call { operation: Operation::TakeOver, customer: Some(customer), fence: Some(fence) };
-        self.suffer(call, self.inner.take_over(customer, fence, stored))
+        self.suffer(call, self.inner.take_over(customer, fence, stored)).await
     }
 
-    fn make_certain<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn make_certain(
+        &self,
+        customer: &CustomerKey,
         fence: Fence,
-        stored: Option<&'a StoredCustomer>,
-    ) -> StoreFuture<'a, ()> {
+        stored: Option<&StoredCustomer>,
+    ) -> Result<(), StoreError> {
         let call = Call { operation: Operation::MakeCertain, customer: Some(customer), fence: Some(fence) };
-        self.suffer(call, self.inner.make_certain(customer, fence, stored))
+        self.suffer(call, self.inner.make_certain(customer, fence, stored)).await
     }
 
-    fn erase<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn erase(
+        &self,
+        customer: &CustomerKey,
         fence: Fence,
         revision: u64,
-    ) -> StoreFuture<'a, Erasure> {
+    ) -> Result<Erasure, StoreError> {
         let call = Call { operation: Operation::Erase, customer: Some(customer), fence: Some(fence) };
-        self.suffer(call, self.inner.erase(customer, fence, revision))
+        self.suffer(call, self.inner.erase(customer, fence, revision)).await
     }
 }
 
+#[async_trait]
 impl DecisionLog for Faulty {
-    fn contacts<'a>(&'a self, customer: &'a CustomerKey, page: Page) -> StoreFuture<'a, Vec<ContactRow>> {
-        self.suffer(of(Operation::Contacts, customer), self.inner.contacts(customer, page))
+    async fn contacts(&self, customer: &CustomerKey, page: Page) -> Result<Vec<ContactRow>, StoreError> {
+        self.suffer(of(Operation::Contacts, customer), self.inner.contacts(customer, page)).await
     }
 
-    fn stored_decisions<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn stored_decisions(
+        &self,
+        customer: &CustomerKey,
         page: Page,
-    ) -> StoreFuture<'a, Vec<DecisionRow>> {
-        self.suffer(of(Operation::Decisions, customer), self.inner.stored_decisions(customer, page))
+    ) -> Result<Vec<DecisionRow>, StoreError> {
+        self.suffer(of(Operation::Decisions, customer), self.inner.stored_decisions(customer, page)).await
     }
 
-    fn decisions<'a>(&'a self, customer: &'a CustomerKey, page: Page) -> StoreFuture<'a, Vec<DecisionRow>> {
-        self.suffer(of(Operation::Decisions, customer), self.inner.decisions(customer, page))
+    async fn decisions(&self, customer: &CustomerKey, page: Page) -> Result<Vec<DecisionRow>, StoreError> {
+        self.suffer(of(Operation::Decisions, customer), self.inner.decisions(customer, page)).await
     }
 
-    fn decision<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
-        decision_id: &'a str,
-    ) -> StoreFuture<'a, Option<DecisionRow>> {
-        self.suffer(of(Operation::Decision, customer), self.inner.decision(customer, decision_id))
+    async fn decision(
+        &self,
+        customer: &CustomerKey,
+        decision_id: &str,
+    ) -> Result<Option<DecisionRow>, StoreError> {
+        self.suffer(of(Operation::Decision, customer), self.inner.decision(customer, decision_id)).await
     }
 
-    fn plans<'a>(&'a self, customer: &'a CustomerKey, page: Page) -> StoreFuture<'a, Vec<PlanRow>> {
-        self.suffer(of(Operation::Plans, customer), self.inner.plans(customer, page))
+    async fn plans(&self, customer: &CustomerKey, page: Page) -> Result<Vec<PlanRow>, StoreError> {
+        self.suffer(of(Operation::Plans, customer), self.inner.plans(customer, page)).await
     }
 
-    fn forget(&self, before: RowsBefore) -> StoreFuture<'_, Forgotten> {
-        self.suffer(of_all(Operation::Forget), self.inner.forget(before))
+    async fn forget(&self, before: RowsBefore) -> Result<Forgotten, StoreError> {
+        self.suffer(of_all(Operation::Forget), self.inner.forget(before)).await
     }
 }
 
+#[async_trait]
 impl PlaybookStore for Faulty {
-    fn put_playbook(&self, row: PlaybookRow) -> StoreFuture<'_, ()> {
-        self.suffer(of_all(Operation::PutPlaybook), self.inner.put_playbook(row))
+    async fn put_playbook(&self, row: PlaybookRow) -> Result<(), StoreError> {
+        self.suffer(of_all(Operation::PutPlaybook), self.inner.put_playbook(row)).await
     }
 
-    fn playbook<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<PlaybookRow>> {
-        self.suffer(of_all(Operation::Playbook), self.inner.playbook(id))
+    async fn playbook(&self, id: &str) -> Result<Option<PlaybookRow>, StoreError> {
+        self.suffer(of_all(Operation::Playbook), self.inner.playbook(id)).await
     }
 
-    fn playbooks(&self) -> StoreFuture<'_, Vec<(String, i64)>> {
-        self.suffer(of_all(Operation::Playbooks), self.inner.playbooks())
+    async fn playbooks(&self) -> Result<Vec<(String, i64)>, StoreError> {
+        self.suffer(of_all(Operation::Playbooks), self.inner.playbooks()).await
     }
 
-    fn activate(&self, activation: Activation, noted_count: u64) -> StoreFuture<'_, ()> {
-        self.suffer(of_all(Operation::Activate), self.inner.activate(activation, noted_count))
+    async fn activate(&self, activation: Activation, noted_count: u64) -> Result<(), StoreError> {
+        self.suffer(of_all(Operation::Activate), self.inner.activate(activation, noted_count)).await
     }
 
-    fn activations(&self) -> StoreFuture<'_, Vec<Activation>> {
-        self.suffer(of_all(Operation::Activations), self.inner.activations())
+    async fn activations(&self) -> Result<Vec<Activation>, StoreError> {
+        self.suffer(of_all(Operation::Activations), self.inner.activations()).await
     }
 
-    fn put_dictionary(&self, dictionary: StoredDictionary) -> StoreFuture<'_, ()> {
-        self.suffer(of_all(Operation::PutDictionary), self.inner.put_dictionary(dictionary))
+    async fn put_dictionary(&self, dictionary: StoredDictionary) -> Result<(), StoreError> {
+        self.suffer(of_all(Operation::PutDictionary), self.inner.put_dictionary(dictionary)).await
     }
 
-    fn dictionary(&self) -> StoreFuture<'_, Option<StoredDictionary>> {
-        self.suffer(of_all(Operation::Dictionary), self.inner.dictionary())
+    async fn dictionary(&self) -> Result<Option<StoredDictionary>, StoreError> {
+        self.suffer(of_all(Operation::Dictionary), self.inner.dictionary()).await
     }
 }
 
+#[async_trait]
 impl EvidenceStore for Faulty {
-    fn shard_evidence(&self, part: u32) -> StoreFuture<'_, Vec<Vec<u8>>> {
-        self.suffer(of_all(Operation::ShardEvidence), self.inner.shard_evidence(part))
+    async fn shard_evidence(&self, part: u32) -> Result<Vec<Vec<u8>>, StoreError> {
+        self.suffer(of_all(Operation::ShardEvidence), self.inner.shard_evidence(part)).await
     }
 
-    fn delete_shard_evidence(&self) -> StoreFuture<'_, ()> {
-        self.suffer(of_all(Operation::DeleteShardEvidence), self.inner.delete_shard_evidence())
+    async fn delete_shard_evidence(&self) -> Result<(), StoreError> {
+        self.suffer(of_all(Operation::DeleteShardEvidence), self.inner.delete_shard_evidence()).await
     }
 
-    fn put_evidence_table<'a>(&'a self, id: &'a str, body: Arc<[u8]>) -> StoreFuture<'a, ()> {
-        self.suffer(of_all(Operation::PutEvidenceTable), self.inner.put_evidence_table(id, body))
+    async fn put_evidence_table(&self, id: &str, body: Arc<[u8]>) -> Result<(), StoreError> {
+        self.suffer(of_all(Operation::PutEvidenceTable), self.inner.put_evidence_table(id, body)).await
     }
 
-    fn delete_evidence_table<'a>(&'a self, id: &'a str) -> StoreFuture<'a, ()> {
-        self.suffer(of_all(Operation::DeleteEvidenceTable), self.inner.delete_evidence_table(id))
+    async fn delete_evidence_table(&self, id: &str) -> Result<(), StoreError> {
+        self.suffer(of_all(Operation::DeleteEvidenceTable), self.inner.delete_evidence_table(id)).await
     }
 
-    fn evidence_tables(&self) -> StoreFuture<'_, Vec<String>> {
-        self.suffer(of_all(Operation::EvidenceTables), self.inner.evidence_tables())
+    async fn evidence_tables(&self) -> Result<Vec<String>, StoreError> {
+        self.suffer(of_all(Operation::EvidenceTables), self.inner.evidence_tables()).await
     }
 
-    fn evidence_table<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<Arc<[u8]>>> {
-        self.suffer(of_all(Operation::EvidenceTable), self.inner.evidence_table(id))
+    async fn evidence_table(&self, id: &str) -> Result<Option<Arc<[u8]>>, StoreError> {
+        self.suffer(of_all(Operation::EvidenceTable), self.inner.evidence_table(id)).await
     }
 }
 
+#[async_trait]
 impl FactLog for Faulty {
-    fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> StoreFuture<'_, FactPage> {
-        self.suffer(of_all(Operation::Facts), self.inner.facts(after, turns_max))
+    async fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> Result<FactPage, StoreError> {
+        self.suffer(of_all(Operation::Facts), self.inner.facts(after, turns_max)).await
     }
 
-    fn facts_of<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn facts_of(
+        &self,
+        customer: &CustomerKey,
         before: Option<FactPlace>,
         turns_max: usize,
-    ) -> StoreFuture<'a, Vec<StoredFacts>> {
-        self.suffer(of(Operation::Facts, customer), self.inner.facts_of(customer, before, turns_max))
+    ) -> Result<Vec<StoredFacts>, StoreError> {
+        self.suffer(of(Operation::Facts, customer), self.inner.facts_of(customer, before, turns_max)).await
     }
 
-    fn restore_facts(&self, turns: Vec<StoredFacts>) -> StoreFuture<'_, ()> {
-        self.suffer(of_all(Operation::RestoreFacts), self.inner.restore_facts(turns))
+    async fn restore_facts(&self, turns: Vec<StoredFacts>) -> Result<(), StoreError> {
+        self.suffer(of_all(Operation::RestoreFacts), self.inner.restore_facts(turns)).await
     }
 
-    fn facts_of_log(&self, log: u32, after_us: Option<i64>, turns_max: usize) -> StoreFuture<'_, FactPage> {
-        self.suffer(of_all(Operation::Facts), self.inner.facts_of_log(log, after_us, turns_max))
+    async fn facts_of_log(
+        &self,
+        log: u32,
+        after_us: Option<i64>,
+        turns_max: usize,
+    ) -> Result<FactPage, StoreError> {
+        self.suffer(of_all(Operation::Facts), self.inner.facts_of_log(log, after_us, turns_max)).await
     }
 
     /// Never fails: a shared store answers it from memory.
-    fn fact_logs(&self) -> StoreFuture<'_, Vec<crate::LogInfo>> {
-        self.inner.fact_logs()
+    async fn fact_logs(&self) -> Result<Vec<crate::LogInfo>, StoreError> {
+        self.inner.fact_logs().await
     }
 
     fn shared_log(&self) -> Option<crate::shared_log::SharedLog<'_>> {
@@ -418,23 +427,24 @@ impl FactLog for Faulty {
     }
 }
 
+#[async_trait]
 impl KeyValueStore for Faulty {
-    fn record<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<Record>> {
-        self.suffer(of_all(Operation::Record), self.inner.record(key))
+    async fn record(&self, key: &str) -> Result<Option<Record>, StoreError> {
+        self.suffer(of_all(Operation::Record), self.inner.record(key)).await
     }
 
-    fn write_record<'a>(&'a self, write: RecordWrite<'a>) -> StoreFuture<'a, bool> {
+    async fn write_record(&self, write: RecordWrite<'_>) -> Result<bool, StoreError> {
         let written = self.suffer(of_all(Operation::WriteRecord), self.inner.write_record(write));
-        Box::pin(async move { self.listener.notify(write.key, written.await) })
+        self.listener.notify(write.key, written.await)
     }
 
-    fn scan_keys<'a>(
-        &'a self,
-        prefix: &'a str,
-        after: Option<&'a str>,
+    async fn scan_keys(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
         limit: usize,
-    ) -> StoreFuture<'a, Vec<String>> {
-        self.suffer(of_all(Operation::ScanKeys), self.inner.scan_keys(prefix, after, limit))
+    ) -> Result<Vec<String>, StoreError> {
+        self.suffer(of_all(Operation::ScanKeys), self.inner.scan_keys(prefix, after, limit)).await
     }
 
     fn on_record_change(&self, listener: Box<dyn Fn(&str) + Send + Sync>) {
@@ -442,63 +452,66 @@ impl KeyValueStore for Faulty {
     }
 }
 
+#[async_trait]
 impl DueIndex for Faulty {
-    fn put_due(&self, fence: Fence, rows: Vec<DueRow>) -> StoreFuture<'_, ()> {
+    async fn put_due(&self, fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError> {
         let call = Call { operation: Operation::PutDue, customer: None, fence: Some(fence) };
-        self.suffer(call, self.inner.put_due(fence, rows))
+        self.suffer(call, self.inner.put_due(fence, rows)).await
     }
 
-    fn remove_due(&self, fence: Fence, rows: Vec<DueRow>) -> StoreFuture<'_, ()> {
+    async fn remove_due(&self, fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError> {
         let call = Call { operation: Operation::RemoveDue, customer: None, fence: Some(fence) };
-        self.suffer(call, self.inner.remove_due(fence, rows))
+        self.suffer(call, self.inner.remove_due(fence, rows)).await
     }
 
-    fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> StoreFuture<'_, Vec<DueRow>> {
-        self.suffer(of_all(Operation::Due), self.inner.due(shard, until_ms, rows_max))
+    async fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<DueRow>, StoreError> {
+        self.suffer(of_all(Operation::Due), self.inner.due(shard, until_ms, rows_max)).await
     }
 
-    fn peek_due(&self, shard: u32) -> StoreFuture<'_, Vec<DueRow>> {
-        self.suffer(of_all(Operation::Due), self.inner.peek_due(shard))
+    async fn peek_due(&self, shard: u32) -> Result<Vec<DueRow>, StoreError> {
+        self.suffer(of_all(Operation::Due), self.inner.peek_due(shard)).await
     }
 
-    fn due_shards(&self, after: Option<u32>, limit: usize) -> StoreFuture<'_, Vec<u32>> {
-        self.suffer(of_all(Operation::Due), self.inner.due_shards(after, limit))
+    async fn due_shards(&self, after: Option<u32>, limit: usize) -> Result<Vec<u32>, StoreError> {
+        self.suffer(of_all(Operation::Due), self.inner.due_shards(after, limit)).await
     }
 }
 
+#[async_trait]
 impl TotalStore for Faulty {
-    fn lease_total(&self, lease: TotalLease) -> StoreFuture<'_, u64> {
-        self.suffer(of_all(Operation::LeaseTotal), self.inner.lease_total(lease))
+    async fn lease_total(&self, lease: TotalLease) -> Result<u64, StoreError> {
+        self.suffer(of_all(Operation::LeaseTotal), self.inner.lease_total(lease)).await
     }
 
-    fn give_back_total<'a>(&'a self, name: &'a str, units: u64) -> StoreFuture<'a, ()> {
-        self.suffer(of_all(Operation::GiveBackTotal), self.inner.give_back_total(name, units))
+    async fn give_back_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
+        self.suffer(of_all(Operation::GiveBackTotal), self.inner.give_back_total(name, units)).await
     }
 
-    fn granted_total<'a>(&'a self, name: &'a str) -> StoreFuture<'a, u64> {
-        self.suffer(of_all(Operation::GrantedTotal), self.inner.granted_total(name))
+    async fn granted_total(&self, name: &str) -> Result<u64, StoreError> {
+        self.suffer(of_all(Operation::GrantedTotal), self.inner.granted_total(name)).await
     }
 
-    fn totals(&self) -> StoreFuture<'_, Vec<(String, u64)>> {
-        self.suffer(of_all(Operation::Totals), self.inner.totals())
+    async fn totals(&self) -> Result<Vec<(String, u64)>, StoreError> {
+        self.suffer(of_all(Operation::Totals), self.inner.totals()).await
     }
 }
 
+#[async_trait]
 impl RowStore for Faulty {
-    fn rows<'a>(&'a self, range: RowRange<'a>, now_ms: i64) -> StoreFuture<'a, Vec<Row>> {
-        self.suffer(of_all(Operation::Rows), self.inner.rows(range, now_ms))
+    async fn rows(&self, range: RowRange<'_>, now_ms: i64) -> Result<Vec<Row>, StoreError> {
+        self.suffer(of_all(Operation::Rows), self.inner.rows(range, now_ms)).await
     }
 
-    fn write_rows(&self, rows: Vec<Row>, now_ms: i64) -> StoreFuture<'_, ()> {
-        self.suffer(of_all(Operation::WriteRows), self.inner.write_rows(rows, now_ms))
+    async fn write_rows(&self, rows: Vec<Row>, now_ms: i64) -> Result<(), StoreError> {
+        self.suffer(of_all(Operation::WriteRows), self.inner.write_rows(rows, now_ms)).await
     }
 
-    fn delete_partition<'a>(&'a self, partition: &'a str, version: i64) -> StoreFuture<'a, ()> {
-        self.suffer(of_all(Operation::DeletePartition), self.inner.delete_partition(partition, version))
+    async fn delete_partition(&self, partition: &str, version: i64) -> Result<(), StoreError> {
+        self.suffer(of_all(Operation::DeletePartition), self.inner.delete_partition(partition, version)).await
     }
 
-    fn scan_partitions<'a>(&'a self, after: Option<&'a str>, limit: usize) -> StoreFuture<'a, Vec<String>> {
-        self.suffer(of_all(Operation::ScanPartitions), self.inner.scan_partitions(after, limit))
+    async fn scan_partitions(&self, after: Option<&str>, limit: usize) -> Result<Vec<String>, StoreError> {
+        self.suffer(of_all(Operation::ScanPartitions), self.inner.scan_partitions(after, limit)).await
     }
 }
 

@@ -5,7 +5,8 @@
 //! A key of the form `/collection/name` belongs to a collection, and can be found by a prefix scan. Any other key is found only by
 //! its name; in exchange it has a CQL partition to itself, so its writers never contend with those of other keys.
 
-use crate::{StoreError, StoreFuture};
+use crate::StoreError;
+use async_trait::async_trait;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
@@ -62,52 +63,53 @@ pub struct RecordWrite<'a> {
 }
 
 /// Stores key-value records.
+#[async_trait]
 pub trait KeyValueStore: Send + Sync {
     /// The record under a key. Linearizable: it also settles a write whose outcome was unknown.
-    fn record<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<Record>>;
+    async fn record(&self, key: &str) -> Result<Option<Record>, StoreError>;
 
     /// The same without consensus, for polling. It shows every acknowledged write, and may miss one whose outcome was unknown.
-    fn peek_record<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<Record>> {
-        self.record(key)
+    async fn peek_record(&self, key: &str) -> Result<Option<Record>, StoreError> {
+        self.record(key).await
     }
 
     /// Applies a write if the expected value is stored, and returns whether it did. Of concurrent writers one succeeds.
-    fn write_record<'a>(&'a self, write: RecordWrite<'a>) -> StoreFuture<'a, bool>;
+    async fn write_record(&self, write: RecordWrite<'_>) -> Result<bool, StoreError>;
 
     /// The next `limit` keys with a prefix after the key `after`, in byte order. An empty page is the end.
     ///
     /// The prefix names a collection (`/collection/` or longer); others are refused. Only the empty prefix is allowed too: it reads
     /// the whole table in an order of the store's own, and is not for serving requests.
-    fn scan_keys<'a>(
-        &'a self,
-        prefix: &'a str,
-        after: Option<&'a str>,
+    async fn scan_keys(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
         limit: usize,
-    ) -> StoreFuture<'a, Vec<String>>;
+    ) -> Result<Vec<String>, StoreError>;
 
     /// Sets the one listener of this handle, replacing any other. It is called with the key after each write or delete through
     /// this handle that succeeded or has an unknown outcome. It must not block.
     fn on_record_change(&self, listener: Box<dyn Fn(&str) + Send + Sync>);
 
     /// The value of a record that has no TTL.
-    fn value<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<String>> {
+    async fn value(&self, key: &str) -> Result<Option<String>, StoreError> {
         let record = self.record(key);
-        Box::pin(async { Ok(record.await?.map(|record| record.value)) })
+        Ok(record.await?.map(|record| record.value))
     }
 
     /// [`write_record`](Self::write_record) without a TTL.
-    fn compare_and_set<'a>(
-        &'a self,
-        key: &'a str,
-        expected: Option<&'a str>,
-        value: &'a str,
-    ) -> StoreFuture<'a, bool> {
-        self.write_record(RecordWrite { key, expected, value: Some(value), ttl: None })
+    async fn compare_and_set(
+        &self,
+        key: &str,
+        expected: Option<&str>,
+        value: &str,
+    ) -> Result<bool, StoreError> {
+        self.write_record(RecordWrite { key, expected, value: Some(value), ttl: None }).await
     }
 
     /// Deletes a record if it has this value, and returns whether it did.
-    fn compare_and_delete<'a>(&'a self, key: &'a str, expected: &'a str) -> StoreFuture<'a, bool> {
-        self.write_record(RecordWrite { key, expected: Some(expected), value: None, ttl: None })
+    async fn compare_and_delete(&self, key: &str, expected: &str) -> Result<bool, StoreError> {
+        self.write_record(RecordWrite { key, expected: Some(expected), value: None, ttl: None }).await
     }
 }
 
@@ -132,43 +134,40 @@ pub type Edit<'a> = dyn FnMut(Option<&str>) -> Result<Change, StoreError> + Send
 ///
 /// Errors: those of `edit` and the store; [`MaybeApplied`](StoreError::MaybeApplied) when that read shows a third value;
 /// [`Unavailable`](StoreError::Unavailable) after [`UPDATE_ATTEMPTS_MAX`] attempts.
-pub fn update<'a>(
-    store: &'a dyn KeyValueStore,
-    key: &'a str,
+pub async fn update(
+    store: &dyn KeyValueStore,
+    key: &str,
     ttl: Option<Ttl>,
-    edit: &'a mut Edit<'a>,
-) -> StoreFuture<'a, ()> {
-    Box::pin(async move {
-        for attempt in 0..UPDATE_ATTEMPTS_MAX {
-            if attempt > 1 {
-                tokio::time::sleep(Duration::from_millis(attempt)).await;
-            }
-            let stored = store.record(key).await?;
-            let expected = stored.as_ref().map(|record| &*record.value);
-            let is_expired =
-                stored.as_ref().zip(ttl).is_some_and(|(record, ttl)| record.is_expired(ttl.now_ms));
-            let change = edit(expected.filter(|_| !is_expired))?;
-            let value = match &change {
-                Change::Keep => return Ok(()),
-                Change::Set(value) => Some(&**value),
-                Change::Delete => None,
-            };
-            if value == expected && (value.is_none() || ttl.is_none()) {
-                return Ok(());
-            }
-            match store.write_record(RecordWrite { key, expected, value, ttl }).await {
-                Ok(true) => return Ok(()),
-                Ok(false) => {}
-                Err(unknown @ StoreError::MaybeApplied(_)) => match store.value(key).await {
-                    Ok(found) if found.as_deref() == expected => {}
-                    Ok(found) if found.as_deref() == value => return Ok(()),
-                    _ => return Err(unknown),
-                },
-                Err(error) => return Err(error),
-            }
+    edit: &mut Edit<'_>,
+) -> Result<(), StoreError> {
+    for attempt in 0..UPDATE_ATTEMPTS_MAX {
+        if attempt > 1 {
+            tokio::time::sleep(Duration::from_millis(attempt)).await;
         }
-        Err(StoreError::Unavailable(format!("too many concurrent changes of the record {key:?}; try again")))
-    })
+        let stored = store.record(key).await?;
+        let expected = stored.as_ref().map(|record| &*record.value);
+        let is_expired = stored.as_ref().zip(ttl).is_some_and(|(record, ttl)| record.is_expired(ttl.now_ms));
+        let change = edit(expected.filter(|_| !is_expired))?;
+        let value = match &change {
+            Change::Keep => return Ok(()),
+            Change::Set(value) => Some(&**value),
+            Change::Delete => None,
+        };
+        if value == expected && (value.is_none() || ttl.is_none()) {
+            return Ok(());
+        }
+        match store.write_record(RecordWrite { key, expected, value, ttl }).await {
+            Ok(true) => return Ok(()),
+            Ok(false) => {}
+            Err(unknown @ StoreError::MaybeApplied(_)) => match store.value(key).await {
+                Ok(found) if found.as_deref() == expected => {}
+                Ok(found) if found.as_deref() == value => return Ok(()),
+                _ => return Err(unknown),
+            },
+            Err(error) => return Err(error),
+        }
+    }
+    Err(StoreError::Unavailable(format!("too many concurrent changes of the record {key:?}; try again")))
 }
 
 /// All pages of [`KeyValueStore::scan_keys`].

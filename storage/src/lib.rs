@@ -53,11 +53,6 @@ pub use row_store::{Row, RowRange, RowStore, Versions, customer_partition};
 pub use scylla::Scylla;
 pub use total_store::{TOTAL_KEPT_MS, TotalLease, TotalStore, grantable};
 
-use std::pin::Pin;
-
-/// What a store's methods return: stores are used behind `dyn`, so their futures are boxed.
-pub type StoreFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send + 'a>>;
-
 /// Everything a node needs from its store.
 pub trait Store:
     CustomerStore

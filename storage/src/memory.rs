@@ -11,11 +11,11 @@ use crate::retention::Horizon;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerStore, DecisionLog, DecisionRow, DueIndex, DueRow, Erasure,
     EvidenceStore, FactLog, FactPage, FactPlace, FactRow, Fence, Forgotten, KeyValueStore, LogInfo, Page,
-    PlanRow, PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, StoreError, StoreFuture,
-    StoredCustomer, StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore, WalkPage, WalkPlace,
-    grantable,
+    PlanRow, PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, StoreError, StoredCustomer,
+    StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore, WalkPage, WalkPlace, grantable,
 };
 use crate::{Row, RowRange, RowStore};
+use async_trait::async_trait;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -230,273 +230,250 @@ fn token_of(customer: &CustomerKey) -> (i64, Arc<str>) {
     (xxhash_rust::xxh3::xxh3_64(customer.id.as_bytes()) as i64, Arc::clone(&customer.id))
 }
 
+#[async_trait]
 impl CustomerStore for Memory {
-    fn scan(&self, tokens: TokenRange, rows_max: usize) -> StoreFuture<'_, WalkPage> {
-        Box::pin(async move {
-            let tables = self.tables();
-            let rows = tables.tokens.range((*tokens.start(), Arc::from(""))..);
-            let rows: Vec<_> = rows.take_while(|(token, _)| tokens.contains(token)).take(rows_max).collect();
-            let last = rows.last().filter(|_| rows.len() == rows_max);
-            let next = last.map(|(token, _)| WalkPlace(token.to_string()));
-            let customers = rows.iter().map(|(_, id)| (Arc::clone(id), tables.customers[id].stored.clone()));
-            Ok(WalkPage { customers: customers.collect(), next })
-        })
+    async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<WalkPage, StoreError> {
+        let tables = self.tables();
+        let rows = tables.tokens.range((*tokens.start(), Arc::from(""))..);
+        let rows: Vec<_> = rows.take_while(|(token, _)| tokens.contains(token)).take(rows_max).collect();
+        let last = rows.last().filter(|_| rows.len() == rows_max);
+        let next = last.map(|(token, _)| WalkPlace(token.to_string()));
+        let customers = rows.iter().map(|(_, id)| (Arc::clone(id), tables.customers[id].stored.clone()));
+        Ok(WalkPage { customers: customers.collect(), next })
     }
 
-    fn load<'a>(&'a self, customer: &'a CustomerKey) -> StoreFuture<'a, Option<StoredCustomer>> {
-        Box::pin(async { Ok(self.tables().customers.get(&customer.id).map(|kept| kept.stored.clone())) })
+    async fn load(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
+        Ok(self.tables().customers.get(&customer.id).map(|kept| kept.stored.clone()))
     }
 
-    fn save(&self, save: Save) -> StoreFuture<'_, ()> {
-        Box::pin(async { self.tables().save(save) })
+    async fn save(&self, save: Save) -> Result<(), StoreError> {
+        self.tables().save(save)
     }
 
-    fn restore(&self, save: Save) -> StoreFuture<'_, ()> {
-        Box::pin(async { self.tables().restore(save) })
+    async fn restore(&self, save: Save) -> Result<(), StoreError> {
+        self.tables().restore(save)
     }
 
-    fn erase<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn erase(
+        &self,
+        customer: &CustomerKey,
         fence: Fence,
         revision: u64,
-    ) -> StoreFuture<'a, Erasure> {
-        Box::pin(async move { self.tables().erase(customer, fence, revision) })
+    ) -> Result<Erasure, StoreError> {
+        self.tables().erase(customer, fence, revision)
     }
 }
 
+#[async_trait]
 impl DecisionLog for Memory {
-    fn contacts<'a>(&'a self, customer: &'a CustomerKey, page: Page) -> StoreFuture<'a, Vec<ContactRow>> {
-        Box::pin(async move {
-            let tables = self.tables();
-            Ok(tables.customers.get(&customer.id).map_or(Vec::new(), |c| {
-                page_of(&c.contacts, &page.since(self.horizon.now().contacts_ms), contact_row)
-            }))
-        })
+    async fn contacts(&self, customer: &CustomerKey, page: Page) -> Result<Vec<ContactRow>, StoreError> {
+        let tables = self.tables();
+        Ok(tables.customers.get(&customer.id).map_or(Vec::new(), |c| {
+            page_of(&c.contacts, &page.since(self.horizon.now().contacts_ms), contact_row)
+        }))
     }
 
-    fn decisions<'a>(&'a self, customer: &'a CustomerKey, page: Page) -> StoreFuture<'a, Vec<DecisionRow>> {
-        Box::pin(decision_chain::read_page(self, customer, page.since(self.horizon.now().decisions_ms)))
+    async fn decisions(&self, customer: &CustomerKey, page: Page) -> Result<Vec<DecisionRow>, StoreError> {
+        decision_chain::read_page(self, customer, page.since(self.horizon.now().decisions_ms)).await
     }
 
-    fn stored_decisions<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn stored_decisions(
+        &self,
+        customer: &CustomerKey,
         page: Page,
-    ) -> StoreFuture<'a, Vec<DecisionRow>> {
-        Box::pin(async move {
-            let tables = self.tables();
-            Ok(tables.customers.get(&customer.id).map_or(Vec::new(), |c| {
-                page_of(&c.decisions, &page.since(self.horizon.now().stored_decisions_ms()), decision_row)
-            }))
-        })
+    ) -> Result<Vec<DecisionRow>, StoreError> {
+        let tables = self.tables();
+        Ok(tables.customers.get(&customer.id).map_or(Vec::new(), |c| {
+            page_of(&c.decisions, &page.since(self.horizon.now().stored_decisions_ms()), decision_row)
+        }))
     }
 
-    fn decision<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
-        decision_id: &'a str,
-    ) -> StoreFuture<'a, Option<DecisionRow>> {
-        Box::pin(async move {
-            let found = self.tables().customers.get(&customer.id).and_then(|kept| {
-                let before_ms = self.horizon.now().decisions_ms;
-                let rows = kept.decisions.iter();
-                let found = rows.rev().find(|((at_ms, id), _)| id == decision_id && *at_ms >= before_ms);
-                found.map(|((at_ms, id), body)| decision_row(*at_ms, id, body))
-            });
-            Ok(decision_chain::complete(self, customer, Vec::from_iter(found)).await?.pop())
-        })
+    async fn decision(
+        &self,
+        customer: &CustomerKey,
+        decision_id: &str,
+    ) -> Result<Option<DecisionRow>, StoreError> {
+        let found = self.tables().customers.get(&customer.id).and_then(|kept| {
+            let before_ms = self.horizon.now().decisions_ms;
+            let rows = kept.decisions.iter();
+            let found = rows.rev().find(|((at_ms, id), _)| id == decision_id && *at_ms >= before_ms);
+            found.map(|((at_ms, id), body)| decision_row(*at_ms, id, body))
+        });
+        Ok(decision_chain::complete(self, customer, Vec::from_iter(found)).await?.pop())
     }
 
-    fn plans<'a>(&'a self, customer: &'a CustomerKey, page: Page) -> StoreFuture<'a, Vec<PlanRow>> {
-        Box::pin(async move {
-            let tables = self.tables();
-            let kept = tables.customers.get(&customer.id);
-            let page = page.since(self.horizon.now().plans_ms);
-            Ok(kept.map_or(Vec::new(), |kept| page_of(&kept.plans, &page, plan_row)))
-        })
+    async fn plans(&self, customer: &CustomerKey, page: Page) -> Result<Vec<PlanRow>, StoreError> {
+        let tables = self.tables();
+        let kept = tables.customers.get(&customer.id);
+        let page = page.since(self.horizon.now().plans_ms);
+        Ok(kept.map_or(Vec::new(), |kept| page_of(&kept.plans, &page, plan_row)))
     }
 
-    fn forget(&self, before: RowsBefore) -> StoreFuture<'_, Forgotten> {
-        Box::pin(async move {
-            let before = self.horizon.raise(before);
-            let mut tables = self.tables();
-            tables.records.retain(|_, record| !record.is_expired(before.records_ms));
-            tables.rows.retain(|_, rows| {
-                rows.retain(|_, row| !row.is_expired(before.records_ms));
-                !rows.is_empty()
-            });
-            let ended_by_ms = before.records_ms.saturating_sub(crate::TOTAL_KEPT_MS);
-            let is_kept =
-                |name: &str| crate::total_store::window_end_ms(name).is_none_or(|ms| ms > ended_by_ms);
-            tables.totals.retain(|name, _| is_kept(name));
-            let mut forgotten =
-                Forgotten { facts: tables.remove_facts(before.facts_ms), ..Forgotten::default() };
-            for customer in tables.customers.values_mut() {
-                forgotten.contacts += remove_before(&mut customer.contacts, before.contacts_ms);
-                forgotten.decisions += remove_before(&mut customer.decisions, before.stored_decisions_ms());
-                forgotten.plans += remove_before(&mut customer.plans, before.plans_ms);
-            }
-            Ok(forgotten)
-        })
+    async fn forget(&self, before: RowsBefore) -> Result<Forgotten, StoreError> {
+        let before = self.horizon.raise(before);
+        let mut tables = self.tables();
+        tables.records.retain(|_, record| !record.is_expired(before.records_ms));
+        tables.rows.retain(|_, rows| {
+            rows.retain(|_, row| !row.is_expired(before.records_ms));
+            !rows.is_empty()
+        });
+        let ended_by_ms = before.records_ms.saturating_sub(crate::TOTAL_KEPT_MS);
+        let is_kept = |name: &str| crate::total_store::window_end_ms(name).is_none_or(|ms| ms > ended_by_ms);
+        tables.totals.retain(|name, _| is_kept(name));
+        let mut forgotten = Forgotten { facts: tables.remove_facts(before.facts_ms), ..Forgotten::default() };
+        for customer in tables.customers.values_mut() {
+            forgotten.contacts += remove_before(&mut customer.contacts, before.contacts_ms);
+            forgotten.decisions += remove_before(&mut customer.decisions, before.stored_decisions_ms());
+            forgotten.plans += remove_before(&mut customer.plans, before.plans_ms);
+        }
+        Ok(forgotten)
     }
 }
 
+#[async_trait]
 impl PlaybookStore for Memory {
-    fn put_playbook(&self, row: PlaybookRow) -> StoreFuture<'_, ()> {
-        Box::pin(async {
-            self.tables().playbooks.entry(row.id.clone()).or_insert(row);
-            Ok(())
-        })
+    async fn put_playbook(&self, row: PlaybookRow) -> Result<(), StoreError> {
+        self.tables().playbooks.entry(row.id.clone()).or_insert(row);
+        Ok(())
     }
 
-    fn playbook<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<PlaybookRow>> {
-        Box::pin(async move { Ok(self.tables().playbooks.get(id).cloned()) })
+    async fn playbook(&self, id: &str) -> Result<Option<PlaybookRow>, StoreError> {
+        Ok(self.tables().playbooks.get(id).cloned())
     }
 
-    fn playbooks(&self) -> StoreFuture<'_, Vec<(String, i64)>> {
-        Box::pin(async {
-            let tables = self.tables();
-            let mut all: Vec<_> =
-                tables.playbooks.values().map(|row| (row.id.clone(), row.stored_at_ms)).collect();
-            all.sort_by(|a, b| (a.1, &a.0).cmp(&(b.1, &b.0)));
-            Ok(all)
-        })
+    async fn playbooks(&self) -> Result<Vec<(String, i64)>, StoreError> {
+        let tables = self.tables();
+        let mut all: Vec<_> =
+            tables.playbooks.values().map(|row| (row.id.clone(), row.stored_at_ms)).collect();
+        all.sort_by(|a, b| (a.1, &a.0).cmp(&(b.1, &b.0)));
+        Ok(all)
     }
 
-    fn activate(&self, activation: Activation, noted_count: u64) -> StoreFuture<'_, ()> {
-        Box::pin(async move {
-            let mut tables = self.tables();
-            if !tables.playbooks.contains_key(&activation.playbook_id) {
-                return Err(StoreError::Unavailable("only a stored playbook can become active".into()));
-            }
-            admit_activation(tables.activations.len() as u64, noted_count)?;
-            tables.activations.push(activation);
-            Ok(())
-        })
+    async fn activate(&self, activation: Activation, noted_count: u64) -> Result<(), StoreError> {
+        let mut tables = self.tables();
+        if !tables.playbooks.contains_key(&activation.playbook_id) {
+            return Err(StoreError::Unavailable("only a stored playbook can become active".into()));
+        }
+        admit_activation(tables.activations.len() as u64, noted_count)?;
+        tables.activations.push(activation);
+        Ok(())
     }
 
-    fn activations(&self) -> StoreFuture<'_, Vec<Activation>> {
-        Box::pin(async { Ok(self.tables().activations.clone()) })
+    async fn activations(&self) -> Result<Vec<Activation>, StoreError> {
+        Ok(self.tables().activations.clone())
     }
 
-    fn put_dictionary(&self, dictionary: StoredDictionary) -> StoreFuture<'_, ()> {
-        Box::pin(async { self.tables().put_dictionary(dictionary) })
+    async fn put_dictionary(&self, dictionary: StoredDictionary) -> Result<(), StoreError> {
+        self.tables().put_dictionary(dictionary)
     }
 
-    fn dictionary(&self) -> StoreFuture<'_, Option<StoredDictionary>> {
-        Box::pin(async { Ok(self.tables().dictionary.clone()) })
+    async fn dictionary(&self) -> Result<Option<StoredDictionary>, StoreError> {
+        Ok(self.tables().dictionary.clone())
     }
 }
 
+#[async_trait]
 impl EvidenceStore for Memory {
-    fn put_evidence_table<'a>(&'a self, id: &'a str, body: Arc<[u8]>) -> StoreFuture<'a, ()> {
-        Box::pin(async move {
-            self.tables().evidence_tables.entry(id.to_owned()).or_insert(body);
-            Ok(())
-        })
+    async fn put_evidence_table(&self, id: &str, body: Arc<[u8]>) -> Result<(), StoreError> {
+        self.tables().evidence_tables.entry(id.to_owned()).or_insert(body);
+        Ok(())
     }
 
-    fn delete_evidence_table<'a>(&'a self, id: &'a str) -> StoreFuture<'a, ()> {
-        Box::pin(async move {
-            self.tables().evidence_tables.remove(id);
-            Ok(())
-        })
+    async fn delete_evidence_table(&self, id: &str) -> Result<(), StoreError> {
+        self.tables().evidence_tables.remove(id);
+        Ok(())
     }
 
-    fn evidence_tables(&self) -> StoreFuture<'_, Vec<String>> {
-        Box::pin(async { Ok(self.tables().evidence_tables.keys().cloned().collect()) })
+    async fn evidence_tables(&self) -> Result<Vec<String>, StoreError> {
+        Ok(self.tables().evidence_tables.keys().cloned().collect())
     }
 
-    fn evidence_table<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<Arc<[u8]>>> {
-        Box::pin(async move { Ok(self.tables().evidence_tables.get(id).cloned()) })
+    async fn evidence_table(&self, id: &str) -> Result<Option<Arc<[u8]>>, StoreError> {
+        Ok(self.tables().evidence_tables.get(id).cloned())
     }
 }
 
+#[async_trait]
 impl FactLog for Memory {
-    fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> StoreFuture<'_, FactPage> {
-        Box::pin(async move { Ok(self.tables().facts(None, after, self.horizon.now().facts_ms, turns_max)) })
+    async fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> Result<FactPage, StoreError> {
+        Ok(self.tables().facts(None, after, self.horizon.now().facts_ms, turns_max))
     }
 
-    fn facts_of_log(&self, log: u32, after_us: Option<i64>, turns_max: usize) -> StoreFuture<'_, FactPage> {
+    async fn facts_of_log(
+        &self,
+        log: u32,
+        after_us: Option<i64>,
+        turns_max: usize,
+    ) -> Result<FactPage, StoreError> {
         let after = after_us.map(|at_us| FactPlace { at_us, log });
-        Box::pin(
-            async move { Ok(self.tables().facts(Some(log), after, self.horizon.now().facts_ms, turns_max)) },
-        )
+        Ok(self.tables().facts(Some(log), after, self.horizon.now().facts_ms, turns_max))
     }
 
-    fn fact_logs(&self) -> StoreFuture<'_, Vec<LogInfo>> {
+    async fn fact_logs(&self) -> Result<Vec<LogInfo>, StoreError> {
         let mut logs = self.tables().fact_logs.clone();
         logs.entry(0).or_default();
         let logs = logs.into_iter().map(|(log, last_us)| LogInfo { log, last_us, ..LogInfo::default() });
-        Box::pin(async { Ok(logs.collect()) })
+        Ok(logs.collect())
     }
 
-    fn facts_of<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn facts_of(
+        &self,
+        customer: &CustomerKey,
         before: Option<FactPlace>,
         turns_max: usize,
-    ) -> StoreFuture<'a, Vec<StoredFacts>> {
-        Box::pin(async move {
-            let horizon_us = self.horizon.now().facts_ms.saturating_mul(1000);
-            let tables = self.tables();
-            let earlier = tables.facts.range(..before.unwrap_or(FactPlace { at_us: i64::MAX, log: 0 })).rev();
-            let kept = earlier.map(|(_, turn)| turn).take_while(|turn| turn.place.at_us >= horizon_us);
-            Ok(kept
-                .filter(|turn| turn.customer.as_ref() == Some(&customer.id))
-                .take(turns_max)
-                .cloned()
-                .collect())
-        })
+    ) -> Result<Vec<StoredFacts>, StoreError> {
+        let horizon_us = self.horizon.now().facts_ms.saturating_mul(1000);
+        let tables = self.tables();
+        let earlier = tables.facts.range(..before.unwrap_or(FactPlace { at_us: i64::MAX, log: 0 })).rev();
+        let kept = earlier.map(|(_, turn)| turn).take_while(|turn| turn.place.at_us >= horizon_us);
+        Ok(kept
+            .filter(|turn| turn.customer.as_ref() == Some(&customer.id))
+            .take(turns_max)
+            .cloned()
+            .collect())
     }
 
-    fn restore_facts(&self, turns: Vec<StoredFacts>) -> StoreFuture<'_, ()> {
-        Box::pin(async {
-            let mut tables = self.tables();
-            for turn in turns {
-                tables.put_facts(turn);
-            }
-            Ok(())
-        })
+    async fn restore_facts(&self, turns: Vec<StoredFacts>) -> Result<(), StoreError> {
+        let mut tables = self.tables();
+        for turn in turns {
+            tables.put_facts(turn);
+        }
+        Ok(())
     }
 }
 
+#[async_trait]
 impl KeyValueStore for Memory {
-    fn record<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<Record>> {
-        Box::pin(async move { Ok(self.tables().records.get(key).cloned()) })
+    async fn record(&self, key: &str) -> Result<Option<Record>, StoreError> {
+        Ok(self.tables().records.get(key).cloned())
     }
 
-    fn write_record<'a>(&'a self, write: RecordWrite<'a>) -> StoreFuture<'a, bool> {
-        Box::pin(async move {
-            let RecordWrite { key, expected, value, ttl } = write;
-            let mut tables = self.tables();
-            if tables.records.get(key).map(|record| &*record.value) != expected {
-                return Ok(false);
+    async fn write_record(&self, write: RecordWrite<'_>) -> Result<bool, StoreError> {
+        let RecordWrite { key, expected, value, ttl } = write;
+        let mut tables = self.tables();
+        if tables.records.get(key).map(|record| &*record.value) != expected {
+            return Ok(false);
+        }
+        let expires_at_ms = ttl.map(|ttl| ttl.expires_at_ms());
+        match value {
+            Some(value) => {
+                tables.records.insert(key.to_owned(), Record { value: value.to_owned(), expires_at_ms })
             }
-            let expires_at_ms = ttl.map(|ttl| ttl.expires_at_ms());
-            match value {
-                Some(value) => {
-                    tables.records.insert(key.to_owned(), Record { value: value.to_owned(), expires_at_ms })
-                }
-                None => tables.records.remove(key),
-            };
-            drop(tables);
-            self.listener.notify(key, Ok(true))
-        })
+            None => tables.records.remove(key),
+        };
+        drop(tables);
+        self.listener.notify(key, Ok(true))
     }
 
-    fn scan_keys<'a>(
-        &'a self,
-        prefix: &'a str,
-        after: Option<&'a str>,
+    async fn scan_keys(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
         limit: usize,
-    ) -> StoreFuture<'a, Vec<String>> {
-        Box::pin(async move {
-            let tables = self.tables();
-            let keys = tables.records.range(scan_start(prefix, after)?..).map(|(key, _)| key);
-            Ok(keys.take_while(|key| key.starts_with(prefix)).take(limit).cloned().collect())
-        })
+    ) -> Result<Vec<String>, StoreError> {
+        let tables = self.tables();
+        let keys = tables.records.range(scan_start(prefix, after)?..).map(|(key, _)| key);
+        Ok(keys.take_while(|key| key.starts_with(prefix)).take(limit).cloned().collect())
     }
 
     fn on_record_change(&self, listener: Box<dyn Fn(&str) + Send + Sync>) {
@@ -504,120 +481,100 @@ impl KeyValueStore for Memory {
     }
 }
 
+#[async_trait]
 impl DueIndex for Memory {
-    fn put_due(&self, _fence: Fence, rows: Vec<DueRow>) -> StoreFuture<'_, ()> {
-        Box::pin(async {
-            self.tables().due.extend(rows);
-            Ok(())
-        })
+    async fn put_due(&self, _fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError> {
+        self.tables().due.extend(rows);
+        Ok(())
     }
 
-    fn remove_due(&self, _fence: Fence, rows: Vec<DueRow>) -> StoreFuture<'_, ()> {
-        Box::pin(async move {
-            let mut tables = self.tables();
-            for row in &rows {
-                tables.due.remove(row);
-            }
-            Ok(())
-        })
+    async fn remove_due(&self, _fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError> {
+        let mut tables = self.tables();
+        for row in &rows {
+            tables.due.remove(row);
+        }
+        Ok(())
     }
 
-    fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> StoreFuture<'_, Vec<DueRow>> {
-        Box::pin(async move {
-            let tables = self.tables();
-            let due = tables.due.iter().filter(|row| row.shard == shard && row.at_ms < until_ms);
-            Ok(due.take(rows_max).cloned().collect())
-        })
+    async fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<DueRow>, StoreError> {
+        let tables = self.tables();
+        let due = tables.due.iter().filter(|row| row.shard == shard && row.at_ms < until_ms);
+        Ok(due.take(rows_max).cloned().collect())
     }
 
-    fn due_shards(&self, after: Option<u32>, limit: usize) -> StoreFuture<'_, Vec<u32>> {
-        Box::pin(async move {
-            let shards: BTreeSet<u32> = self.tables().due.iter().map(|row| row.shard).collect();
-            Ok(shards.into_iter().filter(|shard| Some(*shard) > after).take(limit).collect())
-        })
+    async fn due_shards(&self, after: Option<u32>, limit: usize) -> Result<Vec<u32>, StoreError> {
+        let shards: BTreeSet<u32> = self.tables().due.iter().map(|row| row.shard).collect();
+        Ok(shards.into_iter().filter(|shard| Some(*shard) > after).take(limit).collect())
     }
 }
 
+#[async_trait]
 impl TotalStore for Memory {
-    fn lease_total(&self, lease: TotalLease) -> StoreFuture<'_, u64> {
-        Box::pin(async move {
-            let mut tables = self.tables();
-            let granted = tables.totals.entry(lease.name.clone()).or_default();
-            let units = grantable(*granted, &lease);
-            *granted += units;
-            Ok(units)
-        })
+    async fn lease_total(&self, lease: TotalLease) -> Result<u64, StoreError> {
+        let mut tables = self.tables();
+        let granted = tables.totals.entry(lease.name.clone()).or_default();
+        let units = grantable(*granted, &lease);
+        *granted += units;
+        Ok(units)
     }
 
-    fn give_back_total<'a>(&'a self, name: &'a str, units: u64) -> StoreFuture<'a, ()> {
-        Box::pin(async move {
-            if let Some(granted) = self.tables().totals.get_mut(name) {
-                *granted = granted.saturating_sub(units);
-            }
-            Ok(())
-        })
+    async fn give_back_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
+        if let Some(granted) = self.tables().totals.get_mut(name) {
+            *granted = granted.saturating_sub(units);
+        }
+        Ok(())
     }
 
-    fn granted_total<'a>(&'a self, name: &'a str) -> StoreFuture<'a, u64> {
-        Box::pin(async move { Ok(self.tables().totals.get(name).copied().unwrap_or(0)) })
+    async fn granted_total(&self, name: &str) -> Result<u64, StoreError> {
+        Ok(self.tables().totals.get(name).copied().unwrap_or(0))
     }
 
-    fn totals(&self) -> StoreFuture<'_, Vec<(String, u64)>> {
-        Box::pin(async {
-            let tables = self.tables();
-            let mut all: Vec<_> =
-                tables.totals.iter().map(|(name, granted)| (name.clone(), *granted)).collect();
-            all.sort_unstable();
-            Ok(all)
-        })
+    async fn totals(&self) -> Result<Vec<(String, u64)>, StoreError> {
+        let tables = self.tables();
+        let mut all: Vec<_> = tables.totals.iter().map(|(name, granted)| (name.clone(), *granted)).collect();
+        all.sort_unstable();
+        Ok(all)
     }
 }
 
+#[async_trait]
 impl RowStore for Memory {
-    fn rows<'a>(&'a self, range: RowRange<'a>, now_ms: i64) -> StoreFuture<'a, Vec<Row>> {
-        Box::pin(async move {
-            let (tables, (start, end)) = (self.tables(), range.bounds());
-            let Some(partition) = tables.rows.get(range.partition).filter(|_| start < end) else {
-                return Ok(Vec::new());
+    async fn rows(&self, range: RowRange<'_>, now_ms: i64) -> Result<Vec<Row>, StoreError> {
+        let (tables, (start, end)) = (self.tables(), range.bounds());
+        let Some(partition) = tables.rows.get(range.partition).filter(|_| start < end) else {
+            return Ok(Vec::new());
+        };
+        let live = partition.range(start..end).map(|(_, row)| row).filter(|row| !row.is_expired(now_ms));
+        Ok(match range.descending {
+            true => live.rev().take(range.limit).cloned().collect(),
+            false => live.take(range.limit).cloned().collect(),
+        })
+    }
+
+    async fn write_rows(&self, rows: Vec<Row>, _: i64) -> Result<(), StoreError> {
+        let mut tables = self.tables();
+        for row in rows {
+            let stored = tables.rows.entry(row.partition.clone()).or_default();
+            match stored.get(&row.key) {
+                Some(newer) if newer.version > row.version => None,
+                _ if row.value.is_empty() => stored.remove(&row.key),
+                _ => stored.insert(row.key.clone(), row),
             };
-            let live = partition.range(start..end).map(|(_, row)| row).filter(|row| !row.is_expired(now_ms));
-            Ok(match range.descending {
-                true => live.rev().take(range.limit).cloned().collect(),
-                false => live.take(range.limit).cloned().collect(),
-            })
-        })
+        }
+        Ok(())
     }
 
-    fn write_rows(&self, rows: Vec<Row>, _: i64) -> StoreFuture<'_, ()> {
-        Box::pin(async move {
-            let mut tables = self.tables();
-            for row in rows {
-                let stored = tables.rows.entry(row.partition.clone()).or_default();
-                match stored.get(&row.key) {
-                    Some(newer) if newer.version > row.version => None,
-                    _ if row.value.is_empty() => stored.remove(&row.key),
-                    _ => stored.insert(row.key.clone(), row),
-                };
-            }
-            Ok(())
-        })
+    async fn delete_partition(&self, partition: &str, version: i64) -> Result<(), StoreError> {
+        if let Some(rows) = self.tables().rows.get_mut(partition) {
+            rows.retain(|_, row| row.version > version);
+        }
+        Ok(())
     }
 
-    fn delete_partition<'a>(&'a self, partition: &'a str, version: i64) -> StoreFuture<'a, ()> {
-        Box::pin(async move {
-            if let Some(rows) = self.tables().rows.get_mut(partition) {
-                rows.retain(|_, row| row.version > version);
-            }
-            Ok(())
-        })
-    }
-
-    fn scan_partitions<'a>(&'a self, after: Option<&'a str>, limit: usize) -> StoreFuture<'a, Vec<String>> {
-        Box::pin(async move {
-            let (tables, start) = (self.tables(), after.map_or(Bound::Unbounded, Bound::Excluded));
-            let partitions =
-                tables.rows.range::<str, _>((start, Bound::Unbounded)).filter(|(_, rows)| !rows.is_empty());
-            Ok(partitions.map(|(name, _)| name.clone()).take(limit).collect())
-        })
+    async fn scan_partitions(&self, after: Option<&str>, limit: usize) -> Result<Vec<String>, StoreError> {
+        let (tables, start) = (self.tables(), after.map_or(Bound::Unbounded, Bound::Excluded));
+        let partitions =
+            tables.rows.range::<str, _>((start, Bound::Unbounded)).filter(|(_, rows)| !rows.is_empty());
+        Ok(partitions.map(|(name, _)| name.clone()).take(limit).collect())
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! A playbook is bytes under an id that its author computed. Old ones stay: decisions are replayed with them.
 
-use crate::StoreFuture;
+use crate::StoreError;
+use async_trait::async_trait;
 use std::sync::Arc;
 
 /// One accepted playbook.
@@ -34,26 +35,27 @@ pub struct StoredDictionary {
 }
 
 /// Remembers playbooks and the tag dictionary.
+#[async_trait]
 pub trait PlaybookStore: Send + Sync {
     /// Stores a playbook. Storing the same id again changes nothing.
-    fn put_playbook(&self, row: PlaybookRow) -> StoreFuture<'_, ()>;
+    async fn put_playbook(&self, row: PlaybookRow) -> Result<(), StoreError>;
 
-    fn playbook<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<PlaybookRow>>;
+    async fn playbook(&self, id: &str) -> Result<Option<PlaybookRow>, StoreError>;
 
     /// All playbooks as (id, stored_at_ms), oldest first.
-    fn playbooks(&self) -> StoreFuture<'_, Vec<(String, i64)>>;
+    async fn playbooks(&self) -> Result<Vec<(String, i64)>, StoreError>;
 
     /// Notes that a stored playbook became active, behind the `noted_count` activations that the caller has read;
     /// [`Conflict`](crate::StoreError::Conflict) when there are more or fewer. So nobody notes what is over by now.
-    fn activate(&self, activation: Activation, noted_count: u64) -> StoreFuture<'_, ()>;
+    async fn activate(&self, activation: Activation, noted_count: u64) -> Result<(), StoreError>;
 
     /// All activations in the order they were noted.
-    fn activations(&self) -> StoreFuture<'_, Vec<Activation>>;
+    async fn activations(&self) -> Result<Vec<Activation>, StoreError>;
 
     /// Replaces the dictionary of version `dictionary.version - 1`;
     /// [`Conflict`](crate::StoreError::Conflict) when another version is stored.
-    fn put_dictionary(&self, dictionary: StoredDictionary) -> StoreFuture<'_, ()>;
+    async fn put_dictionary(&self, dictionary: StoredDictionary) -> Result<(), StoreError>;
 
     /// The dictionary, `None` before the first.
-    fn dictionary(&self) -> StoreFuture<'_, Option<StoredDictionary>>;
+    async fn dictionary(&self) -> Result<Option<StoredDictionary>, StoreError>;
 }

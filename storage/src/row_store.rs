@@ -6,7 +6,8 @@
 //! Give every write a version of its own ([`Versions`]). Stores differ in which of two equal versions stays, and in whether a row
 //! that arrives after its deletion, with a lower version, is kept.
 
-use crate::StoreFuture;
+use crate::StoreError;
+use async_trait::async_trait;
 use std::sync::atomic::{AtomicI64, Ordering};
 
 /// Bytes of keys and values that one partition takes atomically. CQL servers refuse much larger batches.
@@ -74,21 +75,22 @@ impl<'a> RowRange<'a> {
 }
 
 /// Stores plain rows.
+#[async_trait]
 pub trait RowStore: Send + Sync {
     /// The rows of a range that have not expired by `now_ms`.
-    fn rows<'a>(&'a self, range: RowRange<'a>, now_ms: i64) -> StoreFuture<'a, Vec<Row>>;
+    async fn rows(&self, range: RowRange<'_>, now_ms: i64) -> Result<Vec<Row>, StoreError>;
 
     /// Writes or deletes rows, except where a higher version is stored. The rows of one partition are applied atomically, up to
     /// [`ATOMIC_BYTES_MAX`].
     ///
     /// Errors: any of the partitions may have been written. The call is safe to repeat.
-    fn write_rows(&self, rows: Vec<Row>, now_ms: i64) -> StoreFuture<'_, ()>;
+    async fn write_rows(&self, rows: Vec<Row>, now_ms: i64) -> Result<(), StoreError>;
 
     /// Deletes the rows of a partition, up to a version.
-    fn delete_partition<'a>(&'a self, partition: &'a str, version: i64) -> StoreFuture<'a, ()>;
+    async fn delete_partition(&self, partition: &str, version: i64) -> Result<(), StoreError>;
 
     /// The next `limit` partitions after `after`, in an order of the store's own. An empty page is the end. For transfers.
-    fn scan_partitions<'a>(&'a self, after: Option<&'a str>, limit: usize) -> StoreFuture<'a, Vec<String>>;
+    async fn scan_partitions(&self, after: Option<&str>, limit: usize) -> Result<Vec<String>, StoreError>;
 }
 
 /// The partition of the rows that belong to a customer.

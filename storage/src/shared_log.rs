@@ -14,7 +14,8 @@ mod writer;
 
 pub use writer::PendingFacts;
 
-use crate::{FactPlace, StoreFuture, StoredFacts};
+use crate::{FactPlace, StoreError, StoredFacts};
+use async_trait::async_trait;
 use directory::Directory;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -126,6 +127,7 @@ impl Head {
 }
 
 /// The tables of the logs. Each method is one request that a quorum answers, and only [`claim`](Self::claim) needs consensus.
+#[async_trait]
 pub trait LogStore: Send + Sync {
     /// The time, microseconds since 1970 in UTC. Clocks that differ delay readers of all logs, and break nothing.
     fn now_us(&self) -> i64;
@@ -137,46 +139,53 @@ pub trait LogStore: Send + Sync {
     fn notify_peers(&self);
 
     /// Whether this is the first claim of a log for a term.
-    fn claim(&self, log: u32, term: u32) -> StoreFuture<'_, bool>;
+    async fn claim(&self, log: u32, term: u32) -> Result<bool, StoreError>;
 
     /// Stores a head, unless one with a higher [version](Head::version) is there.
-    fn put_head<'a>(&'a self, head: &'a Head) -> StoreFuture<'a, ()>;
+    async fn put_head(&self, head: &Head) -> Result<(), StoreError>;
 
     /// The head of one log or of all, and the highest watermark that was ever put.
-    fn heads(&self, log: Option<u32>) -> StoreFuture<'_, (Vec<Head>, i64)>;
+    async fn heads(&self, log: Option<u32>) -> Result<(Vec<Head>, i64), StoreError>;
 
     /// Lists a segment.
-    fn put_segment(&self, log: u32, term: u32, segment: Segment) -> StoreFuture<'_, ()>;
+    async fn put_segment(&self, log: u32, term: u32, segment: Segment) -> Result<(), StoreError>;
 
     /// The first segments from this one on.
-    fn segments(&self, log: u32, from: Segment, limit: usize) -> StoreFuture<'_, Vec<Segment>>;
+    async fn segments(&self, log: u32, from: Segment, limit: usize) -> Result<Vec<Segment>, StoreError>;
 
     /// The last segment up to this one.
-    fn last_segment(&self, log: u32, up_to: Segment) -> StoreFuture<'_, Option<Segment>>;
+    async fn last_segment(&self, log: u32, up_to: Segment) -> Result<Option<Segment>, StoreError>;
 
     /// Adds rows of one log to a segment, all or none.
-    fn put_turns(&self, term: u32, segment: Segment, turns: Vec<StoredFacts>) -> StoreFuture<'_, ()>;
+    async fn put_turns(&self, term: u32, segment: Segment, turns: Vec<StoredFacts>)
+    -> Result<(), StoreError>;
 
     /// The first rows of a segment after one place and up to another.
-    fn turns(
+    async fn turns(
         &self,
         log: u32,
         segment: Segment,
         span_us: (i64, i64),
         limit: usize,
-    ) -> StoreFuture<'_, Vec<StoredFacts>>;
+    ) -> Result<Vec<StoredFacts>, StoreError>;
 
     /// Removes rows, also if they arrive later.
-    fn remove_turns(&self, log: u32, segment: Segment, places_us: Vec<i64>) -> StoreFuture<'_, ()>;
+    async fn remove_turns(&self, log: u32, segment: Segment, places_us: Vec<i64>) -> Result<(), StoreError>;
 
     /// Removes a segment's rows after a place that were written up to this term, also if they arrive later.
-    fn truncate_segment(&self, log: u32, term: u32, segment: Segment, after_us: i64) -> StoreFuture<'_, ()>;
+    async fn truncate_segment(
+        &self,
+        log: u32,
+        term: u32,
+        segment: Segment,
+        after_us: i64,
+    ) -> Result<(), StoreError>;
 
     /// The same for the list of segments.
-    fn truncate_log(&self, log: u32, term: u32, after: Segment) -> StoreFuture<'_, ()>;
+    async fn truncate_log(&self, log: u32, term: u32, after: Segment) -> Result<(), StoreError>;
 
     /// Whether the turn that was announced at this place is part of the customer. May take several requests.
-    fn has_happened<'a>(&'a self, customer: &'a Arc<str>, place: FactPlace) -> StoreFuture<'a, bool>;
+    async fn has_happened(&self, customer: &Arc<str>, place: FactPlace) -> Result<bool, StoreError>;
 }
 
 /// A node's view of its cluster.

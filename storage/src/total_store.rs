@@ -6,7 +6,8 @@
 //!
 //! A total whose name ends in `@FROM-TO`, in milliseconds since 1970, counts in that window. It expires [`TOTAL_KEPT_MS`] after `TO`.
 
-use crate::StoreFuture;
+use crate::StoreError;
+use async_trait::async_trait;
 
 /// How long a total outlives its window, for late receipts and wrong clocks: 14 days.
 pub const TOTAL_KEPT_MS: i64 = 14 * 86_400_000;
@@ -23,25 +24,26 @@ pub struct TotalLease {
 }
 
 /// Counts what was granted.
+#[async_trait]
 pub trait TotalStore: Send + Sync {
     /// Grants as many of the units as the limit leaves, in one step that no other lease can come between, and says how many:
     /// perhaps none. An answer of `Ok` survives the loss of the process and of power.
     ///
     /// Errors: after any of them the caller takes nothing. What [`MaybeApplied`](crate::StoreError::MaybeApplied) may have
     /// granted is lost, which is the safe side.
-    fn lease_total(&self, lease: TotalLease) -> StoreFuture<'_, u64>;
+    async fn lease_total(&self, lease: TotalLease) -> Result<u64, StoreError>;
 
     /// Takes units back that were granted and not used.
     ///
     /// Errors: the caller does not repeat it after [`MaybeApplied`](crate::StoreError::MaybeApplied): a unit given back twice
     /// would be granted twice.
-    fn give_back_total<'a>(&'a self, name: &'a str, units: u64) -> StoreFuture<'a, ()>;
+    async fn give_back_total(&self, name: &str, units: u64) -> Result<(), StoreError>;
 
     /// Units granted and not given back; 0 for a total never heard of.
-    fn granted_total<'a>(&'a self, name: &'a str) -> StoreFuture<'a, u64>;
+    async fn granted_total(&self, name: &str) -> Result<u64, StoreError>;
 
     /// All totals ever granted of, by name, with the units granted and not given back. For a transfer: it reads them all.
-    fn totals(&self) -> StoreFuture<'_, Vec<(String, u64)>>;
+    async fn totals(&self) -> Result<Vec<(String, u64)>, StoreError>;
 }
 
 /// How many of the units can be granted: the one rule, for every store that compares before it sets.

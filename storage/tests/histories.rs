@@ -149,7 +149,9 @@ async fn check_group(store: &dyn Store, asked: Vec<(Result<(), StoreError>, Save
     assert_eq!(answers, expected);
 }
 
-async fn futures_in_order<T>(mut futures: Vec<storage::StoreFuture<'_, T>>) -> Vec<Result<T, StoreError>> {
+async fn futures_in_order<T>(
+    mut futures: Vec<futures_util::future::BoxFuture<'_, Result<T, StoreError>>>,
+) -> Vec<Result<T, StoreError>> {
     let mut answers: Vec<_> = futures.iter().map(|_| None).collect();
     std::future::poll_fn(|cx| {
         for (future, answer) in futures.iter_mut().zip(&mut answers).filter(|(_, answer)| answer.is_none()) {

@@ -6,11 +6,12 @@
 use crate::scenario::{Breaks, Faults, Scenario};
 use crate::store::Client;
 use crate::world::{Report, in_paused_time, run};
+use async_trait::async_trait;
 use compiler::compile::compile;
 use playbook::{Dictionary, Playbook};
 use std::cell::RefCell;
 use std::sync::Arc;
-use storage::{Memory, StoreError, StoreFuture, TotalLease, TotalStore};
+use storage::{Memory, StoreError, TotalLease, TotalStore};
 
 /// Large enough for nodes to hold spare units. Most of it is granted before a run.
 const LIMIT: u64 = 4_000;
@@ -38,21 +39,22 @@ async fn request<T>(
     if client.round_trip().await { answer } else { Err(unknown()) }
 }
 
+#[async_trait]
 impl TotalStore for Client {
-    fn lease_total(&self, lease: TotalLease) -> StoreFuture<'_, u64> {
-        Box::pin(request(self, async move |counter| counter.lease_total(lease).await))
+    async fn lease_total(&self, lease: TotalLease) -> Result<u64, StoreError> {
+        request(self, async move |counter| counter.lease_total(lease).await).await
     }
 
-    fn give_back_total<'a>(&'a self, name: &'a str, units: u64) -> StoreFuture<'a, ()> {
-        Box::pin(request(self, async move |counter| counter.give_back_total(name, units).await))
+    async fn give_back_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
+        request(self, async move |counter| counter.give_back_total(name, units).await).await
     }
 
-    fn granted_total<'a>(&'a self, name: &'a str) -> StoreFuture<'a, u64> {
-        Box::pin(request(self, async move |counter| counter.granted_total(name).await))
+    async fn granted_total(&self, name: &str) -> Result<u64, StoreError> {
+        request(self, async move |counter| counter.granted_total(name).await).await
     }
 
-    fn totals(&self) -> StoreFuture<'_, Vec<(String, u64)>> {
-        Box::pin(request(self, async move |counter| counter.totals().await))
+    async fn totals(&self) -> Result<Vec<(String, u64)>, StoreError> {
+        request(self, async move |counter| counter.totals().await).await
     }
 }
 

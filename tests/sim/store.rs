@@ -8,6 +8,7 @@
 //! not. Rows beside the customer, evidence, facts and timers are not in it: nothing of them decides what is told here.
 
 use crate::scenario::Breaks;
+use async_trait::async_trait;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use storage::*;
@@ -190,169 +191,164 @@ impl Client {
     }
 }
 
+#[async_trait]
 impl CustomerStore for Client {
-    fn load<'a>(&'a self, customer: &'a CustomerKey) -> StoreFuture<'a, Option<StoredCustomer>> {
-        Box::pin(self.read(customer.hash))
+    async fn load(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
+        self.read(customer.hash).await
     }
 
-    fn save(&self, save: Save) -> StoreFuture<'_, ()> {
-        Box::pin(self.write(save.customer.hash, save.fence, save.revision, save.snapshot))
+    async fn save(&self, save: Save) -> Result<(), StoreError> {
+        self.write(save.customer.hash, save.fence, save.revision, save.snapshot).await
     }
 
-    fn take_over<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn take_over(
+        &self,
+        customer: &CustomerKey,
         fence: Fence,
-        stored: &'a StoredCustomer,
-    ) -> StoreFuture<'a, ()> {
-        Box::pin(async move {
-            if self.breaks.no_write_back {
-                return Ok(());
-            }
-            self.write(customer.hash, fence, stored.revision, Arc::clone(&stored.snapshot)).await
-        })
+        stored: &StoredCustomer,
+    ) -> Result<(), StoreError> {
+        if self.breaks.no_write_back {
+            return Ok(());
+        }
+        self.write(customer.hash, fence, stored.revision, Arc::clone(&stored.snapshot)).await
     }
 
-    fn restore(&self, save: Save) -> StoreFuture<'_, ()> {
-        self.save(save)
+    async fn restore(&self, save: Save) -> Result<(), StoreError> {
+        self.save(save).await
     }
 
-    fn erase<'a>(&'a self, _: &'a CustomerKey, _: Fence, _: u64) -> StoreFuture<'a, Erasure> {
+    async fn erase(&self, _: &CustomerKey, _: Fence, _: u64) -> Result<Erasure, StoreError> {
         unused()
     }
 }
 
 /// Nobody asks for this in a simulation.
-fn unused<'a, T: 'a>() -> StoreFuture<'a, T> {
-    Box::pin(async { Err(StoreError::Unavailable("not in the simulation".to_owned())) })
+fn unused<T>() -> Result<T, StoreError> {
+    Err(StoreError::Unavailable("not in the simulation".to_owned()))
 }
 
-/// Taken, and never asked for again.
-fn taken<'a>() -> StoreFuture<'a, ()> {
-    Box::pin(async { Ok(()) })
-}
-
-fn none<'a, T: Default + Send + 'a>() -> StoreFuture<'a, T> {
-    Box::pin(async { Ok(T::default()) })
-}
-
+#[async_trait]
 impl DecisionLog for Client {
-    fn contacts<'a>(&'a self, _: &'a CustomerKey, _: Page) -> StoreFuture<'a, Vec<ContactRow>> {
+    async fn contacts(&self, _: &CustomerKey, _: Page) -> Result<Vec<ContactRow>, StoreError> {
         unused()
     }
 
-    fn stored_decisions<'a>(&'a self, _: &'a CustomerKey, _: Page) -> StoreFuture<'a, Vec<DecisionRow>> {
+    async fn stored_decisions(&self, _: &CustomerKey, _: Page) -> Result<Vec<DecisionRow>, StoreError> {
         unused()
     }
 
-    fn decisions<'a>(&'a self, _: &'a CustomerKey, _: Page) -> StoreFuture<'a, Vec<DecisionRow>> {
+    async fn decisions(&self, _: &CustomerKey, _: Page) -> Result<Vec<DecisionRow>, StoreError> {
         unused()
     }
 
-    fn decision<'a>(&'a self, _: &'a CustomerKey, _: &'a str) -> StoreFuture<'a, Option<DecisionRow>> {
+    async fn decision(&self, _: &CustomerKey, _: &str) -> Result<Option<DecisionRow>, StoreError> {
         unused()
     }
 
-    fn plans<'a>(&'a self, _: &'a CustomerKey, _: Page) -> StoreFuture<'a, Vec<PlanRow>> {
+    async fn plans(&self, _: &CustomerKey, _: Page) -> Result<Vec<PlanRow>, StoreError> {
         unused()
     }
 
-    fn forget(&self, _: RowsBefore) -> StoreFuture<'_, Forgotten> {
+    async fn forget(&self, _: RowsBefore) -> Result<Forgotten, StoreError> {
         unused()
     }
 }
 
+#[async_trait]
 impl PlaybookStore for Client {
-    fn put_playbook(&self, _: PlaybookRow) -> StoreFuture<'_, ()> {
+    async fn put_playbook(&self, _: PlaybookRow) -> Result<(), StoreError> {
         unused()
     }
 
-    fn playbook<'a>(&'a self, _: &'a str) -> StoreFuture<'a, Option<PlaybookRow>> {
+    async fn playbook(&self, _: &str) -> Result<Option<PlaybookRow>, StoreError> {
         unused()
     }
 
-    fn playbooks(&self) -> StoreFuture<'_, Vec<(String, i64)>> {
+    async fn playbooks(&self) -> Result<Vec<(String, i64)>, StoreError> {
         unused()
     }
 
-    fn activate(&self, _: Activation, _: u64) -> StoreFuture<'_, ()> {
+    async fn activate(&self, _: Activation, _: u64) -> Result<(), StoreError> {
         unused()
     }
 
-    fn activations(&self) -> StoreFuture<'_, Vec<Activation>> {
+    async fn activations(&self) -> Result<Vec<Activation>, StoreError> {
         unused()
     }
 
-    fn put_dictionary(&self, _: StoredDictionary) -> StoreFuture<'_, ()> {
+    async fn put_dictionary(&self, _: StoredDictionary) -> Result<(), StoreError> {
         unused()
     }
 
-    fn dictionary(&self) -> StoreFuture<'_, Option<StoredDictionary>> {
+    async fn dictionary(&self) -> Result<Option<StoredDictionary>, StoreError> {
         unused()
     }
 }
 
+#[async_trait]
 impl EvidenceStore for Client {
-    fn put_evidence_table<'a>(&'a self, _: &'a str, _: Arc<[u8]>) -> StoreFuture<'a, ()> {
-        taken()
+    async fn put_evidence_table(&self, _: &str, _: Arc<[u8]>) -> Result<(), StoreError> {
+        Ok(())
     }
 
-    fn delete_evidence_table<'a>(&'a self, _: &'a str) -> StoreFuture<'a, ()> {
-        taken()
+    async fn delete_evidence_table(&self, _: &str) -> Result<(), StoreError> {
+        Ok(())
     }
 
-    fn evidence_tables(&self) -> StoreFuture<'_, Vec<String>> {
-        none()
+    async fn evidence_tables(&self) -> Result<Vec<String>, StoreError> {
+        Ok(Default::default())
     }
 
-    fn evidence_table<'a>(&'a self, _: &'a str) -> StoreFuture<'a, Option<Arc<[u8]>>> {
-        none()
+    async fn evidence_table(&self, _: &str) -> Result<Option<Arc<[u8]>>, StoreError> {
+        Ok(Default::default())
     }
 }
 
+#[async_trait]
 impl FactLog for Client {
-    fn facts(&self, _: Option<FactPlace>, _: usize) -> StoreFuture<'_, FactPage> {
-        none()
+    async fn facts(&self, _: Option<FactPlace>, _: usize) -> Result<FactPage, StoreError> {
+        Ok(Default::default())
     }
 
-    fn facts_of_log(&self, _: u32, _: Option<i64>, _: usize) -> StoreFuture<'_, FactPage> {
-        none()
+    async fn facts_of_log(&self, _: u32, _: Option<i64>, _: usize) -> Result<FactPage, StoreError> {
+        Ok(Default::default())
     }
 
-    fn fact_logs(&self) -> StoreFuture<'_, Vec<LogInfo>> {
-        none()
+    async fn fact_logs(&self) -> Result<Vec<LogInfo>, StoreError> {
+        Ok(Default::default())
     }
 
-    fn facts_of<'a>(
-        &'a self,
-        _: &'a CustomerKey,
+    async fn facts_of(
+        &self,
+        _: &CustomerKey,
         _: Option<FactPlace>,
         _: usize,
-    ) -> StoreFuture<'a, Vec<StoredFacts>> {
-        none()
+    ) -> Result<Vec<StoredFacts>, StoreError> {
+        Ok(Default::default())
     }
 
-    fn restore_facts(&self, _: Vec<StoredFacts>) -> StoreFuture<'_, ()> {
-        taken()
+    async fn restore_facts(&self, _: Vec<StoredFacts>) -> Result<(), StoreError> {
+        Ok(())
     }
 }
 
+#[async_trait]
 impl KeyValueStore for Client {
-    fn record<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<Record>> {
-        self.records.record(key)
+    async fn record(&self, key: &str) -> Result<Option<Record>, StoreError> {
+        self.records.record(key).await
     }
 
-    fn write_record<'a>(&'a self, write: RecordWrite<'a>) -> StoreFuture<'a, bool> {
-        self.records.write_record(write)
+    async fn write_record(&self, write: RecordWrite<'_>) -> Result<bool, StoreError> {
+        self.records.write_record(write).await
     }
 
-    fn scan_keys<'a>(
-        &'a self,
-        prefix: &'a str,
-        after: Option<&'a str>,
+    async fn scan_keys(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
         limit: usize,
-    ) -> StoreFuture<'a, Vec<String>> {
-        self.records.scan_keys(prefix, after, limit)
+    ) -> Result<Vec<String>, StoreError> {
+        self.records.scan_keys(prefix, after, limit).await
     }
 
     fn on_record_change(&self, listener: Box<dyn Fn(&str) + Send + Sync>) {
@@ -360,38 +356,40 @@ impl KeyValueStore for Client {
     }
 }
 
+#[async_trait]
 impl DueIndex for Client {
-    fn put_due(&self, _: Fence, _: Vec<DueRow>) -> StoreFuture<'_, ()> {
-        taken()
+    async fn put_due(&self, _: Fence, _: Vec<DueRow>) -> Result<(), StoreError> {
+        Ok(())
     }
 
-    fn remove_due(&self, _: Fence, _: Vec<DueRow>) -> StoreFuture<'_, ()> {
-        taken()
+    async fn remove_due(&self, _: Fence, _: Vec<DueRow>) -> Result<(), StoreError> {
+        Ok(())
     }
 
-    fn due(&self, _: u32, _: i64, _: usize) -> StoreFuture<'_, Vec<DueRow>> {
-        none()
+    async fn due(&self, _: u32, _: i64, _: usize) -> Result<Vec<DueRow>, StoreError> {
+        Ok(Default::default())
     }
 
-    fn due_shards(&self, _: Option<u32>, _: usize) -> StoreFuture<'_, Vec<u32>> {
-        none()
+    async fn due_shards(&self, _: Option<u32>, _: usize) -> Result<Vec<u32>, StoreError> {
+        Ok(Default::default())
     }
 }
 
+#[async_trait]
 impl RowStore for Client {
-    fn rows<'a>(&'a self, _: RowRange<'a>, _: i64) -> StoreFuture<'a, Vec<Row>> {
-        none()
+    async fn rows(&self, _: RowRange<'_>, _: i64) -> Result<Vec<Row>, StoreError> {
+        Ok(Default::default())
     }
 
-    fn write_rows(&self, _: Vec<Row>, _: i64) -> StoreFuture<'_, ()> {
-        taken()
+    async fn write_rows(&self, _: Vec<Row>, _: i64) -> Result<(), StoreError> {
+        Ok(())
     }
 
-    fn delete_partition<'a>(&'a self, _: &'a str, _: i64) -> StoreFuture<'a, ()> {
+    async fn delete_partition(&self, _: &str, _: i64) -> Result<(), StoreError> {
         unused()
     }
 
-    fn scan_partitions<'a>(&'a self, _: Option<&'a str>, _: usize) -> StoreFuture<'a, Vec<String>> {
-        none()
+    async fn scan_partitions(&self, _: Option<&str>, _: usize) -> Result<Vec<String>, StoreError> {
+        Ok(Default::default())
     }
 }

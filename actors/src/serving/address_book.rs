@@ -1,10 +1,11 @@
 //! What shards need to know of addresses. The node implements it over the store.
 
+use async_trait::async_trait;
 use engine::decision::blocklists::Listing;
 use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
 use std::fmt::Debug;
-use storage::StoreFuture;
+use storage::StoreError;
 
 /// What is known of an address.
 #[derive(Clone, Debug, Default)]
@@ -18,18 +19,19 @@ pub struct AddressRecord {
 }
 
 /// The blocklists, and the index from addresses to customers. Addresses are normalized.
+#[async_trait]
 pub trait AddressBook: Debug + Send + Sync {
     /// Looks an address up, in one read of the store.
-    fn look_up<'a>(&'a self, address: &'a str, playbook: &'a Playbook) -> StoreFuture<'a, AddressRecord>;
+    async fn look_up(&self, address: &str, playbook: &Playbook) -> Result<AddressRecord, StoreError>;
 
     /// Notes the customer last sent to. `known_version` is that of the address's record.
-    fn set_recipient<'a>(
-        &'a self,
-        address: &'a str,
-        customer: &'a CustomerId,
+    async fn set_recipient(
+        &self,
+        address: &str,
+        customer: &CustomerId,
         known_version: i64,
-    ) -> StoreFuture<'a, ()>;
+    ) -> Result<(), StoreError>;
 
     /// Removes the address from the index if it leads to one of these ids. Its blocklist entries stay.
-    fn forget_recipient<'a>(&'a self, address: &'a str, ids: &'a [CustomerId]) -> StoreFuture<'a, ()>;
+    async fn forget_recipient(&self, address: &str, ids: &[CustomerId]) -> Result<(), StoreError>;
 }

@@ -15,6 +15,7 @@ pub(crate) mod lists;
 
 use actors::serving::address_book::{AddressBook, AddressRecord};
 use actors::serving::options::Clock;
+use async_trait::async_trait;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use engine::command::journal::{BlocklistEntries, JournalRecord};
@@ -32,7 +33,7 @@ use playbook::base::customer_id::CustomerId;
 use serde_json::{Value as Json, json};
 use std::fmt;
 use std::sync::Arc;
-use storage::{Row, RowRange, Store, StoreError, StoreFuture, Versions};
+use storage::{Row, RowRange, Store, StoreError, Versions};
 
 /// Before the hash of an address in the name of its partition.
 const PARTITION: &str = "address/";
@@ -272,40 +273,34 @@ impl Addresses {
     }
 }
 
+#[async_trait]
 impl AddressBook for Addresses {
-    fn look_up<'a>(&'a self, address: &'a str, playbook: &'a Playbook) -> StoreFuture<'a, AddressRecord> {
-        Box::pin(async move {
-            let record = self.read(address, playbook).await;
-            record.inspect_err(|_| crate::metrics::count_failed_lookup())
-        })
+    async fn look_up(&self, address: &str, playbook: &Playbook) -> Result<AddressRecord, StoreError> {
+        let record = self.read(address, playbook).await;
+        record.inspect_err(|_| crate::metrics::count_failed_lookup())
     }
 
-    fn set_recipient<'a>(
-        &'a self,
-        address: &'a str,
-        customer: &'a CustomerId,
+    async fn set_recipient(
+        &self,
+        address: &str,
+        customer: &CustomerId,
         known_version: i64,
-    ) -> StoreFuture<'a, ()> {
-        Box::pin(async move {
-            self.write(self.key_of(address).await?, RECIPIENT.into(), customer.as_str(), known_version).await
-        })
+    ) -> Result<(), StoreError> {
+        self.write(self.key_of(address).await?, RECIPIENT.into(), customer.as_str(), known_version).await
     }
 
-    fn forget_recipient<'a>(&'a self, address: &'a str, ids: &'a [CustomerId]) -> StoreFuture<'a, ()> {
-        Box::pin(async move {
-            let key = self.key_of(address).await?;
-            let is_theirs = |entry: &AddressEntry| {
-                entry.name == RECIPIENT && ids.iter().any(|id| id.as_str() == entry.value)
-            };
-            match self.entries(&key).await?.into_iter().find(is_theirs) {
-                // The next version and no higher, so that another customer's entry written meanwhile stays.
-                Some(entry) => {
-                    let deletion = AddressEntry { version: entry.version + 1, value: String::new(), ..entry };
-                    self.store.write_rows(vec![deletion.into_row(key)], (self.clock)().ms()).await
-                }
-                None => Ok(()),
+    async fn forget_recipient(&self, address: &str, ids: &[CustomerId]) -> Result<(), StoreError> {
+        let key = self.key_of(address).await?;
+        let is_theirs =
+            |entry: &AddressEntry| entry.name == RECIPIENT && ids.iter().any(|id| id.as_str() == entry.value);
+        match self.entries(&key).await?.into_iter().find(is_theirs) {
+            // The next version and no higher, so that another customer's entry written meanwhile stays.
+            Some(entry) => {
+                let deletion = AddressEntry { version: entry.version + 1, value: String::new(), ..entry };
+                self.store.write_rows(vec![deletion.into_row(key)], (self.clock)().ms()).await
             }
-        })
+            None => Ok(()),
+        }
     }
 }
 

@@ -12,10 +12,11 @@ use crate::key_value::scan_start;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerStore, DecisionLog, DecisionRow, DueIndex, DueRow, Erasure,
     EvidenceStore, FactLog, FactPage, FactPlace, Fence, Forgotten, KeyValueStore, LogInfo, Page, PlanRow,
-    PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, Store, StoreError, StoreFuture,
-    StoredCustomer, StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore, WalkPage, metrics,
+    PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, Store, StoreError, StoredCustomer,
+    StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore, WalkPage, metrics,
 };
 use crate::{Row, RowRange, RowStore};
+use async_trait::async_trait;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
@@ -67,218 +68,216 @@ fn refusal(refused: &PutError, waiting_max: usize) -> StoreError {
     }
 }
 
+#[async_trait]
 impl CustomerStore for Embedded {
     fn for_bulk(&self) -> Option<Arc<dyn Store>> {
         Some(Arc::new(self.with_urgency(Urgency::Bulk)))
     }
 
-    fn scan(&self, tokens: TokenRange, rows_max: usize) -> StoreFuture<'_, WalkPage> {
-        Box::pin(
-            async move { self.read_as(Urgency::Bulk, move |reader| reader.scan(tokens, rows_max)).await },
-        )
+    async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<WalkPage, StoreError> {
+        self.read_as(Urgency::Bulk, move |reader| reader.scan(tokens, rows_max)).await
     }
 
-    fn load<'a>(&'a self, customer: &'a CustomerKey) -> StoreFuture<'a, Option<StoredCustomer>> {
+    async fn load(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
         let customer = customer.clone();
-        Box::pin(self.read(move |reader| reader.load(&customer)))
+        self.read(move |reader| reader.load(&customer)).await
     }
 
-    fn save(&self, save: Save) -> StoreFuture<'_, ()> {
-        Box::pin(async { self.write(Write::Save(save)).await.map(drop) })
+    async fn save(&self, save: Save) -> Result<(), StoreError> {
+        self.write(Write::Save(save)).await.map(drop)
     }
 
-    fn restore(&self, save: Save) -> StoreFuture<'_, ()> {
-        Box::pin(async { self.write(Write::Restore(save)).await.map(drop) })
+    async fn restore(&self, save: Save) -> Result<(), StoreError> {
+        self.write(Write::Restore(save)).await.map(drop)
     }
 
-    fn erase<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn erase(
+        &self,
+        customer: &CustomerKey,
         fence: Fence,
         revision: u64,
-    ) -> StoreFuture<'a, Erasure> {
+    ) -> Result<Erasure, StoreError> {
         let customer = customer.clone();
-        Box::pin(async move {
-            match self.write(Write::Erase { customer, fence, revision }).await? {
-                WriteOutcome::Erased(erasure) => Ok(erasure),
-                _ => Ok(Erasure::default()),
-            }
-        })
+        match self.write(Write::Erase { customer, fence, revision }).await? {
+            WriteOutcome::Erased(erasure) => Ok(erasure),
+            _ => Ok(Erasure::default()),
+        }
     }
 }
 
+#[async_trait]
 impl DecisionLog for Embedded {
-    fn contacts<'a>(&'a self, customer: &'a CustomerKey, page: Page) -> StoreFuture<'a, Vec<ContactRow>> {
+    async fn contacts(&self, customer: &CustomerKey, page: Page) -> Result<Vec<ContactRow>, StoreError> {
         let (customer, page) = (customer.clone(), page.since(self.horizon.now().contacts_ms));
-        Box::pin(self.read(move |reader| reader.contacts(&customer, &page)))
+        self.read(move |reader| reader.contacts(&customer, &page)).await
     }
 
-    fn decisions<'a>(&'a self, customer: &'a CustomerKey, page: Page) -> StoreFuture<'a, Vec<DecisionRow>> {
-        Box::pin(decision_chain::read_page(self, customer, page.since(self.horizon.now().decisions_ms)))
+    async fn decisions(&self, customer: &CustomerKey, page: Page) -> Result<Vec<DecisionRow>, StoreError> {
+        decision_chain::read_page(self, customer, page.since(self.horizon.now().decisions_ms)).await
     }
 
-    fn stored_decisions<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn stored_decisions(
+        &self,
+        customer: &CustomerKey,
         page: Page,
-    ) -> StoreFuture<'a, Vec<DecisionRow>> {
+    ) -> Result<Vec<DecisionRow>, StoreError> {
         let (customer, page) = (customer.clone(), page.since(self.horizon.now().stored_decisions_ms()));
-        Box::pin(self.read(move |reader| reader.decisions(&customer, &page)))
+        self.read(move |reader| reader.decisions(&customer, &page)).await
     }
 
-    fn decision<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
-        decision_id: &'a str,
-    ) -> StoreFuture<'a, Option<DecisionRow>> {
+    async fn decision(
+        &self,
+        customer: &CustomerKey,
+        decision_id: &str,
+    ) -> Result<Option<DecisionRow>, StoreError> {
         let (key, decision_id) = (customer.clone(), decision_id.to_owned());
-        Box::pin(async move {
-            let found = self.read(move |reader| reader.decision(&key, &decision_id)).await?;
-            let found = found.filter(|row| row.at_ms >= self.horizon.now().decisions_ms);
-            Ok(decision_chain::complete(self, customer, Vec::from_iter(found)).await?.pop())
-        })
+        let found = self.read(move |reader| reader.decision(&key, &decision_id)).await?;
+        let found = found.filter(|row| row.at_ms >= self.horizon.now().decisions_ms);
+        Ok(decision_chain::complete(self, customer, Vec::from_iter(found)).await?.pop())
     }
 
-    fn plans<'a>(&'a self, customer: &'a CustomerKey, page: Page) -> StoreFuture<'a, Vec<PlanRow>> {
+    async fn plans(&self, customer: &CustomerKey, page: Page) -> Result<Vec<PlanRow>, StoreError> {
         let (customer, page) = (customer.clone(), page.since(self.horizon.now().plans_ms));
-        Box::pin(self.read(move |reader| reader.plans(&customer, &page)))
+        self.read(move |reader| reader.plans(&customer, &page)).await
     }
 
-    fn forget(&self, before: RowsBefore) -> StoreFuture<'_, Forgotten> {
+    async fn forget(&self, before: RowsBefore) -> Result<Forgotten, StoreError> {
         let before = self.horizon.raise(before);
-        Box::pin(async move {
-            match self.write(Write::Forget(before)).await? {
-                WriteOutcome::Forgotten(forgotten) => Ok(forgotten),
-                _ => Ok(Forgotten::default()),
-            }
-        })
+        match self.write(Write::Forget(before)).await? {
+            WriteOutcome::Forgotten(forgotten) => Ok(forgotten),
+            _ => Ok(Forgotten::default()),
+        }
     }
 }
 
+#[async_trait]
 impl PlaybookStore for Embedded {
-    fn put_playbook(&self, row: PlaybookRow) -> StoreFuture<'_, ()> {
-        Box::pin(async { self.write(Write::PutPlaybook(row)).await.map(drop) })
+    async fn put_playbook(&self, row: PlaybookRow) -> Result<(), StoreError> {
+        self.write(Write::PutPlaybook(row)).await.map(drop)
     }
 
-    fn playbook<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<PlaybookRow>> {
+    async fn playbook(&self, id: &str) -> Result<Option<PlaybookRow>, StoreError> {
         let id = id.to_owned();
-        Box::pin(self.read(move |reader| reader.playbook(&id)))
+        self.read(move |reader| reader.playbook(&id)).await
     }
 
-    fn playbooks(&self) -> StoreFuture<'_, Vec<(String, i64)>> {
-        Box::pin(self.read(|reader| reader.playbooks()))
+    async fn playbooks(&self) -> Result<Vec<(String, i64)>, StoreError> {
+        self.read(|reader| reader.playbooks()).await
     }
 
-    fn activate(&self, activation: Activation, noted_count: u64) -> StoreFuture<'_, ()> {
-        Box::pin(async move { self.write(Write::Activate { activation, noted_count }).await.map(drop) })
+    async fn activate(&self, activation: Activation, noted_count: u64) -> Result<(), StoreError> {
+        self.write(Write::Activate { activation, noted_count }).await.map(drop)
     }
 
-    fn activations(&self) -> StoreFuture<'_, Vec<Activation>> {
-        Box::pin(self.read(|reader| reader.activations()))
+    async fn activations(&self) -> Result<Vec<Activation>, StoreError> {
+        self.read(|reader| reader.activations()).await
     }
 
-    fn put_dictionary(&self, dictionary: StoredDictionary) -> StoreFuture<'_, ()> {
-        Box::pin(async { self.write(Write::PutDictionary(dictionary)).await.map(drop) })
+    async fn put_dictionary(&self, dictionary: StoredDictionary) -> Result<(), StoreError> {
+        self.write(Write::PutDictionary(dictionary)).await.map(drop)
     }
 
-    fn dictionary(&self) -> StoreFuture<'_, Option<StoredDictionary>> {
-        Box::pin(self.read(|reader| reader.dictionary()))
+    async fn dictionary(&self) -> Result<Option<StoredDictionary>, StoreError> {
+        self.read(|reader| reader.dictionary()).await
     }
 }
 
+#[async_trait]
 impl EvidenceStore for Embedded {
-    fn shard_evidence(&self, part: u32) -> StoreFuture<'_, Vec<Vec<u8>>> {
-        Box::pin(self.read(move |reader| reader.evidence(part)))
+    async fn shard_evidence(&self, part: u32) -> Result<Vec<Vec<u8>>, StoreError> {
+        self.read(move |reader| reader.evidence(part)).await
     }
 
-    fn delete_shard_evidence(&self) -> StoreFuture<'_, ()> {
-        Box::pin(async { self.write(Write::DeleteShardEvidence).await.map(drop) })
+    async fn delete_shard_evidence(&self) -> Result<(), StoreError> {
+        self.write(Write::DeleteShardEvidence).await.map(drop)
     }
 
-    fn put_evidence_table<'a>(&'a self, id: &'a str, body: Arc<[u8]>) -> StoreFuture<'a, ()> {
+    async fn put_evidence_table(&self, id: &str, body: Arc<[u8]>) -> Result<(), StoreError> {
         let id = id.to_owned();
-        Box::pin(async move { self.write(Write::PutEvidenceTable { id, body }).await.map(drop) })
+        self.write(Write::PutEvidenceTable { id, body }).await.map(drop)
     }
 
-    fn delete_evidence_table<'a>(&'a self, id: &'a str) -> StoreFuture<'a, ()> {
+    async fn delete_evidence_table(&self, id: &str) -> Result<(), StoreError> {
         let id = id.to_owned();
-        Box::pin(async move { self.write(Write::DeleteEvidenceTable(id)).await.map(drop) })
+        self.write(Write::DeleteEvidenceTable(id)).await.map(drop)
     }
 
-    fn evidence_tables(&self) -> StoreFuture<'_, Vec<String>> {
-        Box::pin(self.read(|reader| reader.evidence_tables()))
+    async fn evidence_tables(&self) -> Result<Vec<String>, StoreError> {
+        self.read(|reader| reader.evidence_tables()).await
     }
 
-    fn evidence_table<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<Arc<[u8]>>> {
+    async fn evidence_table(&self, id: &str) -> Result<Option<Arc<[u8]>>, StoreError> {
         let id = id.to_owned();
-        Box::pin(self.read(move |reader| reader.evidence_table(&id)))
+        self.read(move |reader| reader.evidence_table(&id)).await
     }
 }
 
+#[async_trait]
 impl FactLog for Embedded {
-    fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> StoreFuture<'_, FactPage> {
-        Box::pin(async move {
-            let before_ms = self.horizon.now().facts_ms;
-            self.read_as(Urgency::Bulk, move |reader| reader.facts.page(after, before_ms, turns_max)).await
-        })
-    }
-
-    fn facts_of_log(&self, log: u32, after_us: Option<i64>, turns_max: usize) -> StoreFuture<'_, FactPage> {
+    async fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> Result<FactPage, StoreError> {
         let before_ms = self.horizon.now().facts_ms;
-        Box::pin(self.read_as(Urgency::Bulk, move |reader| {
+        self.read_as(Urgency::Bulk, move |reader| reader.facts.page(after, before_ms, turns_max)).await
+    }
+
+    async fn facts_of_log(
+        &self,
+        log: u32,
+        after_us: Option<i64>,
+        turns_max: usize,
+    ) -> Result<FactPage, StoreError> {
+        let before_ms = self.horizon.now().facts_ms;
+        self.read_as(Urgency::Bulk, move |reader| {
             reader.facts.page_of_log(log, after_us, before_ms, turns_max)
-        }))
+        })
+        .await
     }
 
-    fn fact_logs(&self) -> StoreFuture<'_, Vec<LogInfo>> {
-        Box::pin(self.read_as(Urgency::Bulk, |reader| reader.facts.logs()))
+    async fn fact_logs(&self) -> Result<Vec<LogInfo>, StoreError> {
+        self.read_as(Urgency::Bulk, |reader| reader.facts.logs()).await
     }
 
-    fn facts_of<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn facts_of(
+        &self,
+        customer: &CustomerKey,
         before: Option<FactPlace>,
         turns_max: usize,
-    ) -> StoreFuture<'a, Vec<StoredFacts>> {
+    ) -> Result<Vec<StoredFacts>, StoreError> {
         let (id, from_us) = (customer.id.clone(), self.horizon.now().facts_ms.saturating_mul(1000));
         let span = from_us..before.map_or(i64::MAX, |place| place.at_us);
-        Box::pin(self.read_as(Urgency::Bulk, move |reader| reader.facts.of_customer(&id, span, turns_max)))
+        self.read_as(Urgency::Bulk, move |reader| reader.facts.of_customer(&id, span, turns_max)).await
     }
 
-    fn restore_facts(&self, turns: Vec<StoredFacts>) -> StoreFuture<'_, ()> {
-        Box::pin(async { self.write(Write::RestoreFacts(turns)).await.map(drop) })
+    async fn restore_facts(&self, turns: Vec<StoredFacts>) -> Result<(), StoreError> {
+        self.write(Write::RestoreFacts(turns)).await.map(drop)
     }
 }
 
+#[async_trait]
 impl KeyValueStore for Embedded {
-    fn record<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<Record>> {
+    async fn record(&self, key: &str) -> Result<Option<Record>, StoreError> {
         let key = key.to_owned();
-        Box::pin(self.read(move |reader| reader.record(&key)))
+        self.read(move |reader| reader.record(&key)).await
     }
 
-    fn write_record<'a>(&'a self, write: RecordWrite<'a>) -> StoreFuture<'a, bool> {
+    async fn write_record(&self, write: RecordWrite<'_>) -> Result<bool, StoreError> {
         let RecordWrite { key, expected, value, ttl } = write;
         let expires_at_ms = ttl.map(|ttl| ttl.expires_at_ms());
         let record = value.map(|value| Record { value: value.to_owned(), expires_at_ms });
         let write = Write::Record { key: key.to_owned(), expected: expected.map(str::to_owned), record };
-        Box::pin(async move {
-            let outcome = self.write(write).await.map(|outcome| outcome == WriteOutcome::Written);
-            self.listener.notify(key, outcome)
-        })
+        let outcome = self.write(write).await.map(|outcome| outcome == WriteOutcome::Written);
+        self.listener.notify(key, outcome)
     }
 
-    fn scan_keys<'a>(
-        &'a self,
-        prefix: &'a str,
-        after: Option<&'a str>,
+    async fn scan_keys(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
         limit: usize,
-    ) -> StoreFuture<'a, Vec<String>> {
-        Box::pin(async move {
-            let start = scan_start(prefix, after)?;
-            let mut keys = self.read(move |reader| reader.keys_from(&start, limit)).await?;
-            keys.retain(|key| key.starts_with(prefix));
-            Ok(keys)
-        })
+    ) -> Result<Vec<String>, StoreError> {
+        let start = scan_start(prefix, after)?;
+        let mut keys = self.read(move |reader| reader.keys_from(&start, limit)).await?;
+        keys.retain(|key| key.starts_with(prefix));
+        Ok(keys)
     }
 
     fn on_record_change(&self, listener: Box<dyn Fn(&str) + Send + Sync>) {
@@ -286,75 +285,72 @@ impl KeyValueStore for Embedded {
     }
 }
 
+#[async_trait]
 impl DueIndex for Embedded {
-    fn put_due(&self, _fence: Fence, rows: Vec<DueRow>) -> StoreFuture<'_, ()> {
-        Box::pin(async { self.write(Write::PutDue(rows)).await.map(drop) })
+    async fn put_due(&self, _fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError> {
+        self.write(Write::PutDue(rows)).await.map(drop)
     }
 
-    fn remove_due(&self, _fence: Fence, rows: Vec<DueRow>) -> StoreFuture<'_, ()> {
-        Box::pin(async { self.write(Write::RemoveDue(rows)).await.map(drop) })
+    async fn remove_due(&self, _fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError> {
+        self.write(Write::RemoveDue(rows)).await.map(drop)
     }
 
-    fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> StoreFuture<'_, Vec<DueRow>> {
-        Box::pin(self.read(move |reader| reader.due(shard, until_ms, rows_max)))
+    async fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<DueRow>, StoreError> {
+        self.read(move |reader| reader.due(shard, until_ms, rows_max)).await
     }
 
-    fn due_shards(&self, after: Option<u32>, limit: usize) -> StoreFuture<'_, Vec<u32>> {
-        Box::pin(self.read_as(Urgency::Bulk, move |reader| reader.due_shards(after, limit)))
+    async fn due_shards(&self, after: Option<u32>, limit: usize) -> Result<Vec<u32>, StoreError> {
+        self.read_as(Urgency::Bulk, move |reader| reader.due_shards(after, limit)).await
     }
 }
 
+#[async_trait]
 impl TotalStore for Embedded {
-    fn lease_total(&self, lease: TotalLease) -> StoreFuture<'_, u64> {
-        Box::pin(async {
-            match self.write(Write::LeaseTotal(lease)).await? {
-                WriteOutcome::Leased(units) => Ok(units),
-                _ => Ok(0),
-            }
-        })
+    async fn lease_total(&self, lease: TotalLease) -> Result<u64, StoreError> {
+        match self.write(Write::LeaseTotal(lease)).await? {
+            WriteOutcome::Leased(units) => Ok(units),
+            _ => Ok(0),
+        }
     }
 
-    fn give_back_total<'a>(&'a self, name: &'a str, units: u64) -> StoreFuture<'a, ()> {
+    async fn give_back_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
         let write = Write::GiveBackTotal { name: name.to_owned(), units };
-        Box::pin(async { self.write(write).await.map(drop) })
+        self.write(write).await.map(drop)
     }
 
-    fn granted_total<'a>(&'a self, name: &'a str) -> StoreFuture<'a, u64> {
+    async fn granted_total(&self, name: &str) -> Result<u64, StoreError> {
         let name = name.to_owned();
-        Box::pin(self.read(move |reader| reader.granted_total(&name)))
+        self.read(move |reader| reader.granted_total(&name)).await
     }
 
-    fn totals(&self) -> StoreFuture<'_, Vec<(String, u64)>> {
-        Box::pin(self.read(|reader| reader.totals()))
+    async fn totals(&self) -> Result<Vec<(String, u64)>, StoreError> {
+        self.read(|reader| reader.totals()).await
     }
 }
 
+#[async_trait]
 impl RowStore for Embedded {
-    fn rows<'a>(&'a self, range: RowRange<'a>, now_ms: i64) -> StoreFuture<'a, Vec<Row>> {
+    async fn rows(&self, range: RowRange<'_>, now_ms: i64) -> Result<Vec<Row>, StoreError> {
         let (partition, bounds) = (range.partition.to_owned(), range.bounds());
         let RowRange { descending, limit, .. } = range;
-        Box::pin(self.read(move |reader| reader.plain_rows(&partition, &bounds, descending, limit, now_ms)))
+        self.read(move |reader| reader.plain_rows(&partition, &bounds, descending, limit, now_ms)).await
     }
 
-    fn write_rows(&self, mut rows: Vec<Row>, _: i64) -> StoreFuture<'_, ()> {
-        Box::pin(async move {
-            // In partition order, so that the rows of one page are written together; in parts, so that turns are saved in between.
-            let groups: Vec<&[Row]> = crate::row_store::atomic_groups(&mut rows).collect();
-            for part in groups.chunks(PARTITIONS_PER_WRITE) {
-                self.write(Write::Rows(part.concat())).await?;
-            }
-            Ok(())
-        })
+    async fn write_rows(&self, mut rows: Vec<Row>, _: i64) -> Result<(), StoreError> {
+        // In partition order, so that the rows of one page are written together; in parts, so that turns are saved in between.
+        let groups: Vec<&[Row]> = crate::row_store::atomic_groups(&mut rows).collect();
+        for part in groups.chunks(PARTITIONS_PER_WRITE) {
+            self.write(Write::Rows(part.concat())).await?;
+        }
+        Ok(())
     }
 
-    fn delete_partition<'a>(&'a self, partition: &'a str, version: i64) -> StoreFuture<'a, ()> {
-        Box::pin(async move {
-            self.write(Write::DeletePartition { partition: partition.into(), version }).await.map(drop)
-        })
+    async fn delete_partition(&self, partition: &str, version: i64) -> Result<(), StoreError> {
+        self.write(Write::DeletePartition { partition: partition.into(), version }).await.map(drop)
     }
 
-    fn scan_partitions<'a>(&'a self, after: Option<&'a str>, limit: usize) -> StoreFuture<'a, Vec<String>> {
+    async fn scan_partitions(&self, after: Option<&str>, limit: usize) -> Result<Vec<String>, StoreError> {
         let after = after.unwrap_or_default().to_owned();
-        Box::pin(self.read_as(Urgency::Bulk, move |reader| reader.partitions_after(&after, limit)))
+        self.read_as(Urgency::Bulk, move |reader| reader.partitions_after(&after, limit)).await
     }
 }

@@ -12,9 +12,10 @@ use super::{Scylla, outcome};
 use crate::decision_chain::{CHAIN_GRACE_MS, ChainLink};
 use crate::shared_log::{PendingFacts, Segment};
 use crate::{
-    CustomerKey, CustomerStore, DecisionRow, Erasure, FactPlace, Fence, Save, StoreError, StoreFuture,
-    StoredCustomer, TokenRange, WalkPage,
+    CustomerKey, CustomerStore, DecisionRow, Erasure, FactPlace, Fence, Save, StoreError, StoredCustomer,
+    TokenRange, WalkPage,
 };
+use async_trait::async_trait;
 use futures_util::future::join;
 use scylla::serialize::value::SerializeValue;
 use scylla::statement::prepared::PreparedStatement;
@@ -500,61 +501,60 @@ fn key_of(customer: &CustomerKey) -> u64 {
     xxhash_rust::xxh3::xxh3_64_with_seed(customer.id.as_bytes(), 0x6d61_726b)
 }
 
+#[async_trait]
 impl CustomerStore for Scylla {
-    fn load<'a>(&'a self, customer: &'a CustomerKey) -> StoreFuture<'a, Option<StoredCustomer>> {
-        Box::pin(async { Ok(self.load_customer(customer).await?.map(|(stored, _)| stored)) })
+    async fn load(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
+        Ok(self.load_customer(customer).await?.map(|(stored, _)| stored))
     }
 
-    fn load_to_show<'a>(&'a self, customer: &'a CustomerKey) -> StoreFuture<'a, Option<StoredCustomer>> {
-        Box::pin(async { Ok(self.find_customer(customer).await?.map(|(stored, _)| stored)) })
+    async fn load_to_show(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
+        Ok(self.find_customer(customer).await?.map(|(stored, _)| stored))
     }
 
-    fn save(&self, save: Save) -> StoreFuture<'_, ()> {
-        Box::pin(async move { self.save_turn(&save).await })
+    async fn save(&self, save: Save) -> Result<(), StoreError> {
+        self.save_turn(&save).await
     }
 
-    fn scan(&self, tokens: TokenRange, rows_max: usize) -> StoreFuture<'_, WalkPage> {
-        Box::pin(self.scan_page(tokens, rows_max))
+    async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<WalkPage, StoreError> {
+        self.scan_page(tokens, rows_max).await
     }
 
-    fn restore(&self, save: Save) -> StoreFuture<'_, ()> {
-        Box::pin(async move { self.put_back(&save).await })
+    async fn restore(&self, save: Save) -> Result<(), StoreError> {
+        self.put_back(&save).await
     }
 
-    fn take_over<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn take_over(
+        &self,
+        customer: &CustomerKey,
         fence: Fence,
-        stored: &'a StoredCustomer,
-    ) -> StoreFuture<'a, ()> {
-        Box::pin(self.write_back(customer, fence, stored))
+        stored: &StoredCustomer,
+    ) -> Result<(), StoreError> {
+        self.write_back(customer, fence, stored).await
     }
 
     /// Of somebody who is not there a first write may still be on its way: an erasure keeps it out.
-    fn make_certain<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn make_certain(
+        &self,
+        customer: &CustomerKey,
         fence: Fence,
-        stored: Option<&'a StoredCustomer>,
-    ) -> StoreFuture<'a, ()> {
-        Box::pin(async move {
-            match stored {
-                Some(stored) if self.write_clock.in_doubt(key_of(customer)) => {
-                    self.write_back(customer, fence, stored).await
-                }
-                Some(_) => Ok(()),
-                None => self.erase_all(customer, fence, 0).await.map(drop),
+        stored: Option<&StoredCustomer>,
+    ) -> Result<(), StoreError> {
+        match stored {
+            Some(stored) if self.write_clock.in_doubt(key_of(customer)) => {
+                self.write_back(customer, fence, stored).await
             }
-        })
+            Some(_) => Ok(()),
+            None => self.erase_all(customer, fence, 0).await.map(drop),
+        }
     }
 
-    fn erase<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn erase(
+        &self,
+        customer: &CustomerKey,
         fence: Fence,
         revision: u64,
-    ) -> StoreFuture<'a, Erasure> {
-        Box::pin(self.erase_all(customer, fence, revision))
+    ) -> Result<Erasure, StoreError> {
+        self.erase_all(customer, fence, revision).await
     }
 }
 

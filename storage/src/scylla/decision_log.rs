@@ -6,8 +6,9 @@ use super::write_timestamp::WriteTimestamp;
 use super::{Scylla, outcome};
 use crate::{
     ContactRow, CustomerKey, DecisionLog, DecisionRow, Forgotten, Page, PlanRow, RowsBefore, StoreError,
-    StoreFuture, decision_chain,
+    decision_chain,
 };
+use async_trait::async_trait;
 use futures_util::future::try_join;
 use scylla::value::{CqlValue, Row};
 use std::collections::BTreeMap;
@@ -187,53 +188,48 @@ impl Scylla {
     }
 }
 
+#[async_trait]
 impl DecisionLog for Scylla {
-    fn contacts<'a>(&'a self, customer: &'a CustomerKey, page: Page) -> StoreFuture<'a, Vec<ContactRow>> {
-        Box::pin(async move {
-            let page = page.since(self.horizon.now().contacts_ms);
-            let found = self.page(customer, RowKind::Contact, &page).await?;
-            let row = |row: StoredRow| ContactRow { contact_id: row.key, at_ms: row.at_ms, body: row.body };
-            Ok(found.into_iter().map(row).collect())
-        })
+    async fn contacts(&self, customer: &CustomerKey, page: Page) -> Result<Vec<ContactRow>, StoreError> {
+        let page = page.since(self.horizon.now().contacts_ms);
+        let found = self.page(customer, RowKind::Contact, &page).await?;
+        let row = |row: StoredRow| ContactRow { contact_id: row.key, at_ms: row.at_ms, body: row.body };
+        Ok(found.into_iter().map(row).collect())
     }
 
-    fn decisions<'a>(&'a self, customer: &'a CustomerKey, page: Page) -> StoreFuture<'a, Vec<DecisionRow>> {
-        Box::pin(decision_chain::read_page(self, customer, page.since(self.horizon.now().decisions_ms)))
+    async fn decisions(&self, customer: &CustomerKey, page: Page) -> Result<Vec<DecisionRow>, StoreError> {
+        decision_chain::read_page(self, customer, page.since(self.horizon.now().decisions_ms)).await
     }
 
-    fn stored_decisions<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn stored_decisions(
+        &self,
+        customer: &CustomerKey,
         page: Page,
-    ) -> StoreFuture<'a, Vec<DecisionRow>> {
-        Box::pin(async move {
-            let page = page.since(self.horizon.now().stored_decisions_ms());
-            let found = self.decision_page(customer, &page).await?;
-            let row = |row: StoredRow| DecisionRow { decision_id: row.key, at_ms: row.at_ms, body: row.body };
-            Ok(found.into_iter().map(row).collect())
-        })
+    ) -> Result<Vec<DecisionRow>, StoreError> {
+        let page = page.since(self.horizon.now().stored_decisions_ms());
+        let found = self.decision_page(customer, &page).await?;
+        let row = |row: StoredRow| DecisionRow { decision_id: row.key, at_ms: row.at_ms, body: row.body };
+        Ok(found.into_iter().map(row).collect())
     }
 
-    fn decision<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
-        decision_id: &'a str,
-    ) -> StoreFuture<'a, Option<DecisionRow>> {
-        Box::pin(self.decision_by_id(customer, decision_id))
+    async fn decision(
+        &self,
+        customer: &CustomerKey,
+        decision_id: &str,
+    ) -> Result<Option<DecisionRow>, StoreError> {
+        self.decision_by_id(customer, decision_id).await
     }
 
-    fn plans<'a>(&'a self, customer: &'a CustomerKey, page: Page) -> StoreFuture<'a, Vec<PlanRow>> {
-        Box::pin(async move {
-            let page = page.since(self.horizon.now().plans_ms);
-            let found = self.page(customer, RowKind::Plan, &page).await?;
-            let row = |row: StoredRow| PlanRow { entry_id: row.key, at_ms: row.at_ms, body: row.body };
-            Ok(found.into_iter().map(row).collect())
-        })
+    async fn plans(&self, customer: &CustomerKey, page: Page) -> Result<Vec<PlanRow>, StoreError> {
+        let page = page.since(self.horizon.now().plans_ms);
+        let found = self.page(customer, RowKind::Plan, &page).await?;
+        let row = |row: StoredRow| PlanRow { entry_id: row.key, at_ms: row.at_ms, body: row.body };
+        Ok(found.into_iter().map(row).collect())
     }
 
     /// The servers remove rows by themselves when their time to live is over.
-    fn forget(&self, before: RowsBefore) -> StoreFuture<'_, Forgotten> {
+    async fn forget(&self, before: RowsBefore) -> Result<Forgotten, StoreError> {
         self.horizon.raise(before);
-        Box::pin(async { Ok(Forgotten::default()) })
+        Ok(Forgotten::default())
     }
 }

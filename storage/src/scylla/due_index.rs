@@ -5,7 +5,8 @@
 //! because a shard has one owner. Rows carry timestamps like customers do, so a former owner's removal loses.
 
 use super::{Scylla, outcome};
-use crate::{DueIndex, DueRow, Fence, StoreError, StoreFuture};
+use crate::{DueIndex, DueRow, Fence, StoreError};
+use async_trait::async_trait;
 use futures_util::future::try_join_all;
 use scylla::statement::prepared::PreparedStatement;
 use scylla::value::CqlValue;
@@ -196,13 +197,14 @@ fn key_of(shard: u32) -> u64 {
     xxhash_rust::xxh3::xxh3_64_with_seed(&shard.to_le_bytes(), 0x0064_7565)
 }
 
+#[async_trait]
 impl DueIndex for Scylla {
-    fn put_due(&self, fence: Fence, rows: Vec<DueRow>) -> StoreFuture<'_, ()> {
-        Box::pin(async move { self.note(fence, &rows).await })
+    async fn put_due(&self, fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError> {
+        self.note(fence, &rows).await
     }
 
-    fn remove_due(&self, fence: Fence, rows: Vec<DueRow>) -> StoreFuture<'_, ()> {
-        Box::pin(async move { self.remove(fence, &rows).await })
+    async fn remove_due(&self, fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError> {
+        self.remove(fence, &rows).await
     }
 
     fn defer_due_removal(&self, fence: Fence, mut rows: Vec<DueRow>) -> Vec<DueRow> {
@@ -219,27 +221,23 @@ impl DueIndex for Scylla {
         rows
     }
 
-    fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> StoreFuture<'_, Vec<DueRow>> {
-        Box::pin(self.due_rows(shard, Some(until_ms), rows_max))
+    async fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<DueRow>, StoreError> {
+        self.due_rows(shard, Some(until_ms), rows_max).await
     }
 
-    fn peek_due(&self, shard: u32) -> StoreFuture<'_, Vec<DueRow>> {
-        Box::pin(self.due_rows(shard, None, usize::MAX))
+    async fn peek_due(&self, shard: u32) -> Result<Vec<DueRow>, StoreError> {
+        self.due_rows(shard, None, usize::MAX).await
     }
 
-    fn due_shards(&self, after: Option<u32>, limit: usize) -> StoreFuture<'_, Vec<u32>> {
-        Box::pin(async move {
-            let limit = i32::try_from(limit).unwrap_or(i32::MAX);
-            let answer = match after {
-                None => self.link.read(&self.statements.first_due_shards, (limit,)).await?,
-                Some(shard) => {
-                    self.link.read(&self.statements.next_due_shards, (shard as i32, limit)).await?
-                }
-            };
-            let shards = answer.rows::<(i32,)>().map_err(|error| outcome::of_shape(&error))?;
-            shards
-                .map(|row| row.map(|(shard,)| shard as u32).map_err(|error| outcome::of_shape(&error)))
-                .collect()
-        })
+    async fn due_shards(&self, after: Option<u32>, limit: usize) -> Result<Vec<u32>, StoreError> {
+        let limit = i32::try_from(limit).unwrap_or(i32::MAX);
+        let answer = match after {
+            None => self.link.read(&self.statements.first_due_shards, (limit,)).await?,
+            Some(shard) => self.link.read(&self.statements.next_due_shards, (shard as i32, limit)).await?,
+        };
+        let shards = answer.rows::<(i32,)>().map_err(|error| outcome::of_shape(&error))?;
+        shards
+            .map(|row| row.map(|(shard,)| shard as u32).map_err(|error| outcome::of_shape(&error)))
+            .collect()
     }
 }

@@ -2,7 +2,8 @@
 
 use super::{Scylla, outcome};
 use crate::evidence_store::RELEASED_PARTS;
-use crate::{EvidenceStore, StoreError, StoreFuture};
+use crate::{EvidenceStore, StoreError};
+use async_trait::async_trait;
 use std::sync::Arc;
 
 impl Scylla {
@@ -49,37 +50,34 @@ fn body_id(table: &str) -> String {
     format!("evidence-{table}")
 }
 
+#[async_trait]
 impl EvidenceStore for Scylla {
-    fn shard_evidence(&self, part: u32) -> StoreFuture<'_, Vec<Vec<u8>>> {
-        Box::pin(async move {
-            let answer = self.link.read(&self.statements.evidence, (part as i32,)).await?;
-            let rows = answer.rows::<(Vec<u8>,)>().map_err(|error| outcome::of_shape(&error))?;
-            rows.map(|row| row.map(|(body,)| body).map_err(|error| outcome::of_shape(&error))).collect()
-        })
+    async fn shard_evidence(&self, part: u32) -> Result<Vec<Vec<u8>>, StoreError> {
+        let answer = self.link.read(&self.statements.evidence, (part as i32,)).await?;
+        let rows = answer.rows::<(Vec<u8>,)>().map_err(|error| outcome::of_shape(&error))?;
+        rows.map(|row| row.map(|(body,)| body).map_err(|error| outcome::of_shape(&error))).collect()
     }
 
-    fn delete_shard_evidence(&self) -> StoreFuture<'_, ()> {
-        Box::pin(async {
-            for part in 0..RELEASED_PARTS {
-                self.link.write(&self.statements.delete_evidence, (part as i32,)).await?;
-            }
-            Ok(())
-        })
+    async fn delete_shard_evidence(&self) -> Result<(), StoreError> {
+        for part in 0..RELEASED_PARTS {
+            self.link.write(&self.statements.delete_evidence, (part as i32,)).await?;
+        }
+        Ok(())
     }
 
-    fn put_evidence_table<'a>(&'a self, id: &'a str, body: Arc<[u8]>) -> StoreFuture<'a, ()> {
-        Box::pin(async move { self.put_table(id, &body).await })
+    async fn put_evidence_table(&self, id: &str, body: Arc<[u8]>) -> Result<(), StoreError> {
+        self.put_table(id, &body).await
     }
 
-    fn delete_evidence_table<'a>(&'a self, id: &'a str) -> StoreFuture<'a, ()> {
-        Box::pin(self.delete_table(id))
+    async fn delete_evidence_table(&self, id: &str) -> Result<(), StoreError> {
+        self.delete_table(id).await
     }
 
-    fn evidence_tables(&self) -> StoreFuture<'_, Vec<String>> {
-        Box::pin(self.table_ids())
+    async fn evidence_tables(&self) -> Result<Vec<String>, StoreError> {
+        self.table_ids().await
     }
 
-    fn evidence_table<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<Arc<[u8]>>> {
-        Box::pin(self.table(id))
+    async fn evidence_table(&self, id: &str) -> Result<Option<Arc<[u8]>>, StoreError> {
+        self.table(id).await
     }
 }

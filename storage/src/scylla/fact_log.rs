@@ -9,9 +9,9 @@ use super::statements::Statements;
 use super::{Scylla, outcome};
 use crate::shared_log::{CHANGED_KEY, Head, LogStore, PendingFacts, Segment, SharedLog, Stage};
 use crate::{
-    CustomerKey, FactLog, FactPage, FactPlace, FactRow, Fence, LogInfo, Save, StoreError, StoreFuture,
-    StoredFacts,
+    CustomerKey, FactLog, FactPage, FactPlace, FactRow, Fence, LogInfo, Save, StoreError, StoredFacts,
 };
+use async_trait::async_trait;
 use futures_util::future::try_join_all;
 use scylla::response::query_result::QueryRowsResult;
 use scylla::value::CqlValue;
@@ -102,30 +102,36 @@ impl Scylla {
     }
 }
 
+#[async_trait]
 impl FactLog for Scylla {
-    fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> StoreFuture<'_, FactPage> {
-        Box::pin(self.log().read_all(after, turns_max))
+    async fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> Result<FactPage, StoreError> {
+        self.log().read_all(after, turns_max).await
     }
 
-    fn facts_of_log(&self, log: u32, after_us: Option<i64>, turns_max: usize) -> StoreFuture<'_, FactPage> {
-        Box::pin(self.log().read_log(log, after_us, turns_max))
+    async fn facts_of_log(
+        &self,
+        log: u32,
+        after_us: Option<i64>,
+        turns_max: usize,
+    ) -> Result<FactPage, StoreError> {
+        self.log().read_log(log, after_us, turns_max).await
     }
 
-    fn fact_logs(&self) -> StoreFuture<'_, Vec<LogInfo>> {
-        Box::pin(self.log().logs())
+    async fn fact_logs(&self) -> Result<Vec<LogInfo>, StoreError> {
+        self.log().logs().await
     }
 
-    fn facts_of<'a>(
-        &'a self,
-        customer: &'a CustomerKey,
+    async fn facts_of(
+        &self,
+        customer: &CustomerKey,
         before: Option<FactPlace>,
         turns_max: usize,
-    ) -> StoreFuture<'a, Vec<StoredFacts>> {
-        Box::pin(self.read_facts_of(customer, before, turns_max))
+    ) -> Result<Vec<StoredFacts>, StoreError> {
+        self.read_facts_of(customer, before, turns_max).await
     }
 
-    fn restore_facts(&self, turns: Vec<StoredFacts>) -> StoreFuture<'_, ()> {
-        Box::pin(async move { self.restore_turns(&turns).await })
+    async fn restore_facts(&self, turns: Vec<StoredFacts>) -> Result<(), StoreError> {
+        self.restore_turns(&turns).await
     }
 
     fn shared_log(&self) -> Option<SharedLog<'_>> {
@@ -133,6 +139,7 @@ impl FactLog for Scylla {
     }
 }
 
+#[async_trait]
 impl LogStore for Scylla {
     fn now_us(&self) -> i64 {
         self.clock.now_us()
@@ -146,139 +153,134 @@ impl LogStore for Scylla {
         drop(self.listener.notify(CHANGED_KEY, Ok(true)));
     }
 
-    fn claim(&self, log: u32, term: u32) -> StoreFuture<'_, bool> {
-        Box::pin(self.link.compare_and_set(&self.statements.claim_fact_log, (log as i32, term as i32)))
+    async fn claim(&self, log: u32, term: u32) -> Result<bool, StoreError> {
+        self.link.compare_and_set(&self.statements.claim_fact_log, (log as i32, term as i32)).await
     }
 
-    fn put_head<'a>(&'a self, head: &'a Head) -> StoreFuture<'a, ()> {
-        Box::pin(put_head(&self.link, &self.statements, head))
+    async fn put_head(&self, head: &Head) -> Result<(), StoreError> {
+        put_head(&self.link, &self.statements, head).await
     }
 
-    fn heads(&self, log: Option<u32>) -> StoreFuture<'_, (Vec<Head>, i64)> {
-        Box::pin(async move {
-            let span = log.map_or((0, i32::MAX), |log| (log as i32, log as i32));
-            let answer = self.link.read(&self.statements.fact_heads, span).await?;
-            let (mut heads, mut highest_us) = (Vec::new(), 0);
-            for row in answer.rows::<HeadRow>().map_err(|error| outcome::of_shape(&error))? {
-                let row = row.map_err(|error| outcome::of_shape(&error))?;
-                let stages = [Stage::Open, Stage::Idle, Stage::Recovering, Stage::Free];
-                let stage = stages.into_iter().find(|stage| *stage as i8 == row.3);
-                highest_us = row.11;
-                heads.push(Head {
-                    log: row.0 as u32,
-                    term: row.1 as u32,
-                    sequence: row.2 as u32,
-                    stage: stage.ok_or_else(|| {
-                        StoreError::Corrupt(format!("fact log {} has stage {}", row.0, row.3))
-                    })?,
-                    writer: row.4,
-                    first_us: row.5,
-                    last_us: row.6,
-                    watermark_us: row.7,
-                    idle_until_us: row.8,
-                    segment: Segment(row.9),
-                    segment_count: row.10,
-                });
-            }
-            Ok((heads, highest_us))
-        })
+    async fn heads(&self, log: Option<u32>) -> Result<(Vec<Head>, i64), StoreError> {
+        let span = log.map_or((0, i32::MAX), |log| (log as i32, log as i32));
+        let answer = self.link.read(&self.statements.fact_heads, span).await?;
+        let (mut heads, mut highest_us) = (Vec::new(), 0);
+        for row in answer.rows::<HeadRow>().map_err(|error| outcome::of_shape(&error))? {
+            let row = row.map_err(|error| outcome::of_shape(&error))?;
+            let stages = [Stage::Open, Stage::Idle, Stage::Recovering, Stage::Free];
+            let stage = stages.into_iter().find(|stage| *stage as i8 == row.3);
+            highest_us = row.11;
+            heads.push(Head {
+                log: row.0 as u32,
+                term: row.1 as u32,
+                sequence: row.2 as u32,
+                stage: stage
+                    .ok_or_else(|| StoreError::Corrupt(format!("fact log {} has stage {}", row.0, row.3)))?,
+                writer: row.4,
+                first_us: row.5,
+                last_us: row.6,
+                watermark_us: row.7,
+                idle_until_us: row.8,
+                segment: Segment(row.9),
+                segment_count: row.10,
+            });
+        }
+        Ok((heads, highest_us))
     }
 
-    fn put_segment(&self, log: u32, term: u32, segment: Segment) -> StoreFuture<'_, ()> {
-        Box::pin(self.link.write(&self.statements.put_fact_segment, (log as i32, segment.0, i64::from(term))))
+    async fn put_segment(&self, log: u32, term: u32, segment: Segment) -> Result<(), StoreError> {
+        self.link.write(&self.statements.put_fact_segment, (log as i32, segment.0, i64::from(term))).await
     }
 
-    fn segments(&self, log: u32, from: Segment, limit: usize) -> StoreFuture<'_, Vec<Segment>> {
+    async fn segments(&self, log: u32, from: Segment, limit: usize) -> Result<Vec<Segment>, StoreError> {
         let values = (log as i32, from.0, rows_max(limit));
-        Box::pin(async move { segments(&self.link.read(&self.statements.fact_segments, values).await?) })
+        segments(&self.link.read(&self.statements.fact_segments, values).await?)
     }
 
-    fn last_segment(&self, log: u32, up_to: Segment) -> StoreFuture<'_, Option<Segment>> {
+    async fn last_segment(&self, log: u32, up_to: Segment) -> Result<Option<Segment>, StoreError> {
         let values = (log as i32, up_to.0);
-        Box::pin(async move {
-            Ok(segments(&self.link.read(&self.statements.last_fact_segment, values).await?)?.pop())
-        })
+        Ok(segments(&self.link.read(&self.statements.last_fact_segment, values).await?)?.pop())
     }
 
-    fn put_turns(&self, term: u32, segment: Segment, turns: Vec<StoredFacts>) -> StoreFuture<'_, ()> {
-        Box::pin(async move {
-            let ttl_s = self.clock.ttl_s(self.options.fact_row_ttl_s);
-            let mut rows = Vec::with_capacity(turns.len());
-            for StoredFacts { place, customer, personal, body } in &turns {
-                let (customer, personal) = (customer.as_deref(), customer.as_ref().map(|_| &personal[..]));
-                rows.push((
-                    place.log as i32,
-                    segment.0,
-                    place.at_us,
-                    customer,
-                    personal,
-                    &body[..],
-                    i64::from(term),
-                    ttl_s,
-                ));
-            }
-            let _permit = self.link.permit().await?;
-            self.link.write_all(&vec![&self.statements.put_fact; rows.len()], &rows).await
-        })
+    async fn put_turns(
+        &self,
+        term: u32,
+        segment: Segment,
+        turns: Vec<StoredFacts>,
+    ) -> Result<(), StoreError> {
+        let ttl_s = self.clock.ttl_s(self.options.fact_row_ttl_s);
+        let mut rows = Vec::with_capacity(turns.len());
+        for StoredFacts { place, customer, personal, body } in &turns {
+            let (customer, personal) = (customer.as_deref(), customer.as_ref().map(|_| &personal[..]));
+            rows.push((
+                place.log as i32,
+                segment.0,
+                place.at_us,
+                customer,
+                personal,
+                &body[..],
+                i64::from(term),
+                ttl_s,
+            ));
+        }
+        let _permit = self.link.permit().await?;
+        self.link.write_all(&vec![&self.statements.put_fact; rows.len()], &rows).await
     }
 
-    fn turns(
+    async fn turns(
         &self,
         log: u32,
         segment: Segment,
         span_us: (i64, i64),
         limit: usize,
-    ) -> StoreFuture<'_, Vec<StoredFacts>> {
-        Box::pin(async move {
-            let values = (log as i32, segment.0, span_us.0, span_us.1, rows_max(limit));
-            let answer = self.link.read(&self.statements.facts, values).await?;
-            let rows = answer.rows::<(i64, Option<&str>, Option<&[u8]>, &[u8])>();
-            let turns = rows.map_err(|error| outcome::of_shape(&error))?.map(|row| {
-                let (at_us, customer, personal, body) = row.map_err(|error| outcome::of_shape(&error))?;
-                Ok(StoredFacts {
-                    place: FactPlace { at_us, log },
-                    personal: personal.filter(|_| customer.is_some()).unwrap_or_default().into(),
-                    customer: customer.map(Arc::from),
-                    body: body.into(),
-                })
-            });
-            turns.collect()
-        })
+    ) -> Result<Vec<StoredFacts>, StoreError> {
+        let values = (log as i32, segment.0, span_us.0, span_us.1, rows_max(limit));
+        let answer = self.link.read(&self.statements.facts, values).await?;
+        let rows = answer.rows::<(i64, Option<&str>, Option<&[u8]>, &[u8])>();
+        let turns = rows.map_err(|error| outcome::of_shape(&error))?.map(|row| {
+            let (at_us, customer, personal, body) = row.map_err(|error| outcome::of_shape(&error))?;
+            Ok(StoredFacts {
+                place: FactPlace { at_us, log },
+                personal: personal.filter(|_| customer.is_some()).unwrap_or_default().into(),
+                customer: customer.map(Arc::from),
+                body: body.into(),
+            })
+        });
+        turns.collect()
     }
 
-    fn remove_turns(&self, log: u32, segment: Segment, places_us: Vec<i64>) -> StoreFuture<'_, ()> {
-        Box::pin(async move {
-            let rows: Vec<_> =
-                places_us.into_iter().map(|at_us| (at_us + 1, log as i32, segment.0, at_us)).collect();
-            let _permit = self.link.permit().await?;
-            self.link.write_all(&vec![&self.statements.remove_fact; rows.len()], &rows).await
-        })
+    async fn remove_turns(&self, log: u32, segment: Segment, places_us: Vec<i64>) -> Result<(), StoreError> {
+        let rows: Vec<_> =
+            places_us.into_iter().map(|at_us| (at_us + 1, log as i32, segment.0, at_us)).collect();
+        let _permit = self.link.permit().await?;
+        self.link.write_all(&vec![&self.statements.remove_fact; rows.len()], &rows).await
     }
 
-    fn truncate_segment(&self, log: u32, term: u32, segment: Segment, after_us: i64) -> StoreFuture<'_, ()> {
-        Box::pin(
-            self.link
-                .write(&self.statements.truncate_facts, (i64::from(term), log as i32, segment.0, after_us)),
-        )
+    async fn truncate_segment(
+        &self,
+        log: u32,
+        term: u32,
+        segment: Segment,
+        after_us: i64,
+    ) -> Result<(), StoreError> {
+        self.link
+            .write(&self.statements.truncate_facts, (i64::from(term), log as i32, segment.0, after_us))
+            .await
     }
 
-    fn truncate_log(&self, log: u32, term: u32, after: Segment) -> StoreFuture<'_, ()> {
-        Box::pin(
-            self.link.write(&self.statements.truncate_fact_segments, (i64::from(term), log as i32, after.0)),
-        )
+    async fn truncate_log(&self, log: u32, term: u32, after: Segment) -> Result<(), StoreError> {
+        self.link.write(&self.statements.truncate_fact_segments, (i64::from(term), log as i32, after.0)).await
     }
 
-    fn has_happened<'a>(&'a self, customer: &'a Arc<str>, place: FactPlace) -> StoreFuture<'a, bool> {
-        Box::pin(async move {
-            let key = CustomerKey { hash: 0, id: Arc::clone(customer) };
-            match self
-                .row(&self.statements.customers, &key, RowKind::Facts, place.at_us, &place.log.to_string())
-                .await?
-            {
-                Some((_, written)) => Ok(!self.dead(&key).await?.covers(written)),
-                None => Ok(false),
-            }
-        })
+    async fn has_happened(&self, customer: &Arc<str>, place: FactPlace) -> Result<bool, StoreError> {
+        let key = CustomerKey { hash: 0, id: Arc::clone(customer) };
+        match self
+            .row(&self.statements.customers, &key, RowKind::Facts, place.at_us, &place.log.to_string())
+            .await?
+        {
+            Some((_, written)) => Ok(!self.dead(&key).await?.covers(written)),
+            None => Ok(false),
+        }
     }
 }
 

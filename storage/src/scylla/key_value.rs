@@ -5,7 +5,8 @@
 
 use super::{Scylla, outcome};
 use crate::key_value::{collection, scan_start};
-use crate::{KeyValueStore, Record, RecordWrite, StoreError, StoreFuture};
+use crate::{KeyValueStore, Record, RecordWrite, StoreError};
+use async_trait::async_trait;
 use futures_util::future::try_join_all;
 use scylla::response::query_result::QueryRowsResult;
 use scylla::statement::prepared::PreparedStatement;
@@ -61,53 +62,50 @@ impl Scylla {
     }
 }
 
+#[async_trait]
 impl KeyValueStore for Scylla {
-    fn record<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<Record>> {
-        Box::pin(self.read_record(&self.statements.record, key))
+    async fn record(&self, key: &str) -> Result<Option<Record>, StoreError> {
+        self.read_record(&self.statements.record, key).await
     }
 
-    fn peek_record<'a>(&'a self, key: &'a str) -> StoreFuture<'a, Option<Record>> {
-        Box::pin(self.read_record(&self.statements.peek_record, key))
+    async fn peek_record(&self, key: &str) -> Result<Option<Record>, StoreError> {
+        self.read_record(&self.statements.peek_record, key).await
     }
 
-    fn write_record<'a>(&'a self, write: RecordWrite<'a>) -> StoreFuture<'a, bool> {
-        Box::pin(async move {
-            let RecordWrite { key, expected, value, ttl } = write;
-            let outcome = match value {
-                None => {
-                    self.link
-                        .compare_and_set(&self.statements.delete_record, (partition(key), key, expected))
-                        .await
-                }
-                Some(value) => {
-                    let ttl_s = ttl.map_or(0, |ttl| self.clock.ttl_for_ms(ttl.duration_ms));
-                    let values =
-                        (ttl_s, value, ttl.map(|ttl| ttl.expires_at_ms()), partition(key), key, expected);
-                    self.link.compare_and_set(&self.statements.put_record, values).await
-                }
-            };
-            self.listener.notify(key, outcome)
-        })
+    async fn write_record(&self, write: RecordWrite<'_>) -> Result<bool, StoreError> {
+        let RecordWrite { key, expected, value, ttl } = write;
+        let outcome = match value {
+            None => {
+                self.link
+                    .compare_and_set(&self.statements.delete_record, (partition(key), key, expected))
+                    .await
+            }
+            Some(value) => {
+                let ttl_s = ttl.map_or(0, |ttl| self.clock.ttl_for_ms(ttl.duration_ms));
+                let values =
+                    (ttl_s, value, ttl.map(|ttl| ttl.expires_at_ms()), partition(key), key, expected);
+                self.link.compare_and_set(&self.statements.put_record, values).await
+            }
+        };
+        self.listener.notify(key, outcome)
     }
 
-    fn scan_keys<'a>(
-        &'a self,
-        prefix: &'a str,
-        after: Option<&'a str>,
+    async fn scan_keys(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
         limit: usize,
-    ) -> StoreFuture<'a, Vec<String>> {
-        Box::pin(async move {
-            let (start, rows_max) = (scan_start(prefix, after)?, i32::try_from(limit).unwrap_or(i32::MAX));
-            let Some(name) = collection(prefix) else {
-                return self.keys_of_table(after, &start, rows_max).await;
-            };
-            let slices = (0..BUCKETS).map(|number| self.keys_from(bucket(name, number), &start, rows_max));
-            let mut keys = try_join_all(slices).await?.concat();
-            keys.retain(|key| key.starts_with(prefix));
-            keys.sort_unstable();
-            keys.truncate(limit);
-            Ok(keys)
-        })
+    ) -> Result<Vec<String>, StoreError> {
+        let (start, rows_max) = (scan_start(prefix, after)?, i32::try_from(limit).unwrap_or(i32::MAX));
+        let Some(name) = collection(prefix) else {
+            return self.keys_of_table(after, &start, rows_max).await;
+        };
+        let slices = (0..BUCKETS).map(|number| self.keys_from(bucket(name, number), &start, rows_max));
+        let mut keys = try_join_all(slices).await?.concat();
+        keys.retain(|key| key.starts_with(prefix));
+        keys.sort_unstable();
+        keys.truncate(limit);
+        Ok(keys)
     }
 
     fn on_record_change(&self, listener: Box<dyn Fn(&str) + Send + Sync>) {

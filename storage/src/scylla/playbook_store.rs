@@ -5,7 +5,8 @@
 
 use super::{Scylla, outcome};
 use crate::compare_and_set::{admit_activation, admit_next};
-use crate::{Activation, PlaybookRow, PlaybookStore, StoreError, StoreFuture, StoredDictionary};
+use crate::{Activation, PlaybookRow, PlaybookStore, StoreError, StoredDictionary};
+use async_trait::async_trait;
 
 /// One piece: far below what a server takes in one request, large enough that a playbook of 128 MB is 512 of them.
 const PIECE_BYTES: usize = 256 << 10;
@@ -116,38 +117,37 @@ impl Scylla {
     }
 }
 
+#[async_trait]
 impl PlaybookStore for Scylla {
-    fn put_playbook(&self, row: PlaybookRow) -> StoreFuture<'_, ()> {
-        Box::pin(async move { self.put_new_playbook(&row).await })
+    async fn put_playbook(&self, row: PlaybookRow) -> Result<(), StoreError> {
+        self.put_new_playbook(&row).await
     }
 
-    fn playbook<'a>(&'a self, id: &'a str) -> StoreFuture<'a, Option<PlaybookRow>> {
-        Box::pin(self.playbook_row(id))
+    async fn playbook(&self, id: &str) -> Result<Option<PlaybookRow>, StoreError> {
+        self.playbook_row(id).await
     }
 
-    fn playbooks(&self) -> StoreFuture<'_, Vec<(String, i64)>> {
-        Box::pin(self.all_playbooks())
+    async fn playbooks(&self) -> Result<Vec<(String, i64)>, StoreError> {
+        self.all_playbooks().await
     }
 
-    fn activate(&self, activation: Activation, noted_count: u64) -> StoreFuture<'_, ()> {
-        Box::pin(async move { self.note_activation(&activation, noted_count).await })
+    async fn activate(&self, activation: Activation, noted_count: u64) -> Result<(), StoreError> {
+        self.note_activation(&activation, noted_count).await
     }
 
-    fn activations(&self) -> StoreFuture<'_, Vec<Activation>> {
-        Box::pin(self.all_activations())
+    async fn activations(&self) -> Result<Vec<Activation>, StoreError> {
+        self.all_activations().await
     }
 
-    fn put_dictionary(&self, dictionary: StoredDictionary) -> StoreFuture<'_, ()> {
-        Box::pin(async move { self.put_next_dictionary(dictionary.version, &dictionary.body).await })
+    async fn put_dictionary(&self, dictionary: StoredDictionary) -> Result<(), StoreError> {
+        self.put_next_dictionary(dictionary.version, &dictionary.body).await
     }
 
-    fn dictionary(&self) -> StoreFuture<'_, Option<StoredDictionary>> {
-        Box::pin(async {
-            let Some((version, body_id, pieces)) = self.dictionary_head().await? else { return Ok(None) };
-            Ok(Some(StoredDictionary {
-                version: version as u64,
-                body: self.body(&body_id, pieces).await?.into(),
-            }))
-        })
+    async fn dictionary(&self) -> Result<Option<StoredDictionary>, StoreError> {
+        let Some((version, body_id, pieces)) = self.dictionary_head().await? else { return Ok(None) };
+        Ok(Some(StoredDictionary {
+            version: version as u64,
+            body: self.body(&body_id, pieces).await?.into(),
+        }))
     }
 }

@@ -2,7 +2,8 @@
 
 use super::{Scylla, key_value, outcome};
 use crate::row_store::atomic_groups;
-use crate::{Row, RowRange, RowStore, StoreError, StoreFuture};
+use crate::{Row, RowRange, RowStore, StoreError};
+use async_trait::async_trait;
 use futures_util::future::try_join_all;
 use scylla::statement::prepared::PreparedStatement;
 use scylla::value::CqlValue;
@@ -34,58 +35,50 @@ impl Scylla {
     }
 }
 
+#[async_trait]
 impl RowStore for Scylla {
-    fn rows<'a>(&'a self, range: RowRange<'a>, now_ms: i64) -> StoreFuture<'a, Vec<Row>> {
-        Box::pin(async move {
-            let statement = &self.statements.plain_rows[usize::from(range.descending)];
-            let ((mut start, mut end), mut found) = (range.bounds(), Vec::new());
-            while found.len() < range.limit && start < end {
-                let wanted = (range.limit - found.len()).min(ROWS_PER_READ);
-                let answer =
-                    self.link.read(statement, (range.partition, &start, &end, wanted as i32)).await?;
-                for columns in answer.rows().map_err(|error| outcome::of_shape(&error))? {
-                    let (key, version, value, expires_at_ms): (String, Option<i64>, Option<Vec<u8>>, _) =
-                        columns.map_err(|error| outcome::of_shape(&error))?;
-                    match range.descending {
-                        true => end.clone_from(&key),
-                        false => start = format!("{key}\0"),
-                    }
-                    let Some((version, value)) = version.zip(value) else { continue };
-                    let row = Row { partition: range.partition.into(), key, version, value, expires_at_ms };
-                    found.extend((!row.is_expired(now_ms)).then_some(row));
+    async fn rows(&self, range: RowRange<'_>, now_ms: i64) -> Result<Vec<Row>, StoreError> {
+        let statement = &self.statements.plain_rows[usize::from(range.descending)];
+        let ((mut start, mut end), mut found) = (range.bounds(), Vec::new());
+        while found.len() < range.limit && start < end {
+            let wanted = (range.limit - found.len()).min(ROWS_PER_READ);
+            let answer = self.link.read(statement, (range.partition, &start, &end, wanted as i32)).await?;
+            for columns in answer.rows().map_err(|error| outcome::of_shape(&error))? {
+                let (key, version, value, expires_at_ms): (String, Option<i64>, Option<Vec<u8>>, _) =
+                    columns.map_err(|error| outcome::of_shape(&error))?;
+                match range.descending {
+                    true => end.clone_from(&key),
+                    false => start = format!("{key}\0"),
                 }
-                if answer.rows_num() < wanted {
-                    break;
-                }
+                let Some((version, value)) = version.zip(value) else { continue };
+                let row = Row { partition: range.partition.into(), key, version, value, expires_at_ms };
+                found.extend((!row.is_expired(now_ms)).then_some(row));
             }
-            Ok(found)
-        })
-    }
-
-    fn write_rows(&self, mut rows: Vec<Row>, now_ms: i64) -> StoreFuture<'_, ()> {
-        Box::pin(async move {
-            let groups: Vec<&[Row]> = atomic_groups(&mut rows).collect();
-            for part in groups.chunks(WRITES_AT_ONCE) {
-                let writes: Vec<_> = part.iter().map(|group| self.write_group(group, now_ms)).collect();
-                try_join_all(writes).await?;
+            if answer.rows_num() < wanted {
+                break;
             }
-            Ok(())
-        })
+        }
+        Ok(found)
     }
 
-    fn delete_partition<'a>(&'a self, partition: &'a str, version: i64) -> StoreFuture<'a, ()> {
-        Box::pin(self.link.write(&self.statements.delete_partition, (version, partition)))
+    async fn write_rows(&self, mut rows: Vec<Row>, now_ms: i64) -> Result<(), StoreError> {
+        let groups: Vec<&[Row]> = atomic_groups(&mut rows).collect();
+        for part in groups.chunks(WRITES_AT_ONCE) {
+            let writes: Vec<_> = part.iter().map(|group| self.write_group(group, now_ms)).collect();
+            try_join_all(writes).await?;
+        }
+        Ok(())
     }
 
-    fn scan_partitions<'a>(&'a self, after: Option<&'a str>, limit: usize) -> StoreFuture<'a, Vec<String>> {
-        Box::pin(async move {
-            let limit = i32::try_from(limit).unwrap_or(i32::MAX);
-            key_value::keys(&match after {
-                None => self.link.read(&self.statements.first_partitions, (limit,)).await?,
-                Some(partition) => {
-                    self.link.read(&self.statements.next_partitions, (partition, limit)).await?
-                }
-            })
+    async fn delete_partition(&self, partition: &str, version: i64) -> Result<(), StoreError> {
+        self.link.write(&self.statements.delete_partition, (version, partition)).await
+    }
+
+    async fn scan_partitions(&self, after: Option<&str>, limit: usize) -> Result<Vec<String>, StoreError> {
+        let limit = i32::try_from(limit).unwrap_or(i32::MAX);
+        key_value::keys(&match after {
+            None => self.link.read(&self.statements.first_partitions, (limit,)).await?,
+            Some(partition) => self.link.read(&self.statements.next_partitions, (partition, limit)).await?,
         })
     }
 }

@@ -4,7 +4,8 @@
 
 use super::{Scylla, outcome};
 use crate::total_store::window_end_ms;
-use crate::{StoreError, StoreFuture, TOTAL_KEPT_MS, TotalLease, TotalStore, grantable};
+use crate::{StoreError, TOTAL_KEPT_MS, TotalLease, TotalStore, grantable};
+use async_trait::async_trait;
 use scylla::statement::prepared::PreparedStatement;
 
 /// How often a total is read again because somebody else set it in between.
@@ -75,20 +76,21 @@ impl Scylla {
     }
 }
 
+#[async_trait]
 impl TotalStore for Scylla {
-    fn lease_total(&self, lease: TotalLease) -> StoreFuture<'_, u64> {
-        Box::pin(async move { self.lease_units(&lease).await })
+    async fn lease_total(&self, lease: TotalLease) -> Result<u64, StoreError> {
+        self.lease_units(&lease).await
     }
 
-    fn give_back_total<'a>(&'a self, name: &'a str, units: u64) -> StoreFuture<'a, ()> {
-        Box::pin(self.give_units_back(name, units))
+    async fn give_back_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
+        self.give_units_back(name, units).await
     }
 
-    fn granted_total<'a>(&'a self, name: &'a str) -> StoreFuture<'a, u64> {
-        Box::pin(async move { Ok(self.granted(&self.statements.total, name).await?.unwrap_or(0)) })
+    async fn granted_total(&self, name: &str) -> Result<u64, StoreError> {
+        Ok(self.granted(&self.statements.total, name).await?.unwrap_or(0))
     }
 
-    fn totals(&self) -> StoreFuture<'_, Vec<(String, u64)>> {
-        Box::pin(self.all_granted())
+    async fn totals(&self) -> Result<Vec<(String, u64)>, StoreError> {
+        self.all_granted().await
     }
 }

@@ -2,11 +2,12 @@
 //!
 //! A write is applied when it arrives, whether or not its sender has timed out or died by then. As over CQL, the higher timestamp wins.
 
+use async_trait::async_trait;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 use storage::shared_log::{Head, LogState, LogStore, Segment, SharedLog};
-use storage::{FactPlace, StoreError, StoreFuture, StoredFacts};
+use storage::{FactPlace, StoreError, StoredFacts};
 use tests::chance::Chance;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -147,33 +148,32 @@ impl Process {
         SharedLog::new(&self.state, self)
     }
 
-    pub fn request<T: Send + 'static>(
+    pub async fn request<T: Send + 'static>(
         &self,
         apply: impl FnOnce(&mut World) -> T + Send + 'static,
-    ) -> StoreFuture<'_, T> {
-        Box::pin(async move {
-            let (there, back, is_cut) = {
-                let mut world = self.world.get();
-                world.requests += 1;
-                (world.delay(), world.delay(), world.cut_from_store.contains(&self.name))
-            };
-            let unknown = StoreError::MaybeApplied("timed out".to_owned());
-            if is_cut {
-                sleep(TIMEOUT).await;
-                return Err(unknown);
-            }
-            let world = self.world.clone();
-            let answer = tokio::spawn(async move {
-                sleep(there).await;
-                let answer = apply(&mut world.get());
-                sleep(back).await;
-                answer
-            });
-            timeout(TIMEOUT, answer).await.map(Result::unwrap).map_err(|_| unknown)
-        })
+    ) -> Result<T, StoreError> {
+        let (there, back, is_cut) = {
+            let mut world = self.world.get();
+            world.requests += 1;
+            (world.delay(), world.delay(), world.cut_from_store.contains(&self.name))
+        };
+        let unknown = StoreError::MaybeApplied("timed out".to_owned());
+        if is_cut {
+            sleep(TIMEOUT).await;
+            return Err(unknown);
+        }
+        let world = self.world.clone();
+        let answer = tokio::spawn(async move {
+            sleep(there).await;
+            let answer = apply(&mut world.get());
+            sleep(back).await;
+            answer
+        });
+        timeout(TIMEOUT, answer).await.map(Result::unwrap).map_err(|_| unknown)
     }
 }
 
+#[async_trait]
 impl LogStore for Process {
     fn now_us(&self) -> i64 {
         EPOCH_US + self.clock_offset_us + i64::try_from(self.world.get().began.elapsed().as_micros()).unwrap()
@@ -194,14 +194,15 @@ impl LogStore for Process {
         peers.iter().for_each(|peer| peer.log().invalidate());
     }
 
-    fn claim(&self, log: u32, term: u32) -> StoreFuture<'_, bool> {
+    async fn claim(&self, log: u32, term: u32) -> Result<bool, StoreError> {
         self.request(move |world| {
             world.claim_requests += 1;
             world.claims.insert((log, term))
         })
+        .await
     }
 
-    fn put_head<'a>(&'a self, head: &'a Head) -> StoreFuture<'a, ()> {
+    async fn put_head(&self, head: &Head) -> Result<(), StoreError> {
         let head = head.clone();
         self.request(move |world| {
             world.highest_us = world.highest_us.max(head.watermark_us);
@@ -209,9 +210,10 @@ impl LogStore for Process {
                 world.heads.insert(head.log, head);
             }
         })
+        .await
     }
 
-    fn heads(&self, log: Option<u32>) -> StoreFuture<'_, (Vec<Head>, i64)> {
+    async fn heads(&self, log: Option<u32>) -> Result<(Vec<Head>, i64), StoreError> {
         self.request(move |world| {
             let heads = world
                 .heads
@@ -220,42 +222,51 @@ impl LogStore for Process {
                 .collect();
             (world.read(heads), world.highest_us)
         })
+        .await
     }
 
-    fn put_segment(&self, log: u32, term: u32, segment: Segment) -> StoreFuture<'_, ()> {
-        self.request(move |world| _ = world.segments.insert((log, segment), term))
+    async fn put_segment(&self, log: u32, term: u32, segment: Segment) -> Result<(), StoreError> {
+        self.request(move |world| _ = world.segments.insert((log, segment), term)).await
     }
 
-    fn segments(&self, log: u32, from: Segment, limit: usize) -> StoreFuture<'_, Vec<Segment>> {
+    async fn segments(&self, log: u32, from: Segment, limit: usize) -> Result<Vec<Segment>, StoreError> {
         self.request(move |world| {
             let found =
                 world.segments_of(log).into_iter().filter(|segment| *segment >= from).take(limit).collect();
             world.read(found)
         })
+        .await
     }
 
-    fn last_segment(&self, log: u32, up_to: Segment) -> StoreFuture<'_, Option<Segment>> {
+    async fn last_segment(&self, log: u32, up_to: Segment) -> Result<Option<Segment>, StoreError> {
         self.request(move |world| {
             world.rows_read += 1;
             world.segments_of(log).into_iter().rfind(|segment| *segment <= up_to)
         })
+        .await
     }
 
-    fn put_turns(&self, term: u32, segment: Segment, turns: Vec<StoredFacts>) -> StoreFuture<'_, ()> {
+    async fn put_turns(
+        &self,
+        term: u32,
+        segment: Segment,
+        turns: Vec<StoredFacts>,
+    ) -> Result<(), StoreError> {
         self.request(move |world| {
             world.turns.extend(
                 turns.into_iter().map(|turn| ((turn.place.log, segment, turn.place.at_us), (term, turn))),
             );
         })
+        .await
     }
 
-    fn turns(
+    async fn turns(
         &self,
         log: u32,
         segment: Segment,
         span_us: (i64, i64),
         limit: usize,
-    ) -> StoreFuture<'_, Vec<StoredFacts>> {
+    ) -> Result<Vec<StoredFacts>, StoreError> {
         self.request(move |world| {
             let rows = world.turns.range((log, segment, span_us.0 + 1)..=(log, segment, span_us.1));
             let live = rows.filter(|(key, (term, _))| {
@@ -264,26 +275,36 @@ impl LogStore for Process {
             let found = live.take(limit).map(|(_, (_, turn))| turn.clone()).collect();
             world.read(found)
         })
+        .await
     }
 
-    fn remove_turns(&self, log: u32, segment: Segment, places_us: Vec<i64>) -> StoreFuture<'_, ()> {
+    async fn remove_turns(&self, log: u32, segment: Segment, places_us: Vec<i64>) -> Result<(), StoreError> {
         self.request(move |world| {
             world.removed.extend(places_us.into_iter().map(|at_us| (log, segment, at_us)));
         })
+        .await
     }
 
-    fn truncate_segment(&self, log: u32, term: u32, segment: Segment, after_us: i64) -> StoreFuture<'_, ()> {
+    async fn truncate_segment(
+        &self,
+        log: u32,
+        term: u32,
+        segment: Segment,
+        after_us: i64,
+    ) -> Result<(), StoreError> {
         self.request(move |world| {
             world.truncated.entry((log, Some(segment))).or_default().push((term, after_us));
         })
+        .await
     }
 
-    fn truncate_log(&self, log: u32, term: u32, after: Segment) -> StoreFuture<'_, ()> {
-        self.request(move |world| world.truncated.entry((log, None)).or_default().push((term, after.0)))
+    async fn truncate_log(&self, log: u32, term: u32, after: Segment) -> Result<(), StoreError> {
+        self.request(move |world| world.truncated.entry((log, None)).or_default().push((term, after.0))).await
     }
 
-    fn has_happened<'a>(&'a self, customer: &'a Arc<str>, place: FactPlace) -> StoreFuture<'a, bool> {
+    async fn has_happened(&self, customer: &Arc<str>, place: FactPlace) -> Result<bool, StoreError> {
         let customer = Arc::clone(customer);
         self.request(move |world| world.customers[&customer].turns.iter().any(|(marked, _)| *marked == place))
+            .await
     }
 }
