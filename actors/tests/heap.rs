@@ -10,13 +10,14 @@ use engine::decision::kernel::Kernel;
 use engine::decision::offer_checks::Case;
 use engine::decision::{Moment, Ranker, decide_by};
 use learning::active::Active;
+use parking_lot::{Mutex, MutexGuard};
 use peak_alloc::PeakAlloc;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::question::{DecisionRequest, Direction};
 use playbook::base::value::Value;
 use playbook::{Dictionary, Timestamp};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 #[global_allocator]
 static HEAP: PeakAlloc = PeakAlloc;
@@ -51,7 +52,7 @@ fn active(offers: usize) -> Active {
 static ALONE: Mutex<()> = Mutex::new(());
 
 fn alone() -> MutexGuard<'static, ()> {
-    ALONE.lock().unwrap_or_else(PoisonError::into_inner)
+    ALONE.lock()
 }
 
 /// A customer with all tags and consent to use them, and a moment.

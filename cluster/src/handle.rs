@@ -12,8 +12,9 @@ use crate::placement::policy::Policy;
 use crate::router::Route;
 use crate::state::Refusal;
 use crate::view::{Standing, Status, View};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 use serde::{Deserialize, Serialize};
-use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::Arc;
 
 /// What was asked for is done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,15 +56,15 @@ pub struct Shared {
 impl Shared {
     /// Shows a view to everybody who asks from now on, and wakes who wants to know.
     pub fn publish(&self, view: View) {
-        *self.view.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(view);
-        for waker in &*self.wakers.lock().unwrap_or_else(PoisonError::into_inner) {
+        *self.view.write() = Arc::new(view);
+        for waker in &*self.wakers.lock() {
             waker();
         }
     }
 
     /// The last thing that is shown: this node takes no part in the cluster any more.
     pub fn end(&self, why: String) {
-        let view = View::clone(&self.view.read().unwrap_or_else(PoisonError::into_inner));
+        let view = View::clone(&self.view.read());
         self.publish(View { standing: Standing::Over(why), ..view });
     }
 }
@@ -109,7 +110,7 @@ impl Handle {
 
     /// The same for one short look.
     fn latest(&self) -> RwLockReadGuard<'_, Arc<View>> {
-        self.shared.view.read().unwrap_or_else(PoisonError::into_inner)
+        self.shared.view.read()
     }
 
     /// Where a key belongs.
@@ -156,7 +157,7 @@ impl Handle {
 
     /// Has `waker` called after every change of the view.
     pub fn on_change(&self, waker: Waker) {
-        self.shared.wakers.lock().unwrap_or_else(PoisonError::into_inner).push(waker);
+        self.shared.wakers.lock().push(waker);
     }
 
     /// Tells from now on what this node has to do about its shards.

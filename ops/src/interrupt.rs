@@ -2,7 +2,8 @@
 
 use crate::error::Failure;
 use crate::output::say;
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use parking_lot::{Condvar, Mutex};
+use std::sync::Arc;
 use std::thread;
 
 /// Whether the command was asked to stop.
@@ -57,14 +58,14 @@ impl Interrupt {
     /// Raises the flag; true when it was up already.
     fn raise(&self) -> bool {
         let (flag, changed) = &*self.0;
-        let was = std::mem::replace(&mut *flag.lock().unwrap_or_else(PoisonError::into_inner), true);
+        let was = std::mem::replace(&mut *flag.lock(), true);
         changed.notify_all();
         was
     }
 
     /// Whether the command was asked to stop.
     pub fn is_raised(&self) -> bool {
-        *self.0.0.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.0.0.lock()
     }
 
     /// An error once it was.
@@ -75,8 +76,7 @@ impl Interrupt {
     /// Waits until it is.
     pub fn wait(&self) {
         let (flag, changed) = &*self.0;
-        let up = flag.lock().unwrap_or_else(PoisonError::into_inner);
-        drop(changed.wait_while(up, |up| !*up).unwrap_or_else(PoisonError::into_inner));
+        changed.wait_while(&mut flag.lock(), |up| !*up);
     }
 }
 

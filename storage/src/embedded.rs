@@ -34,13 +34,14 @@ use directory::Directory;
 use disk::Disk;
 use erasure_marker::ErasureMarker;
 use latest::LatestStates;
+use parking_lot::Mutex;
 use queue::{Queue, Urgency};
 use readers::{QueuedRead, Reader};
 use rusqlite::Connection;
 use statements::WriterStatements;
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use writer::{QueuedWrite, Write};
 
@@ -240,7 +241,7 @@ impl Embedded {
         // A thread that cannot be started takes those before it along.
         let threads = store.spawn_all(directory, writer, readers, checkpointer, options);
         let threads = threads.inspect_err(|_| store.end_threads())?;
-        *store.threads.lock().unwrap_or_else(PoisonError::into_inner) = Some(threads);
+        *store.threads.lock() = Some(threads);
         Ok(store)
     }
 
@@ -303,7 +304,7 @@ impl Embedded {
     ///
     /// Errors: the log could not be emptied. Nothing acknowledged is lost, the next opening finishes the work.
     pub fn close(&self) -> Result<(), StoreError> {
-        let Some(threads) = self.threads.lock().unwrap_or_else(PoisonError::into_inner).take() else {
+        let Some(threads) = self.threads.lock().take() else {
             return Ok(());
         };
         let died = |_| StoreError::Unavailable("a thread of the store had panicked".into());

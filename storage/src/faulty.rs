@@ -13,8 +13,9 @@ use crate::{
 };
 use crate::{Row, RowRange, RowStore};
 use async_trait::async_trait;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 /// What a store can be asked.
@@ -190,7 +191,7 @@ impl Faulty {
     }
 
     fn script(&self) -> MutexGuard<'_, Script> {
-        self.script.lock().unwrap_or_else(PoisonError::into_inner)
+        self.script.lock()
     }
 
     fn fault(&self, call: &Call<'_>) -> Fault {

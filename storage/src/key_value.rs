@@ -7,7 +7,8 @@
 
 use crate::StoreError;
 use async_trait::async_trait;
-use std::sync::{Arc, PoisonError, RwLock};
+use parking_lot::RwLock;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The record with the holds (sending pauses). Migrations write it, and it may use the disk space that the embedded store reserves.
@@ -207,13 +208,13 @@ pub(crate) struct ChangeListener(Arc<RwLock<Option<Listener>>>);
 
 impl ChangeListener {
     pub fn set(&self, listener: Listener) {
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = Some(listener);
+        *self.0.write() = Some(listener);
     }
 
     /// Passes on the outcome of a write, and calls the listener if the record may have changed.
     pub fn notify(&self, key: &str, outcome: Result<bool, StoreError>) -> Result<bool, StoreError> {
         if matches!(outcome, Ok(true) | Err(StoreError::MaybeApplied(_)))
-            && let Some(listener) = &*self.0.read().unwrap_or_else(PoisonError::into_inner)
+            && let Some(listener) = &*self.0.read()
         {
             listener(key);
         }

@@ -16,9 +16,10 @@ use crate::{
 };
 use crate::{Row, RowRange, RowStore};
 use async_trait::async_trait;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// Remembers in memory.
 #[derive(Default)]
@@ -69,7 +70,7 @@ impl Memory {
 
     /// A panic elsewhere cannot leave a half-made change: every change is made after its last check.
     fn tables(&self) -> MutexGuard<'_, Tables> {
-        self.tables.lock().unwrap_or_else(PoisonError::into_inner)
+        self.tables.lock()
     }
 }
 

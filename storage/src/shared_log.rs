@@ -17,8 +17,9 @@ pub use writer::PendingFacts;
 use crate::{FactPlace, StoreError, StoredFacts};
 use async_trait::async_trait;
 use directory::Directory;
+use parking_lot::{Mutex, MutexGuard};
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex as AsyncMutex;
 use writer::{OwnLog, WaitingTurn};
@@ -235,5 +236,5 @@ impl<'a> SharedLog<'a> {
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    mutex.lock()
 }

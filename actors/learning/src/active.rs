@@ -3,13 +3,14 @@
 use crate::priors::LearnedRungs;
 use crate::rungs::{RungFault, Scorer};
 use crate::{EvidenceTable, InteractionTable, OfferModel, PriorTable, pace};
+use parking_lot::{RwLock, RwLockWriteGuard};
 use playbook::base::hold::Holds;
 use playbook::base::limits::CONTACTS_MAX;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::{Journey, Playbook};
 use std::collections::BTreeMap;
-use std::sync::{Arc, RwLock, RwLockWriteGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// A playbook in force.
@@ -132,7 +133,7 @@ impl ActivePlaybook {
     /// The playbook in force. A turn asks once and keeps it to its end.
     #[inline]
     pub fn current(&self) -> Active {
-        self.0.read().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
+        self.0.read().clone()
     }
 
     /// Puts another playbook in force, from the next turn on. What was learned so far moves its priors too; what is held stays held.
@@ -198,6 +199,6 @@ impl ActivePlaybook {
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, Active> {
-        self.0.write().unwrap_or_else(std::sync::PoisonError::into_inner)
+        self.0.write()
     }
 }

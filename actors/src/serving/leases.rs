@@ -8,11 +8,12 @@ use crate::serving::options::Uptime;
 use engine::customer::contact_history::Unit;
 use engine::decision::totals::{TakenUnit, UnitsLeft};
 use futures_util::future::join_all;
+use parking_lot::{Mutex, MutexGuard};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use storage::{Store, StoreError, TOTAL_KEPT_MS, TotalLease};
 use tokio::sync::{Mutex as Gate, OwnedMutexGuard};
@@ -309,7 +310,7 @@ impl Leases {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -23,10 +23,11 @@ use crate::serving::shared::SharedState;
 use activation::{Activations, ArrivalOutcome};
 use actix::{Actor, Context, Handler, Message};
 use engine::customer::snapshot::Snapshot;
+use parking_lot::{Mutex, MutexGuard};
 use passivation::Resident;
 use playbook::base::customer_id::CustomerId;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::sync::{Arc, mpsc};
 use storage::{DueRow, OwnerCheck};
 use tokio::sync::oneshot;
 
@@ -94,7 +95,7 @@ pub(crate) struct Shard {
 
 /// Nothing panics half-way under these locks.
 fn locked<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
-    state.lock().unwrap_or_else(PoisonError::into_inner)
+    state.lock()
 }
 
 impl Shard {

@@ -5,8 +5,9 @@
 pub(crate) mod queue;
 
 use cluster::{Epoch, ShardId};
+use parking_lot::{Mutex, MutexGuard};
 use queue::{Row, TimerQueue};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// What the shards of a node know of their next rows.
 pub(crate) struct Timers {
@@ -25,6 +26,6 @@ impl Timers {
 
     /// A panic elsewhere can lose what is in memory of a row, never the row.
     pub(crate) fn queue(&self) -> MutexGuard<'_, TimerQueue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queue.lock()
     }
 }

@@ -16,9 +16,10 @@ use node_outbound::kafka::Topic;
 use node_outbound::message_headers::{DeliveryAttempt, JSON};
 use node_outbound::transport::Transport;
 use node_web::Core;
+use parking_lot::Mutex;
 use playbook::{Adapter, Destination, Name, Timestamp};
 use std::rc::Rc;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// A way to a gateway.
@@ -61,11 +62,11 @@ impl Kinds {
 
     /// Adds a kind of another crate.
     pub fn register(&self, open: OpenKind) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(open);
+        self.0.lock().push(open);
     }
 
     pub(crate) fn open(core: &Arc<Core>, channel: &Name, to: &Destination) -> Option<Rc<dyn ChannelKind>> {
-        let kinds = core.state::<Kinds>().0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let kinds = core.state::<Kinds>().0.lock().clone();
         kinds.iter().find_map(|open| open(core, channel, to))
     }
 }

@@ -15,12 +15,13 @@ mod tests;
 use actors::serving::options::Clock;
 use futures_util::future::try_join_all;
 use numbers::Numbers;
+use parking_lot::Mutex;
 use playbook::Timestamp;
 use playbook::base::timestamp::DAY_MS;
 pub use pool::{AddedCodes, FillError, POOL_CODES_MAX, PoolLevel};
 use pool::{Lease, PoolState, StoredPool};
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use storage::{Row, RowRange, Store, StoreError};
 use tokio::time::{Duration, Instant};
 
@@ -253,7 +254,7 @@ impl VoucherPools {
     }
 
     fn local(&self, pool: &str) -> Arc<tokio::sync::Mutex<LocalPool>> {
-        let mut local = self.local.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut local = self.local.lock();
         Arc::clone(local.entry(pool.to_owned()).or_default())
     }
 }

@@ -18,11 +18,12 @@ use node_outbound::transport::Transport;
 use node_runtime::jobs::JobContext;
 use node_runtime::routing::NodeState;
 use node_runtime::store::kv::{Document, Revision};
+use parking_lot::Mutex;
 use playbook::base::timestamp::Timestamp;
 use playbook::{Destination, Feed};
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use storage::{Store, StoreError};
 use tokio::time::{Instant, sleep};
@@ -369,7 +370,7 @@ impl FeedRun<'_> {
             .first()
             .map(|fact| fact.at)
             .or_else(|| self.reader.stalled_since((self.sender.clock)()));
-        *self.sender.waiting_since.lock().unwrap_or_else(PoisonError::into_inner) = since;
+        *self.sender.waiting_since.lock() = since;
     }
 }
 

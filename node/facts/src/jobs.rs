@@ -9,11 +9,12 @@ use node_runtime::consumer::own_logs;
 use node_runtime::jobs::{Job, JobContext, JobResult};
 use node_runtime::store::kv::Document;
 use node_web::Core;
+use parking_lot::Mutex;
 use playbook::{Destination, Feed, Name};
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -155,13 +156,12 @@ struct LagGauge<'a>(&'a FeedSender, &'a Senders);
 
 impl LagGauge<'_> {
     fn update(&self) {
-        let since = *self.0.waiting_since.lock().unwrap_or_else(PoisonError::into_inner);
+        let since = *self.0.waiting_since.lock();
         self.set(since.map_or(0, |since| (self.0.clock)().since_ms(since)));
     }
 
     fn set(&self, lag_ms: i64) {
-        let (id, mut lags_ms) =
-            (&self.0.feed.id, self.1.lags_ms.lock().unwrap_or_else(PoisonError::into_inner));
+        let (id, mut lags_ms) = (&self.0.feed.id, self.1.lags_ms.lock());
         lags_ms.insert((id.clone(), self.0.log), lag_ms);
         lags_ms.retain(|_, lag_ms| *lag_ms > 0);
         let of_feed = lags_ms.iter().filter(|((feed, _), _)| feed == id).map(|(_, lag_ms)| *lag_ms);

@@ -14,12 +14,13 @@ use node_runtime::jobs::Job;
 use node_runtime::store::kv::{Document, Format, unreadable};
 use node_web::error::Problem;
 use node_web::{Core, reply};
+use parking_lot::{Mutex, MutexGuard};
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use storage::{Row, RowRange, StoreError, Versions};
 
@@ -122,7 +123,7 @@ impl RecentEvents {
     }
 
     fn kept(&self) -> MutexGuard<'_, KeptEvents> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+        self.kept.lock()
     }
 
     /// What is remembered now.

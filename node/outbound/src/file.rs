@@ -3,13 +3,13 @@
 //! Others may rename or remove the file at any time: the next message begins a new one.
 
 use engine::command::dispatch_report::DispatchResult;
+use parking_lot::Mutex;
 use playbook::base::customer_id::CustomerId;
 use serde_json::Value;
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 
 /// Two lines written at once could mix.
 static WRITING: Mutex<()> = Mutex::new(());
@@ -18,7 +18,7 @@ const ERASED: &str = "{\"erased\":true";
 
 /// Adds a line, after all that were added before.
 pub fn append_line(path: &Path, body: &[u8]) -> DispatchResult {
-    let _alone = WRITING.lock().unwrap_or_else(PoisonError::into_inner);
+    let _alone = WRITING.lock();
     let why = |error: io::Error| format!("{}: {error}", path.display());
     match open(path) {
         Ok((folder, file)) => match write_line(&file, body).and_then(|()| sync_folder(&folder)) {
@@ -33,7 +33,7 @@ pub fn append_line(path: &Path, body: &[u8]) -> DispatchResult {
 /// Adds whole lines, after all that were added before. What a torn line left at the end is cut off: its reader may have waited for the rest,
 /// and all of it comes again.
 pub fn append_whole_lines(path: &Path, lines: &[u8]) -> DispatchResult {
-    let _alone = WRITING.lock().unwrap_or_else(PoisonError::into_inner);
+    let _alone = WRITING.lock();
     let append = || {
         let (folder, mut file) = open(path)?;
         let (length, whole) = (file.metadata()?.len(), end_of_last_line(&file)?);
@@ -70,7 +70,7 @@ fn end_of_last_line(file: &File) -> io::Result<u64> {
 /// # Errors
 /// Those of the file. One that is not there holds nobody.
 pub fn erase_lines(path: &Path, customers: &[CustomerId]) -> io::Result<usize> {
-    let _alone = WRITING.lock().unwrap_or_else(PoisonError::into_inner);
+    let _alone = WRITING.lock();
     let file = match OpenOptions::new().read(true).write(true).open(path) {
         Ok(file) => file,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(0),

@@ -6,9 +6,9 @@
 use super::authorities::Authorities;
 use super::connection::{Connection, EncodedRequest, Endpoint};
 use super::proxy::{Proxies, Proxy};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsConnector;
@@ -139,7 +139,7 @@ impl HttpClient {
     }
 
     fn pool(&self) -> MutexGuard<'_, VecDeque<IdleConnection>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+        self.idle.lock()
     }
 
     async fn connect(&self, endpoint: &Endpoint, deadline: Instant) -> io::Result<Connection> {

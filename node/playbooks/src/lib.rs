@@ -48,12 +48,13 @@ use former_journeys::FormerJourneys;
 use learning::active::Active;
 use node_outbound::kafka;
 use node_web::feature::Feature;
+use parking_lot::Mutex;
 use playbook::{Diagnostic, Dictionary, Name, Playbook};
 pub use preflight::as_if_active;
 pub use schedule::ScheduledPlaybook;
 use sent_files::SentFiles;
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use storage::{Activation, PlaybookRow, Store, StoreError, StoredDictionary};
 
 /// Playbooks, the catalogue, preflights and partners' proposals.
@@ -345,7 +346,7 @@ impl Playbooks {
     }
 
     fn recently_used(&self, id: &str) -> Option<Arc<Playbook>> {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.kept.lock();
         let found = kept.iter().position(|playbook| *playbook.id == *id)?;
         let playbook = kept.remove(found)?;
         kept.push_front(Arc::clone(&playbook));
@@ -353,7 +354,7 @@ impl Playbooks {
     }
 
     fn keep(&self, playbook: Arc<Playbook>) {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.kept.lock();
         kept.retain(|other| other.id != playbook.id);
         kept.push_front(playbook);
         kept.truncate(KEPT_MAX);

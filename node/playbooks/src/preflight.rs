@@ -11,10 +11,11 @@ use engine::customer::snapshot::Snapshot;
 use engine::decision::preflight::{Extent, Finding, Gravity, Preflight, PreflightLimits, Report};
 use learning::active::Active;
 use node_web::Core;
+use parking_lot::Mutex;
 use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use storage::{Store, StoreError, StoredCustomer, WalkPlace};
 use tokio::time::{Instant, sleep_until};
@@ -101,7 +102,7 @@ impl Preflights {
         plan: (ScanPace, ScanLimits),
         core: Arc<Core>,
     ) -> Option<Arc<PreflightRun>> {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.lock();
         if last.as_ref().is_some_and(|run| run.ended().is_none()) {
             return None;
         }
@@ -119,7 +120,7 @@ impl Preflights {
 
     /// The one at work, or the last one.
     pub fn last(&self) -> Option<Arc<PreflightRun>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.lock().clone()
     }
 }
 
@@ -149,7 +150,7 @@ impl PreflightRun {
         let ended =
             check_cost(scan_customers(self, preflight, pace, store, clock).await, limits.decision_us_max);
         info!(preflight = self.id, customers = self.scanned(), "preflight ended");
-        *self.ended.lock().unwrap_or_else(PoisonError::into_inner) = Some(ended);
+        *self.ended.lock() = Some(ended);
     }
 
     /// Whether another playbook was activated after it ended.
@@ -169,7 +170,7 @@ impl PreflightRun {
 
     /// How it ended; `None`: it is at work.
     pub fn ended(&self) -> Option<PreflightEnd> {
-        self.ended.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.ended.lock().clone()
     }
 
     /// Asks it to stop after the page at hand.

@@ -4,9 +4,10 @@
 //! tokio.
 
 use actors::serving::options::{Clock, Uptime};
+use parking_lot::Mutex;
 use playbook::Timestamp;
 use rustix::time::{ClockId, clock_gettime};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 use tracing::warn;
 
@@ -105,7 +106,7 @@ fn steady(read: impl Fn() -> Reading + Send + Sync + 'static) -> Clock {
     let time = SteadyTime { latest_ms: i64::MIN, began_ms: first.began_ms(), leap: None };
     let time = Mutex::new(time);
     Arc::new(move || {
-        let mut time = time.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut time = time.lock();
         Timestamp::from_ms(time.at(read()))
     })
 }

@@ -16,12 +16,13 @@ use crate::routing::NodeState;
 use cluster::{Handle, Route};
 use futures_util::future::LocalBoxFuture;
 use node_api::job::{JobAnswer, JobScope, JobState, JobsHealth};
+use parking_lot::{Mutex, MutexGuard};
 use playbook::base::customer_id::CustomerId;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use supervisor::{Instance, Placement};
 use tokio::time::{Instant, sleep};
@@ -311,7 +312,7 @@ impl Jobs {
     }
 
     fn instances(&self) -> MutexGuard<'_, Vec<Arc<Instance>>> {
-        self.instances.lock().unwrap_or_else(PoisonError::into_inner)
+        self.instances.lock()
     }
 }
 

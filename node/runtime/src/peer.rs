@@ -32,10 +32,11 @@ use futures_util::future::BoxFuture;
 use handshake::Handshake;
 use in_process::InProcessNetwork;
 use link::{Link, OutgoingCalls};
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tls::Tls;
 use tokio::runtime::{Builder, Handle};
@@ -279,7 +280,7 @@ impl Peers {
 
     /// Why there is no connection to an address, as far as this node has tried.
     pub fn why_unreached(&self, address: &str) -> Option<String> {
-        let links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+        let links = self.links.lock();
         links.get(address).filter(|link| !link.is_closed())?.why_broken()
     }
 
@@ -290,7 +291,7 @@ impl Peers {
 
     /// Ends all connections.
     pub fn stop(&self) {
-        if let Some(stop) = self.stop.lock().unwrap_or_else(PoisonError::into_inner).take() {
+        if let Some(stop) = self.stop.lock().take() {
             // An error means that the thread has ended.
             let _ = stop.send(());
         }
@@ -298,7 +299,7 @@ impl Peers {
 
     /// The link to an address, opened on first use. `None` when there are too many.
     fn link(&self, address: &str) -> Option<Arc<Link>> {
-        let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut links = self.links.lock();
         if let Some(link) = links.get(address).filter(|link| !link.is_closed()) {
             return Some(Arc::clone(link));
         }

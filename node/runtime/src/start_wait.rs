@@ -2,7 +2,8 @@
 //!
 //! Leaves out for how long: that is the business of who waits.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 use tracing::warn;
@@ -25,7 +26,7 @@ struct LastWait {
 impl StartWait {
     /// Notes what is not there yet, and what to do when that takes long.
     pub fn note(&self, reason: &str) {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.lock();
         let quiet = if last.reason == reason { TELL_EVERY } else { TELL_NEWS_EVERY };
         reason.clone_into(&mut last.reason);
         if last.told_at.is_some_and(|told_at| told_at.elapsed() < quiet) {
@@ -37,6 +38,6 @@ impl StartWait {
 
     /// The reason noted last; empty before the first.
     pub fn reason(&self) -> String {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).reason.clone()
+        self.0.lock().reason.clone()
     }
 }

@@ -6,7 +6,7 @@
 use crate::error::NodeError;
 use crate::options::{LogFormat, NodeOptions};
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
-use std::sync::{Mutex, PoisonError};
+use parking_lot::Mutex;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
 
@@ -33,7 +33,7 @@ static METRICS: Mutex<Option<PrometheusHandle>> = Mutex::new(None);
 /// metrics is installed.
 pub fn start(options: &NodeOptions, describe: &dyn Fn()) -> Result<PrometheusHandle, NodeError> {
     log_to_stderr(options)?;
-    let mut installed = METRICS.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut installed = METRICS.lock();
     if let Some(handle) = &*installed {
         return Ok(handle.clone());
     }

@@ -11,11 +11,11 @@ use futures_util::future::try_join_all;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::personal_rows::{RowWrites, decode, digest, encode, with_prefix};
+use parking_lot::{Mutex, MutexGuard};
 use playbook::base::customer_id::CustomerId;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::slice::from_ref;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use storage::{Row, RowRange, customer_partition};
 
@@ -336,7 +336,7 @@ impl ResourceStore {
 
     fn listing(self, core: &Core) -> MutexGuard<'_, Listing> {
         let place = ALL.iter().position(|kind| *kind == self).expect("one of all kinds");
-        core.state::<Listings>().0[place].lock().unwrap_or_else(PoisonError::into_inner)
+        core.state::<Listings>().0[place].lock()
     }
 
     fn key(self, name: &str) -> String {

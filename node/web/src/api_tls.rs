@@ -10,10 +10,11 @@ use node_runtime::options::NodeOptions;
 use node_runtime::peer::certificate::expires_at;
 use node_runtime::peer::renewal::Renewable;
 use node_runtime::peer::tls::{certificates, named};
+use parking_lot::RwLock;
 use playbook::Timestamp;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
@@ -75,7 +76,7 @@ impl ApiTls {
     }
 
     fn in_use(&self) -> Arc<ApiCredentials> {
-        Arc::clone(&self.in_use.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.in_use.read())
     }
 }
 
@@ -127,7 +128,7 @@ impl Renewable for ApiTls {
         if next.expires_at.is_some_and(|end| end <= now) {
             return Err(named(&self.paths.certificate, &"it has expired"));
         }
-        *self.in_use.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(next);
+        *self.in_use.write() = Arc::new(next);
         Ok(())
     }
 

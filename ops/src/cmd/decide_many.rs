@@ -9,8 +9,8 @@ use actors::serving::rate_limiter::RateLimiter;
 use node_api::decision::{DecisionAnswer, DecisionQuestion};
 use node_api::problem::ProblemAnswer;
 use node_api::url::customer_path;
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::json;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -123,7 +123,7 @@ impl RateLimit {
 }
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    mutex.lock()
 }
 
 #[cfg(test)]

@@ -3,7 +3,8 @@
 use super::SharedStore;
 use crate::key_value::{Change, all_keys, update};
 use crate::{Record, RecordWrite, RowsBefore, StoreError, Ttl};
-use std::sync::{Arc, Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 
 pub(super) async fn a_record_changes_only_from_the_expected_value(store: SharedStore) {
     for key in ["one", "/many/one"] {
@@ -82,11 +83,11 @@ pub(super) async fn the_listener_is_called_for_applied_writes_only(store: Shared
     let seen = Arc::new(Mutex::new(Vec::new()));
     let log = Arc::clone(&seen);
     store.on_record_change(Box::new(move |key| {
-        log.lock().unwrap_or_else(PoisonError::into_inner).push(key.to_owned());
+        log.lock().push(key.to_owned());
     }));
     assert_eq!(store.compare_and_set("a", None, "1").await, Ok(true));
     assert_eq!(store.compare_and_set("b", Some("1"), "2").await, Ok(false));
     let bulk = store.for_bulk().unwrap_or_else(|| Arc::clone(&store));
     assert_eq!(bulk.compare_and_delete("a", "1").await, Ok(true));
-    assert_eq!(*seen.lock().unwrap_or_else(PoisonError::into_inner), ["a", "a"]);
+    assert_eq!(*seen.lock(), ["a", "a"]);
 }

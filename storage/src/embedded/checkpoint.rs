@@ -11,9 +11,9 @@ use super::schema::{BUSY_TIMEOUT, PAGE_BYTES};
 use super::writer::{WriteOutcome, WriteResult};
 use crate::metrics::{self, Stopwatch};
 use crate::{EmbeddedOptions, StoreError};
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use rusqlite::{Connection, Row};
 use std::fs::File;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tracing::{error, warn};
@@ -186,7 +186,7 @@ impl Checkpoints {
     pub(super) fn begin_writing(&self) -> WritersTurn<'_> {
         let mut state = self.state();
         while state.is_exclusive {
-            state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
+            self.changed.wait(&mut state);
         }
         state.is_writing = true;
         WritersTurn(self)
@@ -242,7 +242,7 @@ impl Checkpoints {
         let mut state = self.state();
         state.is_exclusive = true;
         while state.is_writing {
-            state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
+            self.changed.wait(&mut state);
         }
         ExclusiveTurn(self)
     }
@@ -250,15 +250,12 @@ impl Checkpoints {
     /// Waits for something to do, and first for `pause`. `emptied_at` is the count of commits when the log was last
     /// emptied.
     fn next_round(&self, emptied_at: u64, pause: Duration) -> CheckpointRound {
-        let state = self.state();
+        let mut state = self.state();
         let is_open = |state: &mut CheckpointState| !state.closed;
-        let paused = self.changed.wait_timeout_while(state, pause, is_open);
-        let (mut state, _) = paused.unwrap_or_else(PoisonError::into_inner);
+        self.changed.wait_while_for(&mut state, is_open, pause);
         let mut commits_before = state.commits;
         while state.wanted.is_none() && state.erased.is_empty() && !state.closed {
-            let (woken, timeout) =
-                self.changed.wait_timeout(state, self.idle_after).unwrap_or_else(PoisonError::into_inner);
-            state = woken;
+            let timeout = self.changed.wait_for(&mut state, self.idle_after);
             let is_quiet = timeout.timed_out() && state.commits == commits_before;
             if is_quiet && state.commits > emptied_at {
                 state.wanted = Some(Checkpoint::Empty);
@@ -291,7 +288,7 @@ impl Checkpoints {
 
     /// Nothing that can panic runs under the lock, so a poisoned state is still whole.
     fn state(&self) -> MutexGuard<'_, CheckpointState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -5,9 +5,9 @@
 //! right may use the rest. Leaves out who waits for the disk: every write looks again.
 
 use crate::{StoreError, metrics};
+use parking_lot::{Mutex, MutexGuard};
 use rustix::fs::statvfs;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use tracing::{error, info};
 
 const MB: u64 = 1_000_000;
@@ -85,7 +85,7 @@ impl Disk {
 
     /// Nothing that can panic runs under the lock, so a poisoned state is still whole.
     fn trouble(&self) -> MutexGuard<'_, Option<String>> {
-        self.trouble.lock().unwrap_or_else(PoisonError::into_inner)
+        self.trouble.lock()
     }
 }
 

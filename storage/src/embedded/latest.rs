@@ -4,9 +4,10 @@
 //! stored (`changes`).
 
 use crate::StoredCustomer;
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::RangeInclusive;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// What a state takes beside its snapshot, about.
 const BESIDE_BYTES: usize = 180;
@@ -68,8 +69,7 @@ impl LatestStates {
         if states.staged.range(keys.clone()).next().is_some() {
             let open = states.transaction_count;
             states.is_awaited = true;
-            let waited = self.ended.wait_while(states, |states| states.transaction_count == open);
-            states = waited.unwrap_or_else(PoisonError::into_inner);
+            self.ended.wait_while(&mut states, |states| states.transaction_count == open);
         }
         states.keys.range(keys).take(count_max).map(|key| (*key, states.committed[key].clone())).collect()
     }
@@ -123,6 +123,6 @@ impl LatestStates {
 
     /// Nothing that can panic runs under the lock, so a poisoned state is still whole.
     fn states(&self) -> MutexGuard<'_, StatesByKey> {
-        self.states.lock().unwrap_or_else(PoisonError::into_inner)
+        self.states.lock()
     }
 }

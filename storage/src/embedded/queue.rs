@@ -6,8 +6,8 @@
 //! Who waits for an answer comes before who loads a file. Loads get on all the same: beside the others in small lots,
 //! and in large ones when they are alone.
 
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::collections::VecDeque;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// Why nothing was put.
@@ -119,7 +119,7 @@ impl<T> Queue<T> {
                 return None;
             }
             state.takers_asleep += 1;
-            state = self.filled.wait(state).unwrap_or_else(PoisonError::into_inner);
+            self.filled.wait(&mut state);
             state.takers_asleep -= 1;
         }
         let group = state.take_group(group_max);
@@ -135,8 +135,8 @@ impl<T> Queue<T> {
         let mut state = self.state();
         state.gathering_to = Some(count);
         let are_few = |state: &mut QueueState<T>| state.len() < count && !state.closed;
-        let waited = self.filled.wait_timeout_while(state, patience, are_few);
-        waited.unwrap_or_else(PoisonError::into_inner).0.gathering_to = None;
+        self.filled.wait_while_for(&mut state, are_few, patience);
+        state.gathering_to = None;
     }
 
     pub(super) fn close(&self) {
@@ -155,7 +155,7 @@ impl<T> Queue<T> {
 
     /// Nothing that can panic runs under the lock, so a poisoned state is still whole.
     fn state(&self) -> MutexGuard<'_, QueueState<T>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -8,11 +8,11 @@ use super::{Scylla, outcome};
 use crate::{DueIndex, DueRow, Fence, StoreError};
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
+use parking_lot::{Mutex, MutexGuard};
 use scylla::statement::prepared::PreparedStatement;
 use scylla::value::CqlValue;
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::RwLock;
 
 /// An hour: a partition then holds what falls due in a shard of some ten thousand customers in that time.
@@ -45,7 +45,7 @@ pub(super) struct DeferredRemovals(Mutex<HashMap<u32, Vec<(DueRow, i64)>>>);
 
 impl DeferredRemovals {
     fn lock(&self) -> MutexGuard<'_, HashMap<u32, Vec<(DueRow, i64)>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

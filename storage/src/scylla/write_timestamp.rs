@@ -6,7 +6,7 @@
 //! remembering them takes a fixed megabyte. Leaves out what is written.
 
 use crate::{Fence, StoreError};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
 
 const SEQUENCE_BITS: u32 = 30;
 /// Epochs from here on would make timestamps larger than today's microseconds since 1970.
@@ -120,7 +120,7 @@ impl WriteClock {
     }
 
     fn stripe(&self, key: u64) -> MutexGuard<'_, Stripe> {
-        self.stripes[(key % STRIPES as u64) as usize].lock().unwrap_or_else(PoisonError::into_inner)
+        self.stripes[(key % STRIPES as u64) as usize].lock()
     }
 }
 

@@ -7,10 +7,10 @@ use super::ledger::{EVENTS_MAX, Ledger};
 use crate::harness::client::grants;
 use crate::harness::wait::Deadline;
 use crate::harness::{Client, Reply};
+use parking_lot::RwLock;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{PoisonError, RwLock};
 
 /// Requests for each customer: the cap allows four of them a contact.
 const DECISIONS: u32 = 6;
@@ -40,7 +40,7 @@ impl Desk {
 
     /// The node is here from now on.
     pub fn move_to(&self, client: &Client) {
-        *self.node.write().unwrap_or_else(PoisonError::into_inner) = Some(client.clone());
+        *self.node.write() = Some(client.clone());
     }
 
     /// The channels stop when the answer is dropped.
@@ -56,7 +56,7 @@ impl Desk {
     fn call(&self, method: &str, path: &str, body: &Json) -> Option<Reply> {
         let deadline = Deadline::after_s(120);
         loop {
-            let client = self.node.read().unwrap_or_else(PoisonError::into_inner).clone();
+            let client = self.node.read().clone();
             match client.map(|client| client.try_json(method, path, body)) {
                 Some(Ok(reply)) if reply.status == 200 => {
                     self.answers.fetch_add(1, Ordering::AcqRel);

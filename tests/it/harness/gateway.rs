@@ -5,10 +5,11 @@
 
 use super::node::free_port;
 use super::wait::until;
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use serde_json::Value as Json;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread::JoinHandle;
 
 /// One message as it was posted.
@@ -112,14 +113,14 @@ impl Gateway {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.0.lock()
     }
 
     fn listen(&mut self, listener: TcpListener) {
         let state = Arc::clone(&self.state);
         self.listening = Some(std::thread::spawn(move || {
             for connection in listener.incoming() {
-                if state.0.lock().unwrap_or_else(PoisonError::into_inner).stopping {
+                if state.0.lock().stopping {
                     return;
                 }
                 if let Ok(connection) = connection {
@@ -140,11 +141,11 @@ impl Drop for Gateway {
 /// One post a connection: keeps it, waits until it may answer, answers.
 fn serve(mut connection: TcpStream, state: &(Mutex<State>, Condvar)) {
     let Some(posted) = read(&connection) else { return };
-    let mut open = state.0.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut open = state.0.lock();
     open.heard.push(posted);
     open.held += 1;
     while open.answer == Answer::Hold && !open.stopping {
-        open = state.1.wait(open).unwrap_or_else(PoisonError::into_inner);
+        state.1.wait(&mut open);
     }
     open.held -= 1;
     let (status, said) = match open.answer {

@@ -3,9 +3,9 @@
 //! In the program they are literals. A node of a newer version may say one that this program does not have: it is kept for
 //! as long as the process runs, and there are only so many, so that nobody can fill the memory with them.
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Deserializer};
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
 
 /// A word of a closed list: a code, a state.
 pub type Word = &'static str;
@@ -31,7 +31,7 @@ pub fn known_if_any<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option
 }
 
 fn kept(word: &str) -> Option<&'static str> {
-    let mut words = WORDS.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut words = WORDS.lock();
     if let Some(known) = words.get(word) {
         return Some(known);
     }

@@ -8,8 +8,9 @@ use crate::serving::error::TurnError;
 use crate::serving::shard::{Shard, ShardActor};
 use actix::Addr;
 use cluster::Epoch;
+use parking_lot::{Mutex, MutexGuard};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use tokio::time::Instant;
 
 /// A shard's place on this node.
@@ -124,7 +125,7 @@ impl ShardPlace {
 
     /// Nothing in here panics half-way.
     fn held(&self) -> MutexGuard<'_, HeldEpoch> {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner)
+        self.held.lock()
     }
 }
 

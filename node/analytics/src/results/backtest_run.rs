@@ -13,12 +13,13 @@ use learning::rungs::Scorer;
 use learning::{EvidenceTable, InteractionTable};
 use node_runtime::consumer::{Checkpoint, Consumer};
 use node_runtime::store::model_tables::read_table;
+use parking_lot::Mutex;
 use playbook::base::customer_id::CustomerId;
 use playbook::{Name, Timestamp};
 use serde::Deserialize;
 use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use storage::{CustomerKey, FactPlace, Store, StoreError};
 use tracing::{info, warn};
 
@@ -76,7 +77,7 @@ impl Backtests {
         store: Arc<dyn Store>,
         now: Timestamp,
     ) -> Option<Arc<BacktestRun>> {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.lock();
         if last.as_ref().is_some_and(|run| run.ended().is_none()) {
             return None;
         }
@@ -91,14 +92,14 @@ impl Backtests {
                 warn!(%error, "a backtest could not read the store");
                 error.to_string()
             });
-            *work.ended.lock().unwrap_or_else(PoisonError::into_inner) = Some(ended);
+            *work.ended.lock() = Some(ended);
         }));
         Some(run)
     }
 
     /// The one with this id, if it is the last one.
     pub fn get(&self, id: &str) -> Option<Arc<BacktestRun>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone().filter(|run| run.id == id)
+        self.0.lock().clone().filter(|run| run.id == id)
     }
 }
 
@@ -138,7 +139,7 @@ impl BacktestRun {
 
     /// How it ended; `None`: it is at work.
     pub fn ended(&self) -> Option<Result<Arc<BacktestFindings>, String>> {
-        self.ended.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.ended.lock().clone()
     }
 
     pub(super) async fn take_again(

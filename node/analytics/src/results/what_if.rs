@@ -13,10 +13,11 @@ use node_web::Core;
 use node_web::error::Problem;
 use node_web::masks::counts::Rounding;
 use node_web::scan::fold_page;
+use parking_lot::{Mutex, MutexGuard};
 use playbook::Name;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, timeout};
@@ -101,7 +102,7 @@ impl WhatIfs {
     }
 
     fn lock(&self) -> MutexGuard<'_, VecDeque<WhatIf>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

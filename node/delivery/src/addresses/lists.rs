@@ -6,12 +6,13 @@ use node_runtime::jobs::Job;
 use node_runtime::store::kv::Document;
 use node_web::Core;
 use node_web::error::Problem;
+use parking_lot::Mutex;
 use playbook::addresses::Blocklist;
 use playbook::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use storage::{Store, StoreError};
 use tokio::time::Instant;
@@ -62,7 +63,7 @@ impl Lists {
     /// The states as this node last read them.
     pub async fn cached(&self) -> Result<Arc<States>, StoreError> {
         let fresh = || {
-            let cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+            let cache = self.cache.lock();
             cache.as_ref().filter(|(at, _)| at.elapsed() < CACHED_FOR).map(|(_, states)| Arc::clone(states))
         };
         if let Some(states) = fresh() {
@@ -79,7 +80,7 @@ impl Lists {
     pub async fn read(&self) -> Result<Arc<States>, StoreError> {
         let began = Instant::now();
         let states = Arc::new(Document::<States>::new(&*self.store, RECORD).peek_or_default().await?);
-        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cache = self.cache.lock();
         if cache.as_ref().is_none_or(|(at, _)| *at <= began) {
             *cache = Some((began, Arc::clone(&states)));
         }

@@ -8,13 +8,13 @@ use crate::gateway::breaker::FAILURES_MAX;
 use engine::command::dispatch_report::DispatchResult;
 use engine::command::send_and_retry::OutboundMessage;
 use engine::customer::outbox::patience_ms;
+use parking_lot::{Mutex, MutexGuard};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::{Adapter, Playbook};
 use std::collections::hash_map::RandomState;
 use std::collections::{BTreeMap, HashMap};
 use std::hash::BuildHasher;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Without a success for this long after an attempt that failed, a gateway is down: a first retry comes after 30 seconds, by default,
 /// and an operator is to know within a minute.
@@ -157,7 +157,7 @@ impl GatewayHealth {
     }
 
     fn gateways(&self) -> MutexGuard<'_, BTreeMap<Name, GatewayRecord>> {
-        self.gateways.lock().unwrap_or_else(PoisonError::into_inner)
+        self.gateways.lock()
     }
 }
 

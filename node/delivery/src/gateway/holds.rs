@@ -9,13 +9,14 @@ use node_runtime::jobs::{Job, StopPhase};
 use node_runtime::routing::NodeState;
 use node_runtime::store::kv::{Document, Format};
 use node_web::Core;
+use parking_lot::Mutex;
 use playbook::Timestamp;
 use playbook::base::held_customers::HeldCustomers;
 use playbook::base::hold::{HOLDS_MAX, Hold, HoldMarks, HoldScope, Holds, RunDeadline, RunDeadlines};
 use playbook::base::timestamp::DAY_MS;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use storage::key_value::HOLDS_KEY;
 use storage::{Store, StoreError};
@@ -268,7 +269,7 @@ impl HoldRegistry {
     /// What was read earlier and arrives later changes nothing.
     fn go_by(&self, stored: StoredHolds, node: &NodeState) -> Arc<Holds> {
         let StoredHolds { version, holds, run_deadlines } = stored;
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.lock();
         if version > known.version {
             known.version = version;
             known.only.retain(|id, _| holds.get(id).is_some());
@@ -296,14 +297,14 @@ impl MessagesUnderWay {
     #[must_use]
     pub fn begin(self: &Arc<Self>, contact_id: &str, attempt: u32, marks: &HoldMarks) -> MessageUnderWay {
         let key = (contact_id.to_owned(), attempt);
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(key.clone(), marks.clone());
+        self.0.lock().insert(key.clone(), marks.clone());
         MessageUnderWay { key, all: Arc::clone(self) }
     }
 
     /// How many there are that a hold came too late for.
     pub fn count(&self, hold: &Hold) -> usize {
         let holds = Holds::of(vec![hold.clone()]);
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = self.0.lock();
         all.values().filter(|marks| holds.against(marks).is_some()).count()
     }
 }
@@ -315,7 +316,7 @@ pub struct MessageUnderWay {
 
 impl Drop for MessageUnderWay {
     fn drop(&mut self) {
-        self.all.0.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.key);
+        self.all.0.lock().remove(&self.key);
     }
 }
 

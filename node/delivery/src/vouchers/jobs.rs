@@ -9,7 +9,7 @@ use node_runtime::store::kv::Document;
 use node_web::Core;
 use playbook::Name;
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use storage::StoreError;
 use tokio::time::Duration;
 use tracing::{info, warn};
@@ -57,7 +57,7 @@ impl VoucherPools {
     }
 
     pub(super) async fn return_leases(&self, which: Leases) -> Result<(), StoreError> {
-        let pools = self.local.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let pools = self.local.lock().clone();
         for (pool, local) in pools {
             let mut local = local.lock().await;
             if local.held.as_ref().is_some_and(|held| which == Leases::All || held.has_ended()) {

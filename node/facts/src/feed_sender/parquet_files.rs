@@ -12,6 +12,7 @@ use node_outbound::GatewayOptions;
 use node_outbound::allowlist::Refusal;
 use node_outbound::parquet::{self, Column, ColumnKind, RowGroup};
 use node_web::journal::SubjectKey;
+use parking_lot::Mutex;
 use playbook::Timestamp;
 use playbook::base::day::{Day, TimeZone};
 use serde_json::{Value as Json, json};
@@ -19,7 +20,7 @@ use std::convert::Infallible;
 use std::fs::{self, File};
 use std::io;
 use std::path::Path;
-use std::sync::{LazyLock, Mutex, PoisonError};
+use std::sync::LazyLock;
 use tokio::task::spawn_blocking;
 
 /// The columns of every fact.
@@ -121,7 +122,7 @@ impl FeedRun<'_> {
             self.note_waiting();
             self.look_around().await?;
         };
-        *self.sender.waiting_since.lock().unwrap_or_else(PoisonError::into_inner) = Some(since);
+        *self.sender.waiting_since.lock() = Some(since);
         while (self.sender.clock)().since_ms(since) < every_ms && !self.sender.job.is_awaited() {
             self.check_unmoved().await?;
             self.sender.job.idle().await;
@@ -204,7 +205,7 @@ fn write_file(
         let (what, fix) = Refusal::OwnFile.explain();
         return Err(io::Error::other(format!("it {what}; {fix}")));
     }
-    let _alone = WRITING.lock().unwrap_or_else(PoisonError::into_inner);
+    let _alone = WRITING.lock();
     let root = options.data_dir.join(path);
     let (temporary, target) = (root.join(format!(".{node}.tmp")), root.join(name));
     let day = target.parent().unwrap_or(&root);

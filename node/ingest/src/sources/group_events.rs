@@ -2,6 +2,7 @@
 //!
 //! Only noted here, but for one thing: what is settled of a partition that is taken away is committed before it goes.
 
+use parking_lot::{Mutex, MutexGuard};
 use rdkafka::client::ClientContext;
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer, ConsumerContext, Rebalance};
@@ -9,7 +10,6 @@ use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::statistics::Statistics;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use tracing::debug;
 
 /// Partitions that came or went.
@@ -38,7 +38,7 @@ pub(super) struct GroupEvents(Mutex<GroupNews>);
 
 impl GroupEvents {
     pub fn group(&self) -> MutexGuard<'_, GroupNews> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -1,9 +1,9 @@
 //! What this node knows of its sources, for operators: how far behind it is, and why one stands still.
 
 use crate::metrics;
+use parking_lot::{Mutex, MutexGuard};
 use playbook::{Name, Timestamp};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use tracing::{info, warn};
 
 /// The sources of the playbook in force, by id.
@@ -56,6 +56,6 @@ impl SourceHealth {
     }
 
     fn sources(&self) -> MutexGuard<'_, BTreeMap<Name, SourceStatus>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

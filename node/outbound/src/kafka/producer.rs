@@ -12,6 +12,7 @@ use super::partition::partition_of;
 use super::record_failure::RecordFailure;
 use crate::message_headers::DeliveryAttempt;
 use engine::command::dispatch_report::DispatchResult;
+use parking_lot::Mutex;
 use playbook::sources::BrokerAccess;
 use rdkafka::client::ClientContext;
 use rdkafka::config::RDKafkaLogLevel;
@@ -19,9 +20,9 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseRecord, DeliveryResult, Producer as _, ProducerContext, ThreadedProducer};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 use tracing::debug;
@@ -62,7 +63,7 @@ impl Kafka {
     }
 
     fn producer(&self, topic: &Topic<'_>, password: Option<&[u8]>) -> Result<Arc<Producer>, String> {
-        let mut kept = self.producer.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.producer.lock();
         if let Some(producer) = kept
             .as_ref()
             .filter(|producer| producer.is_for(topic) && producer.password.as_deref() == password)
@@ -228,7 +229,7 @@ impl ProducerEvents {
     }
 
     fn leaders(&self) -> Option<Arc<[bool]>> {
-        let known = self.leaders.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = self.leaders.lock();
         known
             .as_ref()
             .filter(|(at, _)| at.elapsed() < LEADERS_KNOWN_FOR)
@@ -238,11 +239,11 @@ impl ProducerEvents {
     fn note_leaders(&self, leaders: &Arc<[bool]>) {
         self.is_refused.store(false, Ordering::Relaxed);
         let noted = Some((Instant::now(), Arc::clone(leaders)));
-        *self.leaders.lock().unwrap_or_else(PoisonError::into_inner) = noted;
+        *self.leaders.lock() = noted;
     }
 
     fn forget_leaders(&self) {
-        *self.leaders.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *self.leaders.lock() = None;
     }
 }
 

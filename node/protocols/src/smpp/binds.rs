@@ -9,11 +9,12 @@ use node_runtime::jobs::{Job, JobContext, JobResult};
 use node_runtime::random::random;
 use node_runtime::store::kv::Document;
 use node_web::Core;
+use parking_lot::{Mutex, MutexGuard};
 use playbook::base::customer_id::CustomerId;
 use playbook::protocols::SmppAccount;
 use playbook::{Destination, Playbook};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
@@ -40,7 +41,7 @@ impl Binds {
     }
 
     fn all(&self) -> MutexGuard<'_, Vec<Arc<Bind>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -3,8 +3,9 @@
 use super::pdu::{self, Pdu};
 use bytes::{Bytes, BytesMut};
 use node_outbound::socket::Socket;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot};
@@ -138,6 +139,6 @@ impl Link {
     }
 
     fn calls(&self) -> MutexGuard<'_, (u32, HashMap<u32, oneshot::Sender<Pdu>>)> {
-        self.calls.lock().unwrap_or_else(PoisonError::into_inner)
+        self.calls.lock()
     }
 }

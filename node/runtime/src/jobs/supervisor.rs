@@ -5,10 +5,11 @@ use crate::metrics;
 use crate::routing::NodeState;
 use futures_util::FutureExt;
 use node_api::job::{JobAnswer, JobScope, JobState};
+use parking_lot::{Mutex, MutexGuard};
 use std::any::Any;
 use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
@@ -270,7 +271,7 @@ impl Instance {
     }
 
     fn progress(&self) -> MutexGuard<'_, Progress> {
-        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
+        self.progress.lock()
     }
 }
 

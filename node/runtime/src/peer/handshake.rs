@@ -6,10 +6,11 @@
 use super::frame::{Hello, PROTOCOL};
 use cluster::NodeId;
 use cluster::state::Refusal;
+use parking_lot::Mutex;
 use playbook::base::zones::zones_in_use;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU16, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use tracing::warn;
 
 /// This node's side of a handshake.
@@ -84,13 +85,13 @@ impl Handshake {
 
     /// The version of another node's time zones, as it told last.
     pub fn time_zones_of(&self, node: &str) -> Option<String> {
-        let known = self.time_zones.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = self.time_zones.lock();
         known.iter().find(|(other, _)| other.as_str() == node).map(|(_, version)| version.clone())
     }
 
     fn note_time_zones(&self, hello: &Hello) {
         let Some(theirs) = &hello.time_zones else { return };
-        let mut known = self.time_zones.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.time_zones.lock();
         let is_known = known.get(&hello.node);
         if is_known == Some(theirs) || (is_known.is_none() && known.len() >= NODES_MAX) {
             return;

@@ -1,8 +1,9 @@
 //! A peer network without sockets, for several nodes in one process. Nodes can be cut off from it.
 
 use super::tls::Socket;
+use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::io::{copy_bidirectional, duplex};
 use tokio::sync::{mpsc, watch};
 
@@ -31,7 +32,7 @@ impl InProcessNetwork {
 
     pub(super) fn listen(&self, address: &str) -> mpsc::Receiver<Socket> {
         let (listener, connections) = mpsc::channel(BACKLOG);
-        self.listeners.lock().unwrap_or_else(PoisonError::into_inner).insert(address.to_owned(), listener);
+        self.listeners.lock().insert(address.to_owned(), listener);
         connections
     }
 
@@ -43,7 +44,7 @@ impl InProcessNetwork {
             return Err("the network is partitioned".to_owned());
         }
         let ((client, mut near), (mut far, server)) = (duplex(BUFFER_BYTES), duplex(BUFFER_BYTES));
-        let listener = self.listeners.lock().unwrap_or_else(PoisonError::into_inner).get(to).cloned();
+        let listener = self.listeners.lock().get(to).cloned();
         listener.and_then(|listener| listener.try_send(Box::new(server)).ok()).ok_or("connection refused")?;
         tokio::spawn(async move {
             tokio::select! {

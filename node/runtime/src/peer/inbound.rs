@@ -12,10 +12,11 @@ use bytes::Bytes;
 use futures_util::future::OptionFuture;
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt, StreamExt, TryFutureExt};
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::net::{IpAddr, TcpListener};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, mpsc};
@@ -47,7 +48,7 @@ pub(super) struct Complaints(Mutex<HashMap<(IpAddr, String), Instant>>);
 
 impl Complaints {
     fn is_news(&self, from: IpAddr, why: &str) -> bool {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock();
         known.retain(|_, logged_at| logged_at.elapsed() < COMPLAIN_EVERY);
         let complaint = (from, why.to_owned());
         if known.contains_key(&complaint) {

@@ -11,10 +11,11 @@ use super::{PeerContext, PeerError};
 use bytes::Bytes;
 use cluster::NodeId;
 use futures_util::{SinkExt, StreamExt};
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::future::Future;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot};
@@ -96,13 +97,13 @@ impl Link {
 
     /// For how long there has been no connection; nothing while there is one, and before the first try has failed.
     pub fn broken_for(&self) -> Duration {
-        let breakage = self.breakage.lock().unwrap_or_else(PoisonError::into_inner);
+        let breakage = self.breakage.lock();
         breakage.as_ref().map_or(Duration::ZERO, |breakage| breakage.since.elapsed())
     }
 
     /// Why there is no connection; `None` while there is one, and before the first try has failed.
     pub fn why_broken(&self) -> Option<String> {
-        let breakage = self.breakage.lock().unwrap_or_else(PoisonError::into_inner);
+        let breakage = self.breakage.lock();
         breakage.as_ref().map(|breakage| breakage.why.clone())
     }
 
@@ -183,7 +184,7 @@ impl LinkTask {
     }
 
     fn note_breakage(&self, why: Option<&str>) {
-        let mut breakage = self.breakage.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut breakage = self.breakage.lock();
         let since = breakage.as_ref().map_or_else(Instant::now, |known| known.since);
         *breakage = why.map(|why| Breakage { since, why: why.to_owned() });
     }

@@ -5,10 +5,11 @@
 //! were in use when it was opened. Leaves out who is called what: [`super::handshake`].
 
 use super::certificate::expires_at;
+use parking_lot::RwLock;
 use playbook::Timestamp;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -125,7 +126,7 @@ impl Tls {
         if let Some(why) = next.objection(now) {
             return Err(named(self.certificate_path(), &why));
         }
-        *self.in_use.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(next);
+        *self.in_use.write() = Arc::new(next);
         Ok(())
     }
 
@@ -145,7 +146,7 @@ impl Tls {
     }
 
     fn in_use(&self) -> Arc<Credentials> {
-        Arc::clone(&self.in_use.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.in_use.read())
     }
 }
 

@@ -16,14 +16,15 @@ use learning::active::{Active, ActivePlaybook};
 use learning::pace::SCORING_MAX;
 use learning::rungs::RungFault;
 use learning::{EvidenceTable, InteractionTable};
+use parking_lot::RwLock;
 use playbook::TagNumber;
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::hold::Holds;
 use playbook::base::question::DecisionRequest;
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
 use tokio::time::Instant;
 use tracing::warn;
 
@@ -75,7 +76,7 @@ impl NodeState {
         for found in next.playbook.misspelt.iter().filter(|_| is_new) {
             warn!(playbook = %next.playbook.id, rule = found.what, fix = found.fix, "a rule may protect nobody");
         }
-        let mut region = self.region.write().unwrap_or_else(PoisonError::into_inner);
+        let mut region = self.region.write();
         match &*region {
             Some(local) => local.playbook.switch(next),
             None => {
@@ -88,7 +89,7 @@ impl NodeState {
 
     /// Stops and releases sending: for turns from the next one on, and for what is about to leave.
     pub fn hold(&self, holds: Arc<Holds>) {
-        *self.holds.write().unwrap_or_else(PoisonError::into_inner) = Arc::clone(&holds);
+        *self.holds.write() = Arc::clone(&holds);
         if let Some(local) = self.region() {
             local.playbook.hold(holds);
         }
@@ -96,7 +97,7 @@ impl NodeState {
 
     /// Which sending is stopped.
     pub fn holds(&self) -> Arc<Holds> {
-        Arc::clone(&self.holds.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.holds.read())
     }
 
     /// Has decisions go by a table of interactions, from the next turn on.
@@ -154,7 +155,7 @@ impl NodeState {
         if !is(&self.store_answers) {
             return Err(NotReady::StoreUnavailable);
         }
-        if let Some(why) = &*self.store_failure.read().unwrap_or_else(PoisonError::into_inner) {
+        if let Some(why) = &*self.store_failure.read() {
             return Err(NotReady::StoreTakesNoWrites(why.clone()));
         }
         match (self.region(), is(&self.has_started), &view.state.playbook) {
@@ -198,7 +199,7 @@ impl NodeState {
 
     /// Notes why the store takes no writes; `None`: it does. Calls are let through either way, as above.
     pub fn set_store_failure(&self, why: Option<String>) {
-        *self.store_failure.write().unwrap_or_else(PoisonError::into_inner) = why;
+        *self.store_failure.write() = why;
     }
 
     /// This node's view of the cluster.
@@ -287,7 +288,7 @@ impl NodeState {
     }
 
     fn region(&self) -> Option<Arc<LocalRegion>> {
-        self.region.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.region.read().clone()
     }
 }
 

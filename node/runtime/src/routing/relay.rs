@@ -4,7 +4,6 @@
 
 use super::router::Router;
 use cluster::NodeId;
-use std::sync::PoisonError;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
@@ -26,19 +25,14 @@ impl Router {
     /// The work that other nodes pass on from now on. It is refused while nobody holds the receiver.
     pub fn take_relayed(&self) -> mpsc::Receiver<Relayed> {
         let (sender, receiver) = mpsc::channel(WAITING_MAX);
-        *self.relayed.lock().unwrap_or_else(PoisonError::into_inner) = Some(sender);
+        *self.relayed.lock() = Some(sender);
         receiver
     }
 
     pub(super) fn queue_relayed(&self, work: Vec<u8>) -> Option<oneshot::Receiver<Vec<u8>>> {
         self.node.check_ready().ok()?;
         let (sender, result) = oneshot::channel();
-        self.relayed
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .as_ref()?
-            .try_send((work, sender))
-            .ok()?;
+        self.relayed.lock().as_ref()?.try_send((work, sender)).ok()?;
         Some(result)
     }
 }

@@ -19,10 +19,11 @@ use node_outbound::proxy::Proxies;
 use node_runtime::error::NodeError;
 use node_runtime::jobs::{Job, StopPhase};
 use node_runtime::options::NodeOptions;
+use parking_lot::{Mutex, RwLock};
 use playbook::{Name, Timestamp};
 use serde_json::{Map, Value as Json};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 use tracing::info;
@@ -174,7 +175,7 @@ impl SignOn {
     }
 
     fn key(&self, head: &Header) -> Option<DecodingKey> {
-        let keys = Arc::clone(&self.keys.read().unwrap_or_else(PoisonError::into_inner));
+        let keys = Arc::clone(&self.keys.read());
         let mut fitting = keys.keys.iter().filter(|key| {
             // A shared secret is no signature.
             !matches!(key.algorithm, AlgorithmParameters::OctetKey(_))
@@ -192,10 +193,7 @@ impl SignOn {
         let fetched = self.fetch_keys().await;
         *asked = Some((Instant::now(), fetched.as_ref().map(drop).map_err(String::clone)));
         let keys = fetched?;
-        let before = std::mem::replace(
-            &mut *self.keys.write().unwrap_or_else(PoisonError::into_inner),
-            Arc::new(keys.clone()),
-        );
+        let before = std::mem::replace(&mut *self.keys.write(), Arc::new(keys.clone()));
         if *before != keys {
             info!(issuer = self.issuer, keys = keys.keys.len(), "the single sign-on provider has new keys");
             // Who signed them may be gone: they are checked again.
@@ -232,7 +230,7 @@ impl SignOn {
     }
 
     fn recall(&self, hash: &SecretHash, now: Timestamp) -> Option<Arc<KnownToken>> {
-        let remembered = self.remembered.lock().unwrap_or_else(PoisonError::into_inner);
+        let remembered = self.remembered.lock();
         remembered
             .get(&key_of(hash))
             .filter(|token| token.has_hash(hash) && token.stored.is_good(now))
@@ -241,7 +239,7 @@ impl SignOn {
 
     fn remember(&self, known: KnownToken, now: Timestamp) -> Arc<KnownToken> {
         let known = Arc::new(known);
-        let mut remembered = self.remembered.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut remembered = self.remembered.lock();
         if remembered.len() >= REMEMBERED_MAX {
             remembered.retain(|_, token| token.stored.is_good(now));
         }
@@ -253,7 +251,7 @@ impl SignOn {
 
     /// Ends tokens: what is under way by them is broken off.
     fn forget(&self, is_over: impl Fn(&KnownToken) -> bool) {
-        let mut remembered = self.remembered.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut remembered = self.remembered.lock();
         remembered.retain(|_, token| {
             let is_over = is_over(token);
             if is_over {

@@ -13,10 +13,11 @@ use node_api::access::TokenWish;
 use node_runtime::options::AccessMode;
 use node_runtime::store::ACCESS_KEY;
 use node_runtime::store::kv::Document;
+use parking_lot::RwLock;
 use playbook::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use storage::{Store, StoreError};
 use tracing::info;
 
@@ -333,7 +334,7 @@ impl TokenRegistry {
 
     /// What was read earlier and arrives later changes nothing.
     fn go_by(&self, list: TokenList) {
-        let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.write();
         if list.version <= known.list.version {
             return;
         }
@@ -355,7 +356,7 @@ impl TokenRegistry {
     }
 
     fn known(&self) -> Arc<KnownTokens> {
-        Arc::clone(&self.known.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.known.read())
     }
 }
 

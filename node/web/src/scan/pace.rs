@@ -1,7 +1,8 @@
 //! The pace of all scans on a node. Each page takes a slot; beside live traffic the slot then rests, so that scans get a bounded share
 //! of the processors and of the store. A slower store makes pages, and so the rests, longer.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep};
@@ -45,14 +46,14 @@ impl Pace {
 
     /// How many rows to read at once, of a page of `page_rows`.
     pub(super) fn rows_at_once(&self, page_rows: usize) -> usize {
-        let (_, noticed_at) = *self.traffic.lock().unwrap_or_else(PoisonError::into_inner);
+        let (_, noticed_at) = *self.traffic.lock();
         let slices = if is_live(noticed_at) { LIVE_SLICES } else { 1 };
         page_rows.div_ceil(slices).clamp(SLICE_ROWS_MIN, ROWS_AT_ONCE)
     }
 
     /// The rest delays the next page, not the caller.
     pub(super) fn release(&self, slot: Slot, live_call_total: usize) {
-        let mut traffic = self.traffic.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut traffic = self.traffic.lock();
         if traffic.0 != live_call_total {
             *traffic = (live_call_total, Some(Instant::now()));
         }

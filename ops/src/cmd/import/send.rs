@@ -14,11 +14,11 @@ use node_api::import::ImportAnswer;
 use node_api::understood::UnderstoodWord;
 use node_tables::mapping::Mapping;
 use node_tables::row::Row;
+use parking_lot::Mutex;
 use serde_json::json;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 /// How a table is read.
 #[derive(Debug, Default, Args)]
@@ -126,7 +126,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
         }
         let answer = client.post_lines::<ImportAnswer>(path, lines)?.into_inner();
         unmatched.fetch_add(answer.unmatched, Ordering::Relaxed);
-        understood.lock().unwrap_or_else(PoisonError::into_inner).add(&answer);
+        understood.lock().add(&answer);
         let rejected =
             answer.rejected.into_iter().map(|one| row(one.index, one.code, one.detail, one.retryable));
         Ok(ChunkAnswer { changed: answer.applied, unchanged: answer.unchanged, rejected: rejected.collect() })
@@ -134,7 +134,7 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     let (counts, ended) = transfer::run(watch(rows), &deliver, &mut rejects);
     bar.finish_and_clear();
     let ended = ended.and(rejects.finish());
-    let understood = understood.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let understood = understood.into_inner();
     let unmatched = unmatched.into_inner();
     if unmatched > 0 {
         say(&format_args!(

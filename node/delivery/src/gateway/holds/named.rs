@@ -15,7 +15,7 @@ use playbook::base::hold::Holds;
 use playbook::base::timestamp::DAY_MS;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use storage::{Row, RowRange, StoreError};
 use tracing::warn;
 
@@ -134,7 +134,7 @@ impl HoldRegistry {
         now: Timestamp,
         node: &NodeState,
     ) -> Result<(), StoreError> {
-        let known = || self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = || self.known.lock();
         let is_held = || node.holds().get(id).is_some_and(|hold| hold.at.ms() == upload.held_at_ms);
         if !upload.is_complete || !is_held() || known().uploads.get(id) == Some(&upload.number) {
             return Ok(());

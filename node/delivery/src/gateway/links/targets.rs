@@ -8,13 +8,14 @@ use bytes::Buf;
 use node_runtime::jobs::JobResult;
 use node_web::error::Problem;
 use node_web::{Core, customer_rows};
+use parking_lot::{Mutex, MutexGuard};
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::DAY_MS;
 use ring::digest::{SHA256, digest};
 use serde_json::Value as Json;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use storage::{Row, RowRange, Store, StoreError, customer_partition, key_value};
 
 /// The key of the one row in a shared target's partition.
@@ -129,7 +130,7 @@ impl LinkTargets {
     }
 
     fn cache(&self) -> MutexGuard<'_, HashMap<u32, SharedTarget>> {
-        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+        self.cache.lock()
     }
 }
 

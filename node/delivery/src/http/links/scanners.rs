@@ -1,8 +1,8 @@
 //! Tells people from programs that check a message as it arrives: those open all of its links at once.
 
 use crate::gateway::links::token::{LinkPurpose, SignedLink};
+use parking_lot::Mutex;
 use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -20,7 +20,7 @@ pub struct OpenedLinks(Mutex<VecDeque<(Instant, u64, LinkPurpose)>>);
 impl OpenedLinks {
     /// Notes that a link is opened, and tells when.
     pub fn note(&self, link: &SignedLink) -> Instant {
-        let (mut opened, now) = (self.0.lock().unwrap_or_else(PoisonError::into_inner), Instant::now());
+        let (mut opened, now) = (self.0.lock(), Instant::now());
         while opened.len() >= OPENED_MAX || opened.front().is_some_and(|(at, ..)| now - *at > AT_ONCE * 10) {
             opened.pop_front();
         }
@@ -31,7 +31,7 @@ impl OpenedLinks {
     /// Waits a moment: whether another link of the message was opened together with this one.
     pub async fn is_scan(&self, link: &SignedLink, opened_at: Instant) -> bool {
         sleep(AT_ONCE).await;
-        let opened = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let opened = self.0.lock();
         let mut others =
             opened.iter().filter(|(_, contact, which)| *contact == link.contact && *which != link.purpose);
         others.any(|(at, ..)| opened_at.max(*at) - opened_at.min(*at) <= AT_ONCE)

@@ -12,7 +12,7 @@ use node_outbound::http_client::{HttpResponse, Request};
 use ring::digest::{SHA256, digest};
 use serde_json::Value as Json;
 use std::collections::HashMap;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
@@ -96,7 +96,7 @@ impl SignOn {
     /// The session that follows an expired one. Fails as [`SignOn::session_for`].
     pub(crate) async fn refresh(&self, expired: &Session) -> Result<Session, TokenError> {
         let shared = {
-            let mut recent = self.refreshes.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut recent = self.refreshes.lock();
             recent.retain(|_, (at, _)| at.elapsed() < REFRESH_SHARED_FOR);
             if recent.len() >= REFRESHES_MAX {
                 recent.clear();
