@@ -3,41 +3,16 @@
 //! The [`TestClock`] is the wall clock, by which caps, schedules, timers and expiry go. Leases, deadlines and pauses use real time, and
 //! clients reach each node over HTTP on loopback.
 
-use crate::{Background, Environment, NodeError, NodeOptions};
-use actors::serving::options::Clock;
+use crate::{Background, Environment, NodeError, NodeOptions, TestClock};
 use node_runtime::peer::in_process::InProcessNetwork;
-use playbook::Timestamp;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 use storage::Store;
 use storage::faulty::Faulty;
 
 /// How long [`TestCluster::catch_up`] waits for each node.
 const CATCH_UP_MAX: Duration = Duration::from_secs(60);
-
-/// A wall clock that moves only when it is advanced. Clones show the same time.
-#[derive(Clone)]
-pub struct TestClock(Arc<AtomicI64>);
-
-impl TestClock {
-    /// A clock that shows this time.
-    pub fn at(now: Timestamp) -> TestClock {
-        TestClock(Arc::new(AtomicI64::new(now.ms())))
-    }
-
-    /// Moves the clock forward.
-    pub fn advance(&self, time: Duration) {
-        self.0.fetch_add(i64::try_from(time.as_millis()).unwrap_or(i64::MAX), Ordering::AcqRel);
-    }
-
-    /// The clock as nodes read it.
-    pub fn clock(&self) -> Clock {
-        let now_ms = Arc::clone(&self.0);
-        Arc::new(move || Timestamp::from_ms(now_ms.load(Ordering::Acquire)))
-    }
-}
 
 /// Nodes `n0`, `n1`, … that share a store. Two or more form a cluster.
 pub struct TestCluster {

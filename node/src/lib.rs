@@ -3,7 +3,9 @@
 //! Each feature is a crate in this folder, with its own routes, state, jobs and metrics. ARCHITECTURE.md lists them.
 
 pub mod process;
+#[cfg(feature = "test-util")]
 pub mod harness;
+mod test_clock;
 mod admin;
 mod reference;
 mod routes;
@@ -24,6 +26,7 @@ pub use node_web::journal::JournalKey;
 pub use process::background::Background;
 pub use process::{Node, run};
 pub use storage::transfer::Copied;
+pub use test_clock::TestClock;
 
 /// The features of a node. Routes are matched in this order, so those of events and decisions come first.
 pub const FEATURES: &[Feature] = &[

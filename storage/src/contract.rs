@@ -20,7 +20,7 @@ mod samples;
 
 pub use samples::{customer, save};
 
-#[cfg(feature = "contract")]
+#[cfg(feature = "test-util")]
 use crate::{Embedded, EmbeddedOptions, StoreError};
 use crate::{FactPlace, Store, StoredFacts};
 use std::pin::Pin;
@@ -158,7 +158,7 @@ pub async fn all_facts(
 }
 
 /// An embedded store in a new directory that vanishes with the first part of the answer: keep both.
-#[cfg(feature = "contract")]
+#[cfg(feature = "test-util")]
 pub fn scratch(options: EmbeddedOptions) -> Result<(tempfile::TempDir, Embedded), StoreError> {
     let dir = tempfile::tempdir().map_err(|error| StoreError::Unavailable(format!("no scratch: {error}")))?;
     let store = Embedded::open(dir.path(), options)?;

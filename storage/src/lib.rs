@@ -23,7 +23,9 @@ pub mod key_value;
 pub mod row_store;
 pub mod error;
 mod compare_and_set;
+#[cfg(feature = "test-util")]
 pub mod memory;
+#[cfg(feature = "test-util")]
 pub mod faulty;
 pub mod embedded;
 pub mod delta;
@@ -43,8 +45,10 @@ pub use embedded::{Compacted, Embedded};
 pub use error::StoreError;
 pub use evidence_store::EvidenceStore;
 pub use fact_log::{FactLog, FactPage, FactPlace, FactRow, LogInfo, OwnerCheck, StoredFacts};
+#[cfg(feature = "test-util")]
 pub use faulty::Faulty;
 pub use key_value::{KeyValueStore, Record, RecordWrite, Ttl};
+#[cfg(feature = "test-util")]
 pub use memory::Memory;
 pub use options::{EmbeddedOptions, ScyllaOptions, ScyllaTls};
 pub use playbook_store::{Activation, PlaybookRow, PlaybookStore, StoredDictionary};

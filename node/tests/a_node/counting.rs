@@ -2,8 +2,8 @@
 
 use super::jobs::wait_until;
 use super::{Client, Json, json};
-use node::NodeOptions;
-use node::harness::{TestClock, TestCluster};
+use node::harness::TestCluster;
+use node::{NodeOptions, TestClock};
 use playbook::Timestamp;
 use playbook::base::timestamp::HOUR_MS;
 use std::cell::RefCell;

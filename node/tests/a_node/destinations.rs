@@ -3,8 +3,8 @@
 use crate::access::{ADMIN, ask, closed, code, token};
 use crate::client::{Client, Reply};
 use crate::{PLAYBOOK, start};
-use node::harness::{TestClock, TestCluster};
-use node::{AccessMode, Background, Environment, NodeOptions};
+use node::harness::TestCluster;
+use node::{AccessMode, Background, Environment, NodeOptions, TestClock};
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
 use storage::{Memory, Store};

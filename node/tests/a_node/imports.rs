@@ -2,8 +2,8 @@
 
 use super::jobs::wait_until;
 use super::{Client, Json, json};
-use node::NodeOptions;
-use node::harness::{TestClock, TestCluster};
+use node::harness::TestCluster;
+use node::{NodeOptions, TestClock};
 use playbook::Timestamp;
 use std::fs;
 use std::path::PathBuf;

@@ -1,8 +1,8 @@
 //! Whole nodes with their jobs, in one process and under a test clock.
 
 use super::{Client, Json, PLAYBOOK, json};
-use node::NodeOptions;
-use node::harness::{TestClock, TestCluster};
+use node::harness::TestCluster;
+use node::{NodeOptions, TestClock};
 use playbook::Timestamp;
 use std::cell::Cell;
 use std::sync::Arc;

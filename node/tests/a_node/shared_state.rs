@@ -3,8 +3,8 @@
 use super::access::{ADMIN, ask, closed, token};
 use super::jobs::wait_until;
 use super::{Client, Json, PLAYBOOK, event, json};
-use node::NodeOptions;
-use node::harness::{TestClock, TestCluster};
+use node::harness::TestCluster;
+use node::{NodeOptions, TestClock};
 use playbook::Timestamp;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

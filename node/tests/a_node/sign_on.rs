@@ -3,8 +3,8 @@
 use crate::client::{Client, Reply};
 use actors::serving::options::Clock;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
-use node::harness::{TestClock, TestCluster};
-use node::{AccessMode, Environment, NodeOptions};
+use node::harness::TestCluster;
+use node::{AccessMode, Environment, NodeOptions, TestClock};
 use node_web::request::percent_decoded;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};

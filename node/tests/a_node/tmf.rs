@@ -7,8 +7,8 @@ mod stored;
 
 use super::jobs::wait_until;
 use super::{Client, Json, json};
-use node::NodeOptions;
-use node::harness::{TestClock, TestCluster};
+use node::harness::TestCluster;
+use node::{NodeOptions, TestClock};
 use node_api::url::encode;
 use playbook::Timestamp;
 use std::sync::Arc;

@@ -3,8 +3,8 @@
 use super::browser::Browser;
 use crate::harness::Client;
 use crate::harness::wait::until;
-use node::NodeOptions;
-use node::harness::{TestClock, TestCluster};
+use node::harness::TestCluster;
+use node::{NodeOptions, TestClock};
 use playbook::Timestamp;
 use serde_json::{Value as Json, json};
 use std::sync::Arc;

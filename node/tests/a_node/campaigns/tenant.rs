@@ -2,8 +2,8 @@
 
 use crate::opt_outs::site::{GatewayState, LINKS, ok, start_gateway, until};
 use crate::{Client, Json, json};
-use node::harness::{TestClock, TestCluster};
-use node::{Background, Environment, NodeOptions};
+use node::harness::TestCluster;
+use node::{Background, Environment, NodeOptions, TestClock};
 use node_runtime::peer::in_process::InProcessNetwork;
 use playbook::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};

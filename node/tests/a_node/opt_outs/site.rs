@@ -1,8 +1,8 @@
 //! A node, its store, its clock, and the gateway of its channels.
 
 use crate::{Client, Json, Reply, json};
-use node::NodeOptions;
-use node::harness::{TestClock, TestCluster};
+use node::harness::TestCluster;
+use node::{NodeOptions, TestClock};
 use node_api::url::encode;
 use playbook::Timestamp;
 use std::io::{BufRead, BufReader, Read, Write};

@@ -11,7 +11,7 @@ use crate::error::Failure;
 use crate::interrupt::Interrupt;
 use crate::output::bar;
 use ::playbook::Timestamp;
-use node::harness::TestClock;
+use node::TestClock;
 use node_api::campaign::{CampaignAnswer, CampaignsAnswer};
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
