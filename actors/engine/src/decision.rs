@@ -40,6 +40,7 @@ mod item;
 pub(crate) mod voice;
 pub mod wording;
 pub mod script;
+pub(crate) mod targets;
 pub mod sample;
 pub mod explanation;
 mod why;

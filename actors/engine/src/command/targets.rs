@@ -12,6 +12,7 @@ use crate::customer::orders::OrderState;
 use crate::customer::targets::{Amount, Target, TargetState};
 use crate::decision::Decision;
 use crate::decision::context::CaseFacts;
+use crate::decision::targets::{AMOUNT_MAX, target_of};
 use playbook::base::question::{DecisionRequest, Delivery, Direction};
 use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
@@ -21,21 +22,8 @@ use playbook::offer::Offer;
 
 /// A reply tried to accept an offer that only events accept.
 pub const NEEDS_EVENT: Word = "needs_event";
-/// Larger amounts are errors of the sender.
-const AMOUNT_MAX: f64 = 1e15;
 /// Longer texts of an event are not kept for the order.
 const TEXT_BYTES_MAX: usize = 256;
-
-/// The target that the offer is presented with: the one that is running, else what its formula gives, in hundredths as texts show it.
-pub(crate) fn target_of(facts: &CaseFacts<'_>, offer: &Offer) -> Option<f64> {
-    let rule = offer.accepted_by()?;
-    if let Some(running) = facts.customer.targets.running(&offer.id, facts.now) {
-        return Some(running.at_least);
-    }
-    let Some(formula) = &rule.at_least else { return Some(0.0) };
-    let target = formula.value(&facts.with(offer)).filter(|target| target.abs() <= AMOUNT_MAX)?;
-    Some((target * 100.0).round() / 100.0)
-}
 
 impl Customer {
     /// Sets the targets of a decision: of the offer that is sent, or of those that are shown.

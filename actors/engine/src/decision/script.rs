@@ -2,9 +2,9 @@
 //!
 //! In the words of `super::voice`, filled by [`super::wording`]. A private tag is never named.
 
-use crate::command::targets::target_of;
 use crate::decision::context::CaseFacts;
 use crate::decision::offer_checks::Case;
+use crate::decision::targets::target_of;
 use crate::decision::voice::Voice;
 use crate::decision::wording::{GapPolicy, UntoldText, fill, fill_all, tag_words};
 use crate::decision::{PlanTerms, Ranker, ReasonText};
