@@ -3,6 +3,8 @@
 use crate::Core;
 use crate::access::audit::AuditWriter;
 use crate::access::sign_on::SignOn;
+use crate::error::Problem;
+use crate::personal_rows::Upgrade;
 use node_runtime::jobs::{Job, StopPhase};
 use node_runtime::store::ACCESS_KEY;
 use std::sync::Arc;
@@ -25,6 +27,10 @@ pub fn start(core: &Arc<Core>, audit_writer: AuditWriter) {
         Ok(())
     });
     core.singleton(Job::continuous("audit_migration"), async |core, _| {
-        Ok(core.audit.migrate((core.clock)()).await?)
+        Ok(Upgrade::new("upgraded/audit").ensure(core, |core| Box::pin(migrate_audit(core))).await?)
     });
+}
+
+async fn migrate_audit(core: &Core) -> Result<(), Problem> {
+    Ok(core.audit.migrate((core.clock)()).await?)
 }

@@ -7,6 +7,7 @@ use super::token::LinkPurpose;
 use bytes::Buf;
 use node_runtime::jobs::JobResult;
 use node_web::error::Problem;
+use node_web::personal_rows::Upgrade;
 use node_web::{Core, customer_rows};
 use parking_lot::{Mutex, MutexGuard};
 use playbook::Timestamp;
@@ -136,10 +137,11 @@ impl LinkTargets {
 
 /// Moves the targets that releases stored, once. They name no customer, so they can only expire.
 pub(crate) async fn move_released(core: &Core) -> JobResult {
+    Ok(Upgrade::new(MOVED).ensure(core, |core| Box::pin(move_to_rows(core))).await?)
+}
+
+async fn move_to_rows(core: &Core) -> Result<(), Problem> {
     let (store, targets) = (&*core.store, &core.state::<crate::gateway::Gateway>().links.targets);
-    if store.value(MOVED).await?.is_some() {
-        return Ok(());
-    }
     for key in key_value::all_keys(store, "").await? {
         let Some(number) = key.strip_prefix(RELEASED) else { continue };
         let (Some(url), now) = (store.value(&key).await?, (core.clock)()) else { continue };
@@ -147,7 +149,6 @@ pub(crate) async fn move_released(core: &Core) -> JobResult {
         store.write_rows(vec![row], now.ms()).await?;
         store.compare_and_delete(&key, &url).await?;
     }
-    store.compare_and_set(MOVED, None, "true").await?;
     Ok(())
 }
 
