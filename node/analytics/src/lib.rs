@@ -11,11 +11,6 @@ use node_web::feature::Feature;
 /// Reports and learning.
 pub const FEATURE: Feature = Feature {
     routes: http::ROUTES,
-    init: |setup| {
-        setup.states.insert(results::backtest_run::Backtests::default());
-        setup.states.insert(results::what_if::WhatIfs::default());
-        Ok(())
-    },
     start_jobs: |core| {
         counting::start_jobs(core);
         results::watch::start_jobs(core);

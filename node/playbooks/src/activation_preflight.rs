@@ -5,13 +5,13 @@
 
 use crate::Playbooks;
 use crate::editions::written_id;
-use crate::http::preflights::answer;
-use crate::preflight::{CUSTOMERS_PER_SECOND, PreflightRun, ScanLimits, ScanPace, as_if_active};
+use crate::preflight::{CUSTOMERS_PER_SECOND, ScanLimits, ScanPace, answer, as_if_active, scan};
 use node_api::preflight::PreflightAnswer;
 use node_runtime::jobs::{Job, JobResult};
 use node_runtime::store::kv::Document;
 use node_web::Core;
-use std::sync::Arc;
+use node_web::tasks::{Task, TaskState};
+use parking_lot::Mutex;
 use std::time::Duration;
 use storage::StoreError;
 use tracing::warn;
@@ -66,8 +66,9 @@ pub(crate) async fn run_requested(core: &Core) -> JobResult {
         return Ok(());
     }
     let playbook = core.state::<Playbooks>().with_catalogue(&requested.playbook).await?;
-    let run = Arc::new(PreflightRun::new(requested.preflight, Arc::clone(&playbook)));
-    run.scan(as_if_active(core, playbook), (PACE, ScanLimits::default()), &core.store, &core.clock).await;
+    let output = Mutex::default();
+    let result = scan(core, as_if_active(core, playbook), (PACE, ScanLimits::default()), &output).await;
+    let run = Task { id: requested.preflight, state: TaskState::of(result), output: output.into_inner() };
     let mut ended = PreflightAnswer { playbook: requested.playbook, ..answer(&run) };
     if let Some(report) = &mut ended.report {
         report.findings.truncate(LISTED_MAX);

@@ -5,22 +5,37 @@
 //! ([`engine::decision::preflight`]).
 
 use crate::http::playbooks::active_id;
-use actors::serving::options::Clock;
+use actix_web::http::StatusCode;
 use engine::command::entry::StoredEntry;
 use engine::customer::snapshot::Snapshot;
-use engine::decision::preflight::{Extent, Finding, Gravity, Preflight, PreflightLimits, Report};
+use engine::decision::preflight::{Extent, Finding, Gravity, Preflight, PreflightLimits};
 use learning::active::Active;
+use node_api::preflight::{
+    CalendarMeetingAnswer, FindingAnswer, OfferAnswer, PreflightAnswer, PreflightReport, TagGroupsAnswer,
+    UnderservedAnswer,
+};
+use node_api::scan::ScanPage;
 use node_web::Core;
+use node_web::error::Problem;
+use node_web::masks::counts::{Rounding, reads_tags};
+use node_web::masks::{TagAccess, TagMask};
+use node_web::scan::fold_rows;
+use node_web::tasks::{Concurrency, Task, TaskKind, TaskState};
 use parking_lot::Mutex;
-use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use playbook::{Name, Playbook, TagNumber};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
-use storage::{Store, StoreError, StoredCustomer, WalkPlace};
+use storage::StoredCustomer;
 use tokio::time::{Instant, sleep_until};
-use tracing::{info, warn};
 
+pub static PREFLIGHTS: TaskKind<PreflightOutput> =
+    TaskKind::new("preflight", Concurrency::Exclusive(busy), 1);
+
+/// The maximum length of each list in a report, which keeps its record within a few megabytes.
+const LISTED_MAX: usize = 10_000;
 /// Customers read at once: some 200 KB, and a few milliseconds of a reader's time.
 const PAGE_ROWS: usize = 64;
 /// Customers scanned in a second when the request does not say: a small part of one core for a catalogue of
@@ -45,138 +60,91 @@ pub struct ScanLimits {
     pub decision_us_max: Option<u64>,
 }
 
-/// The preflight of this node: the one at work, or the last one.
+/// The progress and results of a preflight. Stored unmasked, and masked for each reader.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct PreflightOutput {
+    playbook: Name,
+    customers: u64,
+    unreadable: u64,
+    report: Option<PreflightReport>,
+    pub tags: ReportTags,
+    /// The playbook that was active when it last made progress.
+    ran_under: Option<String>,
+}
+
+/// What masking a report requires of its playbook, which may be a draft that is not stored.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct ReportTags {
+    playbook: Name,
+    pub by_offer: BTreeMap<Name, BTreeSet<TagNumber>>,
+    pub access: BTreeMap<Name, TagAccess>,
+}
+
+/// Customers scanned, and time spent on decisions.
 #[derive(Default)]
-pub struct Preflights(Mutex<Option<Arc<PreflightRun>>>);
-
-pub struct PreflightRun {
-    /// Names the run.
-    pub id: String,
-    /// The playbook that is tried.
-    pub playbook: Arc<Playbook>,
-    scanned: AtomicU64,
-    unreadable: AtomicU64,
-    stopped: AtomicBool,
-    ended: Mutex<Option<PreflightEnd>>,
-    /// The playbook that was active when it ended.
-    ended_under: OnceLock<Option<String>>,
-}
-
-/// How a preflight ended.
-#[derive(Clone, Debug)]
-pub enum PreflightEnd {
-    /// With a report.
-    Done(Box<PreflightResult>),
-    /// Somebody stopped it.
-    Stopped,
-    /// The store could not be scanned to the end.
-    Failed(String),
-}
-
-/// What a preflight found, and what it took.
-#[derive(Clone, Debug)]
-pub struct PreflightResult {
-    /// What was found.
-    pub report: Report,
-    /// Whether every stored customer was scanned.
-    pub complete: bool,
-    /// The mean time of a decision, in microseconds.
-    pub decision_us_mean: f64,
-    /// The longest time that one customer's decisions took on average, in microseconds.
-    pub decision_us_max: f64,
-}
-
-/// Time spent on decisions.
-#[derive(Default)]
-struct DecisionCost {
+struct Tally {
+    customers: u64,
+    unreadable: u64,
     total: Duration,
     decisions: u64,
     us_max: f64,
 }
 
-impl Preflights {
-    /// Begins one; `None`: another is at work. Must be called within an actix system.
-    pub fn begin(
-        &self,
-        active: Active,
-        plan: (ScanPace, ScanLimits),
-        core: Arc<Core>,
-    ) -> Option<Arc<PreflightRun>> {
-        let mut last = self.0.lock();
-        if last.as_ref().is_some_and(|run| run.ended().is_none()) {
-            return None;
+impl ReportTags {
+    pub fn of(playbook: &Playbook) -> Self {
+        ReportTags {
+            playbook: Name::clone(&playbook.id),
+            by_offer: playbook
+                .offers
+                .iter()
+                .map(|offer| (Name::clone(&offer.id), reads_tags(offer).collect()))
+                .collect(),
+            access: playbook.tags.values().map(|tag| (Name::clone(&tag.id), TagAccess::of(tag))).collect(),
         }
-        let id = format!("pf-{:x}", (core.clock)().ms());
-        let run = Arc::new(PreflightRun::new(id, Arc::clone(&active.playbook)));
-        *last = Some(Arc::clone(&run));
-        let work = Arc::clone(&run);
-        // It ends by itself; whoever asks finds it under `last`.
-        std::mem::drop(actix_web::rt::spawn(async move {
-            work.scan(active, plan, &core.store, &core.clock).await;
-            let _ = work.ended_under.set(active_id(&core));
-        }));
-        Some(run)
     }
 
-    /// The one at work, or the last one.
-    pub fn last(&self) -> Option<Arc<PreflightRun>> {
-        self.0.lock().clone()
+    pub fn rounding(&self, offer: &Name, mask: &TagMask) -> Rounding {
+        mask.count_offer_reading(
+            offer,
+            self.by_offer.get(offer).into_iter().flatten().copied(),
+            &self.playbook,
+        )
     }
 }
 
-impl PreflightRun {
-    /// One that has not begun.
-    pub fn new(id: String, playbook: Arc<Playbook>) -> Self {
-        PreflightRun {
-            id,
-            playbook,
-            scanned: AtomicU64::new(0),
-            unreadable: AtomicU64::new(0),
-            stopped: AtomicBool::new(false),
-            ended: Mutex::new(None),
-            ended_under: OnceLock::new(),
-        }
-    }
+pub async fn start(
+    core: Arc<Core>,
+    active: Active,
+    plan: (ScanPace, ScanLimits),
+) -> Result<Task<PreflightOutput>, Problem> {
+    let (playbook, ran_under) = (Name::clone(&active.playbook.id), active_id(&core));
+    let output = PreflightOutput { playbook, ran_under, ..PreflightOutput::default() };
+    let work =
+        async move |core: &Core, output: &Mutex<PreflightOutput>| scan(core, active, plan, output).await;
+    PREFLIGHTS.start(core, output, work).await
+}
 
-    /// Runs it to its end.
-    pub async fn scan(
-        self: &Arc<Self>,
-        active: Active,
-        (pace, limits): (ScanPace, ScanLimits),
-        store: &Arc<dyn Store>,
-        clock: &Clock,
-    ) {
-        let preflight = Preflight::new(active).within(limits.counts);
-        let ended =
-            check_cost(scan_customers(self, preflight, pace, store, clock).await, limits.decision_us_max);
-        info!(preflight = self.id, customers = self.scanned(), "preflight ended");
-        *self.ended.lock() = Some(ended);
-    }
+fn busy() -> Problem {
+    let detail = "a preflight is running; wait until it finishes, or stop it with DELETE";
+    Problem::new(StatusCode::CONFLICT, "preflight_running", detail)
+}
 
-    /// Whether another playbook was activated after it ended.
-    pub fn is_superseded(&self, core: &Core) -> bool {
-        self.ended_under.get().is_some_and(|playbook| *playbook != active_id(core))
-    }
+/// Whether another playbook was activated after it ended.
+pub fn is_superseded(run: &Task<PreflightOutput>, core: &Core) -> bool {
+    run.state != TaskState::Running && run.output.ran_under != active_id(core)
+}
 
-    /// Customers looked at so far.
-    pub fn scanned(&self) -> u64 {
-        self.scanned.load(Ordering::Relaxed)
-    }
-
-    /// Customers whose snapshot could not be read.
-    pub fn unreadable(&self) -> u64 {
-        self.unreadable.load(Ordering::Relaxed)
-    }
-
-    /// How it ended; `None`: it is at work.
-    pub fn ended(&self) -> Option<PreflightEnd> {
-        self.ended.lock().clone()
-    }
-
-    /// Asks it to stop after the page at hand.
-    pub fn stop(&self) {
-        self.stopped.store(true, Ordering::Relaxed);
-    }
+/// The response before masking.
+pub fn answer(run: &Task<PreflightOutput>) -> PreflightAnswer {
+    let (state, detail, report) = match &run.state {
+        TaskState::Running => ("walking", None, None),
+        TaskState::Stopped => ("stopped", None, None),
+        TaskState::Failed(detail) => ("failed", Some(detail.clone()), None),
+        TaskState::Done => ("done", None, run.output.report.clone()),
+    };
+    let (preflight, playbook) = (run.id.clone(), Name::clone(&run.output.playbook));
+    let PreflightOutput { customers, unreadable, .. } = run.output;
+    PreflightAnswer { preflight, playbook, state: state.into(), detail, customers, unreadable, report }
 }
 
 /// A playbook as it would decide if it were activated now, with what this node has learned.
@@ -187,83 +155,86 @@ pub fn as_if_active(core: &Core, playbook: Arc<Playbook>) -> Active {
     current.interactions.into_iter().fold(active, Active::taught)
 }
 
-async fn scan_customers(
-    run: &Arc<PreflightRun>,
-    preflight: Preflight,
-    pace: ScanPace,
-    store: &Arc<dyn Store>,
-    clock: &Clock,
-) -> PreflightEnd {
-    let began = Instant::now();
-    let left =
-        |run: &PreflightRun| pace.customers_max.map_or(u64::MAX, |max| max.saturating_sub(run.scanned()));
-    let mut work = (preflight, DecisionCost::default());
-    let mut after: Option<WalkPlace> = None;
-    let complete = loop {
-        if run.stopped.load(Ordering::Relaxed) {
-            return PreflightEnd::Stopped;
+/// Runs a preflight to its end.
+pub async fn scan(
+    core: &Core,
+    active: Active,
+    (pace, limits): (ScanPace, ScanLimits),
+    output: &Mutex<PreflightOutput>,
+) -> Result<(), Problem> {
+    let (began, playbook) = (Instant::now(), Arc::clone(&active.playbook));
+    let (mut work, mut after) =
+        (Box::new((Preflight::new(active).within(limits.counts), Tally::default())), None);
+    let customers_max = pace.customers_max.unwrap_or(u64::MAX);
+    loop {
+        let rows_max = (customers_max - work.1.customers).min(PAGE_ROWS as u64) as usize;
+        let (page, now) = (ScanPage::of_all(after, rows_max), (core.clock)());
+        (work, after) =
+            fold_rows(core, page, work, move |work, id, stored| try_customer(work, id, stored, now)).await?;
+        let Tally { customers, unreadable, .. } = work.1;
+        let (playbook, ran_under) = (Name::clone(&playbook.id), active_id(core));
+        *output.lock() =
+            PreflightOutput { playbook, customers, unreadable, ran_under, ..PreflightOutput::default() };
+        if after.is_none() || customers >= customers_max {
+            break;
         }
-        let rows_max = PAGE_ROWS.min(usize::try_from(left(run)).unwrap_or(PAGE_ROWS));
-        if rows_max == 0 {
-            break false;
-        }
-        let page = match store.walk(after, rows_max).await {
-            Ok(page) => page,
-            Err(error) => return failed(&error),
-        };
-        let (shared, now) = (Arc::clone(run), (clock)());
-        // Not on a thread that serves customers: decisions over a large catalogue take milliseconds each.
-        let tried = tokio::task::spawn_blocking(move || {
-            for (id, stored) in &page.customers {
-                try_customer(&shared, &mut work, id, stored, now);
-            }
-            work
-        });
-        work = match tried.await {
-            Ok(work) => work,
-            Err(error) => return PreflightEnd::Failed(format!("deciding for a customer failed: {error}")),
-        };
-        let Some(next) = page.next else { break true };
-        after = Some(next);
-        let due = Duration::from_secs_f64(run.scanned() as f64 / f64::from(pace.per_second.max(1)));
+        let due = Duration::from_secs_f64(customers as f64 / f64::from(pace.per_second.max(1)));
         sleep_until(began + due).await;
-    };
-    let (preflight, cost) = work;
-    PreflightEnd::Done(Box::new(PreflightResult {
-        report: preflight.report(if complete { Extent::All } else { Extent::Some }),
-        complete,
-        decision_us_mean: cost.total.as_secs_f64() * 1e6 / cost.decisions.max(1) as f64,
-        decision_us_max: cost.us_max,
-    }))
+    }
+    let extent = if after.is_none() { Extent::All } else { Extent::Some };
+    let mut output = output.lock();
+    output.report = Some(report(&work, &playbook, extent, limits));
+    output.tags = ReportTags::of(&playbook);
+    Ok(())
 }
 
-/// Adds that decisions take too long, if they do.
-fn check_cost(ended: PreflightEnd, decision_us_max: Option<u64>) -> PreflightEnd {
-    let PreflightEnd::Done(mut result) = ended else { return ended };
-    let mean = result.decision_us_mean;
-    if let Some(most) = decision_us_max.filter(|most| mean > *most as f64) {
+fn report(
+    (preflight, tally): &(Preflight, Tally),
+    playbook: &Playbook,
+    extent: Extent,
+    limits: ScanLimits,
+) -> PreflightReport {
+    let complete = matches!(extent, Extent::All);
+    let mut report = preflight.report(extent);
+    let mean = tally.total.as_secs_f64() * 1e6 / tally.decisions.max(1) as f64;
+    if let Some(most) = limits.decision_us_max.filter(|most| mean > *most as f64) {
         let text = format!(
             "a decision takes {mean:.0} us on average, more than {most}: check rules and formulas that many \
              offers share"
         );
-        result
-            .report
+        report
             .findings
             .insert(0, Finding { severity: Gravity::Fail, code: "slow_decisions", offer: None, text });
     }
-    PreflightEnd::Done(result)
-}
-
-fn failed(error: &StoreError) -> PreflightEnd {
-    warn!(%error, "preflight could not scan the store");
-    PreflightEnd::Failed(error.to_string())
+    PreflightReport {
+        passed: report.passed(),
+        complete,
+        decisions: report.decisions,
+        empty_decisions: report.empty_decisions,
+        decision_us_mean: mean,
+        decision_us_max: tally.us_max,
+        findings: report.findings.iter().take(LISTED_MAX).map(FindingAnswer::of).collect(),
+        offers: report
+            .offers
+            .iter()
+            .take(LISTED_MAX)
+            .map(|(offer, count)| OfferAnswer::of(offer, count))
+            .collect(),
+        calendar: report
+            .meetings
+            .iter()
+            .take(LISTED_MAX)
+            .map(|one| CalendarMeetingAnswer::of(one, playbook))
+            .collect(),
+        underserved: UnderservedAnswer::of(&report.coverage),
+        bias: report.coverage.tags.iter().map(TagGroupsAnswer::of).collect(),
+    }
 }
 
 /// Takes and counts the decisions of one customer. One that can't be read is counted as such, and the scan
 /// goes on: an operator has to look at it.
 fn try_customer(
-    run: &PreflightRun,
-    (preflight, cost): &mut (Preflight, DecisionCost),
+    (preflight, tally): &mut (Preflight, Tally),
     id: &str,
     stored: &StoredCustomer,
     now: playbook::Timestamp,
@@ -276,12 +247,12 @@ fn try_customer(
         // Its customer has a row of its own.
         Some(StoredEntry::Alias(_)) => return,
         None => {
-            run.scanned.fetch_add(1, Ordering::Relaxed);
-            run.unreadable.fetch_add(1, Ordering::Relaxed);
+            tally.customers += 1;
+            tally.unreadable += 1;
             return;
         }
     };
-    run.scanned.fetch_add(1, Ordering::Relaxed);
+    tally.customers += 1;
     customer.refresh(preflight.playbook(), now);
     preflight.count_rules(&customer, now);
     preflight.count_reach(&customer, now);
@@ -289,7 +260,7 @@ fn try_customer(
     let began = Instant::now();
     let decisions = preflight.decide(&customer, now);
     let took = began.elapsed();
-    cost.total += took;
-    cost.decisions += decisions;
-    cost.us_max = cost.us_max.max(took.as_secs_f64() * 1e6 / decisions.max(1) as f64);
+    tally.total += took;
+    tally.decisions += decisions;
+    tally.us_max = tally.us_max.max(took.as_secs_f64() * 1e6 / decisions.max(1) as f64);
 }

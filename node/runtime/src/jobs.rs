@@ -173,6 +173,12 @@ impl Jobs {
         self.start(job, JobScope::EveryNode, None, boxed(run));
     }
 
+    /// Runs a job that a request started on this node. It replaces finished jobs of the same name in the list.
+    pub fn on_demand(&self, job: Job, run: impl AsyncFn(&JobContext) -> JobResult + 'static) {
+        self.instances().retain(|other| other.job.name != job.name || !other.is_finished());
+        self.on_every_node(job, run);
+    }
+
     /// Runs a job while this node is ready and is the [`owner`] of the job's name. The job is cancelled when that ends.
     pub fn singleton(
         &self,

@@ -15,7 +15,8 @@ use crate::error::Problem;
 use actix_web::http::StatusCode;
 use actix_web::{HttpMessage, HttpRequest};
 use node_api::customer::CustomerAnswer;
-use playbook::{Playbook, Rule, Tag, TagKind, TagNumber};
+use playbook::{Name, Playbook, Rule, Tag, TagKind, TagNumber};
+use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::sync::Arc;
 
@@ -24,6 +25,21 @@ use std::sync::Arc;
 pub struct TagMask {
     playbook: Option<Arc<Playbook>>,
     caller: Caller,
+}
+
+/// The part of a tag's declaration that determines who may see it. Stored with results that outlive their draft.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct TagAccess {
+    number: TagNumber,
+    private: bool,
+    owner_team: Option<Name>,
+}
+
+impl TagAccess {
+    pub fn of(tag: &Tag) -> Self {
+        let owner_team = tag.governance.as_ref().and_then(|governance| governance.owner_team.clone());
+        TagAccess { number: tag.number, private: tag.private, owner_team }
+    }
 }
 
 impl TagMask {
@@ -71,17 +87,20 @@ impl TagMask {
 
     /// Whether the caller may not see this tag. A partner sees only those that the playbook grants it, and no private one.
     pub fn hides(&self, tag: &Tag) -> bool {
+        self.denies(&TagAccess::of(tag))
+    }
+
+    fn denies(&self, tag: &TagAccess) -> bool {
         if let Some(name) = self.caller.partner() {
             let mut partners = self.playbook.iter().flat_map(|playbook| &playbook.partners);
             return tag.private || !partners.any(|it| it.id == *name && it.tags.contains(&tag.number));
         }
-        let owner_team = tag.governance.as_ref().and_then(|governance| governance.owner_team.as_ref());
-        tag.private && !self.caller.may_see_private(owner_team)
+        tag.private && !self.caller.may_see_private(tag.owner_team.as_ref())
     }
 
     /// The same for a tag of a draft, which can't unhide what the active playbook hides.
-    pub fn hides_in_draft(&self, tag: &Tag) -> bool {
-        self.hides(tag) || self.declared(std::iter::once(tag.number)).any(|tag| self.hides(tag))
+    pub fn hides_in_draft(&self, tag: &TagAccess) -> bool {
+        self.denies(tag) || self.declared(std::iter::once(tag.number)).any(|tag| self.hides(tag))
     }
 
     /// Refuses tags that one rule reads, if one is hidden and another can single out a person.

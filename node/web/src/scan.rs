@@ -25,7 +25,7 @@ use node_api::scan::ScanPage;
 use playbook::Rule;
 use playbook::base::customer_id::CustomerId;
 use std::sync::Arc;
-use storage::{StoredCustomer, WalkPage};
+use storage::{StoredCustomer, WalkPage, WalkPlace};
 
 /// Reads one page of the store and describes each customer in it. Returns the descriptions, the number of customers, and the cursor of
 /// the next page.
@@ -42,27 +42,42 @@ pub async fn scan_page<T: Send + 'static>(
 pub async fn fold_page<S: Send + 'static>(
     core: &Core,
     scan: ScanPage,
-    mut state: S,
-    mut visit: impl Fn(&mut S, Customer) + Send + 'static,
+    state: S,
+    visit: impl Fn(&mut S, Customer) + Send + 'static,
 ) -> Result<(S, usize, Option<String>), Problem> {
-    let (mut walked, mut after, mut rows_left) = (0, scan.after, scan.rows_max);
+    let open = move |(state, count): &mut (S, usize), id: &str, stored: &StoredCustomer| {
+        if let Some(customer) = open_customer(id, stored) {
+            *count += 1;
+            visit(state, customer);
+        }
+    };
+    let ((state, count), next) = fold_rows(core, scan, (state, 0), open).await?;
+    Ok((state, count, next.map(|place| place.as_str().to_owned())))
+}
+
+/// Like [`fold_page`], but visits undecoded rows, including aliases and unreadable customers.
+pub async fn fold_rows<S: Send + 'static>(
+    core: &Core,
+    scan: ScanPage,
+    mut state: S,
+    mut visit: impl Fn(&mut S, &str, &StoredCustomer) + Send + 'static,
+) -> Result<(S, Option<WalkPlace>), Problem> {
+    let (mut after, mut rows_left) = (scan.after, scan.rows_max);
     loop {
         let rows = rows_left.min(core.scan_pace.rows_at_once(scan.rows_max));
         let slot = core.scan_pace.take_slot().await;
         let WalkPage { customers, next } = core.store.walk_range(scan.tokens.clone(), after, rows).await?;
         let scanned = web::block(move || {
-            for customer in customers.iter().filter_map(|(id, stored)| open_customer(id, stored)) {
-                walked += 1;
-                visit(&mut state, customer);
+            for (id, stored) in &customers {
+                visit(&mut state, id, stored);
             }
-            (state, walked, visit)
+            (state, visit)
         });
-        (state, walked, visit) =
-            scanned.await.map_err(|error| Problem::ours("internal", error.to_string()))?;
+        (state, visit) = scanned.await.map_err(|error| Problem::ours("internal", error.to_string()))?;
         core.scan_pace.release(slot, core.router.live_call_total());
         (after, rows_left) = (next, rows_left - rows);
         if after.is_none() || rows_left == 0 {
-            return Ok((state, walked, after.map(|place| place.as_str().to_owned())));
+            return Ok((state, after));
         }
     }
 }

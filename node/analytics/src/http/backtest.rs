@@ -1,9 +1,8 @@
 //! Backtests over HTTP: begin one, see how far it is and what it found.
 
-use crate::results::backtest_run::Backtests;
-use crate::results::backtest_run::{BacktestFindings, BacktestRun, DecisionSpan};
+use crate::results::backtest_run::{BacktestFindings, DecisionSpan, replay};
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use learning::active::Active;
 use node_api::backtest::{
     BacktestAnswer, BacktestQuestion, BacktestReport, BacktestState, OfferMove, OfferShift, PolicyAnswer,
@@ -11,9 +10,14 @@ use node_api::backtest::{
 use node_playbooks::Playbooks;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
+use node_web::tasks::{Concurrency, Task, TaskKind, TaskState};
+use node_web::{Core, path_parameter};
+use parking_lot::Mutex;
 use playbook::Name;
 use playbook::base::timestamp::DAY_MS;
+use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// Decisions taken again when the question does not say.
@@ -24,6 +28,20 @@ const DECISIONS_MAX_MAX: u64 = 1_000_000;
 const DAYS: i64 = 30;
 /// Changes told at most.
 const MOVES_MAX: usize = 20;
+/// Backtests whose results are kept.
+const KEPT_MAX: usize = 8;
+
+static BACKTESTS: TaskKind<BacktestOutput> =
+    TaskKind::new("backtest", Concurrency::Exclusive(busy), KEPT_MAX);
+
+#[derive(Clone, Serialize, Deserialize)]
+struct BacktestOutput {
+    playbook: Name,
+    decisions: u64,
+    report: Option<BacktestReport>,
+}
+
+path_parameter!(BacktestPath, "id", "the backtest's id");
 
 /// `POST /v1/backtests`: begins one and answers at once.
 ///
@@ -32,9 +50,9 @@ const MOVES_MAX: usize = 20;
 pub async fn begin(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let question: BacktestQuestion = request::read_question(&request, &core, payload).await?;
+    body: Body<BacktestQuestion>,
+) -> ApiResult<BacktestAnswer> {
+    let question = body.read_question(&core).await?;
     let now = (core.clock)();
     let to = question.to.map_or(now, |time| time.0);
     let from = question.from.map_or_else(|| to.plus_ms(-DAYS * DAY_MS), |time| time.0);
@@ -55,32 +73,40 @@ pub async fn begin(
     let candidate = Active::new(accepted.playbook, since);
     // Without an active playbook nothing was decided.
     let playbooks = [active.unwrap_or_else(|| candidate.clone()), candidate];
-    let Some(run) = core.state::<Backtests>().begin(playbooks, span, Arc::clone(&core.store), now) else {
-        let detail = "a backtest is running on this node; wait until it finishes";
-        return Err(Problem::new(StatusCode::CONFLICT, "backtest_running", detail));
+    let output =
+        BacktestOutput { playbook: Name::clone(&playbooks[1].playbook.id), decisions: 0, report: None };
+    let work = async move |core: &Core, output: &Mutex<BacktestOutput>| {
+        let findings =
+            replay(playbooks, span, &*core.store, |count| output.lock().decisions += count).await?;
+        output.lock().report = Some(report(&findings));
+        Ok::<_, Problem>(())
     };
-    Ok(reply::json(&answer(&run)))
+    let run = BACKTESTS.start(Arc::clone(&core), output, work).await?;
+    Ok(reply::json(&answer(run)))
 }
 
 /// `GET /v1/backtests/{id}`
-pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let id = request::path_id(&request, 3, "the backtest's id")?;
-    let run = core.state::<Backtests>().get(&id).ok_or_else(|| {
-        let detail =
-            format!("this node knows no backtest {id}; only the latest is kept, on the node that ran it");
+pub async fn show(BacktestPath(id): BacktestPath, core: web::Data<Core>) -> ApiResult<BacktestAnswer> {
+    let run = BACKTESTS.get(&core, &id).await?.ok_or_else(|| {
+        let detail = format!("there is no backtest {id}; only the latest {KEPT_MAX} are kept");
         Problem::missing("no_backtest", detail)
     })?;
-    Ok(reply::json(&answer(&run)))
+    Ok(reply::json(&answer(run)))
 }
 
-fn answer(run: &BacktestRun) -> BacktestAnswer {
-    let (state, detail, report) = match run.ended() {
-        None => (BacktestState::Running, None, None),
-        Some(Err(detail)) => (BacktestState::Failed, Some(detail), None),
-        Some(Ok(findings)) => (BacktestState::Done, None, Some(report(&findings))),
+fn busy() -> Problem {
+    Problem::new(StatusCode::CONFLICT, "backtest_running", "a backtest is running; wait until it finishes")
+}
+
+fn answer(run: Task<BacktestOutput>) -> BacktestAnswer {
+    let BacktestOutput { playbook, decisions, report } = run.output;
+    let (state, detail, report) = match run.state {
+        TaskState::Running => (BacktestState::Running, None, None),
+        TaskState::Stopped => (BacktestState::Failed, None, None),
+        TaskState::Failed(detail) => (BacktestState::Failed, Some(detail), None),
+        TaskState::Done => (BacktestState::Done, None, report),
     };
-    let (backtest, playbook) = (run.id.clone(), Name::clone(&run.playbook));
-    BacktestAnswer { backtest, playbook, state, detail, decisions: run.decisions(), report }
+    BacktestAnswer { backtest: run.id, playbook, state, detail, decisions, report }
 }
 
 pub(crate) fn report(findings: &BacktestFindings) -> BacktestReport {

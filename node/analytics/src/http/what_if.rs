@@ -1,15 +1,19 @@
 //! What-ifs over HTTP: begin one, read its results, cancel it.
 
-use crate::results::what_if::{WhatIf, WhatIfs};
-use actix_web::{HttpRequest, HttpResponse, web};
-use node_api::what_if::WhatIfRequest;
+use crate::results::what_if::{WHAT_IFS, WhatIf, answer, start};
+use actix_web::{HttpRequest, web};
+use node_api::what_if::{WhatIfAnswer, WhatIfRequest};
 use node_playbooks::edits::try_edits;
 use node_playbooks::{as_if_active, draft_use};
 use node_web::access::caller::Caller;
-use node_web::access::token::new_id;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
+use node_web::tasks::Task;
+use node_web::{Core, path_parameter};
+
+path_parameter!(WhatIfPath, "id", "the what-if's id");
 
 /// `POST /v1/what-ifs`
 ///
@@ -19,9 +23,9 @@ pub async fn begin(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let WhatIfRequest { edits } = request::read_object(&request, payload, &core).await?;
+    body: Body<WhatIfRequest>,
+) -> ApiResult<WhatIfAnswer> {
+    let WhatIfRequest { edits } = body.read(&core).await?;
     let candidate = Box::pin(try_edits(&core, &edits)).await?;
     let mask = TagMask::of_request(&request, &core);
     mask.check_draft(&draft_use(&core, &mask, &candidate).await?)?;
@@ -30,37 +34,31 @@ pub async fn begin(
     let offers = both.iter().flat_map(|playbook| &playbook.offers);
     let rounding = offers.map(|offer| mask.count_offer(offer, &both[0].id)).find(|one| one.is_rounded());
     let both = both.map(|playbook| as_if_active(&core, playbook));
-    let id = new_id().map_err(|why| Problem::ours("internal", why))?;
-    let (shared, rounding) = (core.clone().into_inner(), rounding.unwrap_or_default());
-    Ok(reply::json(&core.state::<WhatIfs>().begin(shared, id, caller.name(), both, rounding)))
+    let task = start(core.clone().into_inner(), caller.name(), both, rounding.unwrap_or_default()).await?;
+    Ok(reply::json(&answer(task)))
 }
 
 /// `GET /v1/what-ifs/{id}`
 pub async fn show(
-    request: HttpRequest,
+    WhatIfPath(id): WhatIfPath,
     core: web::Data<Core>,
     caller: Caller,
-) -> Result<HttpResponse, Problem> {
-    answer(&request, &core, &caller, |_| {})
+) -> ApiResult<WhatIfAnswer> {
+    Ok(reply::json(&answer(find(&core, &id, &caller).await?)))
 }
 
 /// `DELETE /v1/what-ifs/{id}`
 pub async fn stop(
-    request: HttpRequest,
+    WhatIfPath(id): WhatIfPath,
     core: web::Data<Core>,
     caller: Caller,
-) -> Result<HttpResponse, Problem> {
-    answer(&request, &core, &caller, WhatIf::stop)
+) -> ApiResult<WhatIfAnswer> {
+    let mut task = find(&core, &id, &caller).await?;
+    WHAT_IFS.stop(&core, &mut task).await?;
+    Ok(reply::json(&answer(task)))
 }
 
-fn answer(
-    request: &HttpRequest,
-    core: &Core,
-    caller: &Caller,
-    action: fn(&mut WhatIf),
-) -> Result<HttpResponse, Problem> {
-    let id = request::path_id(request, 3, "the what-if's id")?;
-    let detail = "this node has no such what-if of yours; ask the node that ran it, or run it again";
-    let found = core.state::<WhatIfs>().find(&id, caller.name(), action);
-    Ok(reply::json(&found.ok_or_else(|| Problem::missing("unknown_what_if", detail))?))
+async fn find(core: &Core, id: &str, caller: &Caller) -> Result<Task<WhatIf>, Problem> {
+    let found = WHAT_IFS.get(core, id).await?.filter(|task| task.output.owner == caller.name());
+    found.ok_or_else(|| Problem::missing("unknown_what_if", "you have no such what-if; run it again"))
 }

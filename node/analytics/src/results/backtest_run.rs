@@ -13,15 +13,12 @@ use learning::rungs::Scorer;
 use learning::{EvidenceTable, InteractionTable};
 use node_runtime::consumer::{Checkpoint, Consumer};
 use node_runtime::store::model_tables::read_table;
-use parking_lot::Mutex;
 use playbook::base::customer_id::CustomerId;
 use playbook::{Name, Timestamp};
 use serde::Deserialize;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use storage::{CustomerKey, FactPlace, Store, StoreError};
-use tracing::{info, warn};
 
 /// Turns read from the log at once.
 const TURNS_AT_ONCE: usize = 1_000;
@@ -42,19 +39,6 @@ pub struct DecisionSpan {
     pub decisions_max: usize,
 }
 
-/// The backtest of this node: the one at work, or the last one.
-#[derive(Default)]
-pub struct Backtests(Mutex<Option<Arc<BacktestRun>>>);
-
-pub struct BacktestRun {
-    /// Names the run.
-    pub id: String,
-    /// The playbook that is tried.
-    pub playbook: Name,
-    decisions: AtomicU64,
-    ended: Mutex<Option<Result<Arc<BacktestFindings>, String>>>,
-}
-
 /// What a backtest found, and of how much.
 #[derive(Debug, Default)]
 pub struct BacktestFindings {
@@ -66,41 +50,6 @@ pub struct BacktestFindings {
     pub kpi: Name,
     /// What was found.
     pub result: BacktestResult,
-}
-
-impl Backtests {
-    /// Begins one, of a baseline and a candidate; `None`: another is at work. Must be called within an actix system.
-    pub fn begin(
-        &self,
-        playbooks: [Active; 2],
-        span: DecisionSpan,
-        store: Arc<dyn Store>,
-        now: Timestamp,
-    ) -> Option<Arc<BacktestRun>> {
-        let mut last = self.0.lock();
-        if last.as_ref().is_some_and(|run| run.ended().is_none()) {
-            return None;
-        }
-        let run = Arc::new(BacktestRun::new(format!("bt-{:x}", now.ms()), &playbooks[1]));
-        *last = Some(Arc::clone(&run));
-        let work = Arc::clone(&run);
-        // It ends by itself; whoever asks finds it under `get`.
-        std::mem::drop(actix_web::rt::spawn(async move {
-            let ended = work.take_again(playbooks, span, &*store).await;
-            info!(backtest = work.id, decisions = work.decisions(), "backtest ended");
-            let ended = ended.map(Arc::new).map_err(|error| {
-                warn!(%error, "a backtest could not read the store");
-                error.to_string()
-            });
-            *work.ended.lock() = Some(ended);
-        }));
-        Some(run)
-    }
-
-    /// The one with this id, if it is the last one.
-    pub fn get(&self, id: &str) -> Option<Arc<BacktestRun>> {
-        self.0.lock().clone().filter(|run| run.id == id)
-    }
 }
 
 /// When a decision was taken, for whom, and its id.
@@ -126,71 +75,55 @@ struct DecisionFact {
     applied: Option<bool>,
 }
 
-impl BacktestRun {
-    pub(super) fn new(id: String, candidate: &Active) -> Self {
-        let playbook = Name::clone(&candidate.playbook.id);
-        BacktestRun { id, playbook, decisions: AtomicU64::new(0), ended: Mutex::default() }
-    }
-
-    /// Decisions taken again so far.
-    pub fn decisions(&self) -> u64 {
-        self.decisions.load(Ordering::Relaxed)
-    }
-
-    /// How it ended; `None`: it is at work.
-    pub fn ended(&self) -> Option<Result<Arc<BacktestFindings>, String>> {
-        self.ended.lock().clone()
-    }
-
-    pub(super) async fn take_again(
-        &self,
-        [baseline, candidate]: [Active; 2],
-        span: DecisionSpan,
-        store: &dyn Store,
-    ) -> Result<BacktestFindings, StoreError> {
-        let LoggedSpan { count, drawn, accepted } = read_facts(store, span).await?;
-        let accepted = Arc::new(accepted);
-        let kpi = Name::clone(&candidate.playbook.kpi);
-        let mut findings = BacktestFindings { logged: count, kpi, ..BacktestFindings::default() };
-        let mut backtest = Backtest::new(baseline, candidate);
-        let mut drawn: Vec<Taken> = drawn.into_values().collect();
-        drawn.sort_unstable();
-        let batches_per_model = drawn.len().div_ceil(DECISIONS_AT_ONCE * MODELS_MAX);
-        for (batch, some) in drawn.chunks(DECISIONS_AT_ONCE).enumerate() {
-            let mut rows = Vec::with_capacity(some.len());
-            for (_, customer, decision_id) in some {
-                let key = CustomerKey { hash: CustomerId::hash_of(customer), id: Arc::clone(customer) };
-                match store.decision(&key, decision_id).await? {
-                    Some(row) => rows.push((Arc::clone(customer), row)),
-                    None => findings.unreadable += 1,
-                }
+/// Replays logged decisions under both playbooks. Calls `on_batch` with the size of each completed batch.
+pub(crate) async fn replay(
+    [baseline, candidate]: [Active; 2],
+    span: DecisionSpan,
+    store: &dyn Store,
+    on_batch: impl Fn(u64),
+) -> Result<BacktestFindings, StoreError> {
+    let LoggedSpan { count, drawn, accepted } = read_facts(store, span).await?;
+    let accepted = Arc::new(accepted);
+    let kpi = Name::clone(&candidate.playbook.kpi);
+    let mut findings = BacktestFindings { logged: count, kpi, ..BacktestFindings::default() };
+    let mut backtest = Backtest::new(baseline, candidate);
+    let mut drawn: Vec<Taken> = drawn.into_values().collect();
+    drawn.sort_unstable();
+    let batches_per_model = drawn.len().div_ceil(DECISIONS_AT_ONCE * MODELS_MAX);
+    for (batch, some) in drawn.chunks(DECISIONS_AT_ONCE).enumerate() {
+        let mut rows = Vec::with_capacity(some.len());
+        for (_, customer, decision_id) in some {
+            let key = CustomerKey { hash: CustomerId::hash_of(customer), id: Arc::clone(customer) };
+            match store.decision(&key, decision_id).await? {
+                Some(row) => rows.push((Arc::clone(customer), row)),
+                None => findings.unreadable += 1,
             }
-            let oldest = rows.first().filter(|_| batch % batches_per_model == 0);
-            let model = match oldest.and_then(|(_, row)| LoggedDecision::decode(&row.body).ok()) {
-                Some(logged) => Some(model_of(store, &logged).await?),
-                None => None,
-            };
-            let accepted = Arc::clone(&accepted);
-            // Not on a thread that serves customers: decisions over a large catalogue take milliseconds each.
-            let taken = tokio::task::spawn_blocking(move || {
-                if let Some((evidence, interactions)) = &model {
-                    backtest.use_model(evidence.as_ref(), interactions.as_ref());
-                }
-                let mut unreadable = 0;
-                for (customer, row) in rows {
-                    let taken = take(&mut backtest, &customer, &row.body, &accepted);
-                    unreadable += u64::from(taken.is_none());
-                }
-                (backtest, unreadable)
-            });
-            let unreadable;
-            (backtest, unreadable) =
-                taken.await.map_err(|error| StoreError::Unavailable(format!("deciding failed: {error}")))?;
-            findings.unreadable += unreadable;
-            self.decisions.fetch_add(some.len() as u64, Ordering::Relaxed);
         }
-        Ok(BacktestFindings { result: backtest.result(), ..findings })
+        let oldest = rows.first().filter(|_| batch % batches_per_model == 0);
+        let model = match oldest.and_then(|(_, row)| LoggedDecision::decode(&row.body).ok()) {
+            Some(logged) => Some(model_of(store, &logged).await?),
+            None => None,
+        };
+        let accepted = Arc::clone(&accepted);
+        // Not on a thread that serves customers: decisions over a large catalogue take milliseconds each.
+        let taken = tokio::task::spawn_blocking(move || {
+            if let Some((evidence, interactions)) = &model {
+                backtest.use_model(evidence.as_ref(), interactions.as_ref());
+            }
+            let mut unreadable = 0;
+            for (customer, row) in rows {
+                let taken = take(&mut backtest, &customer, &row.body, &accepted);
+                unreadable += u64::from(taken.is_none());
+            }
+            (backtest, unreadable)
+        });
+        let unreadable;
+        (backtest, unreadable) =
+            taken.await.map_err(|error| StoreError::Unavailable(format!("deciding failed: {error}")))?;
+        findings.unreadable += unreadable;
+        on_batch(some.len() as u64);
     }
+    Ok(BacktestFindings { result: backtest.result(), ..findings })
 }
 
 /// What had been learned when a decision was taken, as far as it is still stored.

@@ -1,6 +1,6 @@
 //! Runs what-ifs in the background: a preflight's comparison on a sample of customers, then a backtest. Both are bounded in time.
 
-use super::backtest_run::{BacktestRun, DecisionSpan};
+use super::backtest_run::{DecisionSpan, replay};
 use crate::http::backtest::report;
 use engine::decision::comparison::{PlaybookComparison, TopOfferSums};
 use learning::active::Active;
@@ -13,13 +13,14 @@ use node_web::Core;
 use node_web::error::Problem;
 use node_web::masks::counts::Rounding;
 use node_web::scan::fold_page;
-use parking_lot::{Mutex, MutexGuard};
+use node_web::tasks::{Concurrency, Task, TaskKind, TaskState};
+use parking_lot::Mutex;
 use playbook::Name;
+use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::task::AbortHandle;
 use tokio::time::{Instant, timeout};
 
 /// What-ifs that run at once. A further one stops the oldest.
@@ -36,78 +37,46 @@ const PAGE_ROWS: usize = 32;
 const BACKTESTS: [(u32, usize); 3] = [(720, 10_000), (24, 3_000), (1, 1_000)];
 const BACKTEST_TIME: Duration = Duration::from_secs(20);
 
-/// The what-ifs of this node, the newest first.
-#[derive(Default)]
-pub struct WhatIfs(Mutex<VecDeque<WhatIf>>);
+pub static WHAT_IFS: TaskKind<WhatIf> = TaskKind::new("what_if", Concurrency::Newest(RUNNING_MAX), KEPT_MAX);
 
+#[derive(Clone, Serialize, Deserialize)]
 pub struct WhatIf {
     /// The results are masked for this caller, so nobody else gets them.
-    owner: String,
-    task: AbortHandle,
-    pub answer: WhatIfAnswer,
+    pub owner: String,
+    /// Without the id and the state, which belong to the task.
+    results: WhatIfAnswer,
 }
 
-impl WhatIf {
-    /// Cancels it, unless it has ended. Results so far are kept.
-    pub fn stop(&mut self) {
-        if self.answer.state == WhatIfState::Running {
-            self.task.abort();
-            self.answer.state = WhatIfState::Stopped;
-        }
-    }
+/// Starts a comparison of a baseline and a candidate.
+pub async fn start(
+    core: Arc<Core>,
+    owner: &str,
+    both: [Active; 2],
+    rounding: Rounding,
+) -> Result<Task<WhatIf>, Problem> {
+    let results = WhatIfAnswer { baseline: Name::clone(&both[0].playbook.id), ..WhatIfAnswer::default() };
+    let work =
+        async move |core: &Core, output: &Mutex<WhatIf>| Box::pin(run(core, output, both, rounding)).await;
+    Box::pin(WHAT_IFS.start(core, WhatIf { owner: owner.to_owned(), results }, work)).await
 }
 
-impl WhatIfs {
-    /// Begins one, of a baseline and a candidate. Must be called within an actix system.
-    pub fn begin(
-        &self,
-        core: Arc<Core>,
-        id: String,
-        owner: &str,
-        both: [Active; 2],
-        rounding: Rounding,
-    ) -> WhatIfAnswer {
-        let baseline = Name::clone(&both[0].playbook.id);
-        let answer = WhatIfAnswer { what_if: id.clone(), baseline, ..WhatIfAnswer::default() };
-        let task = actix_web::rt::spawn(async move {
-            let result = Box::pin(run(&core, &id, both, rounding)).await;
-            core.state::<WhatIfs>().update(&id, |answer| match result {
-                Ok(()) => answer.state = WhatIfState::Done,
-                Err(problem) => {
-                    (answer.state, answer.detail) = (WhatIfState::Failed, Some(problem.answer().detail));
-                }
-            });
-        });
-        let mut all = self.lock();
-        all.push_front(WhatIf { owner: owner.to_owned(), task: task.abort_handle(), answer: answer.clone() });
-        let running = all.iter_mut().filter(|one| one.answer.state == WhatIfState::Running);
-        running.skip(RUNNING_MAX).for_each(WhatIf::stop);
-        all.iter_mut().skip(KEPT_MAX).for_each(WhatIf::stop);
-        all.truncate(KEPT_MAX);
-        answer
-    }
-
-    /// Applies `action` to a caller's what-if, and returns its state.
-    pub fn find(&self, id: &str, owner: &str, action: fn(&mut WhatIf)) -> Option<WhatIfAnswer> {
-        let mut all = self.lock();
-        let found = all.iter_mut().find(|one| one.answer.what_if == id && one.owner == owner)?;
-        action(found);
-        Some(found.answer.clone())
-    }
-
-    fn update(&self, id: &str, change: impl FnOnce(&mut WhatIfAnswer)) {
-        if let Some(found) = self.lock().iter_mut().find(|one| one.answer.what_if == id) {
-            change(&mut found.answer);
-        }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, VecDeque<WhatIf>> {
-        self.0.lock()
-    }
+pub fn answer(task: Task<WhatIf>) -> WhatIfAnswer {
+    let (state, detail) = match task.state {
+        TaskState::Running => (WhatIfState::Running, None),
+        TaskState::Done => (WhatIfState::Done, None),
+        TaskState::Stopped => (WhatIfState::Stopped, None),
+        TaskState::Failed(detail) => (WhatIfState::Failed, Some(detail)),
+    };
+    WhatIfAnswer { what_if: task.id, state, detail, ..task.output.results }
 }
 
-async fn run(core: &Core, id: &str, both: [Active; 2], rounding: Rounding) -> Result<(), Problem> {
-    let (what_ifs, now, began) = (core.state::<WhatIfs>(), (core.clock)(), Instant::now());
+async fn run(
+    core: &Core,
+    output: &Mutex<WhatIf>,
+    both: [Active; 2],
+    rounding: Rounding,
+) -> Result<(), Problem> {
+    let (now, began) = ((core.clock)(), Instant::now());
     let (mut comparison, mut after) = (PlaybookComparison::new(both.clone()), None);
     loop {
         let count = move |comparison: &mut PlaybookComparison, customer| comparison.count(customer, now);
@@ -121,20 +90,16 @@ async fn run(core: &Core, id: &str, both: [Active; 2], rounding: Rounding) -> Re
     }
     let complete = after.is_none();
     let sample = core.long_work.run(move || summarise(&comparison, complete, rounding)).await?;
-    what_ifs.update(id, |answer| answer.sample = Some(sample));
+    output.lock().results.sample = Some(sample);
     for (hours, decisions_max) in BACKTESTS {
         let span = DecisionSpan {
             from: now.plus_ms(i64::from(hours) * -3_600_000),
             to: now.plus_ms(1),
             decisions_max,
         };
-        let backtest = BacktestRun::new(id.to_owned(), &both[1]);
-        if let Ok(findings) =
-            timeout(BACKTEST_TIME, backtest.take_again(both.clone(), span, &*core.store)).await
-        {
-            let report = report(&findings?);
-            what_ifs
-                .update(id, |answer| (answer.backtest, answer.backtest_hours) = (Some(report), Some(hours)));
+        if let Ok(findings) = timeout(BACKTEST_TIME, replay(both.clone(), span, &*core.store, |_| {})).await {
+            let results = &mut output.lock().results;
+            (results.backtest, results.backtest_hours) = (Some(report(&findings?)), Some(hours));
             break;
         }
     }

@@ -92,8 +92,18 @@ impl TagMask {
 
     /// How to report the counts of one offer in a preflight of a draft.
     pub fn count_offer(&self, offer: &Offer, draft: &str) -> Rounding {
-        match self.declared(reads_tags(offer)).any(|tag| self.hides(tag)) {
-            true => Rounding::of((draft, &offer.id)),
+        self.count_offer_reading(&offer.id, reads_tags(offer), draft)
+    }
+
+    /// Like [`TagMask::count_offer`], given the offer's id and its [`reads_tags`].
+    pub fn count_offer_reading(
+        &self,
+        offer: &str,
+        tags: impl Iterator<Item = TagNumber>,
+        draft: &str,
+    ) -> Rounding {
+        match self.declared(tags).any(|tag| self.hides(tag)) {
+            true => Rounding::of((draft, offer)),
             false => Rounding::default(),
         }
     }
@@ -115,7 +125,7 @@ impl TagMask {
 }
 
 /// The tags that decide whether a customer gets an offer.
-fn reads_tags(offer: &Offer) -> impl Iterator<Item = TagNumber> {
+pub fn reads_tags(offer: &Offer) -> impl Iterator<Item = TagNumber> {
     let rules = [&offer.eligible, &offer.applicable, &offer.suitable].into_iter().flatten();
     rules.flat_map(Rule::reads_tags).chain(offer.value.iter().flat_map(|value| value.reads_tags()))
 }
