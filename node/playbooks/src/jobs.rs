@@ -1,8 +1,7 @@
 //! The background jobs of playbooks: scheduled activations, their preflight, the catalogue, and aliases for other spellings of ids.
 
 use crate::catalogue::log::HEAD_KEY;
-use crate::spelling_links::{self, SpellingLinks};
-use crate::{PlaybookError, Playbooks, activation_preflight, schedule};
+use crate::{PlaybookError, Playbooks, activation_preflight, schedule, spelling_links};
 use node_runtime::jobs::Job;
 use node_web::Core;
 use playbook::base::timestamp::DAY_MS;
@@ -62,7 +61,5 @@ pub(crate) fn start(core: &Arc<Core>) {
         let kept_ms = (i64::from(core.options.decision_rows_days) + 1) * DAY_MS;
         Ok(core.state::<Playbooks>().catalogue().compact(kept_ms).await?)
     });
-    core.singleton(spelling_links::job(), async |core, _| {
-        Ok(core.state::<SpellingLinks>().update(&core.router, &core.store).await?)
-    });
+    spelling_links::start_job(core);
 }

@@ -65,11 +65,10 @@ pub const FEATURE: Feature = Feature {
         setup
             .states
             .insert(Playbooks { policy, ..Playbooks::new(Arc::clone(setup.store), Arc::clone(setup.clock)) });
-        setup.states.insert(preflight::Preflights::default());
-        setup.states.insert(spelling_links::SpellingLinks::default());
         Ok(())
     },
     start_jobs: jobs::start,
+    scans: &[spelling_links::SCAN],
     ..Feature::NONE
 };
 

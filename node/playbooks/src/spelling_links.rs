@@ -1,149 +1,161 @@
 //! Makes the one spelling of an id an alias of a customer who is kept under another one.
 //!
 //! Customers from before the playbook declared kinds of ids are kept as they were written then. Whoever calls by another spelling
-//! asks under the one spelling ([`node_runtime::routing::spelling`]), which has to lead to them. One node looks all customers through: when
-//! kinds are declared, after its start, and once a day, since nodes of older versions know no spellings. Two customers who share
+//! asks under the one spelling ([`node_runtime::routing::spelling`]), which has to lead to them. A partitioned scan
+//! adds the aliases whenever the declared kinds change, and records its completion. Two customers who share
 //! a spelling are left alone: `rapport customer duplicates` lists them.
 
 use actors::serving::identity::add_alias;
-use engine::command::entry::StoredEntry;
-use engine::customer::snapshot::Snapshot;
+use engine::customer::Customer;
 use futures_util::{StreamExt, stream};
+use node_api::job::ScanState;
 use node_runtime::call_error::CallError;
-use node_runtime::jobs::{self, Job};
+use node_runtime::jobs::{Job, JobResult};
 use node_runtime::routing::Router;
 use node_runtime::routing::spelling::other_spelling;
+use node_runtime::store::kv::Document;
+use node_web::Core;
+use node_web::access::token::new_id;
+use node_web::scan::{self, NewScan, Part, Scan, ScanKind, Sums};
 use playbook::base::customer_id::CustomerId;
 use playbook::{AliasKind, Playbook};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::{Store, StoredCustomer};
-use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout};
-use tracing::info;
+use tokio::time::{sleep, timeout};
+use tracing::{info, warn};
 
 /// Customers read at once.
 const PAGE_ROWS: usize = 512;
-/// The pause between two pages: at most some 50,000 customers a second, a part of one core.
-const PAGE_PAUSE: Duration = Duration::from_millis(10);
 /// Aliases made side by side: as many as leave the store's commits to others.
 const LINKED_IN_PARALLEL: usize = 16;
 /// How often it is looked whether other kinds are declared.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// When all customers are looked through again.
-const AGAIN_AFTER: Duration = Duration::from_secs(24 * 3600);
-/// The same when some could not be read or linked.
-const AGAIN_AFTER_FAILURE: Duration = Duration::from_secs(600);
 /// How long whoever puts a playbook in force waits for its spellings: some 100,000 customers are through by then.
 const SETTLED_WITHIN: Duration = Duration::from_secs(5);
 
-/// The name of the job.
-const JOB: &str = "alias_spellings";
+/// The key of the [`LastScan`].
+const KEY: &str = "alias spellings";
+/// The sum that counts added aliases.
+const LINKED: &str = "linked";
 
-/// The job that calls [`SpellingLinks::update`].
-pub(crate) fn job() -> Job {
-    Job::periodic(JOB, LOOK_EVERY)
-}
+pub(crate) const SCAN: ScanKind = ScanKind {
+    name: "alias_spellings",
+    is_read_only: false,
+    run: |core, part| Box::pin(link_part(core, part)),
+    on_end: Some(|core, scan| Box::pin(record_completion(core, scan))),
+};
 
 /// The last scan of all customers for ids in other spellings.
-#[derive(Default)]
-pub struct SpellingLinks(watch::Sender<LastScan>);
-
-#[derive(Default)]
+#[derive(Default, PartialEq, Serialize, Deserialize)]
 struct LastScan {
-    kinds: Vec<AliasKind>,
-    /// When it is repeated; `None`: at once.
-    next_at: Option<Instant>,
+    kinds: Vec<String>,
+    /// The scan's id, until it is complete.
+    pending: Option<String>,
 }
 
-impl SpellingLinks {
-    /// Completes the aliases, if the playbook declares other kinds of ids or the last scan is old.
-    pub(crate) async fn update(&self, router: &Router, store: &Arc<dyn Store>) -> Result<(), String> {
-        let Some(playbook) = router.node().playbook().map(|active| active.playbook) else { return Ok(()) };
-        let is_current =
-            |last: &LastScan| last.kinds == playbook.aliases && last.next_at > Some(Instant::now());
-        if is_current(&self.0.borrow()) {
-            return Ok(());
-        }
-        let found = match playbook.aliases.is_empty() {
-            true => LinksMade::default(),
-            false => {
-                link_all(router, &*store.for_bulk().unwrap_or_else(|| Arc::clone(store)), &playbook).await
+pub(crate) fn start_job(core: &Arc<Core>) {
+    core.singleton(Job::periodic(SCAN.name, LOOK_EVERY), async |core, job| {
+        let mut checked = None;
+        loop {
+            let kinds = core.node.playbook().map(|active| kinds_of(&active.playbook));
+            let is_due = job.record_may_have_changed() || kinds != checked;
+            if let Some(kinds) = kinds.as_ref().filter(|_| is_due) {
+                ensure_scan(core, kinds).await?;
             }
-        };
-        if found.linked > 0 {
-            info!(aliases = found.linked, "customers are now indexed by their normalised ids");
+            checked = kinds;
+            job.idle().await;
         }
-        let pause = if found.failure.is_some() { AGAIN_AFTER_FAILURE } else { AGAIN_AFTER };
-        self.0.send_replace(LastScan {
-            kinds: playbook.aliases.clone(),
-            next_at: Some(Instant::now() + pause),
-        });
-        found.failure.map_or(Ok(()), Err)
-    }
-
-    /// Waits until the customers of a small store are found by all spellings of the playbook in force. Larger ones follow.
-    pub async fn settle(&self, router: &Router) {
-        let Some(playbook) = router.node().playbook().map(|active| active.playbook) else { return };
-        if playbook.aliases.is_empty() || !jobs::is_owner(JOB, router.node().ownership()) {
-            return;
-        }
-        let mut linked = self.0.subscribe();
-        // Late or ended, it is no fault of the playbook.
-        let _ = timeout(SETTLED_WITHIN, linked.wait_for(|last| last.kinds == playbook.aliases)).await;
-    }
+    });
 }
 
-/// What came of looking all customers through.
-#[derive(Default)]
-struct LinksMade {
-    linked: u64,
-    /// Why some were left out.
-    failure: Option<String>,
+/// Waits until the customers of a small store are found by all spellings of the playbook in force. Larger ones follow.
+pub(crate) async fn settle(core: &Core) {
+    let kinds = core.node.playbook().map(|active| kinds_of(&active.playbook)).unwrap_or_default();
+    let complete = LastScan { kinds, pending: None };
+    let wait = async {
+        while record(core).peek_or_default().await.is_ok_and(|last| last != complete) {
+            sleep(LOOK_EVERY).await;
+        }
+    };
+    // Late or ended, it is no fault of the playbook.
+    let _ = timeout(SETTLED_WITHIN, wait).await;
 }
 
-/// Looks all customers through. One that can't be linked keeps no other from it.
-async fn link_all(router: &Router, store: &dyn Store, playbook: &Arc<Playbook>) -> LinksMade {
-    let (mut made, mut after) = (LinksMade::default(), None);
+/// Starts a scan for these kinds, unless one is running or complete. Safe to repeat.
+async fn ensure_scan(core: &Core, kinds: &[String]) -> JobResult {
+    let (last, mut revision) = record(core).read().await?;
+    let mut last = last.unwrap_or_default();
+    if last.kinds != kinds {
+        if let Some(outdated) = &last.pending {
+            scan::cancel(core, outdated).await?;
+        }
+        let id = format!("aliases-{}", new_id()?);
+        last = LastScan { kinds: kinds.to_vec(), pending: (!kinds.is_empty()).then_some(id) };
+        if !record(core).replace(&mut revision, &last).await? {
+            return Err("the record of the alias scan was changed concurrently".into());
+        }
+    }
+    if let Some(id) = &last.pending {
+        scan::start(core, NewScan { id, kind: SCAN.name, params: json!(kinds), after: None }).await?;
+    }
+    Ok(())
+}
+
+async fn link_part(core: &Core, part: &mut Part) -> JobResult {
     loop {
-        let page = match store.walk(after, PAGE_ROWS).await {
-            Ok(page) => page,
-            Err(error) => return LinksMade { failure: Some(error.to_string()), ..made },
-        };
-        let (next, playbook) = (page.next.clone(), Arc::clone(playbook));
-        let missing = move || -> Vec<(CustomerId, CustomerId)> {
-            page.customers.iter().flat_map(|(id, stored)| missing_spellings(&playbook, id, stored)).collect()
-        };
-        let missing = tokio::task::spawn_blocking(missing).await.unwrap_or_default();
-        let links = missing.into_iter().map(|(customer, spelling)| link(router, customer, spelling));
-        let mut links = stream::iter(links).buffer_unordered(LINKED_IN_PARALLEL);
-        while let Some(linked) = links.next().await {
-            match linked {
-                Ok(linked) => made.linked += u64::from(linked),
-                Err(error) => made.failure = Some(error.to_string()),
+        let playbook = core.node.require_playbook()?.playbook;
+        if json!(kinds_of(&playbook)) != part.scan().params {
+            // Either this node is about to activate the playbook, or the scan is about to be cancelled.
+            part.job().idle().await;
+            continue;
+        }
+        let missing = move |customer: Customer| Some(missing_spellings(&playbook, &customer));
+        let Some(page) = part.read(PAGE_ROWS, missing).await? else { return Ok(()) };
+        let links = page.found.into_iter().flatten().map(|(id, spelling)| link(&core.router, id, spelling));
+        let results: Vec<_> = stream::iter(links).buffer_unordered(LINKED_IN_PARALLEL).collect().await;
+        let mut linked = 0;
+        for result in results {
+            match result {
+                // A retry would fail again, and block the remaining customers.
+                Err(error) if error.needs_operator() => warn!(%error, "the alias scan skipped a customer"),
+                result => linked += u64::from(result.map_err(|error| error.to_string())?),
             }
         }
-        let Some(next) = next else { return made };
-        after = Some(next);
-        sleep(PAGE_PAUSE).await;
+        part.commit(page.end, &Sums::from([(LINKED.to_owned(), linked)])).await?;
     }
+}
+
+async fn record_completion(core: &Core, scan: &Scan) -> JobResult {
+    if scan.state == ScanState::Complete {
+        record(core).update(|last| last.pending.take_if(|id| *id == scan.id)).await?;
+        info!(aliases = scan.sums.get(LINKED).copied(), "customers are now indexed by their normalised ids");
+    }
+    Ok(())
+}
+
+fn record(core: &Core) -> Document<'_, LastScan> {
+    Document::new(&*core.store, KEY)
+}
+
+/// The declared kinds in their stored form.
+fn kinds_of(playbook: &Playbook) -> Vec<String> {
+    let name = |kind: &AliasKind| match kind {
+        AliasKind::Email => "email".to_owned(),
+        AliasKind::Phone { country } => format!("phone:{country}"),
+    };
+    playbook.aliases.iter().map(name).collect()
 }
 
 /// The spellings by which a stored customer is not known yet.
-fn missing_spellings(
-    playbook: &Playbook,
-    id: &str,
-    stored: &StoredCustomer,
-) -> Vec<(CustomerId, CustomerId)> {
-    let Some(id) = CustomerId::new(id) else { return Vec::new() };
-    let Ok(snapshot) = Snapshot::check_entry(Arc::clone(&stored.snapshot)) else { return Vec::new() };
-    let StoredEntry::Customer(customer) = StoredEntry::open(&id, &snapshot) else { return Vec::new() };
+fn missing_spellings(playbook: &Playbook, customer: &Customer) -> Vec<(CustomerId, CustomerId)> {
     let ids: Vec<CustomerId> = customer.ids().collect();
     let mut missing: Vec<CustomerId> = ids.iter().filter_map(|id| other_spelling(playbook, id)).collect();
     missing.retain(|spelling| !ids.contains(spelling));
     missing.sort_unstable();
     missing.dedup();
-    missing.into_iter().map(|spelling| (id.clone(), spelling)).collect()
+    missing.into_iter().map(|spelling| (customer.customer_id().clone(), spelling)).collect()
 }
 
 /// Makes a spelling an alias, unless somebody is kept under it.
