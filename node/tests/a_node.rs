@@ -35,6 +35,8 @@ mod campaigns;
 mod jobs;
 #[path = "a_node/scans.rs"]
 mod scans;
+#[path = "a_node/tasks.rs"]
+mod tasks;
 #[path = "a_node/consumers.rs"]
 mod consumers;
 #[path = "a_node/counting.rs"]
