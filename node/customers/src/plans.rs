@@ -3,7 +3,7 @@
 //! What counts now is answered by the customer. A moment before what it still remembers is answered from its
 //! ledger, by the same function.
 
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::web;
 use engine::command::plans::entries_due;
 use engine::command::{Command, Reply};
 use engine::customer::plans::{IssuedPlans, issued_by, rates};
@@ -12,29 +12,29 @@ use node_api::plan::{
     BillingAnswer, CancelAnswer, CancelQuery, LedgerEntryAnswer, LedgerPage, LedgerQuery, RateAnswer,
     RateQuery, RatesAnswer,
 };
+use node_api::scan::ScanPage;
 use node_api::time::Time;
 use node_runtime::routing::Priority;
 use node_web::customer::load_view;
 use node_web::customer_rows::CustomerRows;
-use node_web::error::Problem;
-use node_web::reply;
-use node_web::reply::Origin;
-use node_web::{Core, request};
+use node_web::reply::{self, ApiResult, Origin};
+use node_web::scan::fold_rows;
+use node_web::{Core, path_parameter};
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
-use storage::{Store, StoredCustomer};
+use storage::StoredCustomer;
 
-/// Customers looked at for one page of the ledger, a hundred at a time: some ten milliseconds of work.
-const CUSTOMERS_AT_ONCE: usize = 100;
-const BATCHES_MAX: usize = 10;
+/// Customers scanned for one page of the ledger. Each one with a plan costs a further read.
+const PAGE_ROWS: usize = 500;
+
+path_parameter!(InstancePath, "instance", "instance");
 
 /// `GET /v1/customers/{id}/plans`
 pub async fn rate(
-    request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<RateQuery>,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
+    customer: CustomerId,
+) -> ApiResult<RatesAnswer> {
     let answer = core.router.call(&customer, Command::Plans, Priority::Event).await?;
     let (origin, customer) = (Origin::from(&answer), answer.customer);
     let plans = match answer.reply {
@@ -70,12 +70,12 @@ pub async fn rate(
 /// # Errors
 /// Those of the call, and a refusal of the customer's: `unknown_plan`.
 pub async fn cancel(
-    request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<CancelQuery>,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
-    let instance: Name = request::path_id(&request, 5, "instance")?.as_str().into();
+    customer: CustomerId,
+    InstancePath(instance): InstancePath,
+) -> ApiResult<CancelAnswer> {
+    let instance: Name = instance.into();
     let cancel = query.into_inner().into_cancel(instance.clone());
     let cancel = cancel?;
     let answer = core.router.call(&customer, Command::CancelPlan(cancel), Priority::Event).await?;
@@ -91,41 +91,30 @@ pub async fn cancel(
 
 /// `GET /v1/plans`: the ledger of all customers, a part at a time. Also says where a customer has made
 /// entries that its ledger does not hold.
-pub async fn ledger(core: web::Data<Core>, query: web::Query<LedgerQuery>) -> Result<HttpResponse, Problem> {
-    let mut after = query.cursor.as_deref().map(read_scan_cursor).transpose()?;
-    let mut ledger_page = LedgerPage::default();
-    for _ in 0..BATCHES_MAX {
-        let page = core.store.walk(after, CUSTOMERS_AT_ONCE).await?;
-        for (id, stored) in &page.customers {
-            add_entries(&*core.store, id, stored, &mut ledger_page).await?;
-        }
-        ledger_page.next_cursor = page.next.as_ref().map(write_scan_cursor);
-        after = page.next;
-        if after.is_none() || !ledger_page.entries.is_empty() {
-            break;
-        }
+pub async fn ledger(core: web::Data<Core>, query: web::Query<LedgerQuery>) -> ApiResult<LedgerPage> {
+    let after = query.cursor.as_deref().map(read_scan_cursor).transpose()?;
+    let page = ScanPage::of_all(after, PAGE_ROWS);
+    let ((mut ledger_page, with_plans), next) =
+        fold_rows(&core, page, (LedgerPage::default(), Vec::new()), count_customer).await?;
+    for (id, due) in with_plans {
+        let entries = CustomerRows::of_id(id).ledger(&*core.store).await?;
+        ledger_page.missing += due.saturating_sub(entries.len() as u64);
+        ledger_page.entries.extend(entries.iter().map(|(id, entry)| LedgerEntryAnswer::of(id, entry)));
     }
+    ledger_page.next_cursor = next.as_ref().map(write_scan_cursor);
     Ok(reply::json(&ledger_page))
 }
 
-/// Adds the entries of one customer to the page.
-async fn add_entries(
-    store: &dyn Store,
+/// Counts a customer, and lists it with the number of ledger entries that it should have, if any.
+fn count_customer(
+    (page, with_plans): &mut (LedgerPage, Vec<(CustomerId, u64)>),
     id: &str,
     stored: &StoredCustomer,
-    ledger_page: &mut LedgerPage,
-) -> Result<(), Problem> {
-    ledger_page.customers += 1;
-    let due = CustomerId::new(id).map(|id| (entries_due(&id, &stored.snapshot), id));
-    let Some((Ok(due), id)) = due else {
-        ledger_page.unreadable += 1;
-        return Ok(());
-    };
-    if due == 0 {
-        return Ok(());
+) {
+    page.customers += 1;
+    match CustomerId::new(id).map(|id| (entries_due(&id, &stored.snapshot), id)) {
+        Some((Ok(0), _)) => {}
+        Some((Ok(due), id)) => with_plans.push((id, due)),
+        _ => page.unreadable += 1,
     }
-    let entries = CustomerRows::of_id(id).ledger(store).await?;
-    ledger_page.missing += due.saturating_sub(entries.len() as u64);
-    ledger_page.entries.extend(entries.iter().map(|(id, entry)| LedgerEntryAnswer::of(id, entry)));
-    Ok(())
 }
