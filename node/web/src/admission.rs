@@ -18,21 +18,18 @@ use crate::request::{customer_id, percent_decoded};
 use crate::routes::{Method, Route};
 use crate::{Core, origins, revocation};
 use actix_web::body::BoxBody;
-use actix_web::dev::{Payload, ServiceRequest, ServiceResponse};
+use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::http::StatusCode;
 use actix_web::http::header::{
     ACCEPT, AUTHORIZATION, HOST, HeaderMap, HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE,
 };
-use actix_web::middleware::Next;
-use actix_web::{FromRequest, HttpMessage, HttpRequest, HttpResponse, web};
+use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
 use actors::serving::rate_limiter::Allowance;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use node_api::audit::AuditEntry;
 use node_api::limits::shortened;
 use node_api::time::Time;
 use std::borrow::Cow;
-use std::convert::Infallible;
-use std::future::{Ready, ready};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -160,7 +157,6 @@ pub fn complete(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> 
 pub async fn pass_right(
     route: &'static Route,
     mut request: ServiceRequest,
-    next: Next<BoxBody>,
 ) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
     let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Nobody);
     let core = request.app_data::<web::Data<Core>>().cloned().expect("a node that answers has one");
@@ -169,7 +165,7 @@ pub async fn pass_right(
         refused => refused,
     };
     let response = match admitted {
-        Ok(()) => next.call(request).await?,
+        Ok(()) => route.handle(request).await,
         // Not `into_response`, which forgets the code that the audit keeps.
         Err(refused) => ServiceResponse::new(request.into_parts().0, HttpResponse::from_error(refused)),
     };
@@ -209,16 +205,6 @@ pub fn require_channel(caller: &Caller, channel: &str) -> Result<(), Problem> {
     let own = caller.channels().unwrap_or_default().join(", ");
     let detail = shortened(format!("this token is for the channels {own}, and not for {channel}"));
     Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail))
-}
-
-/// Who sent the request, for handlers that look closer.
-impl FromRequest for Caller {
-    type Error = Infallible;
-    type Future = Ready<Result<Caller, Infallible>>;
-
-    fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
-        ready(Ok(request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Nobody)))
-    }
 }
 
 /// `authorization: Bearer SECRET`.
@@ -392,7 +378,7 @@ fn begin_entry(core: &Core, caller: &Caller, route: &Route, request: &HttpReques
     let segments = route.path.split('/').zip(request.path().split('/'));
     // An id of a customer may stand anywhere in the path: of those only the pseudonym is kept.
     let customer = match is_of_customer {
-        true => customer_id(request).ok(),
+        true => customer_id(request, route.path).ok(),
         false => core.routes.features().iter().find_map(|feature| (feature.customer_in)(request.path())),
     };
     let is_named = is_of_customer || customer.is_some();

@@ -7,79 +7,51 @@ pub mod jobs;
 
 use crate::route;
 use crate::routes::Route;
-use node_api::access::{DoorAnswer, MadeTokenAnswer, TokenAnswer, TokenBody, TokensAnswer};
-use node_api::audit::{AuditPage, AuditQuery};
-use node_api::cluster::{
-    ClusterChangeAnswer, ClusterChangeQuery, MovePlanAnswer, MovePlanQuery, ShardsAnswer, ShardsQuery,
-};
-use node_api::job::{JobsAnswer, ScanAnswer};
 
 pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/cluster/plan", "planCluster", Operate, cluster::plan)
         .summary("Get the rebalancing plan: which shards should move, where and why, as this node sees it.")
-        .query::<MovePlanQuery>()
-        .gives::<MovePlanAnswer>()
         .errors(&[400, 409, 503]),
     route!(Get, "/v1/cluster/shards", "listShards", Operate, cluster::shards)
         .summary("List shard owners, as this node sees them.")
-        .query::<ShardsQuery>()
-        .gives::<ShardsAnswer>()
         .errors(&[400]),
     route!(Post, "/v1/cluster/{verb}", "changeCluster", Operate, cluster::change)
         .summary("freeze: shards move only when their owner is down. thaw: resumes rebalancing.")
-        .query::<ClusterChangeQuery>()
-        .gives::<ClusterChangeAnswer>()
         .errors(&[400, 404, 409, 503]),
     route!(Post, "/v1/cluster/nodes/{node}/{verb}", "changeNode", Operate, cluster::change_node)
         .summary(
             "drain: moves the node's shards away. undrain. remove: removes it permanently. cordon: it \
              accepts no more shards. uncordon.",
         )
-        .query::<ClusterChangeQuery>()
-        .gives::<ClusterChangeAnswer>()
         .errors(&[400, 404, 409, 503]),
     route!(Post, "/v1/cluster/shards/{shard}/{verb}", "changeShard", Operate, cluster::change_shard)
         .summary("move: to the node named by `to`. pause: stays where it is. unpause.")
-        .query::<ClusterChangeQuery>()
-        .gives::<ClusterChangeAnswer>()
         .errors(&[400, 404, 409, 503]),
     route!(Get, "/v1/access/tokens", "listTokens", Access, access::list)
         .summary("List tokens with their owner, role, expiry and last use.")
-        .gives::<TokensAnswer>()
         .errors(&[503]),
     route!(Post, "/v1/access/tokens", "createToken", Access, access::create)
         .summary("Create a token. It is shown only once; only its hash is stored.")
-        .takes::<TokenBody>()
-        .gives::<MadeTokenAnswer>()
         .errors(&[400, 409, 413, 422, 503]),
     route!(Delete, "/v1/access/tokens/{id}", "revokeToken", Access, access::revoke)
         .summary("Revoke a token, on every node within seconds. Idempotent.")
-        .gives::<TokenAnswer>()
         .errors(&[400, 404, 409, 503]),
     route!(Post, "/v1/access/tokens/{id}/rotate", "rotateToken", Access, access::rotate)
         .summary("Rotate a token. The old one stays valid for a day.")
-        .gives::<MadeTokenAnswer>()
         .errors(&[400, 404, 409, 503]),
     route!(Post, "/v1/access/close", "closeAccess", Access, access::close)
         .summary("Enable authentication on all nodes of a store that predates it. Requires an admin token.")
-        .gives::<DoorAnswer>()
         .errors(&[409, 503]),
     route!(Get, "/v1/audit", "listAudit", Audit, audit::list)
         .summary("Read the audit log, newest first: user, role, action, customer and result.")
-        .query::<AuditQuery>()
-        .gives::<AuditPage>()
         .errors(&[400, 503]),
-    route!(Get, "/v1/jobs", "listJobs", Metrics, jobs::list)
-        .summary(
-            "The background jobs of this node with their state, lag and last error, and the cluster's scans.",
-        )
-        .gives::<JobsAnswer>(),
+    route!(Get, "/v1/jobs", "listJobs", Metrics, jobs::list).summary(
+        "The background jobs of this node with their state, lag and last error, and the cluster's scans.",
+    ),
     route!(Get, "/v1/jobs/{id}", "showJob", Report, jobs::show)
         .summary("The progress of a partitioned scan, such as a count or a campaign run.")
-        .gives::<ScanAnswer>()
         .errors(&[400, 404, 503]),
     route!(Post, "/v1/jobs/{id}/cancel", "cancelJob", Release, jobs::cancel)
         .summary("Stop a partitioned scan on all nodes. One that has ended stays as it is.")
-        .gives::<ScanAnswer>()
         .errors(&[400, 404, 503]),
 ];

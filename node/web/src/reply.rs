@@ -10,6 +10,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use serde::Serialize;
 use std::convert::Infallible;
+use std::marker::PhantomData;
 
 /// The customer's shard.
 pub const SHARD: HeaderName = HeaderName::from_static("x-rapport-shard");
@@ -46,12 +47,33 @@ impl From<&Answer> for Origin {
     }
 }
 
-pub fn json(body: &impl Serialize) -> HttpResponse {
+/// What a handler that responds with JSON returns.
+pub type ApiResult<T> = Result<JsonResponse<T>, Problem>;
+
+/// A response whose body is a serialised `T`.
+#[derive(Debug)]
+pub struct JsonResponse<T: ?Sized> {
+    pub http: HttpResponse,
+    schema: PhantomData<T>,
+}
+
+impl<T: ?Sized> JsonResponse<T> {
+    fn new(http: HttpResponse) -> Self {
+        JsonResponse { http, schema: PhantomData }
+    }
+}
+
+pub fn json<T: Serialize + ?Sized>(body: &T) -> JsonResponse<T> {
     json_bytes(serde_json::to_vec(body))
 }
 
 /// A body that was written as JSON elsewhere.
-pub fn json_bytes(written: serde_json::Result<Vec<u8>>) -> HttpResponse {
+pub fn json_bytes<T: ?Sized>(written: serde_json::Result<Vec<u8>>) -> JsonResponse<T> {
+    JsonResponse::new(untyped_json(written))
+}
+
+/// Not generic, so that it is compiled once.
+fn untyped_json(written: serde_json::Result<Vec<u8>>) -> HttpResponse {
     match written {
         Ok(bytes) => HttpResponse::Ok()
             .insert_header((CONTENT_TYPE, HeaderValue::from_static("application/json")))
@@ -61,8 +83,8 @@ pub fn json_bytes(written: serde_json::Result<Vec<u8>>) -> HttpResponse {
 }
 
 /// A customer's answer in JSON.
-pub fn customer_json(origin: Origin, body: &impl Serialize) -> HttpResponse {
-    with_origin(origin, json(body))
+pub fn customer_json<T: Serialize>(origin: Origin, body: &T) -> JsonResponse<T> {
+    JsonResponse::new(with_origin(origin, json(body).http))
 }
 
 /// A response that says where a customer's answer came from.

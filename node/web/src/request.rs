@@ -11,7 +11,6 @@ use actix_web::http::header::CONTENT_LENGTH;
 use actix_web::{HttpMessage, HttpRequest, web};
 use bytes::{Buf, Bytes, BytesMut};
 use futures_util::StreamExt;
-use node_api::limits::ID_BYTES_MAX;
 use node_api::playbook::BringsPlaybook;
 use node_api::strict;
 use node_api::strict::JsonError;
@@ -22,6 +21,7 @@ use playbook::base::customer_id::CustomerId;
 use serde::de::{Deserialize, DeserializeOwned};
 use std::fs::File;
 use std::io::{self, Read, Seek, Write};
+use std::marker::PhantomData;
 use std::path::Path;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
@@ -276,62 +276,78 @@ pub async fn read_apart<T: Send + 'static>(
     }
 }
 
-/// A body that carries a playbook. `read` gives what it makes of the body, and how many bytes the playbook has.
-///
-/// # Errors
-/// 413 `body_too_large` beyond `playbook_bytes_max`, those of [`read_body`] and of `read`.
-pub async fn read_playbook<T: Send + 'static>(
-    request: &HttpRequest,
-    core: &Core,
+/// A handler's JSON body, not yet read.
+pub struct Body<T> {
+    request: HttpRequest,
     payload: web::Payload,
-    read: impl FnOnce(&Bytes) -> Result<(T, usize), Problem> + Send + 'static,
-) -> Result<T, Problem> {
-    let bytes_max = core.options.playbook_bytes_max;
-    let body = read_body(request, core, payload, playbook_body_bytes_max(&core.options)).await?;
-    let (made, bytes) = read_apart(core, body, read).await?;
-    match bytes <= bytes_max {
-        true => Ok(made),
-        false => {
-            let detail =
-                format!("the playbook has {bytes} bytes; this node accepts {bytes_max} (playbook_bytes_max)");
-            Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", detail))
+    schema: PhantomData<T>,
+}
+
+impl<T> Body<T> {
+    pub(crate) fn new(request: HttpRequest, payload: web::Payload) -> Self {
+        Body { request, payload, schema: PhantomData }
+    }
+
+    /// The unparsed body, for a handler with a parser of its own.
+    pub async fn bytes(self, core: &Core) -> Result<Bytes, Problem> {
+        read_body(&self.request, core, self.payload, core.options.body_bytes_max).await
+    }
+}
+
+impl<T: DeserializeOwned + Send + 'static> Body<T> {
+    /// The whole body as a JSON object of the given shape.
+    ///
+    /// # Errors
+    /// 400 `bad_json` when it is no JSON, 400 `bad_request` when it has another shape, and those of
+    /// [`read_body`].
+    pub async fn read(self, core: &Core) -> Result<T, Problem> {
+        let body = read_body(&self.request, core, self.payload, core.options.body_bytes_max).await?;
+        read_apart(core, body, |body| parse_object(body)).await
+    }
+
+    /// A body that carries a playbook. `read` gives what it makes of the body, and how many bytes the playbook has.
+    ///
+    /// # Errors
+    /// 413 `body_too_large` beyond `playbook_bytes_max`, those of [`read_body`] and of `read`.
+    pub async fn read_playbook(
+        self,
+        core: &Core,
+        read: impl FnOnce(&Bytes) -> Result<(T, usize), Problem> + Send + 'static,
+    ) -> Result<T, Problem> {
+        let bytes_max = core.options.playbook_bytes_max;
+        let body =
+            read_body(&self.request, core, self.payload, playbook_body_bytes_max(&core.options)).await?;
+        let (made, bytes) = read_apart(core, body, read).await?;
+        match bytes <= bytes_max {
+            true => Ok(made),
+            false => {
+                let detail = format!(
+                    "the playbook has {bytes} bytes; this node accepts {bytes_max} (playbook_bytes_max)"
+                );
+                Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "body_too_large", detail))
+            }
         }
     }
-}
 
-/// A question that brings the playbook it is about.
-///
-/// # Errors
-/// 400 `bad_request` without a file, and those of [`read_playbook`].
-pub async fn read_question<T: BringsPlaybook + DeserializeOwned + Send + 'static>(
-    request: &HttpRequest,
-    core: &Core,
-    payload: web::Payload,
-) -> Result<T, Problem> {
-    let read = |body: &Bytes| {
-        let question: T = parse_object(body)?;
-        let bytes = question.files().iter().map(|file| file.text.len()).sum();
-        Ok((question, bytes))
-    };
-    let question = read_playbook(request, core, payload, read).await?;
-    match question.files().is_empty() {
-        true => Err(Problem::bad("bad_request", "files is empty; a playbook has at least one")),
-        false => Ok(question),
+    /// A question that brings the playbook it is about.
+    ///
+    /// # Errors
+    /// 400 `bad_request` without a file, and those of [`Self::read_playbook`].
+    pub async fn read_question(self, core: &Core) -> Result<T, Problem>
+    where
+        T: BringsPlaybook,
+    {
+        let read = |body: &Bytes| {
+            let question: T = parse_object(body)?;
+            let bytes = question.files().iter().map(|file| file.text.len()).sum();
+            Ok((question, bytes))
+        };
+        let question = self.read_playbook(core, read).await?;
+        match question.files().is_empty() {
+            true => Err(Problem::bad("bad_request", "files is empty; a playbook has at least one")),
+            false => Ok(question),
+        }
     }
-}
-
-/// The whole body as a JSON object of the given shape.
-///
-/// # Errors
-/// 400 `bad_json` when it is no JSON, 400 `bad_request` when it has another shape, and those of
-/// [`read_body`].
-pub async fn read_object<T: DeserializeOwned + Send + 'static>(
-    request: &HttpRequest,
-    payload: web::Payload,
-    core: &Core,
-) -> Result<T, Problem> {
-    let body = read_body(request, core, payload, core.options.body_bytes_max).await?;
-    read_apart(core, body, |body| parse_object(body)).await
 }
 
 /// Bytes as a JSON object of the given shape.
@@ -361,8 +377,8 @@ pub fn json_code(error: &JsonError) -> &'static str {
 /// The customer named in `/v1/customers/{id}/...`.
 ///
 /// Read from the path as it was sent, so that an id may hold any letter, a slash included, as `%2F`.
-pub fn customer_id(request: &HttpRequest) -> Result<CustomerId, Problem> {
-    id_at(request, 3).ok_or_else(|| {
+pub fn customer_id(request: &HttpRequest, pattern: &str) -> Result<CustomerId, Problem> {
+    segment(request, pattern, "id").and_then(|id| CustomerId::new(&id)).ok_or_else(|| {
         Problem::bad(
             "bad_customer_id",
             "the customer's id must be 1 to 128 bytes of UTF-8 without control characters",
@@ -370,28 +386,12 @@ pub fn customer_id(request: &HttpRequest) -> Result<CustomerId, Problem> {
     })
 }
 
-/// The alias named in `/v1/customers/{id}/aliases/{alias}`, read as the customer is.
-pub fn alias_id(request: &HttpRequest) -> Result<CustomerId, Problem> {
-    id_at(request, 5).ok_or_else(|| {
-        Problem::bad("bad_alias", "an alias must be 1 to 128 bytes of UTF-8 without control characters")
-    })
-}
-
-fn id_at(request: &HttpRequest, place: usize) -> Option<CustomerId> {
-    segment(request, place).and_then(|id| CustomerId::new(&id))
-}
-
-/// The id of a contact, a decision or a playbook in the path. `place` counts the segments of the path.
-pub fn path_id(request: &HttpRequest, place: usize, what: &str) -> Result<String, Problem> {
-    let fits = |id: &String| (1..=ID_BYTES_MAX).contains(&id.len()) && !id.chars().any(char::is_control);
-    segment(request, place).filter(fits).ok_or_else(|| {
-        let detail = format!("{what} must be 1 to {ID_BYTES_MAX} bytes of UTF-8 without control characters");
-        Problem::bad("bad_id", detail)
-    })
-}
-
-fn segment(request: &HttpRequest, place: usize) -> Option<String> {
-    percent_decoded(request.uri().path().split('/').nth(place).unwrap_or_default())
+/// The decoded segment of the path that `pattern` calls `{name}`.
+pub(crate) fn segment(request: &HttpRequest, pattern: &str, name: &str) -> Option<String> {
+    let is_named = |part: &str| part.strip_prefix('{').and_then(|part| part.strip_suffix('}')) == Some(name);
+    let (_, text) =
+        pattern.split('/').zip(request.uri().path().split('/')).find(|(part, _)| is_named(part))?;
+    percent_decoded(text)
 }
 
 /// Text with its `%XX` read; `None` when one is not two hexadecimal digits, or the result is no UTF-8.
@@ -447,7 +447,7 @@ mod tests {
     fn a_customer_is_read_from_the_path_as_it_was_sent() {
         let check = |segment: &str, expected: Option<&str>| {
             let request = TestRequest::with_uri(&format!("/v1/customers/{segment}/tags")).to_http_request();
-            let read = customer_id(&request);
+            let read = customer_id(&request, "/v1/customers/{id}/tags");
             assert_eq!(read.as_ref().ok().map(CustomerId::as_str), expected, "{segment}");
         };
         check("c-1", Some("c-1"));

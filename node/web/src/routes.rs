@@ -4,14 +4,16 @@
 use crate::access::rights::Right;
 use crate::admission::pass_right;
 use crate::error::Problem;
+use crate::extract::{Input, Source};
 use crate::feature::Feature;
+use crate::handler::{Handler, IntoResponse, ResponseFuture};
 use crate::limits::Limits;
 use crate::metrics::RouteMetrics;
 use crate::openapi;
+use actix_web::dev::{ServiceRequest, ServiceResponse, fn_service};
 use actix_web::guard::{self, GuardContext};
 use actix_web::http::StatusCode;
 use actix_web::http::header::{ALLOW, HeaderValue};
-use actix_web::middleware::from_fn;
 use actix_web::{HttpRequest, HttpResponse, web};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use std::collections::HashMap;
@@ -70,8 +72,7 @@ pub struct Route {
     pub errors: &'static [u16],
     /// What it accepts at most.
     pub limits: Limits,
-    /// Attaches its handler.
-    handler: fn(actix_web::Route) -> actix_web::Route,
+    handler: fn(&mut Input) -> Result<ResponseFuture, Problem>,
 }
 
 /// One JSON document.
@@ -82,7 +83,7 @@ pub const LINES: &str = "application/x-ndjson";
 pub const FILE: &str = "application/octet-stream";
 
 /// Has a type's schema written.
-pub fn shape<T: JsonSchema>(generator: &mut SchemaGenerator) -> Schema {
+pub fn shape<T: JsonSchema + ?Sized>(generator: &mut SchemaGenerator) -> Schema {
     generator.subschema_for::<T>()
 }
 
@@ -94,20 +95,23 @@ pub type JsonObject = serde_json::Map<String, serde_json::Value>;
 macro_rules! route {
     ($method:ident, $path:literal, $operation:literal, $right:ident, $handler:path) => {{
         let (method, right) = ($crate::routes::Method::$method, $crate::access::rights::Right::$right);
-        $crate::routes::Route::new(method, $path, $operation, right, |route| route.to($handler))
+        $crate::routes::Route::new(method, $path, $operation, right, &$handler, |input| {
+            $crate::handler::Handler::start($handler, input)
+        })
     }};
 }
 
 impl Route {
     /// See [`route!`](crate::route).
-    pub const fn new(
+    pub const fn new<H: Handler<Arguments>, Arguments>(
         method: Method,
         path: &'static str,
         operation: &'static str,
         right: Right,
-        handler: fn(actix_web::Route) -> actix_web::Route,
+        _signature: &H,
+        handler: fn(&mut Input) -> Result<ResponseFuture, Problem>,
     ) -> Route {
-        Route {
+        let route = Route {
             method,
             path,
             operation,
@@ -115,14 +119,41 @@ impl Route {
             summary: "",
             query: None,
             takes: &[],
-            gives: None,
+            gives: <H::Response as IntoResponse>::CONTENT,
             errors: &[],
             limits: match method {
                 Method::Get | Method::Delete | Method::Options => Limits::NO_BODY,
                 Method::Post | Method::Put | Method::Patch => Limits::DOCUMENT,
             },
             handler,
+        };
+        route.with_sources(H::SOURCES)
+    }
+
+    const fn with_sources(mut self, mut sources: &[Source]) -> Route {
+        while let [source, rest @ ..] = sources {
+            match *source {
+                Source::Context => {}
+                Source::Path(name) => {
+                    assert!(has_parameter(self.path, name), "the path lacks a parameter of its handler");
+                }
+                Source::Query(schema) => self.query = Some(schema),
+                Source::Body(takes) => self.takes = takes,
+            }
+            sources = rest;
         }
+        self
+    }
+
+    /// Runs its handler.
+    pub(crate) async fn handle(&self, request: ServiceRequest) -> ServiceResponse {
+        let (request, payload) = request.into_parts();
+        let mut input = Input { request, payload, pattern: self.path };
+        let response = match (self.handler)(&mut input) {
+            Ok(call) => call.await,
+            Err(problem) => HttpResponse::from_error(problem),
+        };
+        ServiceResponse::new(input.request, response)
     }
 
     /// Says what it does.
@@ -130,14 +161,9 @@ impl Route {
         Route { summary, ..self }
     }
 
-    /// Accepts a query of this type.
-    pub const fn query<T: JsonSchema>(self) -> Route {
+    /// Accepts a free-form query, which the handler parses itself.
+    pub const fn raw_query<T: JsonSchema>(self) -> Route {
         Route { query: Some(shape::<T>), ..self }
-    }
-
-    /// Takes a JSON body of this type.
-    pub const fn takes<T: JsonSchema>(self) -> Route {
-        self.takes_any(const { &[(JSON, shape::<T>)] })
     }
 
     /// Takes a body of one of these content types. With [`LINES`] among them, its limits are [`Limits::RECORDS`].
@@ -157,12 +183,7 @@ impl Route {
         Route { limits, ..self }
     }
 
-    /// Responds with JSON of this type.
-    pub const fn gives<T: JsonSchema>(self) -> Route {
-        self.gives_as::<T>(JSON)
-    }
-
-    /// Responds with another content type.
+    /// Describes a raw or streamed response.
     pub const fn gives_as<T: JsonSchema>(self, content_type: &'static str) -> Route {
         Route { gives: Some((content_type, shape::<T>)), ..self }
     }
@@ -171,6 +192,22 @@ impl Route {
     pub const fn errors(self, errors: &'static [u16]) -> Route {
         Route { errors, ..self }
     }
+}
+
+/// Whether `path` contains `{name}`. Written out, because `str::contains` is not `const`.
+const fn has_parameter(path: &str, name: &str) -> bool {
+    let (mut path, name) = (path.as_bytes(), name.as_bytes());
+    while let [first, rest @ ..] = path {
+        let mut same = 0;
+        while same < name.len() && same < rest.len() && rest[same] == name[same] {
+            same += 1;
+        }
+        if *first == b'{' && same == name.len() && same < rest.len() && rest[same] == b'}' {
+            return true;
+        }
+        path = rest;
+    }
+    false
 }
 
 /// The routes of all features of a node.
@@ -219,6 +256,7 @@ impl RouteTable {
 
     /// Registers every route. Another method on a known path is answered 405, a query where none is read 400.
     pub fn register(&self, app: &mut web::ServiceConfig) {
+        // For pages, which are actix handlers.
         app.app_data(web::QueryConfig::default().error_handler(|error, _| {
             Problem::new(StatusCode::BAD_REQUEST, "bad_query", error.to_string()).into()
         }));
@@ -228,12 +266,12 @@ impl RouteTable {
             let resource = web::resource(pattern(path)).name(path);
             let resource = routes().fold(resource, |resource, route| {
                 let method = route.method.word().parse().expect("an HTTP method");
-                let handler = (route.handler)(web::method(method));
+                let handler = web::method(method);
                 let handler = match route.query {
                     None => handler.guard(guard::fn_guard(no_query)),
                     Some(_) => handler,
                 };
-                resource.route(handler.wrap(from_fn(move |request, next| pass_right(route, request, next))))
+                resource.route(handler.service(fn_service(move |request| pass_right(route, request))))
             });
             let methods = routes().flat_map(|route| match route.method {
                 // HEAD is read as GET (see `observe_request`).
@@ -295,4 +333,16 @@ async fn other_method(request: HttpRequest, allowed: String) -> HttpResponse {
         response.headers_mut().insert(ALLOW, allowed);
     }
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_path_parameter_matches_only_by_its_whole_name() {
+        let has = |name| has_parameter("/v1/{contact_id}/id/{verb}", name);
+        assert!(has("contact_id") && has("verb"));
+        assert!(!has("id") && !has("contact") && !has("verbs"));
+    }
 }

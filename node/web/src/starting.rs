@@ -82,7 +82,7 @@ pub async fn pass_gate(
         return Ok(next.call(request).await?.map_into_boxed_body());
     }
     let mut response = match request.path() {
-        "/healthz" => reply::json(&StatusAnswer { status: "ok", jobs: None }),
+        "/healthz" => reply::json(&StatusAnswer { status: "ok", jobs: None }).http,
         _ => gate.gate.not_ready().response(),
     };
     response.headers_mut().insert(NODE, gate.gate.node.clone());

@@ -7,15 +7,19 @@ use crate::access::token_registry::{AccessError, NewToken, OVERLAP_MS};
 use crate::access::write_key::SiteSecret;
 use crate::admission::note_change;
 use crate::error::Problem;
-use crate::{Core, journal, reply, request};
+use crate::reply::{self, ApiResult};
+use crate::request::Body;
+use crate::{Core, journal, path_parameter};
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use node_api::access::{DoorAnswer, MadeTokenAnswer, TokenAnswer, TokenBody, TokensAnswer};
 use node_api::time::Time;
 use playbook::Timestamp;
 
+path_parameter!(TokenPath, "id", "the token's id");
+
 /// `GET /v1/access/tokens`
-pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+pub async fn list(core: web::Data<Core>) -> ApiResult<TokensAnswer> {
     let tokens = core.access.list().await?;
     let tokens = tokens.into_iter().map(|(token, used_at)| token_answer(token, used_at)).collect();
     Ok(reply::json(&TokensAnswer { tokens }))
@@ -26,9 +30,9 @@ pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let body: TokenBody = request::read_object(&request, payload, &core).await?;
+    body: Body<TokenBody>,
+) -> ApiResult<MadeTokenAnswer> {
+    let body = body.read(&core).await?;
     let mut wish = body.into_wish((core.clock)())?;
     if let Err(detail) = Role::read(&wish.role) {
         return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_role", detail));
@@ -46,22 +50,25 @@ pub async fn rotate(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-) -> Result<HttpResponse, Problem> {
-    let id = request::path_id(&request, 4, "the token's id")?;
+    TokenPath(id): TokenPath,
+) -> ApiResult<MadeTokenAnswer> {
     let successor = core.access.rotate(&id, caller.name()).await?;
     journal::record_revocation(&core, &id, (core.clock)().plus_ms(OVERLAP_MS)).await?;
     made(&request, successor)
 }
 
-fn made(request: &HttpRequest, NewToken { stored, secret }: NewToken) -> Result<HttpResponse, Problem> {
+fn made(request: &HttpRequest, NewToken { stored, secret }: NewToken) -> ApiResult<MadeTokenAnswer> {
     note_change(request, None, Some(format!("{}: {} of {}", stored.id, stored.role, stored.name)));
     let site_secret = stored.site_secret.map(SiteSecret::into_text);
     Ok(reply::json(&MadeTokenAnswer { id: stored.id, token: secret, site_secret }))
 }
 
 /// `DELETE /v1/access/tokens/{id}`
-pub async fn revoke(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let id = request::path_id(&request, 4, "the token's id")?;
+pub async fn revoke(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    TokenPath(id): TokenPath,
+) -> ApiResult<TokenAnswer> {
     let revoked = core.access.revoke(&id).await?;
     note_change(&request, Some(format!("{} of {}", revoked.role, revoked.name)), None);
     journal::record_revocation(&core, &id, (core.clock)()).await?;
@@ -69,7 +76,7 @@ pub async fn revoke(request: HttpRequest, core: web::Data<Core>) -> Result<HttpR
 }
 
 /// `POST /v1/access/close`: only for who can still get in afterwards.
-pub async fn close(core: web::Data<Core>, caller: Caller) -> Result<HttpResponse, Problem> {
+pub async fn close(core: web::Data<Core>, caller: Caller) -> ApiResult<DoorAnswer> {
     if caller.token().is_none() {
         let detail = "call this with an admin token, so that somebody still has access afterwards. `rapport \
             access token create --role admin` creates one";

@@ -1,13 +1,14 @@
 //! `GET /v1/audit`: who did what.
 
+use crate::Core;
 use crate::access::audit::AuditFilter;
 use crate::access::rights::Right;
 use crate::customer::load_view;
 use crate::error::Problem;
+use crate::reply::{self, ApiResult};
 use crate::routes::{Method, Route};
-use crate::{Core, reply};
-use actix_web::{HttpResponse, web};
-use node_api::audit::AuditQuery;
+use actix_web::web;
+use node_api::audit::{AuditPage, AuditQuery};
 use playbook::base::customer_id::CustomerId;
 use serde_json::{Value as Json, json};
 
@@ -18,7 +19,7 @@ const EXPORTED_AT_ONCE: usize = 1_000;
 ///
 /// # Errors
 /// 400 `bad_limit`, `bad_cursor`, `bad_customer_id`, those of the store and, for a customer, of the call.
-pub async fn list(core: web::Data<Core>, query: web::Query<AuditQuery>) -> Result<HttpResponse, Problem> {
+pub async fn list(core: web::Data<Core>, query: web::Query<AuditQuery>) -> ApiResult<AuditPage> {
     let entries_max = query.entries_max()?;
     let AuditQuery { from, to, who, customer, changes, cursor, .. } = query.into_inner();
     let is_place =

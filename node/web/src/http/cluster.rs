@@ -5,8 +5,9 @@
 //! is not possible is refused with the reason and the right command.
 
 use crate::error::Problem;
-use crate::{Core, reply};
-use actix_web::{HttpRequest, HttpResponse, web};
+use crate::reply::{self, ApiResult};
+use crate::{Core, path_parameter};
+use actix_web::web;
 use cluster::command::Ask;
 use cluster::{NodeId, ShardId};
 use node_api::cluster::{
@@ -14,11 +15,15 @@ use node_api::cluster::{
 };
 use node_runtime::routing::cluster_change::change_cluster;
 
+path_parameter!(VerbPath, "verb");
+path_parameter!(NodePath, "node");
+path_parameter!(ShardPath, "shard");
+
 /// `GET /v1/cluster/plan`
 ///
 /// # Errors
 /// 400 `bad_node`, and refusals of the cluster's, when a drain is asked about.
-pub async fn plan(core: web::Data<Core>, query: web::Query<MovePlanQuery>) -> Result<HttpResponse, Problem> {
+pub async fn plan(core: web::Data<Core>, query: web::Query<MovePlanQuery>) -> ApiResult<MovePlanAnswer> {
     let ownership = core.node.ownership();
     let (version, plan) = match &query.drain {
         Some(node) => ownership.plan_after(&Ask::Drain { node: node_id(node)? })?,
@@ -31,7 +36,7 @@ pub async fn plan(core: web::Data<Core>, query: web::Query<MovePlanQuery>) -> Re
 ///
 /// # Errors
 /// 400 `bad_node` for a node that is none of the cluster's.
-pub async fn shards(core: web::Data<Core>, query: web::Query<ShardsQuery>) -> Result<HttpResponse, Problem> {
+pub async fn shards(core: web::Data<Core>, query: web::Query<ShardsQuery>) -> ApiResult<ShardsAnswer> {
     let ownership = core.node.ownership();
     let state = &ownership.view().state;
     let owner = query.node.as_deref();
@@ -48,11 +53,11 @@ pub async fn shards(core: web::Data<Core>, query: web::Query<ShardsQuery>) -> Re
 
 /// `POST /v1/cluster/{verb}`: freeze, thaw.
 pub async fn change(
-    request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<ClusterChangeQuery>,
-) -> Result<HttpResponse, Problem> {
-    let ask = match verb(&request) {
+    VerbPath(verb): VerbPath,
+) -> ApiResult<ClusterChangeAnswer> {
+    let ask = match verb.as_str() {
         "freeze" => Ask::Freeze,
         "thaw" => Ask::Thaw,
         other => return Err(unknown_verb(other, "freeze and thaw")),
@@ -65,12 +70,13 @@ pub async fn change(
 /// # Errors
 /// 404 `unknown_verb`, 400 `bad_node`, and refusals of the cluster's.
 pub async fn change_node(
-    request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<ClusterChangeQuery>,
-) -> Result<HttpResponse, Problem> {
-    let node = node_id(request.match_info().query("node"))?;
-    let ask = match verb(&request) {
+    NodePath(node): NodePath,
+    VerbPath(verb): VerbPath,
+) -> ApiResult<ClusterChangeAnswer> {
+    let node = node_id(&node)?;
+    let ask = match verb.as_str() {
         "drain" => Ask::Drain { node },
         "undrain" => Ask::Undrain { node },
         "remove" => Ask::Remove { node },
@@ -86,18 +92,18 @@ pub async fn change_node(
 /// # Errors
 /// 404 `unknown_verb`, 400 `bad_shard`, `bad_node`, and refusals of the cluster's.
 pub async fn change_shard(
-    request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<ClusterChangeQuery>,
-) -> Result<HttpResponse, Problem> {
-    let number = request.match_info().query("shard");
-    let shard = number.parse().map(ShardId).map_err(|_| {
+    ShardPath(shard): ShardPath,
+    VerbPath(verb): VerbPath,
+) -> ApiResult<ClusterChangeAnswer> {
+    let shard = shard.parse().map(ShardId).map_err(|_| {
         Problem::bad(
             "bad_shard",
-            format!("{number} is not the number of a shard; `rapport shard list` shows them"),
+            format!("{shard} is not the number of a shard; `rapport shard list` shows them"),
         )
     })?;
-    let ask = match verb(&request) {
+    let ask = match verb.as_str() {
         "move" => {
             let to = query
                 .to
@@ -112,13 +118,9 @@ pub async fn change_shard(
     answer_change(&core, ask, &query).await
 }
 
-async fn answer_change(core: &Core, ask: Ask, query: &ClusterChangeQuery) -> Result<HttpResponse, Problem> {
+async fn answer_change(core: &Core, ask: Ask, query: &ClusterChangeQuery) -> ApiResult<ClusterChangeAnswer> {
     let done = change_cluster(core.node.ownership(), ask, query.seen).await?;
     Ok(reply::json(&ClusterChangeAnswer { state_version: done.version }))
-}
-
-fn verb(request: &HttpRequest) -> &str {
-    request.match_info().query("verb")
 }
 
 fn node_id(text: &str) -> Result<NodeId, Problem> {

@@ -1,0 +1,154 @@
+//! The arguments of a [handler](crate::handler), and what each tells its route.
+//!
+//! Arguments are extracted from left to right, and the first error is the response. List the query before the path
+//! parameters. A [`Body`] is parsed only when the handler reads it.
+
+use crate::Core;
+use crate::access::caller::Caller;
+use crate::error::Problem;
+use crate::request::{self, Body};
+use crate::routes::{JSON, SchemaWriter, shape};
+use actix_web::{FromRequest, HttpMessage, HttpRequest, dev, web};
+use node_api::limits::ID_BYTES_MAX;
+use playbook::base::customer_id::CustomerId;
+use schemars::JsonSchema;
+use serde::de::DeserializeOwned;
+
+/// A type that a handler can take as an argument.
+pub trait Extract: Sized {
+    const SOURCE: Source = Source::Context;
+
+    fn extract(input: &mut Input) -> Result<Self, Problem>;
+}
+
+/// The part of a request that an argument comes from.
+#[derive(Clone, Copy)]
+pub enum Source {
+    /// Nothing that the route describes.
+    Context,
+    /// The path parameter with this name.
+    Path(&'static str),
+    Query(SchemaWriter),
+    /// The body, with its schema by content type.
+    Body(&'static [(&'static str, SchemaWriter)]),
+}
+
+/// A request that has matched a route.
+pub struct Input {
+    pub request: HttpRequest,
+    pub(crate) payload: dev::Payload,
+    /// The route's path.
+    pub(crate) pattern: &'static str,
+}
+
+impl Input {
+    /// See [`path_parameter!`](crate::path_parameter).
+    pub fn path_id(&self, name: &str, what: &str) -> Result<String, Problem> {
+        let fits = |id: &String| (1..=ID_BYTES_MAX).contains(&id.len()) && !id.chars().any(char::is_control);
+        request::segment(&self.request, self.pattern, name).filter(fits).ok_or_else(|| {
+            let detail =
+                format!("{what} must be 1 to {ID_BYTES_MAX} bytes of UTF-8 without control characters");
+            Problem::bad("bad_id", detail)
+        })
+    }
+}
+
+/// Declares the extractor of a named path parameter. A route whose path lacks that name does not compile.
+///
+/// `path_parameter!(JobPath, "id", "the job's id")` rejects an invalid id with 400 `bad_id`, and uses the last argument in
+/// the message. Without that argument, validation is left to the handler.
+#[macro_export]
+macro_rules! path_parameter {
+    ($type:ident, $name:literal) => {
+        $crate::path_parameter!(@ $type, $name, input => input.request.match_info().query($name).to_owned());
+    };
+    ($type:ident, $name:literal, $what:literal) => {
+        $crate::path_parameter!(@ $type, $name, input => input.path_id($name, $what)?);
+    };
+    (@ $type:ident, $name:literal, $input:ident => $value:expr) => {
+        pub struct $type(pub String);
+
+        impl $crate::extract::Extract for $type {
+            const SOURCE: $crate::extract::Source = $crate::extract::Source::Path($name);
+
+            fn extract($input: &mut $crate::extract::Input) -> Result<Self, $crate::error::Problem> {
+                Ok(Self($value))
+            }
+        }
+    };
+}
+
+impl Extract for CustomerId {
+    const SOURCE: Source = Source::Path("id");
+
+    fn extract(input: &mut Input) -> Result<Self, Problem> {
+        request::customer_id(&input.request, input.pattern)
+    }
+}
+
+/// The alias named in `/v1/customers/{id}/aliases/{alias}`, read as the customer is.
+pub struct AliasPath(pub CustomerId);
+
+impl Extract for AliasPath {
+    const SOURCE: Source = Source::Path("alias");
+
+    fn extract(input: &mut Input) -> Result<Self, Problem> {
+        let alias = request::segment(&input.request, input.pattern, "alias");
+        alias.and_then(|id| CustomerId::new(&id)).map(AliasPath).ok_or_else(|| {
+            Problem::bad("bad_alias", "an alias must be 1 to 128 bytes of UTF-8 without control characters")
+        })
+    }
+}
+
+impl<T: DeserializeOwned + JsonSchema> Extract for web::Query<T> {
+    const SOURCE: Source = Source::Query(shape::<T>);
+
+    fn extract(input: &mut Input) -> Result<Self, Problem> {
+        Self::from_query(input.request.query_string())
+            .map_err(|error| Problem::bad("bad_query", error.to_string()))
+    }
+}
+
+impl<T: JsonSchema> Extract for Body<T> {
+    const SOURCE: Source = Source::Body(&[(JSON, shape::<T>)]);
+
+    fn extract(input: &mut Input) -> Result<Self, Problem> {
+        Ok(Body::new(input.request.clone(), Extract::extract(input)?))
+    }
+}
+
+/// A raw or streamed body. Its route describes it with [`takes_any`](crate::routes::Route::takes_any).
+impl Extract for web::Payload {
+    fn extract(input: &mut Input) -> Result<Self, Problem> {
+        let payload = Self::from_request(&input.request, &mut input.payload).into_inner();
+        payload.map_err(|error| Problem::ours("internal", error.to_string()))
+    }
+}
+
+/// Defers an argument's error, for a handler that has to report another one first.
+impl<T: Extract> Extract for Result<T, Problem> {
+    const SOURCE: Source = T::SOURCE;
+
+    fn extract(input: &mut Input) -> Result<Self, Problem> {
+        Ok(T::extract(input))
+    }
+}
+
+impl Extract for web::Data<Core> {
+    fn extract(input: &mut Input) -> Result<Self, Problem> {
+        Ok(input.request.app_data::<Self>().cloned().expect("the server registers the core"))
+    }
+}
+
+/// Who sent the request, for handlers that look closer.
+impl Extract for Caller {
+    fn extract(input: &mut Input) -> Result<Self, Problem> {
+        Ok(input.request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Nobody))
+    }
+}
+
+impl Extract for HttpRequest {
+    fn extract(input: &mut Input) -> Result<Self, Problem> {
+        Ok(input.request.clone())
+    }
+}
