@@ -14,7 +14,7 @@ use node_delivery::gateway_ids;
 use node_web::access::caller::Caller;
 use node_web::admission::require_channel;
 use node_web::error::Problem;
-use node_web::{Core, HeadRequest, request};
+use node_web::{Core, HeadRequest, path_parameter, request};
 use playbook::base::customer_id::CustomerId;
 use playbook::http_channel::HttpChannel;
 use playbook::{Destination, Name};
@@ -23,6 +23,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::time::sleep;
+
+path_parameter!(ChannelPath, "id", "the channel's id");
 
 /// The size of a callback's body at most.
 pub(crate) const BODY_BYTES_MAX: usize = 64 << 10;
@@ -68,9 +70,10 @@ pub(crate) async fn mapped_receipt(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
+    ChannelPath(id): ChannelPath,
     payload: web::Payload,
 ) -> Result<HttpResponse, Problem> {
-    let callback = Callback::read(&request, &core, &caller, payload).await?;
+    let callback = Callback::read(&request, &core, &caller, id, payload).await?;
     let mapping = callback.http.receipts.as_ref().ok_or_else(|| no_mapping(&callback.channel, "receipts"))?;
     let status = callback.required(&mapping.status)?;
     let word = mapping.statuses.get(&*status).and_then(|word| serde_json::from_value((*word).into()).ok());
@@ -95,9 +98,10 @@ pub(crate) async fn mapped_reply(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
+    ChannelPath(id): ChannelPath,
     payload: web::Payload,
 ) -> Result<HttpResponse, Problem> {
-    let callback = Callback::read(&request, &core, &caller, payload).await?;
+    let callback = Callback::read(&request, &core, &caller, id, payload).await?;
     let mapping = callback.http.replies.as_ref().ok_or_else(|| no_mapping(&callback.channel, "replies"))?;
     // A STOP without its id still counts.
     let id = mapping.id.as_ref().and_then(|name| text_at(&callback.fields, name)).filter(|id| !id.is_empty());
@@ -124,9 +128,9 @@ impl Callback {
         request: &HttpRequest,
         core: &Core,
         caller: &Caller,
+        named: String,
         payload: web::Payload,
     ) -> Result<Callback, Problem> {
-        let named = request::path_id(request, 3, "the channel's id")?;
         // A GET that changes something: a link, an image or a link checker must not cause it.
         if request.headers().contains_key("sec-fetch-site") || request.extensions().contains::<HeadRequest>()
         {

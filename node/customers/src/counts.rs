@@ -1,7 +1,7 @@
 //! Exact counts of a segment, as partitioned scans.
 
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use engine::customer::Customer;
 use engine::decision::segment::{is_hidden, is_in};
 use node_api::count::{CountAnswer, CountBody};
@@ -10,12 +10,16 @@ use node_runtime::jobs::JobResult;
 use node_runtime::random::random;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
 use node_web::scan::{self, NewScan, Part, Scan, ScanKind, Sums, read_segment};
-use node_web::{Core, reply, request};
+use node_web::{Core, path_parameter};
 use playbook::{Name, Playbook, Rule, Timestamp};
 use serde::Deserialize;
 use serde_json::json;
 use std::sync::Arc;
+
+path_parameter!(CountPath, "id", "the count's id");
 
 pub(crate) const KIND: ScanKind = ScanKind {
     name: "count",
@@ -35,9 +39,9 @@ const HIDDEN: &str = "hidden";
 pub async fn begin(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let mut body: CountBody = request::read_object(&request, payload, &core).await?;
+    body: Body<CountBody>,
+) -> ApiResult<CountAnswer> {
+    let mut body = body.read(&core).await?;
     body.check()?;
     let active = core.node.require_playbook()?;
     let rule = body.segment.as_deref().map(|text| read_segment(text, &active)).transpose()?;
@@ -65,14 +69,17 @@ pub async fn begin(
 ///
 /// # Errors
 /// 404 `unknown_job`, 403 `forbidden`, 422 `bad_segment` if the playbook has lost a tag of the rule, those of the store.
-pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let id = request::path_id(&request, 3, "the count's id")?;
+pub async fn show(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    CountPath(id): CountPath,
+) -> ApiResult<CountAnswer> {
     let scan = scan::get(&core, &id).await?.filter(|scan| scan.kind == KIND.name);
     answer(&request, &core, &scan.ok_or_else(|| scan::unknown(&id))?)
 }
 
 /// Masked for this caller, who need not be the one who started it.
-fn answer(request: &HttpRequest, core: &Core, scan: &Scan) -> Result<HttpResponse, Problem> {
+fn answer(request: &HttpRequest, core: &Core, scan: &Scan) -> ApiResult<CountAnswer> {
     let active = core.node.require_playbook()?;
     let rule = scan.params["segment"].as_str().map(|text| read_segment(text, &active)).transpose()?;
     let rounding = TagMask::of_request(request, core).count(request, rule.as_ref(), None)?;

@@ -1,6 +1,6 @@
 //! A customer's data: the 360-degree view, consents, tags, overrides, journeys.
 
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::web;
 use bytes::Bytes;
 use engine::command::tags::{PatchOutcome, TagPatch};
 use engine::command::{Command, Reply};
@@ -12,6 +12,7 @@ use node_api::journey::{JourneyMoveBody, MoveJourneyAnswer};
 use node_api::overrides::{OverrideBody, OverrideChangeAnswer, OverrideQuery};
 use node_api::understood::UnderstoodWord;
 use node_runtime::routing::Priority;
+use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::admission::require;
@@ -19,9 +20,8 @@ use node_web::customer::RecordedConsents;
 use node_web::customer::{load_customer, load_view, record_consents};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
-use node_web::reply;
-use node_web::reply::Origin;
-use node_web::{Core, request};
+use node_web::reply::{self, ApiResult, Origin};
+use node_web::request::{self, Body};
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::customer_id::CustomerId;
 use playbook::{Name, Playbook};
@@ -31,20 +31,14 @@ use std::collections::BTreeSet;
 const CONSENTS_MAX: usize = 1000;
 
 /// `GET /v1/customers/{id}`
-pub async fn show(
-    request: HttpRequest,
-    core: web::Data<Core>,
-    caller: Caller,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
+pub async fn show(core: web::Data<Core>, caller: Caller, customer: CustomerId) -> ApiResult<CustomerAnswer> {
     let (origin, view) = load_view(&core, &customer).await?;
     let mask = TagMask::of(caller, core.node.playbook().map(|active| active.playbook));
     Ok(reply::customer_json(origin, &mask.apply(CustomerAnswer::of(&view, origin.revision()))))
 }
 
 /// `GET /v1/customers/{id}/consents`
-pub async fn consents(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
+pub async fn consents(core: web::Data<Core>, customer: CustomerId) -> ApiResult<ConsentsAnswer> {
     let (origin, view) = load_view(&core, &customer).await?;
     let (stored, now) = (load_customer(&core, &view.customer).await?, (core.clock)());
     let permitted = |playbook: &Playbook| {
@@ -72,13 +66,12 @@ pub async fn consents(request: HttpRequest, core: web::Data<Core>) -> Result<Htt
 /// # Errors
 /// 400 `bad_consents`, those of the request and the call, and a refusal of the customer's.
 pub async fn put_consents(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
-    let body = request::read_body(&request, &core, payload, core.options.body_bytes_max).await?;
+    customer: CustomerId,
+    body: Body<Vec<ConsentBody>>,
+) -> ApiResult<PutConsentsAnswer> {
+    let body = body.bytes(&core).await?;
     let read = |body: &Bytes| request::parse_list::<ConsentBody>(body, CONSENTS_MAX);
     let notes = request::read_apart(&core, body, read).await?.filter(|notes| !notes.is_empty());
     let Some(notes) = notes else {
@@ -120,13 +113,12 @@ pub async fn put_consents(
 /// # Errors
 /// 400 `bad_text`, those of the request and the call, and a refusal of the customer's.
 pub async fn put_override(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
-    let body: OverrideBody = request::read_object(&request, payload, &core).await?;
+    customer: CustomerId,
+    body: Body<OverrideBody>,
+) -> ApiResult<OverrideChangeAnswer> {
+    let body = body.read(&core).await?;
     let mut wanted = body.into_override((core.clock)())?;
     // A desk's tool has one token for all of its agents, so the name that it sends is kept, behind the token's.
     if caller.token().is_some() && *wanted.by != *caller.name() {
@@ -138,11 +130,10 @@ pub async fn put_override(
 
 /// `DELETE /v1/customers/{id}/overrides`
 pub async fn remove_override(
-    request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<OverrideQuery>,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
+    customer: CustomerId,
+) -> ApiResult<OverrideChangeAnswer> {
     let Some(offer) = query.into_inner().offer else {
         return Err(Problem::bad("bad_query", "offer is missing: name the offer whose override is to end"));
     };
@@ -153,7 +144,7 @@ async fn change_override(
     core: &Core,
     customer: &CustomerId,
     command: Command,
-) -> Result<HttpResponse, Problem> {
+) -> ApiResult<OverrideChangeAnswer> {
     let answer = core.router.call(customer, command, Priority::Care).await?;
     let origin = Origin::from(&answer);
     match answer.reply {
@@ -168,12 +159,11 @@ async fn change_override(
 /// # Errors
 /// Those of the request and the call, and a refusal of the customer's.
 pub async fn patch_tags(
-    request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
-    let patch: TagsPatch = request::read_object(&request, payload, &core).await?;
+    customer: CustomerId,
+    body: Body<TagsPatch>,
+) -> ApiResult<TagsAnswer> {
+    let patch = body.read(&core).await?;
     let patch = patch.into_patch()?;
     let (origin, outcome) = patch_customer_tags(&core, &customer, patch).await?;
     Ok(reply::customer_json(origin, &TagsAnswer::from(outcome)))
@@ -202,12 +192,11 @@ pub async fn patch_customer_tags(
 /// # Errors
 /// Those of the request, the call, and a refusal of the customer's: `unknown_journey`, `unknown_step`.
 pub async fn move_journey(
-    request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
-    let body: JourneyMoveBody = request::read_object(&request, payload, &core).await?;
+    customer: CustomerId,
+    body: Body<JourneyMoveBody>,
+) -> ApiResult<MoveJourneyAnswer> {
+    let body = body.read(&core).await?;
     let wanted = body.into_move()?;
     let command = Command::MoveJourney(Box::new(wanted));
     let answer = core.router.call(&customer, command, Priority::Event).await?;

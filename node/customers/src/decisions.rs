@@ -4,7 +4,7 @@ use crate::fallback::{check_remembered, decide_or_fall_back};
 use crate::looks::look;
 use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderValue;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use engine::command::answer_time::Presentation;
 use engine::command::external_contact::ExternalContact;
 use engine::command::orders::OrderReceipt;
@@ -26,8 +26,9 @@ use node_web::customer_rows::CustomerRows;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::own_channels::check_report;
-use node_web::reply::Origin;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult, JsonResponse, Origin};
+use node_web::request::{self, Body};
+use node_web::{Core, path_parameter};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::question::DecisionRequest;
 use playbook::base::spelling::is_same_word;
@@ -35,6 +36,8 @@ use playbook::vouchers::pool_of;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
+
+path_parameter!(ContactPath, "contact_id", "contact_id");
 
 /// The channel whose questions are served before all others: an agent talks to the customer.
 const CARE_CHANNEL: &str = "desk";
@@ -49,10 +52,10 @@ pub async fn decide(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
-    let mut question: DecisionQuestion = request::read_object(&request, payload, &core).await?;
+    customer: CustomerId,
+    body: Body<DecisionQuestion>,
+) -> ApiResult<DecisionAnswer> {
+    let mut question = body.read(&core).await?;
     if question.request_id.is_none() && question.look != Some(true) {
         question.request_id = request::idempotency_key(&request);
     }
@@ -83,13 +86,13 @@ pub struct DecisionReply {
 
 impl DecisionReply {
     /// The answer to the caller.
-    pub fn response(&self, core: &Core, mask: &TagMask) -> HttpResponse {
+    pub fn response(&self, core: &Core, mask: &TagMask) -> JsonResponse<DecisionAnswer> {
         let understood = self.understood.clone();
         let answer = with_titles(core, mask.decision(DecisionAnswer::of(&self.customer, &self.decision)));
         let answer = DecisionAnswer { understood, ..answer };
         let mut response = reply::customer_json(self.origin, &answer);
         if self.is_repeated {
-            response.headers_mut().insert(reply::REPEATED, HeaderValue::from_static("true"));
+            response.http.headers_mut().insert(reply::REPEATED, HeaderValue::from_static("true"));
         }
         response
     }
@@ -220,12 +223,11 @@ async fn logged_decision(
 /// # Errors
 /// Those of the request, the call, and a refusal of the customer's.
 pub async fn note_contact(
-    request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
-    let report: ContactReport = request::read_object(&request, payload, &core).await?;
+    customer: CustomerId,
+    body: Body<ContactReport>,
+) -> ApiResult<NoteContactAnswer> {
+    let report = body.read(&core).await?;
     let contact = report.into_contact()?;
     let active = core.node.playbook();
     let understood = active
@@ -260,9 +262,11 @@ pub async fn note_external(
 /// # Errors
 /// Those of the call, and a refusal of the customer's: `unknown_message`, `may_have_been_sent`, what speaks
 /// against it.
-pub async fn retry(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
-    let contact_id = request::path_id(&request, 5, "contact_id")?;
+pub async fn retry(
+    core: web::Data<Core>,
+    customer: CustomerId,
+    ContactPath(contact_id): ContactPath,
+) -> ApiResult<ResendAnswer> {
     let answer = core.router.call(&customer, Command::SendAnew(contact_id), Priority::Event).await?;
     let origin = (&answer).into();
     match answer.reply {
@@ -277,12 +281,11 @@ pub async fn retry(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRe
 /// # Errors
 /// Those of the call, and a refusal of the customer's: `unknown_contact`.
 pub async fn clearance(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
-    let contact_id = request::path_id(&request, 5, "contact_id")?;
+    customer: CustomerId,
+    ContactPath(contact_id): ContactPath,
+) -> ApiResult<ClearanceAnswer> {
     check_report(&core, &caller, &customer, Some(&contact_id), None).await?;
     let command = Command::Clearance(contact_id.clone());
     let answer = core.router.call(&customer, command, Priority::Event).await?;

@@ -2,14 +2,15 @@
 
 use crate::identity::ids_of;
 use crate::search::is_customer;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::web;
 use node_api::identity::{ErasureRequest, ErasureRequestsAnswer};
 use node_api::time::Time;
+use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::customer::load_view;
 use node_web::error::Problem;
 use node_web::personal_rows::{RowWrites, decode, digest, encode, shared, with_prefix};
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
 use playbook::base::customer_id::CustomerId;
 use serde_json::{Value as Json, json};
 use storage::Row;
@@ -20,11 +21,10 @@ const LISTED_MAX: usize = 1_000;
 
 /// `POST /v1/customers/{id}/erasure-request`. A repeated request keeps the first one's time, from which legal deadlines count.
 pub async fn add(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-) -> Result<HttpResponse, Problem> {
-    let named = request::customer_id(&request)?;
+    named: CustomerId,
+) -> ApiResult<ErasureRequestsAnswer> {
     let (_, view) = load_view(&core, &named).await?;
     if !is_customer(&view) {
         return Err(Problem::missing("unknown_customer", "no customer has this id"));
@@ -41,13 +41,13 @@ pub async fn add(
 }
 
 /// `GET /v1/customers/{id}/erasure-request`
-pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    Ok(reply::json(&answer(&rows_of(&request, &core).await?)?))
+pub async fn show(core: web::Data<Core>, customer: CustomerId) -> ApiResult<ErasureRequestsAnswer> {
+    Ok(reply::json(&answer(&rows_of(&core, &customer).await?)?))
 }
 
 /// `DELETE /v1/customers/{id}/erasure-request`
-pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    for row in rows_of(&request, &core).await? {
+pub async fn remove(core: web::Data<Core>, customer: CustomerId) -> ApiResult<ErasureRequestsAnswer> {
+    for row in rows_of(&core, &customer).await? {
         let (open, mut writes) = (decode::<ErasureRequest>(&row)?, RowWrites::new(&core, row.version));
         writes.put_shared(CustomerId::new(&open.customer).as_slice(), PARTITION, &row.key, Vec::new());
         writes.commit().await?;
@@ -56,7 +56,7 @@ pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpR
 }
 
 /// `GET /v1/erasure-requests`
-pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+pub async fn list(core: web::Data<Core>) -> ApiResult<ErasureRequestsAnswer> {
     Ok(reply::json(&answer(&with_prefix(&core, PARTITION, "", LISTED_MAX).await?)?))
 }
 
@@ -64,10 +64,9 @@ pub async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Problem> {
     Ok(json!(answer(&shared(core, ids, PARTITION).await?)?.requests))
 }
 
-async fn rows_of(request: &HttpRequest, core: &Core) -> Result<Vec<Row>, Problem> {
-    let named = request::customer_id(request)?;
-    let (_, view) = load_view(core, &named).await?;
-    Ok(shared(core, &ids_of(&named, &view), PARTITION).await?)
+async fn rows_of(core: &Core, named: &CustomerId) -> Result<Vec<Row>, Problem> {
+    let (_, view) = load_view(core, named).await?;
+    Ok(shared(core, &ids_of(named, &view), PARTITION).await?)
 }
 
 fn answer(rows: &[Row]) -> Result<ErasureRequestsAnswer, Problem> {

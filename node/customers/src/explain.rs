@@ -5,7 +5,7 @@
 
 use crate::history::explain_logged;
 use crate::scans::waiting_answer;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use engine::customer::Customer;
 use engine::customer::contact_history::{Contact, MESSAGE};
 use engine::customer::trace::{TraceStep, read_row_with_steps};
@@ -21,10 +21,13 @@ use node_web::customer::load_view;
 use node_web::customer_rows::{CustomerRows, first_page};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::{Core, path_parameter};
 use playbook::base::customer_id::CustomerId;
 use playbook::{Name, Timestamp};
 use storage::Page;
+
+path_parameter!(IdPath, "what", "the id to be explained");
 
 /// What is known of a contact.
 struct FoundContact {
@@ -37,9 +40,9 @@ pub async fn explain(
     request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<OfferQuery>,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
-    let id = request::path_id(&request, 5, "the id to be explained")?;
+    customer: CustomerId,
+    IdPath(id): IdPath,
+) -> ApiResult<TraceAnswer> {
     let (origin, view) = load_view(&core, &customer).await?;
     let rows = CustomerRows::of_customer(&view);
     let customer = load_customer(&core, &view.customer).await?;

@@ -5,7 +5,7 @@
 
 use crate::history::contact_answer;
 use crate::identity::ids_of;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpResponse, web};
 use bytes::Bytes;
 use engine::command::export::KeptState;
 use engine::command::{Command, Reply};
@@ -20,13 +20,13 @@ use node_api::plan::LedgerEntryAnswer;
 use node_api::time::Time;
 use node_api::value;
 use node_runtime::routing::Priority;
+use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::customer_rows::{CustomerRows, RowPage, first_page, key};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::reply;
 use node_web::reply::Origin;
-use node_web::{Core, request};
 use playbook::base::customer_id::CustomerId;
 use serde::Serialize;
 use storage::{DecisionRow, FactPlace, Page};
@@ -36,11 +36,10 @@ const TURNS_AT_ONCE: usize = 100;
 
 /// `GET /v1/customers/{id}/export`
 pub async fn export(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
+    customer: CustomerId,
 ) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
     let answer = core.router.call(&customer, Command::Export, Priority::Care).await?;
     let origin = Origin::from(&answer);
     let export = match answer.reply {

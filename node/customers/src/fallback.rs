@@ -7,16 +7,17 @@
 use crate::decisions::{DecisionReply, take_decision, understood_words, with_titles};
 use crate::metrics;
 use actix_web::http::StatusCode;
-use actix_web::{HttpResponse, rt, web};
+use actix_web::{rt, web};
 use engine::command::Command;
 use engine::command::look::LOOK_ID_PREFIX;
 use engine::command::respond::Response;
 use engine::decision::fallback::FALLBACK_ID_PREFIX;
 use node_api::decision::DecisionAnswer;
 use node_runtime::routing::Priority;
+use node_web::Core;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
-use node_web::{Core, reply};
+use node_web::reply::{self, ApiResult};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::question::DecisionRequest;
 use playbook::base::response::ResponseKind;
@@ -38,7 +39,7 @@ pub async fn decide_or_fall_back(
     mask: &TagMask,
     customer: &CustomerId,
     question: DecisionRequest,
-) -> Result<HttpResponse, Problem> {
+) -> ApiResult<DecisionAnswer> {
     let deadline = Duration::from_millis(core.options.deadline_ms);
     let until = Instant::now() + deadline;
     let (heard, answer) = oneshot::channel();

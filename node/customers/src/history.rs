@@ -1,7 +1,7 @@
 //! A customer's past: contacts, decisions, and why a decision was taken.
 
 use crate::decisions::{find_decision, with_titles};
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use actors::serving::evidence::evidence_table;
 use engine::command::view::CustomerView;
 use engine::customer::trace::view_of_row;
@@ -20,19 +20,21 @@ use node_web::customer::load_view;
 use node_web::customer_rows::CustomerRows;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::{Core, path_parameter};
 use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
 use std::sync::Arc;
 use storage::{ContactRow, DecisionRow};
 
+path_parameter!(DecisionPath, "decision_id", "decision_id");
+
 /// `GET /v1/customers/{id}/contacts`
 pub async fn contacts(
-    request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<PageQuery>,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
+    customer: CustomerId,
+) -> ApiResult<ContactsPage> {
     let page = query.page()?;
     let (origin, view) = load_view(&core, &customer).await?;
     let found = CustomerRows::of_customer(&view).contacts(&*core.store, &page).await?;
@@ -46,8 +48,8 @@ pub async fn decisions(
     request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<PageQuery>,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
+    customer: CustomerId,
+) -> ApiResult<DecisionsPage> {
     let page = query.page()?;
     let (origin, view) = load_view(&core, &customer).await?;
     let found = CustomerRows::of_customer(&view).decisions(&*core.store, &page).await?;
@@ -65,9 +67,9 @@ pub async fn explain(
     request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<OfferQuery>,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
-    let decision_id = request::path_id(&request, 5, "decision_id")?;
+    customer: CustomerId,
+    DecisionPath(decision_id): DecisionPath,
+) -> ApiResult<ExplanationAnswer> {
     let (origin, view) = load_view(&core, &customer).await?;
     let (customer, logged) = find_decision(&core, &CustomerRows::of_customer(&view), &decision_id).await?;
     let mask = TagMask::of_request(&request, &core);

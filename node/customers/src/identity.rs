@@ -1,6 +1,6 @@
 //! The identity of a customer: aliases, merging two customers and undoing it, and erasure under all ids.
 
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::web;
 use actors::serving::error::TurnError;
 use actors::serving::identity::{Aliased, IdentityChange, MergeOutcome};
 use bytes::Bytes;
@@ -13,9 +13,10 @@ use node_runtime::routing::Priority;
 use node_runtime::routing::router::AdmittedCall;
 use node_web::customer::load_view;
 use node_web::error::Problem;
-use node_web::reply;
-use node_web::reply::Origin;
-use node_web::{Core, journal, personal_rows, request};
+use node_web::extract::AliasPath;
+use node_web::reply::{self, ApiResult, JsonResponse, Origin};
+use node_web::request::{self, Body};
+use node_web::{Core, journal, personal_rows};
 use playbook::base::customer_id::CustomerId;
 use playbook::{Name, Timestamp};
 
@@ -24,12 +25,12 @@ use playbook::{Name, Timestamp};
 /// # Errors
 /// 400 `bad_alias`, those of the request and the call, and a refusal of either entry's.
 pub async fn add_alias(
-    request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let (customer, alias) = (request::customer_id(&request)?, request::alias_id(&request)?);
-    let body = request::read_body(&request, &core, payload, core.options.body_bytes_max).await?;
+    customer: CustomerId,
+    AliasPath(alias): AliasPath,
+    body: Body<AliasBody>,
+) -> ApiResult<AliasAnswer> {
+    let body = body.bytes(&core).await?;
     let read = |body: &Bytes| match body.is_empty() {
         true => Ok(AliasBody::default()),
         false => request::parse_object(body),
@@ -43,16 +44,22 @@ pub async fn add_alias(
 }
 
 /// `DELETE /v1/customers/{id}/aliases/{alias}`
-pub async fn remove_alias(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let (customer, alias) = (request::customer_id(&request)?, request::alias_id(&request)?);
+pub async fn remove_alias(
+    core: web::Data<Core>,
+    customer: CustomerId,
+    AliasPath(alias): AliasPath,
+) -> ApiResult<AliasAnswer> {
     let admitted = core.router.admit(Priority::Event)?;
     let removed = end_alias(&core, &admitted, &customer, &alias, None).await??;
     Ok(alias_answer(&removed, &alias))
 }
 
 /// `POST /v1/customers/{id}/aliases/{alias}/retire`
-pub async fn retire_alias(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let (customer, alias) = (request::customer_id(&request)?, request::alias_id(&request)?);
+pub async fn retire_alias(
+    core: web::Data<Core>,
+    customer: CustomerId,
+    AliasPath(alias): AliasPath,
+) -> ApiResult<AliasAnswer> {
     let admitted = core.router.admit(Priority::Event)?;
     // Whoever asks means the link that there is now, whatever the nodes' clocks say.
     let at = Timestamp::MAX;
@@ -97,7 +104,7 @@ async fn hand_over(core: &Core, ids: [CustomerId; 2]) -> Result<(), Problem> {
     Ok(personal_rows::erase(core, &ids[..1]).await?)
 }
 
-fn alias_answer(aliased: &Aliased, alias: &CustomerId) -> HttpResponse {
+fn alias_answer(aliased: &Aliased, alias: &CustomerId) -> JsonResponse<AliasAnswer> {
     let answer = AliasAnswer {
         customer: aliased.answer.customer.as_str().to_owned(),
         alias: alias.as_str().to_owned(),
@@ -111,12 +118,11 @@ fn alias_answer(aliased: &Aliased, alias: &CustomerId) -> HttpResponse {
 /// # Errors
 /// 400 `bad_request`, those of the request and the call, and a refusal of either customer's.
 pub async fn merge(
-    request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
-    let body: MergeBody = request::read_object(&request, payload, &core).await?;
+    customer: CustomerId,
+    body: Body<MergeBody>,
+) -> ApiResult<MergeAnswer> {
+    let body = body.read(&core).await?;
     let (from, merge_id) = body.into_merge()?;
     let admitted = core.router.admit(Priority::Event)?;
     let (customer, from) = (admitted.find_id(&customer).await?, admitted.find_id(&from).await?);
@@ -126,12 +132,11 @@ pub async fn merge(
 
 /// `POST /v1/customers/{id}/unmerge`
 pub async fn unmerge(
-    request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
-    let body: UnmergeBody = request::read_object(&request, payload, &core).await?;
+    customer: CustomerId,
+    body: Body<UnmergeBody>,
+) -> ApiResult<MergeAnswer> {
+    let body = body.read(&core).await?;
     let merge_id = body.into_merge_id()?;
     let admitted = core.router.admit(Priority::Event)?;
     let customer = admitted.find_id(&customer).await?;
@@ -139,7 +144,7 @@ pub async fn unmerge(
     Ok(merge_answer(&unmerged, merge_id))
 }
 
-fn merge_answer(outcome: &MergeOutcome, merge_id: Name) -> HttpResponse {
+fn merge_answer(outcome: &MergeOutcome, merge_id: Name) -> JsonResponse<MergeAnswer> {
     let answer = MergeAnswer {
         customer: outcome.answer.customer.as_str().to_owned(),
         from: outcome.from.as_str().to_owned(),
@@ -153,8 +158,7 @@ fn merge_answer(outcome: &MergeOutcome, merge_id: Name) -> HttpResponse {
 ///
 /// # Errors
 /// Those of the call, and 500 when a file can't be written.
-pub async fn erase(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
+pub async fn erase(core: web::Data<Core>, customer: CustomerId) -> ApiResult<ReceiptAnswer> {
     let (origin, receipt) = erase_customer(&core, &customer).await?;
     Ok(reply::customer_json(origin, &ReceiptAnswer::from(receipt)))
 }

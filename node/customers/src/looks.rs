@@ -5,7 +5,7 @@
 
 use crate::decisions::{understood_words, with_titles};
 use crate::history::explain_logged;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use actors::serving::error::TurnError;
 use bytes::Bytes;
 use engine::command::entry::StoredEntry;
@@ -22,6 +22,7 @@ use node_playbooks::Playbooks;
 use node_playbooks::draft_use;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::Priority;
+use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::admission::require;
@@ -29,8 +30,8 @@ use node_web::customer::load_view;
 use node_web::customer_rows::key;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
-use node_web::reply::Origin;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult, Origin};
+use node_web::request::{self, Body};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::question::DecisionRequest;
 use playbook::{Playbook, Timestamp};
@@ -51,7 +52,7 @@ pub async fn look(
     mask: &TagMask,
     customer: &CustomerId,
     question: DecisionRequest,
-) -> Result<HttpResponse, Problem> {
+) -> ApiResult<DecisionAnswer> {
     let understood = understood_words(core, &question);
     let (origin, customer, looked) = look_in_turn(core, customer, question).await?;
     let answer =
@@ -69,15 +70,15 @@ pub async fn look_and_explain(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
+    customer: CustomerId,
+    body: Body<LookQuestion>,
+) -> ApiResult<ExplanationAnswer> {
     let read = |body: &Bytes| {
         let asked: LookQuestion = request::parse_object(body)?;
         let bytes = asked.files.iter().flatten().map(|file| file.text.len()).sum();
         Ok((asked, bytes))
     };
-    let asked = request::read_playbook(&request, &core, payload, read).await?;
+    let asked = body.read_playbook(&core, read).await?;
     let question = asked.to_request()?;
     let offer = asked.offer.map(|offer| offer.to_string());
     let mask = TagMask::of_request(&request, &core);

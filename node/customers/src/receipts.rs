@@ -6,18 +6,20 @@ use crate::callbacks::receipt;
 use crate::decisions::{record_response, wait_for_code};
 use crate::replies::required_address;
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use engine::command::respond::{Response, ResponseOutcome};
 use engine::command::view::CustomerView;
 use engine::customer::contact_history::ContactView;
 use node_api::response::{ResponseAnswer, ResponseReport, ResponseWord};
 use node_delivery::addresses::{Addresses, Cause};
 use node_runtime::routing::Priority;
+use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::admission::{note_change, require_channel};
 use node_web::customer::{load_view, record_consents};
 use node_web::error::Problem;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::request::{self, Body};
 use playbook::Playbook;
 use playbook::base::consent::{ANY_CHANNEL, ConsentRecord};
 use playbook::base::customer_id::CustomerId;
@@ -28,10 +30,10 @@ pub async fn post_for_customer(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
-    let report = read_report(&request, payload, &core).await?;
+    customer: CustomerId,
+    body: Body<ResponseReport>,
+) -> ApiResult<ResponseAnswer> {
+    let report = read_report(&request, body, &core).await?;
     let response = report.clone().into_response()?;
     note_change(&request, None, Some(response.kind.word().to_owned()));
     if report.address.is_some() || cause_of(&report).is_some() {
@@ -49,9 +51,9 @@ pub async fn post_by_address(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let report = read_report(&request, payload, &core).await?;
+    body: Body<ResponseReport>,
+) -> ApiResult<ResponseAnswer> {
+    let report = read_report(&request, body, &core).await?;
     required_address(report.address.as_deref(), &core.node.require_playbook()?.playbook)?;
     note_change(&request, None, Some(report.clone().into_response()?.kind.word().to_owned()));
     Ok(reply::json(&receipt(&core, &caller, None, report).await?))
@@ -172,10 +174,10 @@ fn find_contact<'a>(
 
 async fn read_report(
     request: &HttpRequest,
-    payload: web::Payload,
+    body: Body<ResponseReport>,
     core: &Core,
 ) -> Result<ResponseReport, Problem> {
-    let mut report: ResponseReport = request::read_object(request, payload, core).await?;
+    let mut report = body.read(core).await?;
     report.response_id = report.response_id.take().or_else(|| request::idempotency_key(request));
     Ok(report)
 }

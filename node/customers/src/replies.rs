@@ -2,7 +2,7 @@
 //!
 //! A STOP from an address that belongs to no customer puts it on the built-in blocklist: it may be in somebody's tag.
 
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::web;
 use actors::serving::address_book::AddressBook;
 use engine::command::text_reply::{TextOutcome, TextReply};
 use engine::command::{Command, Reply};
@@ -10,12 +10,13 @@ use node_api::limits::check_name;
 use node_api::text_reply::{ReplyAnswer, ReplyReport};
 use node_delivery::addresses::{Addresses, Cause};
 use node_runtime::routing::Priority;
+use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::admission::require_channel;
 use node_web::customer::load_view;
 use node_web::error::Problem;
-use node_web::reply::Origin;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult, JsonResponse, Origin};
+use node_web::request::Body;
 use playbook::Playbook;
 use playbook::addresses::ADDRESS_BYTES_MAX;
 use playbook::base::customer_id::CustomerId;
@@ -23,13 +24,12 @@ use playbook::replies::Meaning;
 
 /// `POST /v1/customers/{id}/replies`. An id that is no customer's, but an address, is taken as that.
 pub async fn post_for_customer(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let customer = request::customer_id(&request)?;
-    let report: ReplyReport = request::read_object(&request, payload, &core).await?;
+    customer: CustomerId,
+    body: Body<ReplyReport>,
+) -> ApiResult<ReplyAnswer> {
+    let report = body.read(&core).await?;
     if report.address.is_some() {
         return Err(Problem::bad(
             "bad_request",
@@ -51,12 +51,11 @@ pub async fn post_for_customer(
 
 /// `POST /v1/replies`
 pub async fn post_by_address(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let report: ReplyReport = request::read_object(&request, payload, &core).await?;
+    body: Body<ReplyReport>,
+) -> ApiResult<ReplyAnswer> {
+    let report = body.read(&core).await?;
     let playbook = core.node.require_playbook()?.playbook;
     let (address, text) = (required_address(report.address.as_deref(), &playbook)?, report.into_text()?);
     require_channel(&caller, &text.channel)?;
@@ -133,6 +132,6 @@ async fn hear(core: &Core, customer: &CustomerId, text: TextReply) -> Result<(Or
     }
 }
 
-fn answer(origin: Option<Origin>, body: &ReplyAnswer) -> HttpResponse {
+fn answer(origin: Option<Origin>, body: &ReplyAnswer) -> JsonResponse<ReplyAnswer> {
     origin.map_or_else(|| reply::json(body), |origin| reply::customer_json(origin, body))
 }

@@ -7,7 +7,7 @@
 use crate::counts::Segment;
 use crate::message_index::{Index, IndexPage};
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use engine::command::waiting::{KeptBack, PendingDispatch, WaitReason};
 use engine::customer::Customer;
 use engine::decision::holds::holds_on;
@@ -21,12 +21,13 @@ use node_api::time::Time;
 use node_api::waiting::{WaitingDispatch, WaitingPage, WaitingQuery};
 use node_delivery::gateway::Gateway;
 use node_delivery::gateway::health::GatewayStatus;
+use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
+use node_web::reply::{self, ApiResult};
 use node_web::scan::{read_segment, scan_page};
-use node_web::{Core, reply};
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
 use std::collections::BTreeMap;
@@ -42,7 +43,7 @@ pub async fn segment(
     core: web::Data<Core>,
     query: web::Query<SegmentQuery>,
     caller: Caller,
-) -> Result<HttpResponse, Problem> {
+) -> ApiResult<SegmentPage> {
     let query = query.into_inner();
     let active = core.node.require_playbook()?;
     let rule = match &query.segment {
@@ -75,10 +76,7 @@ pub async fn segment(
 
 /// `GET /v1/engaged`: until when our own contacts keep customers engaged, for the campaign tool that leaves
 /// them alone.
-pub async fn engaged(
-    core: web::Data<Core>,
-    query: web::Query<EngagedQuery>,
-) -> Result<HttpResponse, Problem> {
+pub async fn engaged(core: web::Data<Core>, query: web::Query<EngagedQuery>) -> ApiResult<EngagedPage> {
     let active = core.node.require_playbook()?;
     let (now, playbook) = ((core.clock)(), Arc::clone(&active.playbook));
     let found = scan_page(&core, query.page()?, move |customer: Customer| {
@@ -90,10 +88,7 @@ pub async fn engaged(
 }
 
 /// `GET /v1/customers/duplicates`: how the ids of customers are spelled, so that the caller finds those who are one person.
-pub async fn duplicates(
-    core: web::Data<Core>,
-    query: web::Query<EngagedQuery>,
-) -> Result<HttpResponse, Problem> {
+pub async fn duplicates(core: web::Data<Core>, query: web::Query<EngagedQuery>) -> ApiResult<SpellingsPage> {
     let page = query.page()?;
     let playbook = Arc::clone(&core.node.require_playbook()?.playbook);
     if playbook.aliases.is_empty() {
@@ -110,7 +105,7 @@ pub async fn duplicates(
 }
 
 /// `GET /v1/unsent`: messages that were given up and why, of all customers.
-pub async fn unsent(core: web::Data<Core>, query: web::Query<EngagedQuery>) -> Result<HttpResponse, Problem> {
+pub async fn unsent(core: web::Data<Core>, query: web::Query<EngagedQuery>) -> ApiResult<UnsentPage> {
     let page = IndexPage::of(Index::Unsent, query.limit, query.cursor.as_ref())?;
     let found = page.read(&core, move |customer: Customer| {
         let of_customer =
@@ -126,10 +121,7 @@ pub async fn unsent(core: web::Data<Core>, query: web::Query<EngagedQuery>) -> R
 ///
 /// # Errors
 /// As [`segment`]; 400 `bad_query` for a channel that sends nothing.
-pub async fn waiting(
-    core: web::Data<Core>,
-    query: web::Query<WaitingQuery>,
-) -> Result<HttpResponse, Problem> {
+pub async fn waiting(core: web::Data<Core>, query: web::Query<WaitingQuery>) -> ApiResult<WaitingPage> {
     let query = query.into_inner();
     let active = core.node.require_playbook()?;
     let (now, playbook) = ((core.clock)(), Arc::clone(&active.playbook));
@@ -188,7 +180,7 @@ pub async fn journey_positions(
     core: web::Data<Core>,
     query: web::Query<JourneyPositionsQuery>,
     caller: Caller,
-) -> Result<HttpResponse, Problem> {
+) -> ApiResult<JourneyPositionsPage> {
     let query = query.into_inner();
     let active = core.node.require_playbook()?;
     let known = active.playbook.journeys.get(&query.journey);

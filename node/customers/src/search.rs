@@ -2,20 +2,20 @@
 //!
 //! An address that is only the value of a tag is found once a message has been sent to it.
 
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::web;
 use actors::serving::address_book::AddressBook;
 use engine::command::view::CustomerView;
 use node_api::identity::MatchesAnswer;
 use node_delivery::addresses::Addresses;
+use node_web::Core;
 use node_web::customer::load_view;
 use node_web::error::Problem;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
 use playbook::addresses::AddressKind;
 use playbook::base::customer_id::CustomerId;
 
 /// `GET /v1/customers/{id}/matches`: the customer with this very id, or else those under its other spellings.
-pub async fn find(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let typed = request::customer_id(&request)?;
+pub async fn find(core: web::Data<Core>, typed: CustomerId) -> ApiResult<MatchesAnswer> {
     let mut customers = Vec::from_iter(known_id(&core, &typed).await?);
     if let Some(active) = core.node.playbook().filter(|_| customers.is_empty()) {
         let (address, kind) = active.playbook.normalize_address(typed.as_str());

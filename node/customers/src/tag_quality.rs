@@ -3,14 +3,16 @@
 //!
 //! Refused values are stored nowhere, so each node counts its own, and begins anew when it starts.
 
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::web;
 use engine::command::tags::declared_tag;
 use engine::customer::Customer;
 use node_api::scan::EngagedQuery;
 use node_api::tag_quality::{RefusedValuesBody, TagQualityAnswer, TagQualityPage};
+use node_web::Core;
 use node_web::error::Problem;
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
 use node_web::scan::scan_page;
-use node_web::{Core, reply, request};
 use playbook::{Name, Playbook, Tag, TagNumber};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -19,7 +21,7 @@ use std::sync::Arc;
 pub async fn tag_quality(
     core: web::Data<Core>,
     query: web::Query<EngagedQuery>,
-) -> Result<HttpResponse, Problem> {
+) -> ApiResult<TagQualityPage> {
     let query = query.into_inner();
     let active = core.node.require_playbook()?;
     let (now, playbook) = ((core.clock)(), Arc::clone(&active.playbook));
@@ -57,16 +59,12 @@ pub async fn tag_quality(
 ///
 /// # Errors
 /// Those of the request; 422 `unknown_tag`: nothing is counted then.
-pub async fn note_refused(
-    request: HttpRequest,
-    core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let body: RefusedValuesBody = request::read_object(&request, payload, &core).await?;
+pub async fn note_refused(core: web::Data<Core>, body: Body<RefusedValuesBody>) -> Result<(), Problem> {
+    let body = body.read(&core).await?;
     let playbook = core.node.require_playbook()?.playbook;
     body.values.keys().try_for_each(|tag| declared_tag(&playbook, tag).map(drop))?;
     body.values.iter().for_each(|(tag, count)| core.node.note_refused(tag, *count));
-    Ok(HttpResponse::NoContent().finish())
+    Ok(())
 }
 
 #[derive(Clone, Copy, Default)]

@@ -1,17 +1,17 @@
 //! `GET /v1/export/customers`: the tags and consents of all customers.
 
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use engine::customer::Customer;
 use node_api::consent::ConsentAnswer;
 use node_api::customer_export::{CustomerExportPage, CustomerExportQuery, ExportedCustomer};
 use node_api::scan::read_part_page;
 use node_api::time::Time;
 use node_api::value::to_json;
-use node_web::error::Problem;
+use node_web::Core;
 use node_web::journal::SubjectKey;
 use node_web::masks::TagMask;
+use node_web::reply::{self, ApiResult};
 use node_web::scan::scan_page;
-use node_web::{Core, reply};
 use playbook::Tag;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ pub async fn export_customers(
     request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<CustomerExportQuery>,
-) -> Result<HttpResponse, Problem> {
+) -> ApiResult<CustomerExportPage> {
     let page = read_part_page(query.limit, query.cursor.as_ref(), query.part, query.parts)?;
     let playbook = Arc::clone(&core.node.require_playbook()?.playbook);
     let mask = TagMask::of_request(&request, &core);

@@ -68,7 +68,7 @@ async fn decided_too_late(core: &web::Data<Core>, store: &Faulty, question: Deci
     let answer = decide_or_fall_back(core, &TagMask::of(Caller::Anybody, None), &customer, question)
         .await
         .expect("an answer");
-    let body = to_bytes(answer.into_body()).await.unwrap_or_else(|_| panic!("a body"));
+    let body = to_bytes(answer.http.into_body()).await.unwrap_or_else(|_| panic!("a body"));
     let answer: Json = serde_json::from_slice(&body).expect("JSON");
     assert_eq!(answer["basis"], "fallback", "{answer}");
     assert_eq!(answer["items"][0]["offer"], "bill-help", "{answer}");
