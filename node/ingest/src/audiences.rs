@@ -6,7 +6,7 @@
 use crate::batches::{self, CommandQueue};
 use crate::lines::group_by_customer;
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::web;
 use engine::command::audiences::{Membership, MembershipChange};
 use engine::command::{Command, Reply};
 use engine::customer::Customer;
@@ -17,13 +17,18 @@ use node_runtime::call_error::CallError;
 use node_runtime::jobs::JobResult;
 use node_runtime::store::kv::Document;
 use node_web::error::Problem;
+use node_web::reply::{self, ApiResult, JsonResponse};
+use node_web::request::Body;
 use node_web::scan::{self, NewScan, Part, Scan, ScanKind, Sums};
-use node_web::{Core, reply, request};
+use node_web::{Core, path_parameter};
 use playbook::Name;
 use playbook::audiences::{Audience, AudienceLabel};
 use playbook::base::customer_id::CustomerId;
 use serde_json::json;
 use std::collections::VecDeque;
+
+path_parameter!(AudiencePath, "id", "the audience's id");
+path_parameter!(LoadPath, "load", "the load");
 
 /// Removes the members whom a load did not name.
 pub const SWEEP: ScanKind = ScanKind {
@@ -40,7 +45,7 @@ const REMOVED: &str = "removed";
 const FIRST_LOAD: i64 = 1;
 
 /// `GET /v1/audiences`
-pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+pub async fn list(core: web::Data<Core>) -> ApiResult<AudiencesAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
     let answer = |(id, audience): (&Name, &Audience)| {
         let rule = match audience {
@@ -55,12 +60,12 @@ pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
 
 /// `POST /v1/audiences/{id}`
 pub async fn change(
-    request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let audience = list_of_path(&request, &core)?;
-    let body: AudienceChange = request::read_object(&request, payload, &core).await?;
+    AudiencePath(id): AudiencePath,
+    body: Body<AudienceChange>,
+) -> ApiResult<AudienceChangeAnswer> {
+    let audience = find_list(&id, &core)?;
+    let body = body.read(&core).await?;
     if body.add.is_empty() && body.remove.is_empty() {
         return Err(Problem::bad("bad_request", "add and remove are both empty; name a customer in one"));
     }
@@ -89,15 +94,22 @@ pub async fn change(
 }
 
 /// `POST /v1/audiences/{id}/loads`
-pub async fn begin_load(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let audience = list_of_path(&request, &core)?;
+pub async fn begin_load(
+    core: web::Data<Core>,
+    AudiencePath(id): AudiencePath,
+) -> ApiResult<AudienceLoadAnswer> {
+    let audience = find_list(&id, &core)?;
     let next = |load: &mut Option<i64>| Ok::<_, Problem>(*load.insert(load.unwrap_or(FIRST_LOAD) + 1));
     Ok(load_answer(last_load(&core, &audience).update_option(next).await?, None))
 }
 
 /// `POST /v1/audiences/{id}/loads/{load}/commit`. Safe to repeat.
-pub async fn commit_load(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let (audience, load, id) = load_of_path(&request, &core).await?;
+pub async fn commit_load(
+    core: web::Data<Core>,
+    AudiencePath(id): AudiencePath,
+    load: Result<LoadPath, Problem>,
+) -> ApiResult<AudienceLoadAnswer> {
+    let (audience, load, id) = find_load(&id, load, &core).await?;
     let params = json!([audience, load]);
     Ok(load_answer(
         load,
@@ -106,8 +118,12 @@ pub async fn commit_load(request: HttpRequest, core: web::Data<Core>) -> Result<
 }
 
 /// `GET /v1/audiences/{id}/loads/{load}`
-pub async fn show_load(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let (_, load, id) = load_of_path(&request, &core).await?;
+pub async fn show_load(
+    core: web::Data<Core>,
+    AudiencePath(id): AudiencePath,
+    load: Result<LoadPath, Problem>,
+) -> ApiResult<AudienceLoadAnswer> {
+    let (_, load, id) = find_load(&id, load, &core).await?;
     Ok(load_answer(load, scan::get(&core, &id).await?))
 }
 
@@ -185,9 +201,8 @@ impl CommandQueue for MemberQueue<'_> {
     }
 }
 
-fn list_of_path(request: &HttpRequest, core: &Core) -> Result<Name, Problem> {
-    let id = request::path_id(request, 3, "the audience's id")?;
-    let detail = match core.node.require_playbook()?.playbook.audiences.get(id.as_str()) {
+fn find_list(id: &str, core: &Core) -> Result<Name, Problem> {
+    let detail = match core.node.require_playbook()?.playbook.audiences.get(id) {
         Some(Audience::List(_)) => return Ok(id.into()),
         Some(Audience::Rule { .. }) => {
             format!("audience {id} is defined by a rule; only one with `list: true` has members to change")
@@ -200,9 +215,13 @@ fn list_of_path(request: &HttpRequest, core: &Core) -> Result<Name, Problem> {
 }
 
 /// The list, its newest load if that is the one named, and the id of that load's job.
-async fn load_of_path(request: &HttpRequest, core: &Core) -> Result<(Name, i64, String), Problem> {
-    let audience = list_of_path(request, core)?;
-    let load = request::path_id(request, 5, "the load")?.parse::<i64>();
+async fn find_load(
+    id: &str,
+    load: Result<LoadPath, Problem>,
+    core: &Core,
+) -> Result<(Name, i64, String), Problem> {
+    let audience = find_list(id, core)?;
+    let load = load?.0.parse::<i64>();
     let load = load.map_err(|_| {
         Problem::bad("bad_id", "the load must be the number that was returned when it was started")
     })?;
@@ -217,7 +236,7 @@ fn last_load<'a>(core: &'a Core, audience: &str) -> Document<'a, i64> {
     Document::new(&*core.store, &format!("audience {audience}"))
 }
 
-fn load_answer(load: i64, scan: Option<Scan>) -> HttpResponse {
+fn load_answer(load: i64, scan: Option<Scan>) -> JsonResponse<AudienceLoadAnswer> {
     let removed = scan.as_ref().and_then(|scan| scan.sums.get(REMOVED).copied()).unwrap_or(0);
     let (job, state) = scan.map(|scan| (scan.id, scan.state)).unzip();
     reply::json(&AudienceLoadAnswer { load, job, state, removed })

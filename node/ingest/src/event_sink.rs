@@ -33,7 +33,7 @@ pub async fn post(
     core: web::Data<Core>,
     caller: Caller,
     payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
+) -> Result<(), Problem> {
     let mode = ContentMode::of_standard(request.headers())?;
     let body = request::read_body(&request, &core, payload, core.options.body_bytes_max).await?;
     let event = match mode {
@@ -72,7 +72,7 @@ pub async fn post(
         Ok(_) => metrics::count_events(0, 1, 0),
         Err(_) => metrics::count_events(0, 0, 1),
     }
-    heard.map(|_| HttpResponse::NoContent().finish())
+    heard.map(|_| ())
 }
 
 /// Has one event heard: now, or before.
@@ -93,10 +93,10 @@ async fn hear(core: &Core, customer: &CustomerId, event: Event) -> Result<EventO
 }
 
 /// Whoever is asked to send a batch again sends all of it: what was heard before has no second effect.
-fn batch_answer(tally: EventTally) -> Result<HttpResponse, Problem> {
+fn batch_answer(tally: EventTally) -> Result<(), Problem> {
     match tally.first_failure {
         Some(error) => Err(error.into()),
-        None if tally.answer.rejected_count == 0 => Ok(HttpResponse::NoContent().finish()),
+        None if tally.answer.rejected_count == 0 => Ok(()),
         None => Err(Problem::refused_events(tally.answer)),
     }
 }

@@ -16,7 +16,7 @@ use crate::recent_events::RecentEvents;
 use crate::retirements::{RETIRED_EVENT, retire};
 use crate::sources::EventFate;
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use bytes::Bytes;
 use engine::command::event::{Event, EventOutcome};
 use engine::command::{Command, Reply};
@@ -29,7 +29,8 @@ use node_runtime::routing::Priority;
 use node_tables::row::Reject;
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::{Core, request};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::limits::EVENTS_PER_TURN_MAX;
 use playbook::base::value_map::ShortText;
@@ -58,7 +59,7 @@ pub async fn post(
     core: web::Data<Core>,
     caller: Caller,
     payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
+) -> ApiResult<EventsAnswer> {
     let mut tally = EventTally::of(caller);
     let mode = ContentMode::of(request.headers())?;
     if mode == ContentMode::Stream {
@@ -475,7 +476,7 @@ impl EventTally {
     }
 
     /// When not one event could be handed over, the body as a whole is refused with the reason.
-    pub(super) fn answer(mut self) -> Result<HttpResponse, Problem> {
+    pub(super) fn answer(mut self) -> ApiResult<EventsAnswer> {
         let total = self.answer.accepted + self.answer.duplicate + self.answer.rejected_count;
         self.count();
         match self.first_failure {

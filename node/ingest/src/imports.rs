@@ -13,12 +13,13 @@ use crate::import_rows::{ImportRows, RowsPart};
 use crate::lines;
 use crate::lines::{Line, LineFormat};
 use actix_web::http::header::CONTENT_TYPE;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use engine::command::{Command, Reply};
 use futures_util::future::join;
 use learning::active::Active;
 use node_api::consent::ConsentWord;
 use node_api::customer::TagsPatch;
+use node_api::event::EventsAnswer;
 use node_api::import::{ConsentLine, ContactLine, ImportAnswer, ImportQuery, RejectedLine, TagLine};
 use node_api::limits::shortened;
 use node_api::strict;
@@ -32,7 +33,8 @@ use node_tables::mapping::Mapping;
 use node_tables::row::{Reject, lost_digits};
 use node_tables::words::{bare_id, was_taken_for_number};
 use node_web::error::Problem;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::{Core, request};
 use playbook::base::consent::ConsentRecord;
 use playbook::base::customer_id::CustomerId;
 use playbook::{TagKind, Timestamp, Value, Vocabulary};
@@ -46,9 +48,9 @@ use std::sync::Arc;
 pub async fn tags(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
     query: web::Query<ImportQuery>,
-) -> Result<HttpResponse, Problem> {
+    payload: web::Payload,
+) -> ApiResult<ImportAnswer> {
     let mut tally = ImportTally::of(TagLines { active: core.node.playbook() });
     import_rows(&request, &core, payload, &query, RowKind::Tags, &mut tally).await?;
     tally.answer()
@@ -58,9 +60,9 @@ pub async fn tags(
 pub async fn contacts(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
     query: web::Query<ImportQuery>,
-) -> Result<HttpResponse, Problem> {
+    payload: web::Payload,
+) -> ApiResult<ImportAnswer> {
     let mut tally = ImportTally::of(ContactLines);
     import_rows(&request, &core, payload, &query, RowKind::Contacts, &mut tally).await?;
     tally.answer()
@@ -70,9 +72,9 @@ pub async fn contacts(
 pub async fn events(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
     query: web::Query<ImportQuery>,
-) -> Result<HttpResponse, Problem> {
+    payload: web::Payload,
+) -> ApiResult<EventsAnswer> {
     let mut tally = EventTally::default();
     import_rows(&request, &core, payload, &query, RowKind::Events, &mut tally).await?;
     tally.answer()
@@ -82,9 +84,9 @@ pub async fn events(
 pub async fn consents(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
     query: web::Query<ImportQuery>,
-) -> Result<HttpResponse, Problem> {
+    payload: web::Payload,
+) -> ApiResult<ImportAnswer> {
     let mut tally =
         ImportTally::of(ConsentLines::new((core.clock)(), core.node.playbook(), query.mapping.clone())?);
     let hold = import_rows(&request, &core, payload, &query, RowKind::Consents, &mut tally).await?;
@@ -570,7 +572,7 @@ impl<F> ImportTally<F> {
         }
     }
 
-    fn answer(mut self) -> Result<HttpResponse, Problem> {
+    fn answer(mut self) -> ApiResult<ImportAnswer> {
         let total = self.answer.applied + self.answer.unchanged + self.answer.rejected_count;
         match self.first_failure {
             Some(error) if self.failed_count == total => Err(error.into()),

@@ -7,13 +7,14 @@
 //! An erasure leaves a marker before it reads the rows, and a node reads the markers after it has written its rows. So one of the two
 //! deletes the events that were still in a node's memory.
 
-use actix_web::{HttpResponse, web};
+use actix_web::web;
 use node_api::recent_event::{RecentEvent, RecentEventsAnswer, RecentEventsQuery};
 use node_api::time::Time;
 use node_runtime::jobs::Job;
 use node_runtime::store::kv::{Document, Format, unreadable};
+use node_web::Core;
 use node_web::error::Problem;
-use node_web::{Core, reply};
+use node_web::reply::{self, ApiResult};
 use parking_lot::{Mutex, MutexGuard};
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
@@ -259,7 +260,7 @@ async fn read<T: DeserializeOwned>(core: &Core, partition: &str) -> Result<Vec<(
 pub async fn list(
     core: web::Data<Core>,
     query: web::Query<RecentEventsQuery>,
-) -> Result<HttpResponse, Problem> {
+) -> ApiResult<RecentEventsAnswer> {
     let (limit, now) = (query.limit()?, (core.clock)());
     let recent = core.state::<RecentEvents>();
     let kept = recent.fresh(now);

@@ -1,14 +1,11 @@
 //! The routes of this crate.
 
 use crate::{audiences, event_sink, events, imports, recent_events, segment};
-use node_api::audience::{AudienceChange, AudienceChangeAnswer, AudienceLoadAnswer, AudiencesAnswer};
-use node_api::event::{CloudEvent, EventsAnswer};
-use node_api::import::{ConsentLine, ContactLine, ImportAnswer, ImportQuery, TagLine};
-use node_api::recent_event::{RecentEventsAnswer, RecentEventsQuery};
-use node_api::segment::{SegmentAnswer, SegmentCall};
+use node_api::event::CloudEvent;
+use node_api::import::{ConsentLine, ContactLine, TagLine};
 use node_web::limits::Limits;
 use node_web::route;
-use node_web::routes::{FILE, JSON, JsonObject, LINES, Route, shape};
+use node_web::routes::{FILE, JSON, LINES, Route, shape};
 
 pub(crate) const ROUTES: &[Route] = &[
     route!(Post, "/v1/events", "postEvents", Events, events::post)
@@ -19,15 +16,12 @@ pub(crate) const ROUTES: &[Route] = &[
             (LINES, shape::<CloudEvent>),
             (JSON, shape::<CloudEvent>),
         ])
-        .gives::<EventsAnswer>()
         .errors(&[400, 413, 415, 429, 503]),
     route!(Get, "/v1/events/recent", "listRecentEvents", Metrics, recent_events::list)
         .summary(
             "List the latest accepted and refused events, with reasons. Customers are identified by \
              pseudonym.",
         )
-        .query::<RecentEventsQuery>()
-        .gives::<RecentEventsAnswer>()
         .errors(&[400, 503]),
     route!(Post, "/v1/cloudevents", "postCloudEvents", Events, event_sink::post)
         .limits(Limits::RECORDS)
@@ -42,82 +36,65 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Post, "/segment/v1/{call}", "segmentCall", Collect, segment::post)
         .limits(Limits::BATCH)
         .summary("Receive Segment SDK calls: identify, track, page, screen, group, alias and batch.")
-        .takes::<SegmentCall>()
-        .gives::<SegmentAnswer>()
         .errors(&[400, 404, 413, 429, 503]),
     route!(Post, "/segment/{key}/v1/{call}", "segmentCallOfPage", Collect, segment::post)
         .limits(Limits::BATCH)
         .summary("Receive Segment calls from web pages, whose SDK sends no authorization header.")
-        .takes::<SegmentCall>()
-        .gives::<SegmentAnswer>()
         .errors(&[400, 404, 413, 429, 503]),
     route!(Get, "/segment/v1/projects/{key}/settings", "segmentSettings", Collect, segment::settings)
-        .summary("Return the settings that direct Segment's web SDK to this node.")
-        .gives::<JsonObject>(),
+        .summary("Return the settings that direct Segment's web SDK to this node."),
     route!(Post, "/v1/imports/tags", "importTags", Ingest, imports::tags)
         .summary(
             "Set tags of many customers: a stream of lines, or a table. Returns once the data is durable.",
         )
-        .query::<ImportQuery>()
         .takes_any(&[(LINES, shape::<TagLine>), (FILE, shape::<TagLine>), ("text/csv", shape::<String>)])
-        .gives::<ImportAnswer>()
         .errors(&[400, 413, 429, 503, 507]),
     route!(Post, "/v1/imports/events", "importEvents", Ingest, imports::events)
         .summary(
             "Import events of many customers: a stream of lines, or a table. Returns once the data is \
              durable.",
         )
-        .query::<ImportQuery>()
         .takes_any(&[
             (LINES, shape::<CloudEvent>),
             (FILE, shape::<CloudEvent>),
             ("text/csv", shape::<String>),
         ])
-        .gives::<EventsAnswer>()
         .errors(&[400, 413, 429, 503, 507]),
     route!(Post, "/v1/imports/contacts", "importContacts", Ingest, imports::contacts)
         .summary(
             "Record contacts that another tool made: a stream of lines, or a table. Returns once the data \
              is durable.",
         )
-        .query::<ImportQuery>()
         .takes_any(&[
             (LINES, shape::<ContactLine>),
             (FILE, shape::<ContactLine>),
             ("text/csv", shape::<String>),
         ])
-        .gives::<ImportAnswer>()
         .errors(&[400, 413, 429, 503, 507]),
     route!(Post, "/v1/imports/consents", "importConsents", LoadConsents, imports::consents)
         .summary(
             "Import consents and opt-outs: a stream of lines, or a table. Messages that need consent are \
              held meanwhile.",
         )
-        .query::<ImportQuery>()
         .takes_any(&[
             (LINES, shape::<ConsentLine>),
             (FILE, shape::<ConsentLine>),
             ("text/csv", shape::<String>),
         ])
-        .gives::<ImportAnswer>()
         .errors(&[400, 409, 413, 429, 503, 507]),
     route!(Get, "/v1/audiences", "listAudiences", SeePlaybooks, audiences::list)
         .summary("List the audiences of the active playbook.")
-        .gives::<AudiencesAnswer>()
         .errors(&[503]),
     route!(Post, "/v1/audiences/{id}", "changeAudience", LoadAudiences, audiences::change)
         .summary(
             "Add customers to a list audience or to a load of it, or remove some. Returns once the data is \
              durable.",
         )
-        .takes::<AudienceChange>()
-        .gives::<AudienceChangeAnswer>()
         .errors(&[400, 404, 409, 413, 422, 429, 503]),
     route!(Post, "/v1/audiences/{id}/loads", "beginAudienceLoad", LoadAudiences, audiences::begin_load)
         .summary(
             "Start replacing the members of a list audience. An earlier load can no longer be committed.",
         )
-        .gives::<AudienceLoadAnswer>()
         .errors(&[400, 404, 429, 503]),
     route!(
         Post,
@@ -127,10 +104,8 @@ pub(crate) const ROUTES: &[Route] = &[
         audiences::commit_load
     )
     .summary("Start the job that removes the members whom a load did not name.")
-    .gives::<AudienceLoadAnswer>()
     .errors(&[400, 404, 409, 429, 503]),
     route!(Get, "/v1/audiences/{id}/loads/{load}", "getAudienceLoad", LoadAudiences, audiences::show_load)
         .summary("Get the progress of replacing a list audience's members.")
-        .gives::<AudienceLoadAnswer>()
         .errors(&[400, 404, 409, 429, 503]),
 ];

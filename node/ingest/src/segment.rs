@@ -10,19 +10,25 @@ mod consent;
 mod apply;
 
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use apply::CallApplier;
 use bytes::Bytes;
 use call::{Sender, Translator};
-use node_api::segment::{SegmentAnswer, SegmentEnvelope, repaired};
+use node_api::segment::{SegmentAnswer, SegmentCall, SegmentEnvelope, repaired};
 use node_api::strict;
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::request::{self, Body};
+use node_web::routes::JsonObject;
+use node_web::{Core, path_parameter};
 use ring::digest::SHA256;
 use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
+
+path_parameter!(CallPath, "call", "the call");
+path_parameter!(KeyPath, "key", "the key");
 
 /// Calls that are translated and held in memory at once.
 const CALLS_PER_PART: usize = 1_000;
@@ -54,21 +60,19 @@ const CALLS: [(&str, &str); 16] = [
 /// # Errors
 /// Those of the request; 404 `unknown_call`; 503 when a call has to come again.
 pub async fn post(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
+    CallPath(path): CallPath,
+    body: Body<SegmentCall>,
+) -> ApiResult<SegmentAnswer> {
     // Behind the key, where the path has one.
-    let place = if request.match_info().get("key").is_some() { 4 } else { 3 };
-    let path = request::path_id(&request, place, "the call")?;
     let Some((_, kind)) = CALLS.iter().find(|(name, _)| **name == *path) else {
         let detail = format!(
             "there is no call {path}; there are identify, track, page, screen, group, alias and batch"
         );
         return Err(Problem::missing("unknown_call", detail));
     };
-    let body = request::read_body(&request, &core, payload, core.options.body_bytes_max).await?;
+    let body = body.bytes(&core).await?;
     if *kind == "metrics" {
         return Ok(reply::json(&SegmentAnswer { success: true, ..SegmentAnswer::default() }));
     }
@@ -93,14 +97,13 @@ pub async fn post(
 }
 
 /// `GET /segment/v1/projects/{key}/settings`: tells the SDK for browsers to send its calls here.
-pub async fn settings(request: HttpRequest) -> Result<HttpResponse, Problem> {
-    let key = request::path_id(&request, 4, "the key")?;
+pub async fn settings(request: HttpRequest, KeyPath(key): KeyPath) -> ApiResult<JsonObject> {
     let connection = request.connection_info();
     let (host, protocol) = (format!("{}/segment/{key}/v1", connection.host()), connection.scheme());
-    Ok(reply::json(&json!({
-        "integrations": {"Segment.io": {"apiKey": key, "apiHost": host, "protocol": protocol}},
-        "plan": {"track": {"__default": {"enabled": true}}, "identify": {"__default": {"enabled": true}}},
-    })))
+    let integrations = json!({"Segment.io": {"apiKey": key, "apiHost": host, "protocol": protocol}});
+    let plan =
+        json!({"track": {"__default": {"enabled": true}}, "identify": {"__default": {"enabled": true}}});
+    Ok(reply::json(&JsonObject::from_iter([("integrations".into(), integrations), ("plan".into(), plan)])))
 }
 
 /// What the calls of a body share.
