@@ -7,14 +7,6 @@ pub mod links;
 pub mod message_tests;
 pub mod vouchers;
 
-use node_api::blocklist::{
-    AddressLookup, BlocklistAnswer, BlocklistChange, BlocklistChangeAnswer, BlocklistLoadAnswer,
-    BlocklistsAnswer, ListedAnswer,
-};
-use node_api::hold::{HeldAnswer, HeldCustomersAnswer, HeldCustomersBody, HoldAnswer, HoldBody, HoldsAnswer};
-use node_api::journey::preview::{JourneyPreview, JourneyPreviewAnswer};
-use node_api::message_test::{MessagePreview, MessagePreviewAnswer, MessageTest, MessageTestAnswer};
-use node_api::voucher::{AddedCodesAnswer, VoucherCodes, VoucherPoolsAnswer};
 use node_web::route;
 use node_web::routes::Route;
 
@@ -24,59 +16,42 @@ pub(crate) const ROUTES: &[Route] = &[
             "Send a test of an offer's message, personalised for a customer, to another address. It is \
              marked as a test and not counted.",
         )
-        .takes::<MessageTest>()
-        .gives::<MessageTestAnswer>()
         .errors(&[400, 404, 409, 413, 422, 429, 503]),
     route!(Post, "/v1/message-previews", "previewMessages", SeePlaybooks, message_tests::preview)
         .summary("Preview an offer's rendered messages, with their parts and cost. Sends nothing.")
-        .takes::<MessagePreview>()
-        .gives::<MessagePreviewAnswer>()
         .errors(&[400, 404, 409, 413, 422, 503]),
     route!(Post, "/v1/journey-previews", "previewJourney", SeePlaybooks, journey_previews::preview)
         .summary("A dry run of a journey for one customer: the steps and messages; stores and sends nothing.")
-        .takes::<JourneyPreview>()
-        .gives::<JourneyPreviewAnswer>()
         .errors(&[400, 404, 409, 413, 422, 503]),
     route!(Get, "/v1/holds", "listHolds", Hold, holds::list)
         .summary("List holds (sending pauses), with start, author and reason.")
-        .gives::<HoldsAnswer>()
         .errors(&[503]),
     route!(Post, "/v1/holds", "holdSending", Hold, holds::hold)
         .summary(
             "Pause sending immediately on every node: everything, or a channel, campaign, offer or journey. \
              Messages are queued.",
         )
-        .takes::<HoldBody>()
-        .gives::<HeldAnswer>()
         .errors(&[400, 409, 413, 422, 503]),
     route!(Post, "/v1/holds/{hold}/customers", "nameHeldCustomers", Release, holds::name_customers)
         .summary(
             "Limit the hold of a consent import to the listed customers. A standalone node then resumes \
              sending to all others.",
         )
-        .takes::<HeldCustomersBody>()
-        .gives::<HeldCustomersAnswer>()
         .errors(&[400, 404, 409, 413, 503]),
     route!(Delete, "/v1/holds/{hold}", "releaseSending", Release, holds::release)
         .summary("Release a hold. Queued messages are checked again before they are sent.")
-        .gives::<HoldAnswer>()
         .errors(&[400, 404, 503]),
     route!(Get, "/v1/blocklists", "listBlocklists", Report, blocklists::list)
         .summary("List blocklists and whether each is up to date.")
-        .gives::<BlocklistsAnswer>()
         .errors(&[429, 503]),
     route!(Get, "/v1/blocklists/{id}", "getBlocklist", Report, blocklists::show)
         .summary("Get one blocklist and whether it is up to date.")
-        .gives::<BlocklistAnswer>()
         .errors(&[400, 404, 429, 503]),
     route!(Post, "/v1/blocklists/{id}", "changeBlocklist", LoadConsents, blocklists::change)
         .summary("Add addresses to a blocklist or to a load of it, or remove some.")
-        .takes::<BlocklistChange>()
-        .gives::<BlocklistChangeAnswer>()
         .errors(&[400, 404, 409, 413, 429, 503]),
     route!(Post, "/v1/blocklists/{id}/loads", "beginBlocklistLoad", LoadConsents, blocklists::begin_load)
         .summary("Start replacing a whole blocklist. Any uncommitted load is abandoned.")
-        .gives::<BlocklistLoadAnswer>()
         .errors(&[400, 404, 429, 503]),
     route!(
         Post,
@@ -86,20 +61,14 @@ pub(crate) const ROUTES: &[Route] = &[
         blocklists::commit_load
     )
     .summary("Switch a blocklist to the addresses of a load, atomically.")
-    .gives::<BlocklistAnswer>()
     .errors(&[400, 404, 409, 429, 503]),
     route!(Post, "/v1/blocklists/{id}/lookup", "lookUpAddress", SeeMessages, blocklists::look_up)
         .summary("Check whether an address is on a blocklist.")
-        .takes::<AddressLookup>()
-        .gives::<ListedAnswer>()
         .errors(&[400, 404, 413, 429, 503]),
     route!(Get, "/v1/vouchers", "listVouchers", Report, vouchers::list)
         .summary("List voucher pools and their remaining codes.")
-        .gives::<VoucherPoolsAnswer>()
         .errors(&[429, 503]),
     route!(Post, "/v1/vouchers/{id}/codes", "addVoucherCodes", Publish, vouchers::add)
         .summary("Add codes to a pool. Duplicates are skipped.")
-        .takes::<VoucherCodes>()
-        .gives::<AddedCodesAnswer>()
         .errors(&[400, 404, 413, 422, 429, 503]),
 ];

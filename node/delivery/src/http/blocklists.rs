@@ -3,7 +3,7 @@
 use crate::addresses::Addresses;
 use crate::addresses::lists::ListState;
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use actors::serving::address_book::AddressBook;
 use compiler::text::or_nearest;
 use node_api::blocklist::{
@@ -13,10 +13,15 @@ use node_api::blocklist::{
 use node_api::time::Time;
 use node_web::admission::note_change;
 use node_web::error::Problem;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
+use node_web::{Core, path_parameter};
 use playbook::addresses::{ADDRESS_BYTES_MAX, AddressKind, Blocklist, SUPPRESSION};
 use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
+
+path_parameter!(BlocklistPath, "id", "the blocklist's id");
+path_parameter!(LoadPath, "load", "the load");
 
 /// A list of the active playbook.
 #[derive(Clone)]
@@ -27,13 +32,11 @@ struct NamedList {
 }
 
 impl NamedList {
-    fn of_path(request: &HttpRequest, core: &Core) -> Result<NamedList, Problem> {
-        let (id, playbook) =
-            (request::path_id(request, 3, "the blocklist's id")?, core.node.require_playbook()?.playbook);
+    fn find(id: &str, core: &Core) -> Result<NamedList, Problem> {
+        let playbook = core.node.require_playbook()?.playbook;
         let declared = playbook.blocklists.iter().find(|list| *list.id == *id).cloned();
         if declared.is_none() && id != SUPPRESSION {
-            let meant =
-                or_nearest(&id, playbook.blocklists.iter().map(|list| &*list.id).chain([SUPPRESSION]));
+            let meant = or_nearest(id, playbook.blocklists.iter().map(|list| &*list.id).chain([SUPPRESSION]));
             return Err(Problem::missing(
                 "unknown_blocklist",
                 format!("the playbook has no blocklist {id}{meant}"),
@@ -83,7 +86,7 @@ impl NamedList {
 }
 
 /// `GET /v1/blocklists`
-pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+pub async fn list(core: web::Data<Core>) -> ApiResult<BlocklistsAnswer> {
     let (playbook, states) =
         (core.node.require_playbook()?.playbook, Addresses::of(&core).lists.read().await?);
     let answer = |declared| {
@@ -95,8 +98,8 @@ pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
 }
 
 /// `GET /v1/blocklists/{id}`
-pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let list = NamedList::of_path(&request, &core)?;
+pub async fn show(core: web::Data<Core>, BlocklistPath(id): BlocklistPath) -> ApiResult<BlocklistAnswer> {
+    let list = NamedList::find(&id, &core)?;
     Ok(reply::json(&list.answer(list.state(&core).await?, (core.clock)())))
 }
 
@@ -104,10 +107,11 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
 pub async fn change(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let list = NamedList::of_path(&request, &core)?;
-    let body: BlocklistChange = request::read_object(&request, payload, &core).await?;
+    BlocklistPath(id): BlocklistPath,
+    body: Body<BlocklistChange>,
+) -> ApiResult<BlocklistChangeAnswer> {
+    let list = NamedList::find(&id, &core)?;
+    let body = body.read(&core).await?;
     let (count, load) = (body.add.len() + body.remove.len(), body.load);
     if !(1..=ADDRESSES_MAX).contains(&count) {
         return Err(Problem::bad(
@@ -157,8 +161,11 @@ fn normalized(list: &NamedList, body: &BlocklistChange) -> (Vec<String>, Vec<Str
 }
 
 /// `POST /v1/blocklists/{id}/loads`
-pub async fn begin_load(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let (list, addresses) = (NamedList::of_path(&request, &core)?, Addresses::of(&core));
+pub async fn begin_load(
+    core: web::Data<Core>,
+    BlocklistPath(id): BlocklistPath,
+) -> ApiResult<BlocklistLoadAnswer> {
+    let (list, addresses) = (NamedList::find(&id, &core)?, Addresses::of(&core));
     if list.declared.is_none() {
         return Err(Problem::bad(
             "bad_request",
@@ -174,9 +181,13 @@ pub async fn begin_load(request: HttpRequest, core: web::Data<Core>) -> Result<H
 }
 
 /// `POST /v1/blocklists/{id}/loads/{load}/commit`. Safe to repeat.
-pub async fn commit_load(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let (list, now) = (NamedList::of_path(&request, &core)?, (core.clock)());
-    let load = request::path_id(&request, 5, "the load")?.parse::<i64>().ok().filter(|load| *load > 0);
+pub async fn commit_load(
+    core: web::Data<Core>,
+    BlocklistPath(id): BlocklistPath,
+    load: Result<LoadPath, Problem>,
+) -> ApiResult<BlocklistAnswer> {
+    let (list, now) = (NamedList::find(&id, &core)?, (core.clock)());
+    let load = load?.0.parse::<i64>().ok().filter(|load| *load > 0);
     let load = load.ok_or_else(|| {
         Problem::bad("bad_id", "the load must be the number that was returned when it was started")
     })?;
@@ -196,12 +207,12 @@ pub async fn commit_load(request: HttpRequest, core: web::Data<Core>) -> Result<
 
 /// `POST /v1/blocklists/{id}/lookup`
 pub async fn look_up(
-    request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let list = NamedList::of_path(&request, &core)?;
-    let query: AddressLookup = request::read_object(&request, payload, &core).await?;
+    BlocklistPath(id): BlocklistPath,
+    body: Body<AddressLookup>,
+) -> ApiResult<ListedAnswer> {
+    let list = NamedList::find(&id, &core)?;
+    let query = body.read(&core).await?;
     let address = list
         .normalize(&query.address)
         .map_err(|why| Problem::bad("bad_request", format!("address: {why}")))?;

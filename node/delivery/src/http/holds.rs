@@ -3,21 +3,25 @@
 use crate::gateway::holds::HoldRegistry;
 use crate::gateway::holds::{HeldPart, HoldError, run_key};
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use compiler::text::or_nearest;
 use engine::decision::holds::keys_of_id;
 use node_api::hold::{HeldAnswer, HeldCustomersAnswer, HeldCustomersBody, HoldAnswer, HoldBody, HoldsAnswer};
 use node_web::access::caller::Caller;
 use node_web::admission::note_change;
 use node_web::error::Problem;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
+use node_web::{Core, path_parameter};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::hold::{Hold, HoldScope};
 use playbook::{Name, Playbook};
 use std::collections::BTreeSet;
 
+path_parameter!(HoldPath, "hold", "hold");
+
 /// `GET /v1/holds`
-pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+pub async fn list(core: web::Data<Core>) -> ApiResult<HoldsAnswer> {
     Ok(reply::json(&HoldsAnswer::of(&*core.state::<HoldRegistry>().look(&core.node).await?)))
 }
 
@@ -30,9 +34,9 @@ pub async fn hold(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let body: HoldBody = request::read_object(&request, payload, &core).await?;
+    body: Body<HoldBody>,
+) -> ApiResult<HeldAnswer> {
+    let body = body.read(&core).await?;
     let mut wanted = body.into_hold((core.clock)())?;
     if caller.token().is_some() {
         wanted.by = caller.name().into();
@@ -58,12 +62,11 @@ pub async fn hold(
 /// Those of the request; 404 `unknown_hold`, 409 `part_missing`, 413 `too_many_customers`: the hold goes on
 /// concerning everybody.
 pub async fn name_customers(
-    request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let hold = request::path_id(&request, 3, "hold")?;
-    let body: HeldCustomersBody = request::read_object(&request, payload, &core).await?;
+    HoldPath(hold): HoldPath,
+    body: Body<HeldCustomersBody>,
+) -> ApiResult<HeldCustomersAnswer> {
+    let body = body.read(&core).await?;
     if let Some(place) = body.customers.iter().position(|id| CustomerId::new(id.as_str()).is_none()) {
         let detail = format!("customers[{place}] must be 1 to 128 bytes without control characters");
         return Err(Problem::bad("bad_customer_id", detail));
@@ -81,8 +84,7 @@ pub async fn name_customers(
 }
 
 /// `DELETE /v1/holds/{hold}`
-pub async fn release(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let hold = request::path_id(&request, 3, "hold")?;
+pub async fn release(core: web::Data<Core>, HoldPath(hold): HoldPath) -> ApiResult<HoldAnswer> {
     let released = core.state::<HoldRegistry>().release(&hold, &core.node).await?;
     Ok(reply::json(&HoldAnswer::of(&released)))
 }

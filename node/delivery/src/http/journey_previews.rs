@@ -2,7 +2,7 @@
 //!
 //! Nothing is stored or sent. Gateways take every message, nothing is held, and shared budgets and blocklists are not consulted.
 
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use engine::command::dispatch_report::{DispatchReport, DispatchResult};
 use engine::command::event::{Event, EventOutcome};
 use engine::command::journey::entry::RunEntry;
@@ -21,6 +21,7 @@ use node_api::time::Time;
 use node_api::value::to_json;
 use node_playbooks::draft_use;
 use node_playbooks::edits::try_edits;
+use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::admission::{note_customer, require};
@@ -28,7 +29,8 @@ use node_web::customer::{load_customer, load_view};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::masks::drafts::DraftUse;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
 use playbook::arms::is_in;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
@@ -54,9 +56,9 @@ pub async fn preview(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let asked: JourneyPreview = request::read_object(&request, payload, &core).await?;
+    body: Body<JourneyPreview>,
+) -> ApiResult<JourneyPreviewAnswer> {
+    let asked = body.read(&core).await?;
     let (id, now) = (asked.customer()?, (core.clock)());
     if id.is_some() {
         require(&caller, Right::Look)?;

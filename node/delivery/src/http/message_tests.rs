@@ -5,7 +5,7 @@
 
 use crate::gateway::Gateway;
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use actors::serving::error::TurnError;
 use engine::command::send_and_retry::OutboundMessage;
 use engine::customer::Customer;
@@ -21,6 +21,7 @@ use node_api::value;
 use node_playbooks::draft_use;
 use node_playbooks::edits::try_edits;
 use node_runtime::call_error::CallError;
+use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::admission::{note_customer, require};
@@ -28,8 +29,8 @@ use node_web::customer::{load_customer, load_view};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::masks::drafts::DraftUse;
-use node_web::reply::Origin;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult, Origin};
+use node_web::request::Body;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::question::{DecisionRequest, Direction};
 use playbook::base::timestamp::HOUR_MS;
@@ -58,9 +59,9 @@ pub async fn preview(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let asked: MessagePreview = request::read_object(&request, payload, &core).await?;
+    body: Body<MessagePreview>,
+) -> ApiResult<MessagePreviewAnswer> {
+    let asked = body.read(&core).await?;
     let customer = asked.customer()?;
     if !asked.edits.is_empty() {
         require(&caller, Right::Draft)?;
@@ -110,10 +111,10 @@ pub async fn preview(
 pub async fn send(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let asked = request::customer_id(&request)?;
-    let test: MessageTest = request::read_object(&request, payload, &core).await?;
+    asked: CustomerId,
+    body: Body<MessageTest>,
+) -> ApiResult<MessageTestAnswer> {
+    let test = body.read(&core).await?;
     let address = test.address()?;
     let mut sampler = Sampler::new(&request, &core, &test.edits, &address).await?;
     let origin = sampler.load(&core, &asked).await?;

@@ -2,18 +2,22 @@
 
 use crate::vouchers::{FillError, POOL_CODES_MAX, PoolLevel, VoucherPools};
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::web;
 use compiler::text::or_nearest;
 use node_api::voucher::{AddedCodesAnswer, VoucherCodes, VoucherPoolAnswer, VoucherPoolsAnswer};
 use node_web::error::Problem;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
+use node_web::{Core, path_parameter};
 use playbook::VoucherPool;
+
+path_parameter!(PoolPath, "id", "the pool's id");
 
 /// `GET /v1/vouchers`
 ///
 /// # Errors
 /// Those of the store; 503 without a playbook.
-pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+pub async fn list(core: web::Data<Core>) -> ApiResult<VoucherPoolsAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
     let stored = core.state::<VoucherPools>();
     let mut pools = Vec::with_capacity(playbook.vouchers.len());
@@ -25,12 +29,11 @@ pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
 
 /// `POST /v1/vouchers/{pool}/codes`
 pub async fn add(
-    request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let id = request::path_id(&request, 3, "the pool's id")?;
-    let body: VoucherCodes = request::read_object(&request, payload, &core).await?;
+    PoolPath(id): PoolPath,
+    body: Body<VoucherCodes>,
+) -> ApiResult<AddedCodesAnswer> {
+    let body = body.read(&core).await?;
     let codes = body.into_codes()?;
     let playbook = core.node.require_playbook()?.playbook;
     let Some(pool) = playbook.vouchers.get(&*id) else {
