@@ -6,7 +6,7 @@ use crate::rounds::{self, registry};
 use crate::run::{CampaignRun, RunEnd, RunPace, RunQuestion, RunState, RunStep};
 use crate::schedule::Interval;
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use compiler::compile::{DAYS, span_minutes};
 use compiler::text::or_nearest;
 use engine::customer::Customer;
@@ -31,8 +31,10 @@ use node_delivery::gateway::holds::run_key;
 use node_runtime::jobs;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
 use node_web::scan::{self, Scan, compile_segment, read_segment, scan_page};
-use node_web::{Core, reply, request};
+use node_web::{Core, path_parameter};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::hold::Hold;
 use playbook::base::question::{DecisionRequest, OfferChoice, RunTerms};
@@ -43,6 +45,9 @@ use playbook::{Playbook, Rule, Timestamp};
 use std::cell::Cell;
 use std::sync::Arc;
 use storage::WalkPlace;
+
+path_parameter!(RunPath, "run", "run");
+path_parameter!(VerbPath, "verb");
 
 /// More than any node decides.
 const RATE_MAX: u32 = 100_000;
@@ -59,9 +64,9 @@ pub async fn begin(
     request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<CampaignQuery>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let body: CampaignBody = request::read_object(&request, payload, &core).await?;
+    body: Body<CampaignBody>,
+) -> ApiResult<CampaignAnswer> {
+    let body = body.read(&core).await?;
     let active = core.node.require_playbook()?;
     let now = (core.clock)();
     let ask = check_ask(body.ask()?, &active)?;
@@ -115,7 +120,7 @@ pub async fn begin(
 }
 
 /// `GET /v1/campaigns`
-pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+pub async fn list(core: web::Data<Core>) -> ApiResult<CampaignsAnswer> {
     let active = core.node.require_playbook()?;
     let runs = registry(&core).all().await?;
     let campaigns = try_join_all(runs.into_iter().map(|run| answer(&core, &active, run))).await?;
@@ -123,15 +128,14 @@ pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
 }
 
 /// `GET /v1/campaigns/{run}`
-pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+pub async fn show(core: web::Data<Core>, run: Result<RunPath, Problem>) -> ApiResult<CampaignAnswer> {
     let active = core.node.require_playbook()?;
-    let run = registry(&core).get(&run_name(&request)?).await?;
+    let run = registry(&core).get(&run?.0).await?;
     Ok(reply::json(&answer(&core, &active, run).await?))
 }
 
 /// `GET /v1/campaigns/{run}/rejects`: customers for whom nothing was decided, and why.
-pub async fn rejects(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let name = run_name(&request)?;
+pub async fn rejects(core: web::Data<Core>, RunPath(name): RunPath) -> ApiResult<CampaignRejects> {
     registry(&core).get(&name).await?;
     let told = |RejectedCustomer { customer, code, detail }| CampaignReject { customer, code, detail };
     let rejects = crate::rejects::of_run(&core, &name).await?.into_iter().map(told).collect();
@@ -139,9 +143,12 @@ pub async fn rejects(request: HttpRequest, core: web::Data<Core>) -> Result<Http
 }
 
 /// `POST /v1/campaigns/{run}/{verb}`: pause, resume, end, cancel, archive, unarchive.
-pub async fn change(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let name = run_name(&request)?;
-    let verb = request.match_info().query("verb");
+pub async fn change(
+    core: web::Data<Core>,
+    RunPath(name): RunPath,
+    VerbPath(verb): VerbPath,
+) -> ApiResult<CampaignAnswer> {
+    let verb = verb.as_str();
     if !["pause", "resume", "end", "cancel", "archive", "unarchive"].contains(&verb) {
         let detail = format!("unknown action {verb}; use pause, resume, end, cancel, archive or unarchive");
         return Err(Problem::missing("unknown_verb", detail));
@@ -169,9 +176,9 @@ pub async fn change(request: HttpRequest, core: web::Data<Core>) -> Result<HttpR
 pub async fn reach(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let body: ReachBody = request::read_object(&request, payload, &core).await?;
+    body: Body<ReachBody>,
+) -> ApiResult<ReachPage> {
+    let body = body.read(&core).await?;
     let (ask, page) = body.read()?;
     let active = core.node.require_playbook()?;
     let CampaignAsk { segment, question, .. } = check_ask(ask, &active)?;
@@ -258,10 +265,6 @@ async fn spent(core: &Core, name: &str) -> Result<u64, RunError> {
 async fn count_pass(core: &Core, run: &mut CampaignRun) -> Result<Option<Scan>, RunError> {
     let Some(id) = run.scan_id() else { return Ok(None) };
     Ok(scan::get(core, &id).await?.inspect(|scan| run.count(scan)))
-}
-
-fn run_name(request: &HttpRequest) -> Result<String, Problem> {
-    request::path_id(request, 3, "run")
 }
 
 /// The question in the playbook's words. What the playbook does not have is refused: nobody would get anything, and nobody would notice.

@@ -1,44 +1,32 @@
 //! The routes of this crate.
 
 use crate::http;
-use node_api::campaign::{
-    CampaignAnswer, CampaignBody, CampaignQuery, CampaignRejects, CampaignsAnswer, ReachBody, ReachPage,
-};
 use node_web::route;
 use node_web::routes::Route;
 
 pub(crate) const ROUTES: &[Route] = &[
     route!(Post, "/v1/campaigns", "beginCampaign", Publish, http::begin)
         .summary("Start a campaign run in the background. Sending the same name again edits the run.")
-        .query::<CampaignQuery>()
-        .takes::<CampaignBody>()
-        .gives::<CampaignAnswer>()
         .errors(&[400, 409, 413, 422, 503]),
     route!(Get, "/v1/campaigns", "listCampaigns", Report, http::list)
         .summary("List campaign runs and their progress, newest first.")
-        .gives::<CampaignsAnswer>()
         .errors(&[503]),
     route!(Get, "/v1/campaigns/{run}", "showCampaign", Report, http::show)
         .summary("Get a campaign run: its progress, its results and anything that blocks it.")
-        .gives::<CampaignAnswer>()
         .errors(&[400, 404, 503]),
     route!(Get, "/v1/campaigns/{run}/rejects", "listCampaignRejects", List, http::rejects)
         .summary("List the customers for whom a campaign run could not decide, with the errors.")
-        .gives::<CampaignRejects>()
         .errors(&[400, 404, 503]),
     route!(Post, "/v1/campaigns/{run}/{verb}", "changeCampaign", Publish, http::change)
         .summary(
             "pause or resume a run. end: also cancels the messages that it has deferred. cancel: also those \
              that it has decided and that are not sent yet. archive or unarchive one that has ended.",
         )
-        .gives::<CampaignAnswer>()
         .errors(&[400, 404, 409, 503]),
     route!(Post, "/v1/reach", "countReach", Count, http::reach)
         .summary(
             "Preview a campaign's reach: who is eligible, who would be contacted, and why the others are \
              excluded. Paginated.",
         )
-        .takes::<ReachBody>()
-        .gives::<ReachPage>()
         .errors(&[400, 413, 422, 503]),
 ];
