@@ -4,8 +4,7 @@ pub mod facts;
 pub(crate) mod feeds;
 pub(crate) mod hubs;
 
-use node_api::fact::{FactAnswer, FactsQuery};
-use node_api::feed::{FeedAnswer, FeedsAnswer, HubAnswer, HubsAnswer, ReplayBody};
+use node_api::fact::FactAnswer;
 use node_web::route;
 use node_web::routes::{LINES, Route};
 
@@ -15,24 +14,18 @@ pub(crate) const ROUTES: &[Route] = &[
             "Read the fact log (outbound events) in order from a position: decisions, contacts, responses, \
              consents, journeys. One CloudEvent per line.",
         )
-        .query::<FactsQuery>()
         .gives_as::<FactAnswer>(LINES)
         .errors(&[400, 410, 429, 503]),
     route!(Get, "/v1/feeds", "listFeeds", Operate, feeds::list)
         .summary("List the playbook's feeds with their position, lag and last error.")
-        .gives::<FeedsAnswer>()
         .errors(&[429, 503]),
     route!(Post, "/v1/feeds/{id}/replay", "replayFeed", Operate, feeds::replay_from)
         .summary("Replay a feed from a position, or from the oldest retained fact.")
-        .takes::<ReplayBody>()
-        .gives::<FeedAnswer>()
         .errors(&[400, 404, 409, 410, 413, 429, 503]),
     route!(Get, "/v1/hubs", "listHubs", Operate, hubs::list)
         .summary("List the hubs of all TM Forum APIs, each with its address.")
-        .gives::<HubsAnswer>()
         .errors(&[429, 503]),
     route!(Delete, "/v1/hubs/{id}", "removeHub", Operate, hubs::remove)
         .summary("Remove a hub. It receives no more notifications.")
-        .gives::<HubAnswer>()
         .errors(&[400, 404, 429, 503]),
 ];

@@ -8,7 +8,7 @@ use crate::feed_state::{FeedFailure, FeedState, replay};
 use crate::http::facts::read_problem;
 use crate::reader::FactReader;
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::web;
 use compiler::text::or_nearest;
 use node_api::fact::{FactPosition, WantedFacts};
 use node_api::feed::{FeedAnswer, FeedKind, FeedsAnswer, ReplayBody};
@@ -17,11 +17,15 @@ use node_outbound::allowlist::address;
 use node_runtime::consumer::log_consumers;
 use node_runtime::jobs;
 use node_web::error::Problem;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
+use node_web::{Core, path_parameter};
 use playbook::{Destination, Feed, Playbook, Timestamp};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::StoreError;
+
+path_parameter!(FeedPath, "id", "the feed's id");
 
 /// Turns that are looked through at once for the first fact that a feed wants.
 const TURNS_AT_ONCE: usize = 500;
@@ -32,7 +36,7 @@ const LOOKS_MAX: usize = 4;
 ///
 /// # Errors
 /// Those of the store; 503 without a playbook.
-pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+pub async fn list(core: web::Data<Core>) -> ApiResult<FeedsAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
     let mut feeds = Vec::with_capacity(playbook.feeds.len());
     for feed in &playbook.feeds {
@@ -43,12 +47,11 @@ pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
 
 /// `POST /v1/feeds/{id}/replay`
 pub async fn replay_from(
-    request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let id = request::path_id(&request, 3, "the feed's id")?;
-    let body: ReplayBody = request::read_object(&request, payload, &core).await?;
+    FeedPath(id): FeedPath,
+    body: Body<ReplayBody>,
+) -> ApiResult<FeedAnswer> {
+    let body = body.read(&core).await?;
     let position = body.after.as_deref().map(FactPosition::read_text).transpose()?;
     let playbook = core.node.require_playbook()?.playbook;
     let feed = find(&id, &playbook)?;

@@ -1,22 +1,28 @@
 //! The hubs of all TM Forum APIs, for operators: list them, and remove one.
 
 use crate::hubs::{self, Hub};
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use node_api::feed::{HubAnswer, HubsAnswer};
 use node_api::time::Time;
 use node_web::admission::note_subject;
 use node_web::error::Problem;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::{Core, path_parameter};
+
+path_parameter!(HubPath, "id", "the hub's id");
 
 /// `GET /v1/hubs`
-pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+pub async fn list(core: web::Data<Core>) -> ApiResult<HubsAnswer> {
     let hubs = hubs::all(&*core.store).await?.into_iter().map(|hub| answer(&core, hub)).collect();
     Ok(reply::json(&HubsAnswer { hubs }))
 }
 
 /// `DELETE /v1/hubs/{id}`
-pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let id = request::path_id(&request, 3, "the hub's id")?;
+pub async fn remove(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    HubPath(id): HubPath,
+) -> ApiResult<HubAnswer> {
     let Some(hub) = hubs::remove(&*core.store, None, &id).await? else {
         return Err(Problem::missing(
             "unknown_hub",
