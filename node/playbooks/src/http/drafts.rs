@@ -7,7 +7,7 @@ use crate::named_drafts::Draft;
 use crate::sent_files::SentFiles;
 use crate::{Playbooks, ScheduledPlaybook};
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, rt, web};
+use actix_web::{HttpRequest, rt, web};
 use node_api::draft::{DraftAnswer, DraftEdit, DraftState, DraftsAnswer, PublishQuery};
 use node_api::limits::check_optional_name;
 use node_api::playbook_edit::{EDITS_MAX, Rejection, SUMMARY_BYTES_MAX};
@@ -15,7 +15,13 @@ use node_api::time::Time;
 use node_web::access::caller::Caller;
 use node_web::admission::note_change;
 use node_web::error::Problem;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
+use node_web::{Core, path_parameter};
+
+path_parameter!(DraftPath, "id", "the draft's id");
+path_parameter!(SectionPath, "section", "the section");
+path_parameter!(ItemPath, "item", "the item's id");
 
 /// Drafts at once. Their list reads them all.
 const DRAFTS_MAX: usize = 200;
@@ -23,7 +29,7 @@ const DRAFTS_MAX: usize = 200;
 const EDITS_BYTES_MAX: usize = 128 << 10;
 
 /// `GET /v1/drafts`
-pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+pub async fn list(core: web::Data<Core>) -> ApiResult<DraftsAnswer> {
     let playbooks = core.state::<Playbooks>();
     let (mut drafts, status) = (playbooks.drafts().await?, Status::read(&core).await?);
     drafts.sort_by_key(|draft| std::cmp::Reverse(draft.updated_at));
@@ -31,8 +37,8 @@ pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
 }
 
 /// `GET /v1/drafts/{id}`
-pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let (draft, status) = (find(&request, &core).await?, Status::read(&core).await?);
+pub async fn show(core: web::Data<Core>, DraftPath(id): DraftPath) -> ApiResult<DraftAnswer> {
+    let (draft, status) = (core.state::<Playbooks>().draft(&id).await?, Status::read(&core).await?);
     let conflicts = core.state::<Playbooks>().conflicts(&draft, &status.active).await?;
     Ok(reply::json(&DraftAnswer { conflicts, ..status.answer(draft) }))
 }
@@ -42,10 +48,10 @@ pub async fn edit(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let id = request::path_id(&request, 3, "the draft's id")?;
-    let DraftEdit { name, edits, began_from } = request::read_object(&request, payload, &core).await?;
+    DraftPath(id): DraftPath,
+    body: Body<DraftEdit>,
+) -> ApiResult<DraftAnswer> {
+    let DraftEdit { name, edits, began_from } = body.read(&core).await?;
     check_optional_name("name", name.as_deref(), SUMMARY_BYTES_MAX)?;
     check_optional_name("began_from", began_from.as_deref(), SUMMARY_BYTES_MAX)?;
     check_sections(&edits)?;
@@ -93,10 +99,12 @@ pub async fn remove_item(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-) -> Result<HttpResponse, Problem> {
-    let mut draft = find(&request, &core).await?;
-    let (section, item) =
-        (request::path_id(&request, 5, "the section")?, request::path_id(&request, 6, "the item's id")?);
+    DraftPath(id): DraftPath,
+    section: Result<SectionPath, Problem>,
+    item: Result<ItemPath, Problem>,
+) -> ApiResult<DraftAnswer> {
+    let mut draft = core.state::<Playbooks>().draft(&id).await?;
+    let (section, item) = (section?.0, item?.0);
     draft.edits.retain(|edit| edit.section != section || edit.id != item);
     if draft.edits.is_empty() {
         return Err(Problem::bad(
@@ -116,7 +124,7 @@ async fn rebuild(
     caller: &Caller,
     mut draft: Draft,
     base: String,
-) -> Result<HttpResponse, Problem> {
+) -> ApiResult<DraftAnswer> {
     let playbooks = core.state::<Playbooks>();
     refuse_scheduled(core, &draft).await?;
     let files = playbooks.draft_files(&draft, &base).await?;
@@ -138,7 +146,7 @@ async fn rebuild(
     save(core, Some(known).filter(|id| !id.is_empty()), draft).await
 }
 
-async fn save(core: &Core, known: Option<String>, mut draft: Draft) -> Result<HttpResponse, Problem> {
+async fn save(core: &Core, known: Option<String>, mut draft: Draft) -> ApiResult<DraftAnswer> {
     let playbooks = core.state::<Playbooks>();
     draft.updated_at = (core.clock)();
     if draft.version != draft.base {
@@ -151,18 +159,18 @@ async fn save(core: &Core, known: Option<String>, mut draft: Draft) -> Result<Ht
 }
 
 /// `POST /v1/drafts/{id}/submit`
-pub async fn submit(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let draft = find(&request, &core).await?;
+pub async fn submit(core: web::Data<Core>, DraftPath(id): DraftPath) -> ApiResult<DraftAnswer> {
+    let draft = core.state::<Playbooks>().draft(&id).await?;
     save(&core, Some(draft.version.clone()), Draft { is_submitted: true, ..draft }).await
 }
 
 /// `DELETE /v1/drafts/{id}`
 pub async fn discard(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-) -> Result<HttpResponse, Problem> {
-    let (draft, playbooks) = (find(&request, &core).await?, core.state::<Playbooks>());
+    DraftPath(id): DraftPath,
+) -> ApiResult<DraftsAnswer> {
+    let (draft, playbooks) = (core.state::<Playbooks>().draft(&id).await?, core.state::<Playbooks>());
     refuse_scheduled(&core, &draft).await?;
     if !playbooks.swap_draft(&draft.id, Some(&draft.version), None).await? {
         return Err(changed_meanwhile());
@@ -184,8 +192,9 @@ pub async fn publish(
     request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<PublishQuery>,
-) -> Result<HttpResponse, Problem> {
-    let (draft, playbooks) = (find(&request, &core).await?, core.state::<Playbooks>());
+    DraftPath(id): DraftPath,
+) -> ApiResult<DraftAnswer> {
+    let (draft, playbooks) = (core.state::<Playbooks>().draft(&id).await?, core.state::<Playbooks>());
     if query.version.as_ref().is_some_and(|version| *version != draft.version) {
         return Err(changed_meanwhile());
     }
@@ -211,10 +220,6 @@ pub async fn publish(
         scheduled_at: None,
         ..status.answer(draft)
     }))
-}
-
-async fn find(request: &HttpRequest, core: &Core) -> Result<Draft, Problem> {
-    Ok(core.state::<Playbooks>().draft(&request::path_id(request, 3, "the draft's id")?).await?)
 }
 
 fn changed_meanwhile() -> Problem {

@@ -4,24 +4,32 @@ use super::playbooks::{Upload, active_id, approvals, store};
 use crate::edits::{EditedFiles, edit_files, files_of, find_item, item_changes, locate, locate_problem};
 use crate::patch::patch;
 use crate::sent_files::SentFiles;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use node_api::limits::check_optional_name;
 use node_api::playbook_edit::{EditAnswer, ItemAnswer, ItemChange, PlaybookEdit, SUMMARY_BYTES_MAX};
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::admission::require;
 use node_web::error::Problem;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
+use node_web::{Core, path_parameter};
+
+path_parameter!(PlaybookPath, "id", "the playbook's id");
+path_parameter!(SectionPath, "section", "the section");
+path_parameter!(ItemPath, "item", "the item's id");
 
 /// How often edits are applied again because another version was activated meanwhile.
 const TRIES_MAX: usize = 3;
 
 /// `GET /v1/playbooks/{id}/items/{section}/{item}`
-pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let id = request::path_id(&request, 3, "the playbook's id")?;
+pub async fn show(
+    core: web::Data<Core>,
+    PlaybookPath(id): PlaybookPath,
+    SectionPath(section): SectionPath,
+    ItemPath(item): ItemPath,
+) -> ApiResult<ItemAnswer> {
     let playbook = active_id(&core).filter(|_| id == "active").unwrap_or(id);
-    let section = request::path_id(&request, 5, "the section")?;
-    let item = request::path_id(&request, 6, "the item's id")?;
     let files = files_of(&core, &playbook).await?;
     let find = move || match find_item(&files, &section, &item) {
         Some((at, item)) => Ok(ItemAnswer { playbook, file: files[at].0.clone(), item }),
@@ -37,9 +45,9 @@ pub async fn post(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    Box::pin(edit(request, core, caller, payload, Effect::Store)).await
+    body: Body<PlaybookEdit>,
+) -> ApiResult<EditAnswer> {
+    Box::pin(edit(request, core, caller, body, Effect::Store)).await
 }
 
 /// `POST /v1/playbooks/edits/check`
@@ -47,9 +55,9 @@ pub async fn check(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    Box::pin(edit(request, core, caller, payload, Effect::DryRun)).await
+    body: Body<PlaybookEdit>,
+) -> ApiResult<EditAnswer> {
+    Box::pin(edit(request, core, caller, body, Effect::DryRun)).await
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,11 +70,10 @@ async fn edit(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
+    body: Body<PlaybookEdit>,
     effect: Effect,
-) -> Result<HttpResponse, Problem> {
-    let PlaybookEdit { edits, began_from, summary, activate } =
-        request::read_object(&request, payload, &core).await?;
+) -> ApiResult<EditAnswer> {
+    let PlaybookEdit { edits, began_from, summary, activate } = body.read(&core).await?;
     check_optional_name("summary", summary.as_deref(), SUMMARY_BYTES_MAX)?;
     check_optional_name("began_from", began_from.as_deref(), SUMMARY_BYTES_MAX)?;
     if activate && effect == Effect::Store {

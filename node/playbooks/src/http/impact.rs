@@ -3,13 +3,15 @@
 use crate::difference::changed_items;
 use crate::drafts::{document_of, draft_use};
 use crate::{PlaybookFiles, Playbooks};
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use engine::decision::impact::Impact;
 use node_api::impact::{ImpactAnswer, ImpactQuestion, OfferImpactAnswer, StepImpactAnswer};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::masks::counts::Rounding;
-use node_web::{Core, reply, request, sample};
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
+use node_web::{Core, sample};
 use playbook::Name;
 use serde_json::Value as Json;
 use std::sync::Arc;
@@ -24,9 +26,9 @@ const COUNTED_MAX: usize = 100;
 pub async fn show(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let question: ImpactQuestion = request::read_question(&request, &core, payload).await?;
+    body: Body<ImpactQuestion>,
+) -> ApiResult<ImpactAnswer> {
+    let question = body.read_question(&core).await?;
     let files = question.files.into_iter().map(|file| (file.name, file.text)).collect();
     Ok(reply::json(&estimate(&request, &core, files).await?))
 }

@@ -1,13 +1,13 @@
 //! A partner's offers one by one: listed, proposed, withdrawn and refused. A publisher approves one by publishing its edit in a draft.
 
 use super::playbooks::active_id;
-use super::proposals::view;
+use super::proposals::{PartnerPath, view};
 use crate::Playbooks;
 use crate::edits::{files_of, items_naming, try_edits};
 use crate::partner_view::PartnerView;
 use crate::proposals::{OfferProposal, PROPOSAL_BYTES_MAX};
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::web;
 use node_api::limits::check_name;
 use node_api::playbook::MistakeAnswer;
 use node_api::playbook_edit::ItemEdit;
@@ -16,21 +16,25 @@ use node_api::time::Time;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
+use node_web::{Core, path_parameter};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
+
+path_parameter!(OfferPath, "offer", "the offer's id");
 
 /// Open proposals of one partner.
 const PROPOSALS_MAX: usize = 50;
 
 /// `GET /v1/proposals/{partner}/offers`
 pub async fn list(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-) -> Result<HttpResponse, Problem> {
+    partner_id: Result<PartnerPath, Problem>,
+) -> ApiResult<PartnerOffersAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
-    let view = view(&request, &playbook, &caller)?;
+    let view = view(&partner_id?.0, &playbook, &caller)?;
     let proposals = core.state::<Playbooks>().offer_proposals(&view.partner.id).await?;
     let published = published(&core, view).await?;
     let ids: BTreeSet<&String> = published.keys().chain(proposals.keys()).collect();
@@ -45,14 +49,15 @@ pub async fn list(
 
 /// `PUT /v1/proposals/{partner}/offers/{offer}`
 pub async fn put(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
+    partner_id: Result<PartnerPath, Problem>,
+    offer: Result<OfferPath, Problem>,
+    body: Body<OfferProposalBody>,
+) -> ApiResult<PartnerOffer> {
     let playbook = core.node.require_playbook()?.playbook;
-    let (view, id) = (view(&request, &playbook, &caller)?, request::path_id(&request, 5, "the offer's id")?);
-    let body: OfferProposalBody = request::read_object(&request, payload, &core).await?;
+    let (view, id) = (view(&partner_id?.0, &playbook, &caller)?, offer?.0);
+    let body = body.read(&core).await?;
     let item = body.item.ok_or_else(|| Problem::bad("bad_request", "item is missing; send the offer"))?;
     if playbook.offer(&id).is_some() && !view.owns(&id) {
         return Err(Problem::new(
@@ -103,35 +108,37 @@ pub async fn put(
 
 /// `DELETE /v1/proposals/{partner}/offers/{offer}`
 pub async fn withdraw(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-) -> Result<HttpResponse, Problem> {
+    partner_id: Result<PartnerPath, Problem>,
+    offer: Result<OfferPath, Problem>,
+) -> ApiResult<PartnerOffersAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
-    let (view, id) = (view(&request, &playbook, &caller)?, request::path_id(&request, 5, "the offer's id")?);
+    let (view, id) = (view(&partner_id?.0, &playbook, &caller)?, offer?.0);
     core.state::<Playbooks>()
         .offer_proposals_document(&view.partner.id)
         .update(|all| all.remove(&id))
         .await?;
-    list(request, core, caller).await
+    list(core, caller, Ok(PartnerPath(view.partner.id.to_string()))).await
 }
 
 /// `POST /v1/proposals/{partner}/offers/{offer}/refusal`
 pub async fn refuse(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
+    partner_id: Result<PartnerPath, Problem>,
+    offer: Result<OfferPath, Problem>,
+    body: Body<RefusalBody>,
+) -> ApiResult<PartnerOffersAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
-    let (view, id) = (view(&request, &playbook, &caller)?, request::path_id(&request, 5, "the offer's id")?);
-    let RefusalBody { reason } = request::read_object(&request, payload, &core).await?;
+    let (view, id) = (view(&partner_id?.0, &playbook, &caller)?, offer?.0);
+    let RefusalBody { reason } = body.read(&core).await?;
     check_name("reason", &reason, 256)?;
     let document = core.state::<Playbooks>().offer_proposals_document(&view.partner.id);
     let refused =
         document.update(|all| all.get_mut(&id).map(|one| one.refused = Some(reason.clone()))).await?;
     refused.ok_or_else(|| Problem::missing("unknown_proposal", "the partner does not propose this offer"))?;
-    list(request, core, caller).await
+    list(core, caller, Ok(PartnerPath(view.partner.id.to_string()))).await
 }
 
 /// The partner's offers as the active playbook's files have them.

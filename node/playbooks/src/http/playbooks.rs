@@ -6,7 +6,7 @@ use crate::destinations::new_addresses;
 use crate::drafts::Changes;
 use crate::editions::written_id;
 use crate::sent_files::SentFiles;
-use crate::spelling_links::SpellingLinks;
+use crate::spelling_links;
 use crate::{AcceptedPlaybook, PlaybookError, PlaybookFiles, activation_preflight};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, rt, web};
@@ -25,12 +25,16 @@ use node_web::access::rights::Right;
 use node_web::access::token::KnownToken;
 use node_web::admission::{note_change, note_subject, require};
 use node_web::error::Problem;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::request::{self, Body};
+use node_web::{Core, path_parameter};
 use playbook::base::day::TimeZone;
 use playbook::{Playbook, Timestamp};
 use serde::de::IgnoredAny;
 use std::collections::{HashMap, HashSet};
 use tracing::{info, warn};
+
+path_parameter!(PlaybookPath, "id", "the playbook's id");
 
 /// `POST /v1/playbooks`
 ///
@@ -42,11 +46,11 @@ pub async fn post(
     core: web::Data<Core>,
     query: web::Query<UploadQuery>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
+    body: Body<PlaybookUpload>,
+) -> ApiResult<PlaybookAnswer> {
     let query = *query;
     let read = move |body: &Bytes| read_upload(body, query);
-    let upload = request::read_playbook(&request, &core, payload, read).await?;
+    let upload = body.read_playbook(&core, read).await?;
     if !query.dry_run && (upload.activate || upload.at.is_some()) {
         require(&caller, Right::Publish)?;
     }
@@ -156,8 +160,8 @@ pub async fn activate(
     request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<ActivateQuery>,
-) -> Result<HttpResponse, Problem> {
-    let id = request::path_id(&request, 3, "the playbook's id")?;
+    PlaybookPath(id): PlaybookPath,
+) -> ApiResult<PlaybookSummary> {
     note_addresses(&request, &core, &*core.state::<Playbooks>().by_id(&id).await?);
     let later = match &query.at {
         None => None,
@@ -202,7 +206,7 @@ pub async fn activate_playbook(core: &web::Data<Core>, id: &str) -> Result<Activ
 /// Returns the id of the preflight that follows.
 pub(super) async fn after_activation(core: &Core, id: &str) -> Option<String> {
     info!(playbook = id, "activated a playbook");
-    core.state::<SpellingLinks>().settle(&core.router).await;
+    spelling_links::settle(core).await;
     activation_preflight::request(core, id).await
 }
 
@@ -239,11 +243,10 @@ async fn scheduled_entries(core: &Core) -> Result<Vec<ScheduledEntry>, PlaybookE
 
 /// `POST /v1/playbooks/{id}/approve`
 pub async fn approve(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-) -> Result<HttpResponse, Problem> {
-    let id = request::path_id(&request, 3, "the playbook's id")?;
+    PlaybookPath(id): PlaybookPath,
+) -> ApiResult<PlaybooksAnswer> {
     let Some(token) = caller.token() else {
         let detail = "the caller is anonymous: an approval needs a token, which `rapport access token \
             create` creates";
@@ -258,13 +261,12 @@ pub async fn approve(
 /// # Errors
 /// 400 `bad_request` for the active playbook, 404 `unknown_playbook`, those of the request and the store.
 pub async fn reject(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let id = request::path_id(&request, 3, "the playbook's id")?;
-    let RefusalBody { reason } = request::read_object(&request, payload, &core).await?;
+    PlaybookPath(id): PlaybookPath,
+    body: Body<RefusalBody>,
+) -> ApiResult<PlaybooksAnswer> {
+    let RefusalBody { reason } = body.read(&core).await?;
     check_name("reason", &reason, 256)?;
     if active_id(&core).as_deref() == Some(written_id(&id)) {
         return Err(Problem::bad(
@@ -295,7 +297,7 @@ pub async fn approvals(core: &Core) -> Result<Approvals, PlaybookError> {
 }
 
 /// `GET /v1/playbooks`
-pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+pub async fn list(core: web::Data<Core>) -> ApiResult<PlaybooksAnswer> {
     let activations = core.store.activations().await?;
     let active = active_id(&core);
     let approvals = core.state::<Playbooks>().approvals(active.as_deref(), &activations).await?;
@@ -328,13 +330,12 @@ pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
 }
 
 /// `GET /v1/playbooks/scheduled`
-pub async fn scheduled(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+pub async fn scheduled(core: web::Data<Core>) -> ApiResult<ScheduledAnswer> {
     Ok(reply::json(&ScheduledAnswer { scheduled: scheduled_entries(&core).await? }))
 }
 
 /// `DELETE /v1/playbooks/scheduled/{id}`
-pub async fn unschedule(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let id = request::path_id(&request, 4, "the playbook's id")?;
+pub async fn unschedule(core: web::Data<Core>, PlaybookPath(id): PlaybookPath) -> ApiResult<ScheduledAnswer> {
     match core.state::<Playbooks>().unschedule(&id).await? {
         true => scheduled(core).await,
         false => Err(Problem::missing("not_scheduled", format!("playbook {id} is not scheduled"))),
@@ -342,7 +343,7 @@ pub async fn unschedule(request: HttpRequest, core: web::Data<Core>) -> Result<H
 }
 
 /// `GET /v1/playbooks/active`
-pub async fn active(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+pub async fn active(core: web::Data<Core>) -> ApiResult<PlaybookSummary> {
     let Some(active) = core.node.playbook() else {
         return Err(Problem::missing("no_playbook", "no playbook is active; post one to /v1/playbooks"));
     };
@@ -355,25 +356,23 @@ pub async fn schema() -> HttpResponse {
 }
 
 /// `GET /v1/playbooks/{id}`
-pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    playbook_summary(&core, &request::path_id(&request, 3, "the playbook's id")?, Activated::default()).await
+pub async fn show(core: web::Data<Core>, PlaybookPath(id): PlaybookPath) -> ApiResult<PlaybookSummary> {
+    playbook_summary(&core, &id, Activated::default()).await
 }
 
 /// `GET /v1/playbooks/{id}/changes`
 pub async fn changes(
-    request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<ChangesQuery>,
-) -> Result<HttpResponse, Problem> {
-    let id = request::path_id(&request, 3, "the playbook's id")?;
+    PlaybookPath(id): PlaybookPath,
+) -> ApiResult<ChangesAnswer> {
     let Changes { from, changed, patch, items } =
         core.state::<Playbooks>().changes(&id, query.into_inner().from).await?;
     Ok(reply::json(&ChangesAnswer { id, from, changed, patch, items }))
 }
 
 /// `GET /v1/playbooks/{id}/files`
-pub async fn files(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let id = request::path_id(&request, 3, "the playbook's id")?;
+pub async fn files(core: web::Data<Core>, PlaybookPath(id): PlaybookPath) -> ApiResult<PlaybookFilesAnswer> {
     let sent = sent_files(&core, &id).await?;
     let files = sent.files.into_iter().map(|(name, text)| SentFileAnswer { name, text }).collect();
     Ok(reply::json(&PlaybookFilesAnswer { id, began_from: sent.began_from, files }))
@@ -389,7 +388,7 @@ pub(crate) async fn sent_files(core: &Core, id: &str) -> Result<SentFiles, Probl
     Err(Problem::missing("files_not_kept", detail))
 }
 
-async fn playbook_summary(core: &Core, id: &str, activated: Activated) -> Result<HttpResponse, Problem> {
+async fn playbook_summary(core: &Core, id: &str, activated: Activated) -> ApiResult<PlaybookSummary> {
     let playbook = core.state::<Playbooks>().by_id(id).await?;
     let in_force = active_id(core).is_some_and(|active| active == written_id(id));
     let Activated { preflight, scheduled } = activated;

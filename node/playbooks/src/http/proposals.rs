@@ -6,7 +6,7 @@ use crate::partner_view::{PartnerView, words};
 use crate::proposals::{PROPOSAL_BYTES_MAX, Proposal};
 use crate::{PlaybookFiles, Playbooks};
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::web;
 use engine::decision::segment::is_in;
 use node_api::limits;
 use node_api::playbook::MistakeAnswer;
@@ -19,10 +19,14 @@ use node_api::time::Time;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
-use node_web::{Core, reply, request, sample};
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
+use node_web::{Core, path_parameter, sample};
 use playbook::{Partner, Playbook, Rule};
 use std::sync::Arc;
 use std::time::Duration;
+
+path_parameter!(PartnerPath, "partner", "the partner's name");
 
 /// Fewer customers than this are never told, whatever the playbook says: they could be looked for one by one.
 const AUDIENCE_MIN: u64 = 100;
@@ -35,14 +39,14 @@ const PATIENCE: Duration = Duration::from_millis(1_500);
 /// 403 `forbidden` for another partner, 404 `unknown_partner`, 413 `body_too_large`, 422 `invalid_playbook` with every mistake, those of
 /// the request and the store.
 pub async fn put(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
+    partner_id: Result<PartnerPath, Problem>,
+    body: Body<ProposalBody>,
+) -> ApiResult<ProposalAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
-    let view = view(&request, &playbook, &caller)?;
-    let body: ProposalBody = request::read_question(&request, &core, payload).await?;
+    let view = view(&partner_id?.0, &playbook, &caller)?;
+    let body = body.read_question(&core).await?;
     let files: Vec<(String, String)> = body.files.into_iter().map(|file| (file.name, file.text)).collect();
     let bytes: usize = files.iter().map(|(name, text)| name.len() + text.len()).sum();
     if bytes > PROPOSAL_BYTES_MAX {
@@ -64,12 +68,12 @@ pub async fn put(
 /// # Errors
 /// 403 `forbidden` for another partner, 404 `unknown_partner`, those of the store.
 pub async fn withdraw(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-) -> Result<HttpResponse, Problem> {
+    partner_id: Result<PartnerPath, Problem>,
+) -> ApiResult<ProposalsAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
-    let partner = partner(&request, &playbook, &caller)?;
+    let partner = partner(&partner_id?.0, &playbook, &caller)?;
     core.state::<Playbooks>().proposal_document(&partner.id).delete().await?;
     list(core, caller).await
 }
@@ -88,7 +92,7 @@ async fn edits(core: &Core, view: PartnerView<'_>, files: PlaybookFiles) -> Resu
 }
 
 /// `GET /v1/proposals`
-pub async fn list(core: web::Data<Core>, caller: Caller) -> Result<HttpResponse, Problem> {
+pub async fn list(core: web::Data<Core>, caller: Caller) -> ApiResult<ProposalsAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
     let (playbooks, mut proposals, mut offers) = (core.state::<Playbooks>(), Vec::new(), Vec::new());
     for partner in playbook.partners.iter().filter(|partner| caller.speaks_for(&partner.id)) {
@@ -108,14 +112,14 @@ pub async fn list(core: web::Data<Core>, caller: Caller) -> Result<HttpResponse,
 
 /// `POST /v1/proposals/{partner}/refusal`
 pub async fn refuse(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
+    partner_id: Result<PartnerPath, Problem>,
+    body: Body<RefusalBody>,
+) -> ApiResult<ProposalAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
-    let partner = partner(&request, &playbook, &caller)?;
-    let body: RefusalBody = request::read_object(&request, payload, &core).await?;
+    let partner = partner(&partner_id?.0, &playbook, &caller)?;
+    let body = body.read(&core).await?;
     limits::check_name("reason", &body.reason, 256)?;
     core.state::<Playbooks>().refuse_proposal(&partner.id, &body.reason).await?;
     match core.state::<Playbooks>().proposal(&partner.id, &playbook).await? {
@@ -129,13 +133,13 @@ pub async fn refuse(
 /// # Errors
 /// 403 `forbidden` for another partner or a tag that it may not read, 404 `unknown_partner`, 422 `bad_segment`; those of the store.
 pub async fn audience(
-    request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<AudienceQuery>,
     caller: Caller,
-) -> Result<HttpResponse, Problem> {
+    partner_id: Result<PartnerPath, Problem>,
+) -> ApiResult<AudienceAnswer> {
     let active = core.node.require_playbook()?;
-    let view = view(&request, &active.playbook, &caller)?;
+    let view = view(&partner_id?.0, &active.playbook, &caller)?;
     let (partner, written) = (view.partner, words(&query.matches).collect());
     let unreadable = |(what, fix)| {
         Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "bad_segment", format!("segment: {what}; {fix}"))
@@ -171,21 +175,16 @@ pub async fn audience(
 
 /// The playbook as the partner in the path may know it.
 pub(super) fn view<'p>(
-    request: &HttpRequest,
+    id: &str,
     playbook: &'p Playbook,
     caller: &Caller,
 ) -> Result<PartnerView<'p>, Problem> {
-    Ok(PartnerView { playbook, partner: partner(request, playbook, caller)? })
+    Ok(PartnerView { playbook, partner: partner(id, playbook, caller)? })
 }
 
 /// The partner in the path, for whom the caller may speak.
-fn partner<'p>(
-    request: &HttpRequest,
-    playbook: &'p Playbook,
-    caller: &Caller,
-) -> Result<&'p Partner, Problem> {
-    let id = request::path_id(request, 3, "the partner's name")?;
-    if !caller.speaks_for(&id) {
+fn partner<'p>(id: &str, playbook: &'p Playbook, caller: &Caller) -> Result<&'p Partner, Problem> {
+    if !caller.speaks_for(id) {
         let detail = format!("this token's role is {}, and not partner:{id}", caller.role());
         return Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", detail));
     }
