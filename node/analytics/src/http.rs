@@ -6,17 +6,6 @@ pub mod learning;
 pub mod reports;
 pub mod what_if;
 
-use node_api::alike::{AlikeAnswer, AlikeQuestion};
-use node_api::backtest::{BacktestAnswer, BacktestQuestion};
-use node_api::experiment::{ExperimentReport, ReportQuery};
-use node_api::learning::{LearningAnswer, LearningQuery};
-use node_api::model::{ImportedModelAnswer, ModelCard, ModelUpload, ModelsAnswer};
-use node_api::report::{
-    KpisAnswer, KpisQuery, LeadLedgerAnswer, LeadsQuery, OverviewAnswer, OverviewQuery, ResultsAnswer,
-    ResultsQuery,
-};
-use node_api::showing::{ShowingsPage, ShowingsQuery};
-use node_api::what_if::{WhatIfAnswer, WhatIfRequest};
 use node_web::limits::Limits;
 use node_web::route;
 use node_web::routes::Route;
@@ -26,100 +15,72 @@ pub(crate) const ROUTES: &[Route] = &[
         .summary(
             "Show what was learned from responses: configured priors, outcome counts and effective priors.",
         )
-        .query::<LearningQuery>()
-        .gives::<LearningAnswer>()
         .errors(&[400, 404, 422]),
     route!(Get, "/v1/learning/models", "listModels", Report, learning::cards::list)
         .summary("List model cards: each model's features, age, quality and whether it is in use.")
-        .gives::<ModelsAnswer>()
         .errors(&[503]),
     route!(Post, "/v1/learning/models", "importModel", Draft, learning::import::import)
         .summary(
             "Import a LightGBM or XGBoost model into the active playbook, as a tag or as an offer's \
              propensity. Requires the right to publish, except for a dry run.",
         )
-        .takes::<ModelUpload>()
-        .gives::<ImportedModelAnswer>()
         .errors(&[400, 404, 409, 413, 422, 503]),
     route!(Get, "/v1/learning/models/{id}", "getModel", Report, learning::cards::show)
         .summary("Get one model card.")
-        .gives::<ModelCard>()
         .errors(&[400, 404, 503]),
     route!(Get, "/v1/learning/showings", "listShowings", Facts, learning::showings::list)
         .summary("List impressions (top recommendations) with their features at decision time. Paginated.")
-        .query::<ShowingsQuery>()
-        .gives::<ShowingsPage>()
         .errors(&[400, 410, 503]),
     route!(Post, "/v1/learning/alike", "findAlike", Count, learning::alike::find)
         .summary(
             "Find a lookalike audience for a segment or a list: a rule, its size and the overlap. Samples \
              for one second.",
         )
-        .takes::<AlikeQuestion>()
-        .gives::<AlikeAnswer>()
         .errors(&[400, 413, 422, 503]),
     route!(Get, "/v1/experiments/{id}/report", "reportExperiment", Report, experiments::report)
         .summary(
             "Get each experiment arm's lift over the control arm, across all stored customers. Paginated.",
         )
-        .query::<ReportQuery>()
-        .gives::<ExperimentReport>()
         .errors(&[400, 404]),
     route!(Get, "/v1/reports/{kind}/{id}", "reportResults", Report, reports::report)
         .summary(
             "Get the results of a use_case, offer, campaign, journey or experiment, against its control \
              group or between its arms.",
         )
-        .query::<ResultsQuery>()
-        .gives::<ResultsAnswer>()
         .errors(&[400, 404]),
     route!(Get, "/v1/kpis", "showKpis", Report, reports::kpis)
         .summary("Get KPIs over time: decisions, clicks, acceptances, outcomes and exclusion reasons.")
-        .query::<KpisQuery>()
-        .gives::<KpisAnswer>()
         .errors(&[400]),
     route!(Get, "/v1/overview", "showOverview", Report, reports::overview)
         .summary(
             "The whole programme in a calendar period and the one before: net incremental value, churn \
              avoided, acceptance, cost and opt-outs.",
         )
-        .query::<OverviewQuery>()
-        .gives::<OverviewAnswer>()
         .errors(&[400]),
     route!(Get, "/v1/proposals/{partner}/leads", "showPartnerLeads", SeeProposals, reports::partner_leads)
         .summary("A partner's leads of the last 30 days by offer, rounded so that they identify nobody.")
-        .gives::<node_api::proposal::PartnerLeadsAnswer>()
         .errors(&[400, 403]),
     route!(Get, "/v1/leads", "showLeads", Report, reports::leads)
         .summary("What partners owe for accepted offers, by day, partner and offer.")
-        .query::<LeadsQuery>()
-        .gives::<LeadLedgerAnswer>()
         .errors(&[400]),
     route!(Post, "/v1/backtests", "beginBacktest", Draft, backtest::begin)
         .limits(Limits::PLAYBOOK_FILES)
         .summary(
             "Start a backtest, which replays logged decisions under another playbook. Returns immediately.",
         )
-        .takes::<BacktestQuestion>()
-        .gives::<BacktestAnswer>()
         .errors(&[400, 409, 413, 422, 503]),
     route!(Get, "/v1/backtests/{id}", "showBacktest", Report, backtest::show)
         .summary("Get a backtest's progress and results.")
-        .gives::<BacktestAnswer>()
         .errors(&[400, 404]),
     route!(Post, "/v1/what-ifs", "beginWhatIf", Draft, what_if::begin)
         .summary(
             "Compare edits with the active playbook on customers and logged decisions, in the background.",
         )
-        .takes::<WhatIfRequest>()
-        .gives::<WhatIfAnswer>()
         .errors(&[400, 404, 409, 413, 422, 503]),
     route!(Get, "/v1/what-ifs/{id}", "showWhatIf", Draft, what_if::show)
-        .summary("The progress and the results of a what-if that the caller began on this node.")
-        .gives::<WhatIfAnswer>()
+        .summary("The progress and the results of a what-if that the caller began.")
         .errors(&[400, 404]),
     route!(Delete, "/v1/what-ifs/{id}", "stopWhatIf", Draft, what_if::stop)
         .summary("Cancel a what-if.")
-        .gives::<WhatIfAnswer>()
         .errors(&[400, 404]),
 ];

@@ -3,31 +3,33 @@
 //! Pages come from this node's store, as in every scan (`node_customers::scans`). A customer remembers in which arm it came to a decision, and
 //! what came of it; who was never asked counts nowhere. Reports from kept counts are in [`super::reports`].
 
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::web;
 use engine::command::results::OFFERED;
 use engine::customer::Customer;
 use engine::customer::results::ReportKind;
 use engine::customer::trials::Trial;
 use learning::lift::TrialReach;
-use node_api::experiment::{ReportProgress, ReportQuery};
+use node_api::experiment::{ExperimentReport, ReportProgress, ReportQuery};
 use node_api::scan::ScanPage;
 use node_web::error::Problem;
+use node_web::reply::{self, ApiResult};
 use node_web::scan::fold_page;
-use node_web::{Core, reply, request};
+use node_web::{Core, path_parameter};
 use playbook::experiments::Experiment;
 use std::sync::Arc;
 use storage::WalkPlace;
+
+path_parameter!(ExperimentPath, "id", "the experiment's id");
 
 /// Customers in one part of the report at most: a fraction of a second.
 const PAGE_ROWS: usize = 20_000;
 
 /// `GET /v1/experiments/{id}/report`
 pub async fn report(
-    request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<ReportQuery>,
-) -> Result<HttpResponse, Problem> {
-    let id = request::path_id(&request, 3, "the experiment's id")?;
+    ExperimentPath(id): ExperimentPath,
+) -> ApiResult<ExperimentReport> {
     let playbook = core.node.require_playbook()?.playbook;
     let place = playbook.experiments.iter().position(|one| *one.id == *id).ok_or_else(|| {
         Problem::missing("unknown_experiment", format!("the active playbook has no experiment {id}"))

@@ -7,15 +7,16 @@ pub mod showings;
 pub mod alike;
 
 use crate::counting::progress::Progress;
-use actix_web::{HttpResponse, web};
+use actix_web::web;
 use engine::decision::propensity::probability;
 use learning::Outcomes;
 use learning::active::Active;
 use learning::rungs::{Fallback, RungFault};
 use node_api::learning::{LearnedModelAnswer, LearnedPriorAnswer, LearningAnswer, LearningQuery, PAIRS_MAX};
 use node_api::time::Time;
+use node_web::Core;
 use node_web::error::Problem;
-use node_web::{Core, reply};
+use node_web::reply::{self, ApiResult};
 use playbook::{Learning, ModelChoice, Name, Playbook};
 
 /// Pairs shown when the query does not say.
@@ -26,7 +27,7 @@ const PAIRS_DEFAULT: usize = 1_000;
 /// # Errors
 /// 400 `bad_limit`, 404 `no_playbook` before the first, 404 `unknown_offer` and 422 `unknown_channel` for names that nothing was learned
 /// of.
-pub async fn show(core: web::Data<Core>, query: web::Query<LearningQuery>) -> Result<HttpResponse, Problem> {
+pub async fn show(core: web::Data<Core>, query: web::Query<LearningQuery>) -> ApiResult<LearningAnswer> {
     let query = query.into_inner();
     let limit = query.limit.unwrap_or(PAIRS_DEFAULT);
     if !(1..=PAIRS_MAX).contains(&limit) {

@@ -6,17 +6,23 @@ use crate::results::overview::overview_of;
 use crate::results::query::report_of;
 use crate::results::watch::{days_of, drifts_until};
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::web;
 use engine::customer::results::ReportKind;
 use node_api::proposal::PartnerLeadsAnswer;
 use node_api::report::{
-    KpisAnswer, KpisQuery, LeadLedgerAnswer, LeadsQuery, OverviewQuery, ResultsQuery, read_day,
+    KpisAnswer, KpisQuery, LeadLedgerAnswer, LeadsQuery, OverviewAnswer, OverviewQuery, ResultsAnswer,
+    ResultsQuery, read_day,
 };
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::{Core, path_parameter};
 use playbook::base::day::{Day, TimeZone};
 use std::collections::BTreeMap;
+
+path_parameter!(KindPath, "kind", "the kind of report");
+path_parameter!(IdPath, "id", "the id");
+path_parameter!(PartnerPath, "partner", "the partner's name");
 
 /// Days of one answer at most: each is a row.
 const DAYS_MAX: i32 = 400;
@@ -30,12 +36,11 @@ const LEADS_STEP: u64 = 10;
 /// # Errors
 /// 404 `unknown_report` for what there is not and never was, 400 `bad_date`, `unknown_group`, those of the store.
 pub async fn report(
-    request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<ResultsQuery>,
-) -> Result<HttpResponse, Problem> {
-    let (word, id) =
-        (request::path_id(&request, 3, "the kind of report")?, request::path_id(&request, 4, "the id")?);
+    KindPath(word): KindPath,
+    IdPath(id): IdPath,
+) -> ApiResult<ResultsAnswer> {
     let kind = ReportKind::ALL.into_iter().find(|kind| kind.word() == word).ok_or_else(|| {
         let kinds = ReportKind::ALL.map(ReportKind::word).join(", ");
         Problem::missing("unknown_report", format!("there are no reports of a {word}, only of {kinds}"))
@@ -52,7 +57,7 @@ pub async fn report(
 }
 
 /// `GET /v1/kpis`
-pub async fn kpis(core: web::Data<Core>, query: web::Query<KpisQuery>) -> Result<HttpResponse, Problem> {
+pub async fn kpis(core: web::Data<Core>, query: web::Query<KpisQuery>) -> ApiResult<KpisAnswer> {
     let by = query.by.as_deref().unwrap_or(KpisBy::Day.word());
     let by = KpisBy::ALL.into_iter().find(|one| one.word() == by).ok_or_else(|| {
         let known = KpisBy::ALL.map(KpisBy::word).join(", ");
@@ -79,17 +84,14 @@ pub async fn kpis(core: web::Data<Core>, query: web::Query<KpisQuery>) -> Result
 }
 
 /// `GET /v1/overview`
-pub async fn overview(
-    core: web::Data<Core>,
-    query: web::Query<OverviewQuery>,
-) -> Result<HttpResponse, Problem> {
+pub async fn overview(core: web::Data<Core>, query: web::Query<OverviewQuery>) -> ApiResult<OverviewAnswer> {
     let active = core.node.playbook();
     let playbook = active.as_ref().map(|active| &*active.playbook);
     Ok(reply::json(&overview_of(&*core.store, query.period.as_deref(), playbook, today(&core)).await?))
 }
 
 /// `GET /v1/leads`
-pub async fn leads(core: web::Data<Core>, query: web::Query<LeadsQuery>) -> Result<HttpResponse, Problem> {
+pub async fn leads(core: web::Data<Core>, query: web::Query<LeadsQuery>) -> ApiResult<LeadLedgerAnswer> {
     let (from, to) = days_asked(&core, query.from.as_deref(), query.to.as_deref())?;
     let counted_until = Progress::of_totals(&*core.store).await?.counted_until(&*core.store).await?;
     let days = days_of(&*core.store, from, to.since(from) + 1).await?;
@@ -110,11 +112,10 @@ pub async fn leads(core: web::Data<Core>, query: web::Query<LeadsQuery>) -> Resu
 /// # Errors
 /// 403 `forbidden` for another partner; those of the store.
 pub async fn partner_leads(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-) -> Result<HttpResponse, Problem> {
-    let partner = request::path_id(&request, 3, "the partner's name")?;
+    PartnerPath(partner): PartnerPath,
+) -> ApiResult<PartnerLeadsAnswer> {
     if !caller.speaks_for(&partner) {
         return Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", "a partner sees only its own leads"));
     }

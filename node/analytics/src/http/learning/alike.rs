@@ -1,6 +1,6 @@
 //! People like these: a segment or a list, held against a sample of everybody. Leaves out how ([`learning::alike`]).
 
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::web;
 use engine::command::entry::StoredEntry;
 use engine::customer::Customer;
 use engine::customer::snapshot::Snapshot;
@@ -13,8 +13,10 @@ use node_api::alike::{AlikeAnswer, AlikeQuestion};
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
 use node_web::scan::read_segment;
-use node_web::{Core, reply, request, sample};
+use node_web::{Core, sample};
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::customer_id::CustomerId;
 use playbook::{Playbook, Rule, TagNumber, TagValue, Timestamp};
@@ -37,12 +39,11 @@ struct AlikeSearch {
 /// # Errors
 /// 422 `bad_segment`, 403 `forbidden` for a rule over private tags, those of the request and the store.
 pub async fn find(
-    request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let question: AlikeQuestion = request::read_object(&request, payload, &core).await?;
+    body: Body<AlikeQuestion>,
+) -> ApiResult<AlikeAnswer> {
+    let question = body.read(&core).await?;
     let ids = question.ids()?;
     let (active, now) = (core.node.require_playbook()?, (core.clock)());
     let playbook = Arc::clone(&active.playbook);

@@ -1,6 +1,6 @@
 //! A card for each model: what it reads, since when, how good it is, and what it was held against.
 
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::web;
 use learning::InteractionTable;
 use learning::active::Active;
 use learning::calibration::Calibration;
@@ -9,23 +9,25 @@ use learning::upper::Report;
 use node_api::model::{CalibrationAnswer, LeftOutTags, ModelCard, ModelGate, ModelsAnswer, TagImportance};
 use node_api::time::Time;
 use node_web::error::Problem;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::{Core, path_parameter};
 use playbook::models::ImportedModel;
 use playbook::statistics::Z_95;
 use playbook::{ModelChoice, Name, Playbook, TagKind, TagNumber};
 use std::collections::{BTreeMap, BTreeSet};
 
+path_parameter!(ModelPath, "id", "the model's id");
+
 /// Tags that are named under one reason at most.
 const NAMED_MAX: usize = 1_000;
 
 /// `GET /v1/learning/models`
-pub async fn list(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+pub async fn list(core: web::Data<Core>) -> ApiResult<ModelsAnswer> {
     Ok(reply::json(&ModelsAnswer { models: cards(&core.node.require_playbook()?) }))
 }
 
 /// `GET /v1/learning/models/{id}`
-pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let id = request::path_id(&request, 4, "the model's id")?;
+pub async fn show(core: web::Data<Core>, ModelPath(id): ModelPath) -> ApiResult<ModelCard> {
     let card = cards(&core.node.require_playbook()?).into_iter().find(|card| *card.id == id);
     Ok(reply::json(
         &card.ok_or_else(|| Problem::missing("unknown_model", format!("there is no model {id}")))?,

@@ -2,18 +2,20 @@
 
 use crate::learner::model_files::{GivenFeatures, ModelPlace, ReadOptions, TrainedModel, check};
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use node_api::model::{ImportedModelAnswer, ModelUpload};
 use node_api::playbook::SentFileAnswer;
 use node_playbooks::PlaybookFiles;
 use node_playbooks::Playbooks;
 use node_playbooks::http::playbooks::{Upload, store};
 use node_playbooks::sent_files::SentFiles;
+use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::admission::require;
 use node_web::error::Problem;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
 use playbook::{Playbook, Timestamp};
 
 /// `POST /v1/learning/models`
@@ -24,9 +26,9 @@ pub async fn import(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let upload: ModelUpload = request::read_object(&request, payload, &core).await?;
+    body: Body<ModelUpload>,
+) -> ApiResult<ImportedModelAnswer> {
+    let upload = body.read(&core).await?;
     let is_dry = upload.dry_run == Some(true);
     if !is_dry {
         require(&caller, Right::Publish)?;

@@ -1,7 +1,7 @@
 //! What decisions showed first, with the tags as they saw them. Leaves out what came of it: facts tell that.
 
 use crate::learner::news::{logged, ripe_at};
-use actix_web::{HttpResponse, web};
+use actix_web::web;
 use engine::decision::holdout::Marketing;
 use engine::decision::script::outside_value;
 use node_api::fact::{FactAnswer, FactsQuery};
@@ -11,8 +11,9 @@ use node_api::value::to_json;
 use node_facts::http::facts::read_problem;
 use node_facts::reader::FactReader;
 use node_playbooks::Playbooks;
+use node_web::Core;
 use node_web::error::Problem;
-use node_web::{Core, reply};
+use node_web::reply::{self, ApiResult};
 use playbook::base::question::Delivery;
 use playbook::{Objective, Playbook};
 use std::sync::Arc;
@@ -21,7 +22,7 @@ use std::sync::Arc;
 const TURNS: usize = 500;
 
 /// `GET /v1/learning/showings`
-pub async fn list(query: web::Query<ShowingsQuery>, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+pub async fn list(query: web::Query<ShowingsQuery>, core: web::Data<Core>) -> ApiResult<ShowingsPage> {
     let ShowingsQuery { after, with_control } = query.into_inner();
     let asked = FactsQuery { after, types: Some("decision".to_owned()), limit: None, follow: None };
     let mut reader = FactReader::new(Arc::clone(&core.store), asked.position()?, asked.wanted()?);
