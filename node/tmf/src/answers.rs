@@ -3,16 +3,16 @@
 use super::ids::ROOT;
 use super::query::ResourceQuery;
 use super::{filter, ids};
+use actix_web::HttpRequest;
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::ServiceResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderName, HeaderValue, LINK, LOCATION};
-use actix_web::{HttpRequest, HttpResponse};
 use bytes::Bytes;
 use engine::command::tags::plausible_time;
 use node_api::limits::ID_BYTES_MAX;
 use node_web::error::Problem;
-use node_web::reply;
+use node_web::reply::{self, ApiResult, JsonResponse};
 use playbook::Timestamp;
 use serde_json::{Map, Value as Json, json};
 use std::collections::HashSet;
@@ -22,39 +22,35 @@ const OF_PAGE: HeaderName = HeaderName::from_static("x-result-count");
 /// The longest address of a page that is told.
 const ADDRESS_BYTES_MAX: usize = 2_000;
 
-pub fn one(resource: &Json, query: &ResourceQuery) -> HttpResponse {
+pub fn one(resource: &Json, query: &ResourceQuery) -> JsonResponse<Json> {
     reply::json(&filter::told(resource, query))
 }
 
 /// A resource in full or in part, if there is one of this kind and id.
-pub fn found(
-    resource: Option<&Json>,
-    query: &ResourceQuery,
-    (kind, id): (&str, &str),
-) -> Result<HttpResponse, Problem> {
+pub fn found(resource: Option<&Json>, query: &ResourceQuery, (kind, id): (&str, &str)) -> ApiResult<Json> {
     resource.map(|resource| one(resource, query)).ok_or_else(|| missing(kind, id))
 }
 
 /// A resource that was made.
-pub fn created(resource: &Json) -> HttpResponse {
+pub fn created(resource: &Json) -> JsonResponse<Json> {
     let mut response = reply::json(resource);
-    *response.status_mut() = StatusCode::CREATED;
+    *response.http.status_mut() = StatusCode::CREATED;
     if let Some(place) = resource["href"].as_str().and_then(|href| HeaderValue::from_str(href).ok()) {
-        response.headers_mut().insert(LOCATION, place);
+        response.http.headers_mut().insert(LOCATION, place);
     }
     response
 }
 
 /// A resource after a change: all of it to whoever may read it, else what the caller has sent.
-pub fn changed(resource: &Json, patch: &Map<String, Json>, may_read: bool) -> HttpResponse {
+pub fn changed(resource: &Json, patch: &Map<String, Json>, may_read: bool) -> JsonResponse<Json> {
     let is_told = |name: &String| may_read || name == "id" || name == "href" || patch.contains_key(name);
     let attributes = resource.as_object().into_iter().flatten().filter(|(name, _)| is_told(name));
     let told: Map<String, Json> = attributes.map(|(name, value)| (name.clone(), value.clone())).collect();
-    reply::json(&told)
+    reply::json(&Json::Object(told))
 }
 
 /// Those of the resources that the query asks for, each once.
-pub fn list(request: &HttpRequest, query: &ResourceQuery, mut resources: Vec<Json>) -> HttpResponse {
+pub fn list(request: &HttpRequest, query: &ResourceQuery, mut resources: Vec<Json>) -> JsonResponse<[Json]> {
     let mut ids = HashSet::new();
     resources.retain(|one| ids.insert(one["id"].to_string()));
     let (told, total) = filter::page(resources, query);
@@ -62,16 +58,21 @@ pub fn list(request: &HttpRequest, query: &ResourceQuery, mut resources: Vec<Jso
 }
 
 /// A page of a list that has so many resources. 206 says that there are more, to a client that asks for pages.
-pub fn page(request: &HttpRequest, query: &ResourceQuery, page: &[Json], total: usize) -> HttpResponse {
-    let mut response = reply::json(&page);
-    let headers = response.headers_mut();
+pub fn page(
+    request: &HttpRequest,
+    query: &ResourceQuery,
+    page: &[Json],
+    total: usize,
+) -> JsonResponse<[Json]> {
+    let mut response = reply::json(page);
+    let headers = response.http.headers_mut();
     headers.insert(TOTAL, total.into());
     headers.insert(OF_PAGE, page.len().into());
     if query.is_paged && page.len() < total {
         if let Some(links) = links(request, query, total) {
             headers.insert(LINK, links);
         }
-        *response.status_mut() = StatusCode::PARTIAL_CONTENT;
+        *response.http.status_mut() = StatusCode::PARTIAL_CONTENT;
     }
     response
 }
@@ -147,9 +148,9 @@ pub fn event_about(
 }
 
 /// A notification was taken.
-pub fn heard(event_id: &str) -> HttpResponse {
+pub fn heard(event_id: &str) -> JsonResponse<Json> {
     let mut response = reply::json(&json!({"id": event_id, "callback": ""}));
-    *response.status_mut() = StatusCode::CREATED;
+    *response.http.status_mut() = StatusCode::CREATED;
     response
 }
 

@@ -2,12 +2,13 @@
 //!
 //! Leaves out what a change may do ([`node_playbooks::catalogue::change`]) and how a resource is shown ([`super::offerings`]).
 
+use super::ids::IdPath;
 use super::news::ResourceNews;
 use super::offerings::{CatalogueView, collection};
 use super::query::ResourceQuery;
 use super::{answers, ids};
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use node_facts::hubs::CHANGES;
 use node_playbooks::Playbooks;
 use node_playbooks::catalogue::change::{CatalogueChange, ChangeRefusal, ChangeTerms, ResourceEdit};
@@ -15,27 +16,38 @@ use node_playbooks::catalogue::resource::{ResourceKind, given_id};
 use node_playbooks::http::playbooks;
 use node_web::admission::note_change;
 use node_web::error::Problem;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
+use node_web::{Core, path_parameter};
 use playbook::Name;
 use serde_json::{Map, Value as Json};
 
-/// Where the kind stands in `/tmf-api/productCatalogManagement/v4/{kind}`.
-const PLACE: usize = 4;
+path_parameter!(KindPath, "kind", "the kind of resource");
+
 /// Up to so many offers a change is in force on this node when it is answered. With more, changes come into force together.
 const AT_ONCE_OFFERS_MAX: usize = 500;
 
 /// `GET /tmf-api/productCatalogManagement/v4/{kind}`
-pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let query = ResourceQuery::read(request.query_string())?;
-    let view = CatalogueView::load(&request, &core, kind_of(&request)?).await?;
+pub async fn list(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: ResourceQuery,
+    KindPath(kind): KindPath,
+) -> ApiResult<[Json]> {
+    let view = CatalogueView::load(&request, &core, kind_of(&kind)?).await?;
     let ((page, total), query) = core.long_work.run(move || (view.page(&query), query)).await?;
     Ok(answers::page(&request, &query, &page, total))
 }
 
 /// `GET /tmf-api/productCatalogManagement/v4/{kind}/{id}`
-pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let query = ResourceQuery::read(request.query_string())?;
-    let (kind, id) = (kind_of(&request)?, ids::of_path(&request)?);
+pub async fn show(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: ResourceQuery,
+    KindPath(kind): KindPath,
+    id: Result<IdPath, Problem>,
+) -> ApiResult<Json> {
+    let (kind, id) = (kind_of(&kind)?, id?.0);
     let view = CatalogueView::load(&request, &core, kind).await?;
     answers::found(view.find(&id).as_ref(), &query, (kind.word(), &id))
 }
@@ -44,10 +56,11 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let kind = kind_of(&request)?;
-    let said: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    KindPath(kind): KindPath,
+    body: Body<Map<String, Json>>,
+) -> ApiResult<Json> {
+    let kind = kind_of(&kind)?;
+    let said = body.read(&core).await?;
     let id = id_in(&said)?.map_or_else(|| ids::fresh("c").map(Name::from), Ok)?;
     let change = CatalogueChange { kind, id, edit: ResourceEdit::Replace(said), event: None };
     Ok(answers::created(&make(&request, &core, change).await?))
@@ -57,18 +70,25 @@ pub async fn create(
 pub async fn update(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let (kind, id) = (kind_of(&request)?, ids::of_path(&request)?.into());
-    let edit = ResourceEdit::Merge(request::read_object(&request, payload, &core).await?);
+    KindPath(kind): KindPath,
+    id: Result<IdPath, Problem>,
+    body: Body<Map<String, Json>>,
+) -> ApiResult<Json> {
+    let (kind, id) = (kind_of(&kind)?, id?.0.into());
+    let edit = ResourceEdit::Merge(body.read(&core).await?);
     Ok(reply::json(&make(&request, &core, CatalogueChange { kind, id, edit, event: None }).await?))
 }
 
 /// `DELETE /tmf-api/productCatalogManagement/v4/{kind}/{id}`
-pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let (kind, id) = (kind_of(&request)?, ids::of_path(&request)?.into());
+pub async fn remove(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    KindPath(kind): KindPath,
+    id: Result<IdPath, Problem>,
+) -> Result<(), Problem> {
+    let (kind, id) = (kind_of(&kind)?, id?.0.into());
     make(&request, &core, CatalogueChange { kind, id, edit: ResourceEdit::Delete, event: None }).await?;
-    Ok(HttpResponse::NoContent().finish())
+    Ok(())
 }
 
 /// `POST /tmf-api/productCatalogManagement/v4/listener/{event}`: the same again, or late, changes nothing.
@@ -78,16 +98,16 @@ pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpR
 pub async fn listen(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let name = ids::of_path(&request)?;
+    IdPath(name): IdPath,
+    body: Body<Map<String, Json>>,
+) -> ApiResult<Json> {
     let read = |what: &'static str| {
         Some((ResourceKind::read(name.strip_suffix("Event")?.strip_suffix(what)?)?, what))
     };
     let Some((kind, what)) = CHANGES.into_iter().find_map(read) else {
         return Err(answers::missing("listener", &name));
     };
-    let heard: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    let heard = body.read(&core).await?;
     let (event_id, at, said) = answers::event_about(&heard, kind.word(), (core.clock)())?;
     let Some(id) = id_in(&said)? else {
         return Err(Problem::bad("bad_request", format!("event.{}.id is missing", kind.word())));
@@ -142,9 +162,8 @@ fn refuse(kind: ResourceKind, id: &str, refusal: &ChangeRefusal) -> Problem {
     }
 }
 
-fn kind_of(request: &HttpRequest) -> Result<ResourceKind, Problem> {
-    let word = request::path_id(request, PLACE, "the kind of resource")?;
-    ResourceKind::read(&word).ok_or_else(|| {
+fn kind_of(word: &str) -> Result<ResourceKind, Problem> {
+    ResourceKind::read(word).ok_or_else(|| {
         let known = ResourceKind::ALL.map(ResourceKind::word).join(", ");
         Problem::missing("not_found", format!("the catalogue has no {word}; it has {known} and importJob"))
     })

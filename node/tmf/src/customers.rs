@@ -3,12 +3,13 @@
 //! The id is the customer's here too. Name and party stay as their client sent them; tags are the customer's own, and what the playbook
 //! has no tag for is passed over. Leaves out accounts and credit.
 
+use super::ids::IdPath;
 use super::news::ResourceNews;
 use super::party::Party;
 use super::query::ResourceQuery;
 use super::resource_store::{CUSTOMERS, Resource, check_size};
 use super::{answers, ids};
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use engine::command::tags::TagPatch;
 use node_api::customer::CustomerAnswer;
 use node_api::event::EventData;
@@ -16,12 +17,14 @@ use node_api::merge_patch::merged;
 use node_api::strict;
 use node_customers::customers::patch_customer_tags;
 use node_customers::identity::erase_customer;
+use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::personal_rows::digest;
-use node_web::{Core, request};
+use node_web::reply::ApiResult;
+use node_web::request::Body;
 use playbook::Value;
 use playbook::base::customer_id::CustomerId;
 use serde_json::{Map, Value as Json, json};
@@ -43,9 +46,9 @@ const LATEST_MAX: usize = 100;
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let mut body: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    body: Body<Map<String, Json>>,
+) -> ApiResult<Json> {
+    let mut body = body.read(&core).await?;
     if body.get("name").and_then(Json::as_str).is_none_or(str::is_empty) {
         return Err(Problem::bad("bad_request", "name is missing: a text"));
     }
@@ -77,9 +80,9 @@ pub async fn show(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-) -> Result<HttpResponse, Problem> {
-    let query = ResourceQuery::read(request.query_string())?;
-    let id = ids::of_path(&request)?;
+    query: ResourceQuery,
+    IdPath(id): IdPath,
+) -> ApiResult<Json> {
     answers::found(find(&request, &core, &caller, &id).await?.as_ref(), &query, (KIND, &id))
 }
 
@@ -88,8 +91,8 @@ pub async fn list(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-) -> Result<HttpResponse, Problem> {
-    let mut query = ResourceQuery::read(request.query_string())?;
+    mut query: ResourceQuery,
+) -> ApiResult<[Json]> {
     let mut named = query.wanted("id").to_vec();
     if named.is_empty() {
         let mut stored = Vec::new();
@@ -119,10 +122,10 @@ pub async fn update(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let id = ids::of_path(&request)?;
-    let patch: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    IdPath(id): IdPath,
+    body: Body<Map<String, Json>>,
+) -> ApiResult<Json> {
+    let patch = body.read(&core).await?;
     let (party, known) = load(&core, &id).await?.ok_or_else(|| answers::missing(KIND, &id))?;
     let kept = known.as_ref().map_or_else(|| of_nothing(&request, &id), |known| known.body.clone());
     let after = merged(kept.clone(), &patch);
@@ -147,8 +150,7 @@ pub async fn update(
 }
 
 /// `DELETE /tmf-api/customerManagement/v4/customer/{id}`: erases the customer, for good.
-pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let id = ids::of_path(&request)?;
+pub async fn remove(request: HttpRequest, core: web::Data<Core>, IdPath(id): IdPath) -> Result<(), Problem> {
     let (Some(customer), Some(_)) = (CustomerId::new(&id), load(&core, &id).await?) else {
         return Err(answers::missing(KIND, &id));
     };
@@ -157,7 +159,7 @@ pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpR
     ResourceNews { collection: COLLECTION, customers: &[], before: Some(&gone), after: None }
         .tell(&core)
         .await;
-    Ok(HttpResponse::NoContent().finish())
+    Ok(())
 }
 
 /// The entry of the index by party, for a customer whose id is not its party's.

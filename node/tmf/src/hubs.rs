@@ -1,19 +1,20 @@
 //! `hub` of each API: a client wants to be told of what happens. Facts are told as notifications, in their order, and again until they are
 //! taken; a decision never waits for that ([`node_facts::hubs`]).
 
-use super::ids;
+use super::ids::{self, IdPath};
 use actix_web::http::StatusCode;
 use actix_web::http::header::{HeaderValue, LOCATION};
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use node_facts::hubs;
 use node_facts::hubs::{HUBS_MAX, Hub};
 use node_web::admission::note_subject;
 use node_web::error::Problem;
-use node_web::{Core, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
+use node_web::{Core, path_parameter};
 use serde_json::{Map, Value as Json, json};
 
-/// Where the API stands in `/tmf-api/{api}/v4/hub`.
-const PLACE: usize = 2;
+path_parameter!(ApiPath, "api", "the API");
 
 /// `POST /tmf-api/{api}/v4/hub`
 ///
@@ -22,10 +23,10 @@ const PLACE: usize = 2;
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let api = request::path_id(&request, PLACE, "the API")?;
-    let body: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    ApiPath(api): ApiPath,
+    body: Body<Map<String, Json>>,
+) -> ApiResult<Json> {
+    let body = body.read(&core).await?;
     let known = hubs::event_types(&api);
     if known.is_empty() {
         return Err(super::answers::missing("API", &api));
@@ -52,29 +53,31 @@ pub async fn create(
         answer["query"] = json!(query);
     }
     let mut response = reply::json(&answer);
-    *response.status_mut() = StatusCode::CREATED;
+    *response.http.status_mut() = StatusCode::CREATED;
     if let Ok(place) = HeaderValue::from_str(&ids::href(&request, &format!("{api}/v4/hub"), &hub.id)) {
-        response.headers_mut().insert(LOCATION, place);
+        response.http.headers_mut().insert(LOCATION, place);
     }
     Ok(response)
 }
 
 /// `DELETE /tmf-api/{api}/v4/hub/{id}`
-pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let api = request::path_id(&request, PLACE, "the API")?;
-    let id = ids::of_path(&request)?;
+pub async fn remove(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    ApiPath(api): ApiPath,
+    IdPath(id): IdPath,
+) -> Result<(), Problem> {
     let hub = hubs::remove(&*core.store, Some(&api), &id).await?;
     let hub = hub.ok_or_else(|| super::answers::missing("hub", &id))?;
     note_subject(&request, format!("hub to {}", hub.address()));
-    Ok(HttpResponse::NoContent().finish())
+    Ok(())
 }
 
 /// `GET /tmf-api/{api}/v4/hub`
 ///
 /// # Errors
 /// 404 `unknown_resource` for another API, those of the store.
-pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let api = request::path_id(&request, PLACE, "the API")?;
+pub async fn list(core: web::Data<Core>, ApiPath(api): ApiPath) -> ApiResult<Vec<Json>> {
     if hubs::event_types(&api).is_empty() {
         return Err(super::answers::missing("API", &api));
     }

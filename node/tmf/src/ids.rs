@@ -5,24 +5,20 @@ use actix_web::http::Uri;
 use node_facts::hubs::percent_encoded;
 use node_web::access::token::new_id;
 use node_web::error::Problem;
+use node_web::path_parameter;
 use node_web::personal_rows::digest;
-use node_web::request::{path_id, percent_decoded};
+use node_web::request::percent_decoded;
 use playbook::base::customer_id::CustomerId;
 use serde_json::{Map, Value as Json, json};
+
+path_parameter!(IdPath, "id", "the id");
 
 /// Below this are all routes of this kind.
 pub const ROOT: &str = "/tmf-api/";
 /// The one API whose resources belong to no customer.
 pub const CATALOGUE: &str = "productCatalogManagement";
-/// Where the id stands in `/tmf-api/{api}/v4/{resource}/{id}`.
-const PLACE: usize = 5;
 /// The longest address that a client may name.
 const ADDRESS_BYTES_MAX: usize = 2_000;
-
-/// The id in the path.
-pub fn of_path(request: &HttpRequest) -> Result<String, Problem> {
-    path_id(request, PLACE, "the id")
-}
 
 /// An id that nothing has yet.
 ///

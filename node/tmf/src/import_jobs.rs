@@ -2,12 +2,13 @@
 //!
 //! Every node can tell how a job is. One whose node has ended is told as failed: what it took stays, and the same job again takes the rest.
 
+use super::ids::IdPath;
 use super::news::ResourceNews;
 use super::query::ResourceQuery;
 use super::resource_store::{IMPORT_JOBS, LATEST_MAX, Resource, check_size, nobody};
 use super::{answers, catalogue, ids};
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, rt, web};
+use actix_web::{HttpRequest, rt, web};
 use actors::serving::error::TurnError;
 use node_api::time::Time;
 use node_outbound::allowlist::address;
@@ -16,9 +17,11 @@ use node_outbound::download::download;
 use node_playbooks::Playbooks;
 use node_playbooks::catalogue::import_file::ImportFile;
 use node_runtime::call_error::CallError;
+use node_web::Core;
 use node_web::admission::note_subject;
 use node_web::error::Problem;
-use node_web::{Core, request};
+use node_web::reply::ApiResult;
+use node_web::request::{self, Body};
 use playbook::{Destination, Timestamp};
 use serde_json::{Map, Value as Json, json};
 use std::error::Error;
@@ -50,9 +53,9 @@ struct JobProgress {
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let said: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    body: Body<Map<String, Json>>,
+) -> ApiResult<Json> {
+    let said = body.read(&core).await?;
     let url = ids::address_in(&said, "url")?.to_owned();
     note_subject(&request, address(&Destination::Webhook { url: url.as_str().into() }));
     core.require_allowed_host(&url)?;
@@ -78,25 +81,22 @@ pub async fn create(
 }
 
 /// `GET /tmf-api/productCatalogManagement/v4/importJob`
-pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let query = ResourceQuery::read(request.query_string())?;
+pub async fn list(request: HttpRequest, core: web::Data<Core>, query: ResourceQuery) -> ApiResult<[Json]> {
     let jobs =
         IMPORT_JOBS.latest(&core, LATEST_MAX).await?.into_iter().map(|kept| as_of((core.clock)(), kept));
     Ok(answers::list(&request, &query, jobs.collect()))
 }
 
 /// `GET /tmf-api/productCatalogManagement/v4/importJob/{id}`
-pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let query = ResourceQuery::read(request.query_string())?;
-    Ok(answers::one(&find(&core, &ids::of_path(&request)?).await?, &query))
+pub async fn show(core: web::Data<Core>, query: ResourceQuery, IdPath(id): IdPath) -> ApiResult<Json> {
+    Ok(answers::one(&find(&core, &id).await?, &query))
 }
 
 /// `DELETE /tmf-api/productCatalogManagement/v4/importJob/{id}`: what it took stays.
 ///
 /// # Errors
 /// 404 `unknown_resource`, 409 `read_only` while it runs, those of the store.
-pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let id = ids::of_path(&request)?;
+pub async fn remove(core: web::Data<Core>, IdPath(id): IdPath) -> Result<(), Problem> {
     if find(&core, &id).await?["status"] == "Running" {
         return Err(Problem::new(
             StatusCode::CONFLICT,
@@ -105,7 +105,7 @@ pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpR
         ));
     }
     IMPORT_JOBS.remove(&core, &IMPORT_JOBS.get(&core, &[nobody(&id)], &id).await?).await?;
-    Ok(HttpResponse::NoContent().finish())
+    Ok(())
 }
 
 async fn find(core: &Core, id: &str) -> Result<Json, Problem> {

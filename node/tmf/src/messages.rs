@@ -3,6 +3,7 @@
 //! A message that another tool posts is a contact of each receiver: it counts in caps and keeps our own marketing away. The resource of a
 //! message of ours is its contact; it moves on by receipts. Leaves out sending: nobody can have a message sent here.
 
+use super::ids::IdPath;
 use super::news::ResourceNews;
 use super::party::Party;
 use super::query::ResourceQuery;
@@ -10,19 +11,21 @@ use super::reported_message::{Part, contact_id, fingerprints, holder_at, note_co
 use super::resource_store::{LATEST_MAX, MESSAGES, OF_HOLDER_MAX, Resource, check_size, is_customer};
 use super::{answers, ids};
 use actix_web::http::StatusCode;
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use node_api::customer::ContactAnswer;
 use node_api::merge_patch::merged;
 use node_api::response::{ResponseReport, ResponseWord};
 use node_customers::decisions::record_response;
 use node_customers::history::contact_answer;
 use node_facts::hubs::message_state;
+use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::customer_rows::{CustomerRows, first_page};
 use node_web::error::Problem;
 use node_web::personal_rows::{RowWrites, digest};
-use node_web::{Core, request};
+use node_web::reply::ApiResult;
+use node_web::request::Body;
 use playbook::base::customer_id::CustomerId;
 use serde_json::{Map, Value as Json, json};
 
@@ -45,9 +48,9 @@ pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let mut message: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    body: Body<Map<String, Json>>,
+) -> ApiResult<Json> {
+    let mut message = body.read(&core).await?;
     if let Some(name) = NEEDED.iter().find(|name| message.get(**name).is_none_or(Json::is_null)) {
         return Err(Problem::bad("bad_request", format!("{name} is missing")));
     }
@@ -109,15 +112,21 @@ async fn repeated(
 }
 
 /// `GET /tmf-api/communicationManagement/v4/communicationMessage/{id}`
-pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let query = ResourceQuery::read(request.query_string())?;
-    let id = ids::of_path(&request)?;
+pub async fn show(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: ResourceQuery,
+    IdPath(id): IdPath,
+) -> ApiResult<Json> {
     answers::found(find(&request, &core, &id).await?.as_ref(), &query, (KIND, &id))
 }
 
 /// `GET /tmf-api/communicationManagement/v4/communicationMessage`: those of a customer, by whomever; or the latest of other tools.
-pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let mut query = ResourceQuery::read(request.query_string())?;
+pub async fn list(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    mut query: ResourceQuery,
+) -> ApiResult<[Json]> {
     let mut found = Vec::new();
     if !query.wanted("id").is_empty() {
         for id in query.wanted("id") {
@@ -148,10 +157,10 @@ pub async fn update(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let id = ids::of_path(&request)?;
-    let patch: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    IdPath(id): IdPath,
+    body: Body<Map<String, Json>>,
+) -> ApiResult<Json> {
+    let patch = body.read(&core).await?;
     if patch.get("state").is_some_and(|state| !STATES.iter().any(|known| state == known)) {
         return Err(Problem::bad("bad_request", format!("state must be one of {}", STATES.join(", "))));
     }
@@ -191,8 +200,8 @@ pub async fn remove(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-) -> Result<HttpResponse, Problem> {
-    let id = ids::of_path(&request)?;
+    IdPath(id): IdPath,
+) -> Result<(), Problem> {
     let stored = load(&core, &id).await?;
     let Some(message) = joined(&request, &stored) else {
         find(&request, &core, &id).await?.ok_or_else(|| answers::missing(KIND, &id))?;
@@ -218,7 +227,7 @@ pub async fn remove(
     ResourceNews { collection: COLLECTION, customers: &customers, before: Some(&message), after: None }
         .tell(&core)
         .await;
-    Ok(HttpResponse::NoContent().finish())
+    Ok(())
 }
 
 /// A new state of another tool's message.

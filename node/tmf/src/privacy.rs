@@ -7,19 +7,22 @@ use super::consent_words::{
     CHARACTERISTICS, SOURCE, as_it_stands, as_of, characteristic, has_ended, meaning, records, same_name,
     time_of,
 };
+use super::ids::IdPath;
 use super::party::Party;
 use super::query::ResourceQuery;
 use super::resource_store::{PRIVACY, Resource, check_size};
 use super::{answers, ids};
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use node_api::merge_patch::merged;
 use node_api::time::Time;
 use node_runtime::routing::Priority;
+use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::customer::{load_view, record_consents};
 use node_web::error::Problem;
-use node_web::{Core, request};
+use node_web::reply::ApiResult;
+use node_web::request::Body;
 use playbook::Timestamp;
 use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState, MARKETING};
 use playbook::base::customer_id::CustomerId;
@@ -44,9 +47,9 @@ const LATEST_MAX: usize = 100;
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let said: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    body: Body<Map<String, Json>>,
+) -> ApiResult<Json> {
+    let said = body.read(&core).await?;
     for name in [CHARACTERISTICS, "partyPrivacyProfileSpecification"] {
         if said.get(name).is_none_or(Json::is_null) {
             return Err(Problem::bad("bad_request", format!("{name} is missing")));
@@ -62,10 +65,10 @@ pub async fn update(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let id = ids::of_path(&request)?;
-    let patch: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    IdPath(id): IdPath,
+    body: Body<Map<String, Json>>,
+) -> ApiResult<Json> {
+    let patch = body.read(&core).await?;
     let (Some(customer), Some(_)) = (customer_of(&id), find(&request, &core, &id).await?) else {
         return Err(answers::missing(KIND, &id));
     };
@@ -93,15 +96,21 @@ pub async fn update(
 }
 
 /// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}`
-pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let query = ResourceQuery::read(request.query_string())?;
-    let id = ids::of_path(&request)?;
+pub async fn show(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: ResourceQuery,
+    IdPath(id): IdPath,
+) -> ApiResult<Json> {
     answers::found(find(&request, &core, &id).await?.as_ref(), &query, (KIND, &id))
 }
 
 /// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfile`: that of a customer, or those that were changed last from here.
-pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let mut query = ResourceQuery::read(request.query_string())?;
+pub async fn list(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    mut query: ResourceQuery,
+) -> ApiResult<[Json]> {
     let mut named = query.wanted("id").to_vec();
     if named.is_empty() {
         named = match query.take_parties(&["applicableForParty.id", "agreedByParty.id"])? {
@@ -120,13 +129,12 @@ pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
 }
 
 /// `DELETE /tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}`: withdraws everything that was granted. Each no stays.
-pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let id = ids::of_path(&request)?;
+pub async fn remove(request: HttpRequest, core: web::Data<Core>, IdPath(id): IdPath) -> Result<(), Problem> {
     let (Some(customer), Some(_)) = (customer_of(&id), find(&request, &core, &id).await?) else {
         return Err(answers::missing(KIND, &id));
     };
     withdraw(&core, &customer, None).await?;
-    Ok(HttpResponse::NoContent().finish())
+    Ok(())
 }
 
 /// Withdraws what was said up to a time, and forgets the profile; `None`: all of it.
@@ -215,8 +223,11 @@ pub(super) async fn record_profile(
 }
 
 /// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfileSpecification`
-pub async fn specifications(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let query = ResourceQuery::read(request.query_string())?;
+pub async fn specifications(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: ResourceQuery,
+) -> ApiResult<[Json]> {
     Ok(answers::list(&request, &query, vec![specification(&request, &core)?]))
 }
 
@@ -224,9 +235,10 @@ pub async fn specifications(request: HttpRequest, core: web::Data<Core>) -> Resu
 pub async fn show_specification(
     request: HttpRequest,
     core: web::Data<Core>,
-) -> Result<HttpResponse, Problem> {
-    let query = ResourceQuery::read(request.query_string())?;
-    match ids::of_path(&request)? {
+    query: ResourceQuery,
+    IdPath(id): IdPath,
+) -> ApiResult<Json> {
+    match id {
         id if id == SPECIFICATION => Ok(answers::one(&specification(&request, &core)?, &query)),
         id => Err(answers::missing("partyPrivacyProfileSpecification", &id)),
     }

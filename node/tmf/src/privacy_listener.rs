@@ -3,12 +3,14 @@
 //! So a no counts from the event's time, and a yes only from the profile's `validFor.startDateTime`: no event undoes a no that the
 //! customer has said elsewhere since.
 
+use super::answers;
 use super::consent_words::has_ended_status;
+use super::ids::IdPath;
 use super::privacy::{KIND, party_of, record_profile, withdraw};
-use super::{answers, ids};
-use actix_web::{HttpRequest, HttpResponse, web};
-use node_web::error::Problem;
-use node_web::{Core, request};
+use actix_web::web;
+use node_web::Core;
+use node_web::reply::ApiResult;
+use node_web::request::Body;
 use serde_json::{Map, Value as Json};
 
 /// `POST /tmf-api/privacyManagement/v4/listener/{event}`
@@ -16,17 +18,16 @@ use serde_json::{Map, Value as Json};
 /// # Errors
 /// 404 `unknown_resource` for another event, and those of [`super::privacy::create`].
 pub async fn listen(
-    request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let name = ids::of_path(&request)?;
+    IdPath(name): IdPath,
+    body: Body<Map<String, Json>>,
+) -> ApiResult<Json> {
     let is_deletion = match name.strip_prefix(KIND) {
         Some("CreateEvent" | "AttributeValueChangeEvent" | "StatusChangeEvent") => false,
         Some("DeleteEvent") => true,
         _ => return Err(answers::missing("listener", &name)),
     };
-    let mut heard: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    let mut heard = body.read(&core).await?;
     let now = (core.clock)();
     // An event may carry an opt-out, so one from the future counts as of now.
     if answers::event_of(&heard)?.1.is_some_and(|at| at > now) {

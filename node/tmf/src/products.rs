@@ -3,20 +3,23 @@
 //! An inventory reports products by requests, or by events to the listeners. The resource stays as the inventory sent it, and each change
 //! reaches its customers as [events of the playbook](super::ownership). Leaves out orders.
 
+use super::ids::IdPath;
 use super::news::ResourceNews;
 use super::ownership::{self, NO_OFFERING, customer_of, has_ended, offering_of};
 use super::party::Party;
 use super::query::ResourceQuery;
 use super::resource_store::{LATEST_MAX, OF_HOLDER_MAX, PRODUCTS, Resource, check_size, is_customer, nobody};
 use super::{answers, ids, offerings};
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use engine::command::tags::plausible_time;
 use node_api::merge_patch::merged;
+use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::personal_rows::{RowWrites, digest};
-use node_web::{Core, request};
+use node_web::reply::ApiResult;
+use node_web::request::Body;
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
 use serde_json::{Map, Value as Json, json};
@@ -64,9 +67,9 @@ struct ProductNews {
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let product: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    body: Body<Map<String, Json>>,
+) -> ApiResult<Json> {
+    let product = body.read(&core).await?;
     let known = match product.get("id").and_then(Json::as_str) {
         Some(id) => stored(&core, id).await?,
         None => None,
@@ -81,10 +84,10 @@ pub async fn update(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let id = ids::of_path(&request)?;
-    let patch: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    IdPath(id): IdPath,
+    body: Body<Map<String, Json>>,
+) -> ApiResult<Json> {
+    let patch = body.read(&core).await?;
     let known = find(&request, &core, &id).await?.filter(Resource::exists);
     let product = merged(known.as_ref().ok_or_else(|| answers::missing(KIND, &id))?.body.clone(), &patch);
     let product = note(&request, &core, ProductNews { product, known, ..ProductNews::default() }).await?;
@@ -92,26 +95,31 @@ pub async fn update(
 }
 
 /// `DELETE /tmf-api/productInventory/v4/product/{id}`: the customer has it no longer.
-pub async fn remove(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let id = ids::of_path(&request)?;
+pub async fn remove(request: HttpRequest, core: web::Data<Core>, IdPath(id): IdPath) -> Result<(), Problem> {
     let known = find(&request, &core, &id).await?.filter(Resource::exists);
     let product = known.as_ref().ok_or_else(|| answers::missing(KIND, &id))?.body.clone();
     note(&request, &core, ProductNews { product, known, is_deletion: true, ..ProductNews::default() })
         .await?;
-    Ok(HttpResponse::NoContent().finish())
+    Ok(())
 }
 
 /// `GET /tmf-api/productInventory/v4/product/{id}`
-pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let query = ResourceQuery::read(request.query_string())?;
-    let id = ids::of_path(&request)?;
+pub async fn show(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: ResourceQuery,
+    IdPath(id): IdPath,
+) -> ApiResult<Json> {
     let known = find(&request, &core, &id).await?.filter(Resource::exists);
     answers::found(known.as_ref().map(|known| &known.body), &query, (KIND, &id))
 }
 
 /// `GET /tmf-api/productInventory/v4/product`: those of a customer, or those that were told of last.
-pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let mut query = ResourceQuery::read(request.query_string())?;
+pub async fn list(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    mut query: ResourceQuery,
+) -> ApiResult<[Json]> {
     let mut found = Vec::new();
     if !query.wanted("id").is_empty() {
         for id in query.wanted("id") {
@@ -135,9 +143,9 @@ pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
 pub async fn listen(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let kind = ids::of_path(&request)?;
+    IdPath(kind): IdPath,
+    body: Body<Map<String, Json>>,
+) -> ApiResult<Json> {
     let is_deletion = match kind.as_str() {
         "productCreateEvent"
         | "productAttributeValueChangeEvent"
@@ -146,7 +154,7 @@ pub async fn listen(
         "productDeleteEvent" => true,
         _ => return Err(answers::missing("listener", &kind)),
     };
-    let heard: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    let heard = body.read(&core).await?;
     let (event_id, at) = answers::event_of(&heard)?;
     let products = match heard.get("event").and_then(|event| event.get("product")) {
         Some(Json::Array(several)) if several.len() <= BATCH_MAX => several.clone(),

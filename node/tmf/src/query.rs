@@ -4,7 +4,9 @@
 
 use actix_web::http::StatusCode;
 use node_web::error::Problem;
+use node_web::extract::{Extract, Input, Source};
 use node_web::request::percent_decoded;
+use node_web::routes::{JsonObject, shape};
 use playbook::base::customer_id::CustomerId;
 
 /// Resources of a page at most, and when the client does not say.
@@ -58,6 +60,14 @@ pub enum Comparison {
     GreaterOrEqual,
     Less,
     LessOrEqual,
+}
+
+impl Extract for ResourceQuery {
+    const SOURCE: Source = Source::Query(shape::<JsonObject>);
+
+    fn extract(input: &mut Input) -> Result<Self, Problem> {
+        ResourceQuery::read(input.request.query_string())
+    }
 }
 
 impl ResourceQuery {

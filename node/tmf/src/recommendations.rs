@@ -3,11 +3,12 @@
 //! The resource is the decision: its id leads to the customer's log, which has the question too. Whoever is asked about nobody gets what
 //! would be decided for somebody unknown; nothing is reserved for it. Leaves out responses, which these clients report as events.
 
+use super::ids::IdPath;
 use super::query::ResourceQuery;
 use super::recommended_item::recommended_items;
 use super::resource_store::{RECOMMENDATIONS, Resource, check_size, is_customer, nobody};
 use super::{answers, ids};
-use actix_web::{HttpRequest, HttpResponse, rt, web};
+use actix_web::{HttpRequest, rt, web};
 use engine::decision::Decision;
 use engine::decision::log::LoggedDecision;
 use node_api::decision::{DecisionAnswer, DecisionQuestion};
@@ -16,6 +17,7 @@ use node_api::time::Time;
 use node_api::{strict, value};
 use node_customers::decisions::{find_decision, take_decision, with_titles};
 use node_customers::looks::look_in_turn;
+use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::admission::require_channel;
 use node_web::customer::load_view;
@@ -23,7 +25,8 @@ use node_web::customer_rows::{CustomerRows, first_page};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::personal_rows::RowWrites;
-use node_web::{Core, request};
+use node_web::reply::ApiResult;
+use node_web::request::Body;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::question::{DecisionRequest, OfferChoice};
 use playbook::{Name, Value};
@@ -52,9 +55,9 @@ pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let mut asked: Map<String, Json> = request::read_object(&request, payload, &core).await?;
+    body: Body<Map<String, Json>>,
+) -> ApiResult<Json> {
+    let mut asked = body.read(&core).await?;
     asked.retain(|name, value| !ANSWERED.contains(&name.as_str()) && !value.is_null());
     let customer = ids::party(asked.get("relatedParty"), "relatedParty")?;
     if customer.is_none() && asked.get("relatedParty").is_some_and(|party| *party != json!([])) {
@@ -74,9 +77,12 @@ pub async fn create(
 }
 
 /// `GET /tmf-api/recommendationManagement/v4/queryProductRecommendation/{id}`
-pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let query = ResourceQuery::read(request.query_string())?;
-    let id = ids::of_path(&request)?;
+pub async fn show(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    query: ResourceQuery,
+    IdPath(id): IdPath,
+) -> ApiResult<Json> {
     match find(&request, &core, &id).await? {
         Some(resource) => Ok(answers::one(&resource, &query)),
         None => Err(answers::missing("queryProductRecommendation", &id)),
@@ -84,8 +90,11 @@ pub async fn show(request: HttpRequest, core: web::Data<Core>) -> Result<HttpRes
 }
 
 /// `GET /tmf-api/recommendationManagement/v4/queryProductRecommendation`: those of a customer, or the latest.
-pub async fn list(request: HttpRequest, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let mut query = ResourceQuery::read(request.query_string())?;
+pub async fn list(
+    request: HttpRequest,
+    core: web::Data<Core>,
+    mut query: ResourceQuery,
+) -> ApiResult<[Json]> {
     let mut found = Vec::new();
     if !query.wanted("id").is_empty() {
         for id in query.wanted("id") {
@@ -109,7 +118,7 @@ async fn about_nobody(
     core: &Core,
     asked: &Map<String, Json>,
     question: DecisionRequest,
-) -> Result<HttpResponse, Problem> {
+) -> ApiResult<Json> {
     let name = node_web::access::token::new_id().map_err(|error| Problem::ours("internal", error))?;
     let visitor =
         CustomerId::new(&format!("nobody-{name}")).ok_or_else(|| Problem::ours("internal", "a bad id"))?;

@@ -5,7 +5,6 @@ use super::{
 };
 use node_web::limits::{BodyLimit, ByteLimit, Limits};
 use node_web::route;
-use node_web::routes::JsonObject;
 use node_web::routes::Route;
 
 /// Stored resources have at most 64 KiB, so fewer values and items than this. Each id in a query can cost a turn, and a page has 1,000.
@@ -39,8 +38,7 @@ pub const TMF_ROUTES: &[Route] = &with_limits([
         SeeCustomer,
         recommendations::list
     )
-    .summary("List recommendations.")
-    .query::<JsonObject>(),
+    .summary("List recommendations."),
     route!(
         Get,
         "/tmf-api/recommendationManagement/v4/queryProductRecommendation/{id}",
@@ -48,8 +46,7 @@ pub const TMF_ROUTES: &[Route] = &with_limits([
         SeeCustomer,
         recommendations::show
     )
-    .summary("Get a recommendation by id.")
-    .query::<JsonObject>(),
+    .summary("Get a recommendation by id."),
     route!(
         Post,
         "/tmf-api/communicationManagement/v4/communicationMessage",
@@ -65,8 +62,7 @@ pub const TMF_ROUTES: &[Route] = &with_limits([
         SeeCustomer,
         messages::list
     )
-    .summary("List messages sent to customers.")
-    .query::<JsonObject>(),
+    .summary("List messages sent to customers."),
     route!(
         Get,
         "/tmf-api/communicationManagement/v4/communicationMessage/{id}",
@@ -74,8 +70,7 @@ pub const TMF_ROUTES: &[Route] = &with_limits([
         SeeCustomer,
         messages::show
     )
-    .summary("Get a message by id.")
-    .query::<JsonObject>(),
+    .summary("Get a message by id."),
     route!(
         Patch,
         "/tmf-api/communicationManagement/v4/communicationMessage/{id}",
@@ -107,8 +102,7 @@ pub const TMF_ROUTES: &[Route] = &with_limits([
         SeeCustomer,
         privacy::list
     )
-    .summary("List privacy profiles.")
-    .query::<JsonObject>(),
+    .summary("List privacy profiles."),
     route!(
         Get,
         "/tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}",
@@ -116,8 +110,7 @@ pub const TMF_ROUTES: &[Route] = &with_limits([
         SeeCustomer,
         privacy::show
     )
-    .summary("Get a privacy profile by id.")
-    .query::<JsonObject>(),
+    .summary("Get a privacy profile by id."),
     route!(
         Patch,
         "/tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}",
@@ -141,8 +134,7 @@ pub const TMF_ROUTES: &[Route] = &with_limits([
         SeePlaybooks,
         privacy::specifications
     )
-    .summary("List privacy profile specifications.")
-    .query::<JsonObject>(),
+    .summary("List privacy profile specifications."),
     route!(
         Get,
         "/tmf-api/privacyManagement/v4/partyPrivacyProfileSpecification/{id}",
@@ -150,13 +142,11 @@ pub const TMF_ROUTES: &[Route] = &with_limits([
         SeePlaybooks,
         privacy::show_specification
     )
-    .summary("Get a privacy profile specification by id.")
-    .query::<JsonObject>(),
+    .summary("Get a privacy profile specification by id."),
     route!(Post, "/tmf-api/customerManagement/v4/customer", "createTmfCustomer", Ingest, customers::create)
         .summary("Create a customer with tags."),
     route!(Get, "/tmf-api/customerManagement/v4/customer", "listTmfCustomers", SeeCustomer, customers::list)
-        .summary("List customers with their tags.")
-        .query::<JsonObject>(),
+        .summary("List customers with their tags."),
     route!(
         Get,
         "/tmf-api/customerManagement/v4/customer/{id}",
@@ -164,8 +154,7 @@ pub const TMF_ROUTES: &[Route] = &with_limits([
         SeeCustomer,
         customers::show
     )
-    .summary("Get a customer and its tags by id.")
-    .query::<JsonObject>(),
+    .summary("Get a customer and its tags by id."),
     route!(
         Patch,
         "/tmf-api/customerManagement/v4/customer/{id}",
@@ -185,11 +174,9 @@ pub const TMF_ROUTES: &[Route] = &with_limits([
     route!(Post, "/tmf-api/productInventory/v4/product", "createProduct", Ingest, products::create)
         .summary("Record a customer's product."),
     route!(Get, "/tmf-api/productInventory/v4/product", "listProducts", SeeCustomer, products::list)
-        .summary("List customers' products.")
-        .query::<JsonObject>(),
+        .summary("List customers' products."),
     route!(Get, "/tmf-api/productInventory/v4/product/{id}", "retrieveProduct", SeeCustomer, products::show)
-        .summary("Get a product by id.")
-        .query::<JsonObject>(),
+        .summary("Get a product by id."),
     route!(Patch, "/tmf-api/productInventory/v4/product/{id}", "patchProduct", Ingest, products::update)
         .summary("Change a product."),
     route!(Delete, "/tmf-api/productInventory/v4/product/{id}", "deleteProduct", Ingest, products::remove)
@@ -227,8 +214,7 @@ pub const TMF_ROUTES: &[Route] = &with_limits([
         Publish,
         import_jobs::list
     )
-    .summary("List the latest import jobs.")
-    .query::<JsonObject>(),
+    .summary("List the latest import jobs."),
     route!(
         Get,
         "/tmf-api/productCatalogManagement/v4/importJob/{id}",
@@ -236,8 +222,7 @@ pub const TMF_ROUTES: &[Route] = &with_limits([
         Publish,
         import_jobs::show
     )
-    .summary("Get an import job's status.")
-    .query::<JsonObject>(),
+    .summary("Get an import job's status."),
     route!(
         Delete,
         "/tmf-api/productCatalogManagement/v4/importJob/{id}",
@@ -268,8 +253,7 @@ pub const TMF_ROUTES: &[Route] = &with_limits([
         SeePlaybooks,
         catalogue::list
     )
-    .summary("List the resources of one kind, including the playbook's.")
-    .query::<JsonObject>(),
+    .summary("List the resources of one kind, including the playbook's."),
     route!(
         Get,
         "/tmf-api/productCatalogManagement/v4/{kind}/{id}",
@@ -277,8 +261,7 @@ pub const TMF_ROUTES: &[Route] = &with_limits([
         SeePlaybooks,
         catalogue::show
     )
-    .summary("Get a catalogue resource by id.")
-    .query::<JsonObject>(),
+    .summary("Get a catalogue resource by id."),
     route!(
         Patch,
         "/tmf-api/productCatalogManagement/v4/{kind}/{id}",
