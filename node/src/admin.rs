@@ -18,15 +18,16 @@ use node_runtime::consumer::lag;
 use node_runtime::metrics;
 use node_runtime::peer::Peers;
 use node_runtime::peer::renewal::{days_until, words_for};
+use node_web::Core;
 use node_web::access::auth_mode::AuthMode;
-use node_web::error::Problem;
-use node_web::{Core, reply};
+use node_web::reply::{self, ApiResult, JsonResponse};
+use node_web::routes::JsonObject;
 use playbook::base::zones::zones_in_use;
 use playbook::{Name, Timestamp};
 use std::sync::Arc;
 
 /// `GET /healthz`: the process answers. Says nothing of its ability to serve customers.
-pub async fn healthz() -> HttpResponse {
+pub async fn healthz() -> JsonResponse<StatusAnswer> {
     reply::json(&StatusAnswer { status: "ok", jobs: None })
 }
 
@@ -34,7 +35,7 @@ pub async fn healthz() -> HttpResponse {
 ///
 /// # Errors
 /// 503 with the reason while customers are not served.
-pub async fn readyz(core: web::Data<Core>) -> Result<HttpResponse, Problem> {
+pub async fn readyz(core: web::Data<Core>) -> ApiResult<StatusAnswer> {
     core.node.check_ready()?;
     Ok(reply::json(&StatusAnswer { status: "ready", jobs: Some(core.jobs.health()) }))
 }
@@ -78,12 +79,12 @@ fn source_answer((source, status): (Name, SourceStatus)) -> SourceAnswer {
 }
 
 /// `GET /openapi.json`
-pub async fn openapi(core: web::Data<Core>) -> HttpResponse {
-    reply::json(core.routes.description())
+pub async fn openapi(core: web::Data<Core>) -> JsonResponse<JsonObject> {
+    reply::json_bytes(serde_json::to_vec(core.routes.description()))
 }
 
 /// `GET /v1/cluster`: the cluster as this node sees it.
-pub async fn cluster(core: web::Data<Core>) -> HttpResponse {
+pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
     let consumers = lag::consumers(&core.jobs, &*core.store, &core.router, (core.clock)()).await;
     let node = &core.node;
     let (ownership, residency) = (node.ownership(), node.residency());

@@ -195,7 +195,7 @@ fn every_body_that_a_route_takes_is_written_down_with_all_its_fields() {
     let (node, client) = start(dir.path());
     let bodies = bodies::all(&client);
     let document = client.get("/openapi.json").json();
-    for route in ROUTES.iter().filter(|route| {
+    for route in ROUTES.described().filter(|route| {
         !route.takes.is_empty() && !route.path.starts_with("/segment/") && route.path != "/v1/bounces"
     }) {
         let body = bodies.iter().find(|body| body.operation == route.operation);

@@ -5,15 +5,12 @@
 pub mod backup;
 mod replay;
 
-use node_api::journal::{JournalAnswer, JournalLines};
 use node_web::feature::Feature;
 use node_web::route;
 use node_web::routes::Route;
 
 const ROUTES: &[Route] = &[route!(Post, "/v1/journal/replay", "replayJournal", Erase, replay::replay)
     .summary("Apply journal facts to a restored store, as `rapport store replay` does.")
-    .takes::<JournalLines>()
-    .gives::<JournalAnswer>()
     .errors(&[400, 413, 429, 503])];
 
 /// The route that replays the journal.

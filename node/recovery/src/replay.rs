@@ -2,7 +2,7 @@
 //!
 //! The caller finds the customers of erasures, and leaves out consents that an erasure followed.
 
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use engine::command::journal::{BlocklistEntries, Erasure, Revocation};
 use futures_util::{StreamExt, stream};
 use node_api::consent::ConsentBody;
@@ -16,7 +16,9 @@ use node_runtime::routing::Priority;
 use node_web::admission::note_change;
 use node_web::customer::record_consents;
 use node_web::error::Problem;
-use node_web::{Core, journal, reply, request};
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
+use node_web::{Core, journal};
 use playbook::base::consent::ConsentRecord;
 use playbook::base::customer_id::CustomerId;
 use playbook::{Name, Timestamp};
@@ -56,9 +58,9 @@ struct Voucher {
 pub async fn replay(
     request: HttpRequest,
     core: web::Data<Core>,
-    payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
-    let JournalLines { lines, since } = request::read_object(&request, payload, &core).await?;
+    body: Body<JournalLines>,
+) -> ApiResult<JournalAnswer> {
+    let JournalLines { lines, since } = body.read(&core).await?;
     if !(1..=LINES_MAX).contains(&lines.len()) {
         return Err(Problem::bad("bad_request", format!("lines must hold 1 to {LINES_MAX} facts")));
     }

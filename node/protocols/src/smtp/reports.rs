@@ -3,7 +3,7 @@
 //! Anybody can write to that address. So a report counts only if it quotes a mail that was sent, and only for that mail's recipient.
 
 use super::bounce::{Report, Verdict};
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, web};
 use engine::command::respond::ResponseOutcome;
 use node_api::response::{ResponseAnswer, ResponseReport, ResponseWord};
 use node_customers::callbacks;
@@ -11,8 +11,9 @@ use node_delivery::gateway_ids;
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
 use node_web::limits::Limits;
+use node_web::reply::{self, ApiResult, JsonResponse};
 use node_web::routes::{Route, shape};
-use node_web::{Core, reply, request, route};
+use node_web::{Core, request, route};
 use playbook::Destination;
 
 /// What is read of a mail. A report comes before the mail that it quotes.
@@ -25,7 +26,6 @@ pub(crate) const ROUTES: &[Route] = &[route!(Post, "/v1/bounces", "postBounce", 
     )
     .takes_any(&[("message/rfc822", shape::<String>)])
     .limits(Limits::RECORDS)
-    .gives::<ResponseAnswer>()
     .errors(&[400, 413, 429, 503])];
 
 async fn post(
@@ -33,7 +33,7 @@ async fn post(
     core: web::Data<Core>,
     caller: Caller,
     payload: web::Payload,
-) -> Result<HttpResponse, Problem> {
+) -> ApiResult<ResponseAnswer> {
     let mail = request::read_body(&request, &core, payload, core.options.body_bytes_max).await?;
     // The name of a header, or the `From` line that a local delivery agent puts first.
     if !mail.first().is_some_and(u8::is_ascii_alphabetic) {
@@ -64,7 +64,7 @@ async fn post(
     Ok(ignored("the report quotes no mail that was sent in the last days"))
 }
 
-fn ignored(why: &str) -> HttpResponse {
+fn ignored(why: &str) -> JsonResponse<ResponseAnswer> {
     let outcome = ResponseOutcome { detail: Some(why.to_owned()), ..ResponseOutcome::default() };
     reply::json(&ResponseAnswer { matched: Some(false), ..outcome.into() })
 }
