@@ -221,8 +221,14 @@ async fn reach_of(visit: &Visit, id: &str) -> Markup {
     reach::section(visit, &ReachBody { audience: Some(id.into()), ..reach::question(visit) }).await
 }
 
-async fn part(visit: Visit, path: web::Path<(String, String)>) -> Result<HttpResponse, ApiRefusal> {
-    let (id, part) = path.into_inner();
+#[derive(serde::Deserialize)]
+pub(super) struct PartPath {
+    id: String,
+    part: String,
+}
+
+async fn part(visit: Visit, path: web::Path<PartPath>) -> Result<HttpResponse, ApiRefusal> {
+    let PartPath { id, part } = path.into_inner();
     let markup = match part.as_str() {
         "size" => html! { (reach::size(&visit, &membership(&id)).await?) },
         _ => reach_of(&visit, &id).await,

@@ -26,7 +26,6 @@ use node_api::history::{DecisionsPage, PageQuery};
 use node_api::look::LookQuestion;
 use node_api::url::customer_path;
 use node_web::page_session::PAGES;
-use node_web::request;
 use playbook::Name;
 
 /// The channel through which an agent speaks.
@@ -63,7 +62,7 @@ async fn answer(visit: Visit, payload: web::Payload) -> Result<HttpResponse, Api
 
 /// The customer's path in the API, by the id in the page's address: an alias also names the line that the call is about.
 fn api_path(visit: &Visit, rest: &str) -> Result<String, ApiRefusal> {
-    Ok(customer_path(request::customer_id(&visit.request)?.as_str(), rest))
+    Ok(customer_path(visit.customer_id()?.as_str(), rest))
 }
 
 async fn render(

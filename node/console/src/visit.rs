@@ -22,6 +22,7 @@ use node_web::admission::require;
 use node_web::error::Problem;
 use node_web::page_session::{PAGES, ProviderOutage, cookie, is_encrypted, set_cookie};
 use node_web::{Core, request};
+use playbook::base::customer_id::CustomerId;
 use std::cell::Cell;
 use std::future::{Ready, ready};
 use std::rc::Rc;
@@ -49,6 +50,12 @@ pub struct Visit {
     form: String,
     is_new: bool,
     csv: Cell<Option<(String, String)>>,
+}
+
+/// The decoded `{id}` of a page's path.
+#[derive(serde::Deserialize)]
+pub struct IdPath {
+    pub id: String,
 }
 
 impl Visit {
@@ -157,6 +164,11 @@ impl Visit {
     /// The query of the request.
     pub fn query(&self) -> Form {
         Form::from_query(self.request.query_string())
+    }
+
+    /// The customer whose page this is.
+    pub fn customer_id(&self) -> Result<CustomerId, Problem> {
+        request::customer_id(&self.request, "/console/customers/{id}")
     }
 
     /// A form of one button, which posts `fields`.

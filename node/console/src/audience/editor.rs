@@ -117,13 +117,19 @@ async fn submit(
     }
 }
 
+#[derive(serde::Deserialize)]
+pub(super) struct ActionPath {
+    id: String,
+    verb: String,
+}
+
 /// `POST /console/audiences/id/{id}/{archive|restore|track}`
 pub(super) async fn act(
     visit: Visit,
-    route: web::Path<(String, String)>,
+    route: web::Path<ActionPath>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiRefusal> {
-    let ((id, verb), form) = (route.into_inner(), visit.read_form(payload).await?);
+    let (ActionPath { id, verb }, form) = (route.into_inner(), visit.read_form(payload).await?);
     let mut item = change::item(&visit, Some(&form), SECTION, &id).await?;
     let mut edits = Vec::new();
     match (verb.as_str(), item.as_object_mut()) {

@@ -15,7 +15,6 @@ use node_api::identity::MatchesAnswer;
 use node_api::url::encode;
 use node_web::access::rights::Right;
 use node_web::page_session::PAGES;
-use node_web::request;
 use playbook::base::customer_id::CustomerId;
 
 /// `GET /console/customers`
@@ -42,7 +41,7 @@ pub(super) async fn resolve(visit: &Visit) -> Result<Result<CustomerAnswer, Http
         [id] => return Ok(Err(lead_to(&address(visit, id)))),
         _ => {}
     }
-    let typed = request::customer_id(&visit.request)?;
+    let typed = visit.customer_id()?;
     let lacks_country = visit.teller.playbook().is_some_and(|playbook| playbook.phone_country().is_none());
     let found = html! {
         @if customers.is_empty() {

@@ -46,13 +46,21 @@ pub(super) fn actions(visit: &Visit, section: &str, id: &str, is_archived: bool)
     }
 }
 
+#[derive(serde::Deserialize)]
+pub(super) struct ArchivePath {
+    section: String,
+    id: String,
+    action: String,
+}
+
 /// `POST /console/{offers|journeys}/id/{id}/{archive|restore}`. An offer is archived by ending it now, so its reports and references stay.
 pub(super) async fn archive(
     visit: Visit,
-    path: web::Path<(String, String, String)>,
+    path: web::Path<ArchivePath>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiRefusal> {
-    let ((section, id, action), mut form) = (path.into_inner(), visit.read_form(payload).await?);
+    let (ArchivePath { section, id, action }, mut form) =
+        (path.into_inner(), visit.read_form(payload).await?);
     let mut item = change::item(&visit, Some(&form), &section, &id).await?;
     let now = visit.teller.now();
     if !form.has("at") {

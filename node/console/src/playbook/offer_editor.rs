@@ -13,7 +13,7 @@ use crate::numbers;
 use crate::own_api::ApiRefusal;
 use crate::rules::RuleField;
 use crate::ui::{self, Header, Tone};
-use crate::visit::Visit;
+use crate::visit::{IdPath, Visit};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::message_test::MessagePreview;
@@ -124,7 +124,7 @@ impl<'a> Editor<'a> {
             Some(playbook) => (playbook, partner::offers(visit).await?),
             None => (visit.require(Right::Draft).and_then(|()| active(visit))?, Vec::new()),
         };
-        let edited = visit.request.match_info().load::<(String,)>().ok().map(|(id,)| id);
+        let edited = visit.request.match_info().load::<IdPath>().ok().map(|IdPath { id }| id);
         let source = edited.clone().or_else(|| form.written("copy_of")).filter(|id| !id.is_empty());
         let mut item = match &source {
             Some(id) if is_partner => {

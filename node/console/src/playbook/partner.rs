@@ -10,7 +10,7 @@ use crate::own_api::ApiRefusal;
 use crate::rules;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Confirm, Header, Tone};
-use crate::visit::Visit;
+use crate::visit::{IdPath, Visit};
 use actix_web::http::Method;
 use actix_web::{HttpRequest, HttpResponse, web};
 use maud::{Markup, html};
@@ -228,7 +228,7 @@ pub(super) async fn withdraw(
         };
         return Ok(visit.confirm(&form, Place::Offers, &step));
     }
-    let offer = request.match_info().load::<(String,)>().map(|(id,)| format!("/offers/{}", encode(&id)));
+    let offer = request.match_info().load::<IdPath>().map(|IdPath { id }| format!("/offers/{}", encode(&id)));
     visit.api.send(Method::DELETE, &api_path(&visit, &offer.unwrap_or_default()), &()).await?;
     Ok(visit.done(&list, "The proposal was withdrawn."))
 }

@@ -296,13 +296,19 @@ fn by_segment(visit: &Visit, report: &ResultsAnswer) -> Markup {
         .show(visit)
 }
 
+#[derive(serde::Deserialize)]
+pub(super) struct ActionPath {
+    id: String,
+    verb: String,
+}
+
 /// `POST /console/experiments/id/{id}/stop` and `/archive`
 pub(super) async fn end(
     visit: Visit,
-    path: web::Path<(String, String)>,
+    path: web::Path<ActionPath>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiRefusal> {
-    let ((id, verb), form) = (path.into_inner(), visit.read_form(payload).await?);
+    let (ActionPath { id, verb }, form) = (path.into_inner(), visit.read_form(payload).await?);
     let mut item = change::item(&visit, Some(&form), "experiments", &id).await?;
     item["enabled"] = false.into();
     let (edit, done) = match verb.as_str() {

@@ -103,12 +103,15 @@ pub(super) fn is_audience(visit: &Visit, id: &str) -> bool {
     visit.teller.playbook().is_some_and(|playbook| playbook.audiences.contains_key(id))
 }
 
+#[derive(serde::Deserialize)]
+pub(super) struct ReportPath {
+    kind: String,
+    id: String,
+}
+
 /// `GET /console/reports/{kind}s/id/{id}`
-pub(super) async fn show(
-    visit: Visit,
-    path: web::Path<(String, String)>,
-) -> Result<HttpResponse, ApiRefusal> {
-    let (kind, id, period) = (path.0.replace('-', "_"), &path.1, Period::read(&visit, LIFETIME));
+pub(super) async fn show(visit: Visit, path: web::Path<ReportPath>) -> Result<HttpResponse, ApiRefusal> {
+    let (kind, id, period) = (path.kind.replace('-', "_"), &path.id, Period::read(&visit, LIFETIME));
     let (title, tab) = match kind.as_str() {
         "offer" => (visit.teller.offer(id), "offers"),
         "campaign" => {

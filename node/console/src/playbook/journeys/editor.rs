@@ -14,7 +14,7 @@ use crate::own_api::ApiRefusal;
 use crate::playbook::change::{self, Change};
 use crate::playbook::{active, inputs, journey_path, working_draft};
 use crate::ui::Header;
-use crate::visit::Visit;
+use crate::visit::{IdPath, Visit};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
@@ -99,7 +99,7 @@ pub(super) async fn save(visit: Visit, payload: web::Payload) -> Result<HttpResp
 impl<'a> Editor<'a> {
     fn new(visit: &'a Visit) -> Result<Self, ApiRefusal> {
         visit.require(Right::Draft)?;
-        let id = visit.request.match_info().load::<(String,)>().ok().map(|(id,)| id);
+        let id = visit.request.match_info().load::<IdPath>().ok().map(|IdPath { id }| id);
         Ok(Editor { visit, playbook: active(visit)?, id, item: Json::Null, panel: "entry".to_owned() })
     }
 
