@@ -22,6 +22,7 @@ pub mod trials;
 pub mod results;
 pub mod overrides;
 pub mod plans;
+mod preferred_channels;
 pub mod billing;
 pub mod orders;
 pub mod targets;

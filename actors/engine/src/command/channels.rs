@@ -1,11 +1,11 @@
 //! Which channels a question is asked for, one after the other.
 
 use crate::customer::Customer;
+use playbook::Playbook;
 use playbook::base::command_error::CommandError;
 use playbook::base::question::{DecisionRequest, Direction};
 use playbook::base::value::Name;
 use playbook::channels::PREFERRED;
-use playbook::{Playbook, TagValue};
 
 impl Customer {
     /// What speaks against putting the answer to a question into the outbox at all.
@@ -85,27 +85,6 @@ impl Customer {
                 .collect(),
             false => Vec::new(),
         }
-    }
-
-    /// The customer's own choice, then the playbook's order; each once, none that only hears.
-    pub(crate) fn preferred_channels(&self, playbook: &Playbook) -> Vec<Name> {
-        let preferred = &playbook.preferred_channel;
-        let chosen = preferred.tag.and_then(|tag| match self.tags.get(tag).map(|entry| &entry.value)? {
-            TagValue::Text(text) => Some(Name::from(&**text)),
-            TagValue::Enum(value) => {
-                playbook.dictionary.enum_text(tag, *value).map(|text| Name::from(&**text))
-            }
-            _ => None,
-        });
-        let mut order: Vec<Name> = Vec::new();
-        let chosen = chosen.map(|name| playbook.vocabulary.channels.spelt(&name));
-        for name in chosen.into_iter().chain(preferred.order.iter().cloned()) {
-            let outbound = playbook.channels.get(&name).is_some_and(|channel| !channel.inbound_only);
-            if outbound && !order.contains(&name) {
-                order.push(name);
-            }
-        }
-        order
     }
 
     /// The channels that come after one that rests.
