@@ -1,7 +1,6 @@
-//! The next best action: of all offers the best and 12 more, for this customer, now, in this channel, explained.
+//! The next best action: the best offer and 12 runners-up for a customer in a channel, with reasons.
 //!
-//! A pure function of customer, playbook, request and moment. Leaves out who notes it in the customer
-//! (`crate::command::decide`) and who logs it (the store).
+//! A pure function of customer, playbook, request and moment. For how the result is recorded, see `crate::command::decide`.
 
 mod answer;
 pub(crate) mod context;
@@ -88,11 +87,11 @@ use totals::{TakenUnit, UnitsLeft};
 use voice::Voice;
 use withheld::Withholding;
 
-/// When a decision is taken and by which draw.
+/// A decision's time, random seed and other external inputs.
 #[derive(Clone, Debug)]
 pub struct Moment {
     pub now: Timestamp,
-    /// The decision's id; every draw is seeded from it.
+    /// Seeds all random choices.
     pub decision_id: String,
     /// When learning began: places the decision on the exploration schedule.
     pub learning_since: Timestamp,
@@ -100,22 +99,20 @@ pub struct Moment {
     pub left: Vec<UnitsLeft>,
     /// The offers' priors, as far as evidence has moved them.
     pub priors: Arc<PriorTable>,
-    /// Which sending is stopped by hand.
     pub holds: Arc<Holds>,
     /// What is known of the customer's address on the request's channel; `None`: it was not looked up.
     pub address: Option<blocklists::AddressCheck>,
 }
 
-/// A decision and what the customer has to note of it.
+/// A decision and its changes to the customer.
 #[derive(Debug)]
 pub struct DecisionEffects {
-    /// The answer.
     pub decision: Decision,
     /// Slots to take.
     pub contacts: Vec<Contact>,
     /// Units of totals that the slots take.
     pub taken: Vec<TakenUnit>,
-    /// The top recommendation that stands from now on; `None`: what stood before stands on (or there is none).
+    /// The new top recommendation; `None`: unchanged.
     pub standing: Option<StandingOffer>,
     /// The quiet time that holds back what was to be delivered.
     pub rest: Option<QuietHold>,
@@ -123,10 +120,9 @@ pub struct DecisionEffects {
     pub found: Option<ContactFindings>,
 }
 
-/// A quiet time that is on, and what is to become of a contact that meets it.
+/// Current quiet hours, and how a contact is handled during them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct QuietHold {
-    /// What becomes of it.
     pub on_hit: OnQuiet,
     /// When the quiet time ends.
     pub until: Timestamp,
@@ -165,11 +161,11 @@ pub struct Selection {
     pub ghost: Option<usize>,
     /// Offers that may be shown and are worth something, the leading one included.
     pub may_be_shown: usize,
-    /// One of them, drawn evenly, by its place in the playbook; `None`: nobody asks for one.
+    /// The index of one of them, sampled uniformly; `None`: not needed.
     pub any: Option<usize>,
 }
 
-/// A way to choose among all offers. All ways choose alike; they differ in what they cost.
+/// A ranking algorithm. All implementations give the same result and differ only in cost.
 pub trait Ranker {
     /// Takes all offers through the stages and arbitration.
     fn select(&mut self, case: &Case<'_>, lead: Option<Lead<'_>>) -> Selection;
@@ -189,7 +185,7 @@ pub fn decide(
     decide_by(&mut Kernel::in_this_thread(), customer, playbook, request, moment)
 }
 
-/// Decides in a given way.
+/// Decides with the given ranker.
 pub fn decide_by(
     way: &mut impl Ranker,
     customer: &Customer,
@@ -215,7 +211,7 @@ pub fn decide_by(
         incremental::drop_harmful(&case, &mut choice, &mut selection);
     }
     let pinned = leading.pinned.filter(|_| selection.lead.is_some());
-    // What was told with the top recommendation stays as it was told.
+    // A repeated top recommendation keeps the terms it was presented with.
     let told = leading.repeated.filter(|_| choice.lineage.is_some()).and_then(|one| one.plan.as_ref());
     let teller = ItemWriter { case: &case, way, voice: Voice::of(&case.facts) };
     let item_at = |(place, listed)| {
@@ -294,9 +290,8 @@ fn steer(
     central::steer(case, selection, moment).or_else(|| incremental::steering(case, leading, selection))
 }
 
-/// Until when an answer makes sense by itself: as long as its top recommendation does, can be answered when the customer comes
-/// to us, and the plan told with it can be accepted. Who
-/// shows it later without asking again shows all of it, so there every item counts.
+/// When a decision expires: with its top recommendation's validity, inbound response window or plan, whichever ends first. A
+/// decision for later display is shown whole, so all its items count.
 fn holds_until(case: &Case<'_>, choice: &Choice, items: &[Item]) -> Timestamp {
     let facts = &case.facts;
     let count = if facts.request.delivery == Delivery::Later { ITEMS_MAX } else { 1 };
@@ -311,7 +306,7 @@ fn holds_until(case: &Case<'_>, choice: &Choice, items: &[Item]) -> Timestamp {
     offers_end.chain(plans_end).fold(facts.now.plus_ms(DECISION_STANDS_MS), Timestamp::min)
 }
 
-/// Until when the offer that we go to the customer with stands, where the playbook gives it a time to be answered.
+/// The end of an outbound offer's response window, if the playbook sets one.
 fn presented_until(case: &Case<'_>, offer: &Offer, decision: &Decision) -> Option<Timestamp> {
     let told = decision.items.first().filter(|_| decision.direction == Direction::Outbound)?;
     let answered = decision.at.plus_ms(offer.answer_within_ms(&decision.channel)?);
@@ -321,8 +316,7 @@ fn presented_until(case: &Case<'_>, offer: &Offer, decision: &Decision) -> Optio
     Some(ends.fold(answered, Timestamp::min))
 }
 
-/// The first moment at which the offer makes no sense any more: its time is over, or what it answers to is too long ago; the
-/// latter does not end what was told.
+/// When the offer's validity or its trigger expires. A presented offer outlives its trigger.
 pub(crate) fn ends_at(case: &Case<'_>, offer: &Offer) -> Option<Timestamp> {
     let of_trigger = trigger::ends_at(offer, &case.facts);
     let of_trigger = of_trigger.filter(|_| !case.facts.customer.standing.has_presented(&offer.id));
@@ -354,7 +348,7 @@ impl Choice {
     }
 }
 
-/// The list of a decision that tries an offer which is not among the best; `None`: this one does not.
+/// The list for a decision that explores beyond the best offers; `None`: this one does not.
 fn try_any(
     case: &Case<'_>,
     leading: &LeadingOffer<'_>,
@@ -390,8 +384,8 @@ fn try_any(
     Some(Choice { list, arm: Arm::Test, lineage: None, new_standing: case.facts.request.about.is_none() })
 }
 
-/// The list to show: led by the top recommendation that stands, or by an explored one, or by the best. `lead` and `best` are what
-/// arbitration left of all offers, whatever number is asked for: the draw is the same for whoever asks for one and for 13.
+/// The final list, led by the current top recommendation, an explored offer or the best one. `lead` and `best` do not depend on
+/// the number of items requested, so neither does exploration.
 fn choose(
     case: &Case<'_>,
     leading: &LeadingOffer<'_>,
@@ -419,7 +413,7 @@ fn choose(
     // Nor does the best of a few stand for the best of all.
     let new_standing = leading.standing.is_none() && case.facts.request.about.is_none();
     if let Some(lead) = lead {
-        // What was put first by hand, and a marketer's own list, lead always.
+        // A pin or a marketer's own list always leads.
         let list = std::iter::once(&lead).chain(best).take(asked).map(listed).collect();
         let arm = if control { Arm::Control } else { Arm::Optimised };
         return Choice { list, arm, lineage: None, new_standing };
@@ -446,9 +440,9 @@ fn choose(
     Choice { list, arm, lineage: None, new_standing }
 }
 
-/// What the draw is seeded from: the decision; while a top recommendation stands that may not be shown here, that one, so that what leads
-/// here instead stays as well. Its own draw is another one: it may have been explored, which says nothing of this. What leaves at
-/// once is shown nowhere else, and may be drawn anew.
+/// The exploration seed, normally the decision's id. While the current top recommendation can't be shown here, the seed derives
+/// from it, so that its substitute is stable too, yet independent of how it was sampled itself. A message sent at once appears
+/// nowhere else and may be resampled.
 fn drawn_by(leading: &LeadingOffer<'_>, request: &DecisionRequest, moment: &Moment) -> String {
     match leading.standing.filter(|_| request.delivery != Delivery::OutboxNow) {
         Some(standing) => format!("{}/instead", standing.decision_id),
@@ -471,15 +465,15 @@ pub(crate) struct LeadingOffer<'a> {
     pub repeated: Option<&'a StandingOffer>,
     /// The override that puts an offer first, if it may be shown.
     pub pinned: Option<&'a Override>,
-    /// What was told, if that is what is repeated.
+    /// The presented offer, if that is the one repeated.
     pub told: Option<&'a PresentedOffer>,
     /// The offer that is to lead.
     pub lead: Option<Lead<'a>>,
 }
 
 impl<'a> LeadingOffer<'a> {
-    /// What was put first by hand, else what was told, else the top recommendation that stands, else the first of a marketer's
-    /// own list. But for what was told, always one that may be shown and is worth something.
+    /// In order of precedence: a pin, a presented offer, the current top recommendation, the head of a marketer's own list. All
+    /// but a presented offer must pass the checks and have a positive value.
     pub(crate) fn of(case: &Case<'a>, question: &Question<'_>) -> Self {
         let is_worth = |offer| arbitration::value(case, offer).is_ok_and(|value| value > 0.0);
         let may_be_shown = |id: &Name| {
@@ -516,7 +510,7 @@ impl<'a> LeadingOffer<'a> {
     }
 }
 
-/// What a standing top recommendation has to answer.
+/// The request attributes that a top recommendation must match to be repeated.
 pub(crate) fn question<'a>(case: &Case<'a>) -> Question<'a> {
     let facts = &case.facts;
     Question {
@@ -527,7 +521,7 @@ pub(crate) fn question<'a>(case: &Case<'a>) -> Question<'a> {
     }
 }
 
-/// The top recommendation that stands for this question.
+/// The current top recommendation for this request.
 pub(crate) fn standing_for<'a>(case: &Case<'a>, question: &Question<'_>) -> Option<&'a StandingOffer> {
     case.facts.customer.standing.iter().find(|standing| standing.answers(question))
 }

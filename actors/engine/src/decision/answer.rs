@@ -1,6 +1,6 @@
-//! What a decision answers: the items, the reasons, and what was held back.
+//! A decision's result: its items, their reasons, and the withheld offers.
 //!
-//! These types are logged as they are: a change of their shape changes the format of the decision log.
+//! These types are logged as they are, so changing them changes the format of the decision log.
 
 use crate::customer::overrides::Override;
 use crate::customer::plans::PlanTerms;
@@ -25,7 +25,6 @@ pub struct Decision {
     pub playbook: Name,
     /// Where it is shown or sent.
     pub channel: Name,
-    /// Who began.
     pub direction: Direction,
     /// Which group the customer is in.
     pub arm: Arm,
@@ -49,13 +48,12 @@ pub struct Decision {
     /// The override that put the first item first.
     #[serde(default)]
     pub pinned: Option<Override>,
-    /// The holds that kept offers back. Always the last field: rows are lists, and without a hold this one is left out, so that
-    /// older programs read them.
+    /// The holds that withheld offers. Must be the last field: rows are positional, and it is omitted when empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub held: Vec<Hold>,
 }
 
-/// An experiment and the arm a customer was dealt.
+/// An experiment and the customer's arm.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Treatment {
     /// The experiment's id.
@@ -65,7 +63,6 @@ pub struct Treatment {
 }
 
 impl Treatment {
-    /// What was dealt.
     pub fn of(dealt: &AssignedArm<'_>) -> Self {
         Treatment { experiment: Name::clone(&dealt.experiment.id), arm: Name::clone(&dealt.arm.id) }
     }
@@ -81,7 +78,7 @@ pub enum Basis {
 }
 
 impl Basis {
-    /// The word used in answers.
+    /// The name used in the API.
     pub fn word(self) -> &'static str {
         match self {
             Basis::Full => "full",
@@ -178,6 +175,6 @@ pub struct Lineage {
     pub decision_id: String,
     pub at: Timestamp,
     pub channel: Name,
-    /// When and by which channel the customer was told already.
+    /// The channel and time of an earlier presentation.
     pub told: Option<(Name, Timestamp)>,
 }

@@ -1,6 +1,6 @@
-//! Arbitration: priority = P x C x V x L, the order of offers, and the list of the best.
+//! Arbitration: ranks offers by priority = P x C x V x L and selects the best.
 //!
-//! Exact and total: nothing is sampled. Leaves out who is scored, and how fast.
+//! The order is exact and total; nothing is sampled.
 
 use crate::decision::contact_policy::{binds, is_capped};
 use crate::decision::context::CaseFacts;
@@ -19,9 +19,9 @@ use playbook::{Facts, Formula, Rule};
 use smallvec::SmallVec;
 use std::cmp::Ordering;
 
-/// Context weights that hold at once, without asking for memory.
+/// Inline capacity for active context weights.
 const WEIGHTS: usize = 8;
-/// The same of caps that matter to a list.
+/// Inline capacity for applicable caps.
 const CAPS: usize = 8;
 
 /// Offers of one decision, in order.
@@ -58,7 +58,7 @@ impl ScoredOffer {
 pub enum Lead<'a> {
     /// This one, if it passes all stages and the caps have room.
     Chosen(&'a Name),
-    /// This one, which was told, whatever the stages say of it now, if the caps have room.
+    /// A presented offer. It skips the stages, but the caps must have room.
     Told(ScoredOffer),
 }
 
@@ -75,7 +75,7 @@ pub struct Ranking {
     pub worthless: Vec<(usize, ExclusionReason)>,
     /// Offers that were scored.
     pub may_be_shown: usize,
-    /// One of them, drawn evenly; `None`: nobody asks for one.
+    /// One of them, sampled uniformly; `None`: not needed.
     pub any: Option<usize>,
 }
 
@@ -158,7 +158,6 @@ impl<'a> Arrangement<'a> {
         None
     }
 
-    /// Whether nobody else has a place.
     pub fn is_full(&self) -> bool {
         self.listed.len() >= self.limit
     }
@@ -168,7 +167,7 @@ impl<'a> Arrangement<'a> {
         self.families.iter().filter(move |(_, count)| *count >= family_max).map(|(family, _)| *family)
     }
 
-    /// Whether offers can be told apart by caps alone: some cap has no room left, and none keeps its last for somebody.
+    /// Whether caps alone can exclude offers: some cap is full, and none reserves its last slot.
     pub fn has_full_caps(&self) -> bool {
         let keeps = |(cap, _, left): &(&Cap, usize, u32)| *left == 1 && cap.reserve.is_some();
         self.room.caps.iter().any(|(_, _, left)| *left == 0) && !self.room.caps.iter().any(keeps)
@@ -187,8 +186,8 @@ pub fn any_of(case: &Case<'_>, offers: usize) -> Option<usize> {
     (offers > 0 && case.learned().is_some()).then(|| drawn_any(case.decision_id(), offers))
 }
 
-/// Puts the best of the first rung's order in that of the learned model, if there is one; the others follow as they are.
-/// `again` gives an offer's score by that model.
+/// Reranks the base tier's best offers by the learned model, if any; the rest keep their order. `again` scores an offer with that
+/// model.
 pub fn rescore(case: &Case<'_>, scored: &mut [ScoredOffer], again: impl Fn(&ScoredOffer) -> ScoredOffer) {
     if !case.rescores() {
         return;
@@ -198,7 +197,7 @@ pub fn rescore(case: &Case<'_>, scored: &mut [ScoredOffer], again: impl Fn(&Scor
     scored[..best].sort_unstable_by(|a, b| by_priority(case, a, b));
 }
 
-/// Arranges offers that are sorted by the first rung, best first. `again` as in [`rescore`].
+/// Builds the list from offers sorted by the base tier, best first. For `again`, see [`rescore`].
 pub fn arrange(
     case: &Case<'_>,
     mut scored: Vec<ScoredOffer>,
@@ -265,8 +264,7 @@ pub fn value_by(facts: &CaseFacts<'_>, offer: &Offer) -> Result<f64, ExclusionRe
     formula.value(&facts).ok_or_else(why)
 }
 
-/// Whether everything that a formula reads is there: when it gives no number nevertheless, it divides by zero or grows beyond
-/// all numbers.
+/// Whether all of a formula's inputs are present. If so, a missing result means division by zero or overflow.
 pub(crate) fn knows_all(formula: &Formula, facts: &impl Facts) -> bool {
     formula.reads_tags().all(|tag| facts.tag(tag).is_some())
         && formula.reads_context().iter().all(|path| facts.context(path).is_some())
@@ -284,8 +282,8 @@ pub fn active_weights<'a>(case: &Case<'a>) -> SmallVec<[&'a ContextWeight; WEIGH
     facts.playbook.context_weights.iter().filter(|weight| weight.when.holds(facts) == Some(true)).collect()
 }
 
-/// Which weights are in force because of the moment rather than the channel: when they change, the ranking should. Two
-/// moments with the same mark are alike for "the same offer everywhere".
+/// A fingerprint of the active weights that depend on the context rather than the channel. The top recommendation stays the same
+/// across channels while it is unchanged.
 pub fn moment_mark(facts: &CaseFacts<'_>) -> u64 {
     let of_channel = |rule: &Rule| {
         rule.reads_context().iter().any(|path| matches!(&**path, "channel" | "placement" | "direction"))
@@ -308,8 +306,8 @@ pub(crate) fn includes(scope: &OfferScope, offer: &Offer) -> bool {
         && scope.offer.as_ref().is_none_or(|id| *id == offer.id)
 }
 
-/// Room left in the caps that bind, as the list grows. Of what is shown each place in the list takes room; of what is
-/// sent only the first, and full caps have been asked about before: there only a last room that is kept matters.
+/// Remaining cap capacity as the list grows. Every displayed item takes a slot. Of an outbound list only the first does, and full
+/// caps were checked earlier, so only a reserved last slot matters.
 #[derive(Debug)]
 struct ImpressionCapacity<'a> {
     /// The cap, its place among those that bind, and the room left.

@@ -1,9 +1,8 @@
-//! What another playbook would have decided, and what that would have brought: from decisions as they are logged.
+//! Backtests a candidate playbook on logged decisions.
 //!
-//! Each decision is taken again twice, under the baseline and under the candidate, as its customer was then and with the same model, so
-//! that only the edit makes a difference. What was offered by chance tells what other choices bring
-//! ([`playbook::statistics::off_policy`]). What stood already, was put first by hand or belongs to a control group was no choice, and is
-//! compared but not judged. A pure function of logged decisions; leaves out where they and the model come from.
+//! Each decision is replayed under the baseline and the candidate, with the same customer state and model, so that only the edit
+//! differs. Exploration allows off-policy evaluation ([`playbook::statistics::off_policy`]). Repeated, pinned and control-group
+//! decisions involved no choice, so they are compared but not evaluated.
 
 use crate::decision::log::LoggedDecision;
 use crate::decision::{Arm, Decision, Item};
@@ -18,7 +17,7 @@ use playbook::statistics::off_policy::{PolicyValue, WeighedRow, judge_against};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Takes logged decisions again under a playbook that is not in force.
+/// Replays logged decisions under a candidate playbook.
 pub struct Backtest {
     /// The baseline and the candidate.
     playbooks: [Active; 2],
@@ -27,7 +26,6 @@ pub struct Backtest {
     values: Vec<[WeighedRow; 2]>,
 }
 
-/// What was found.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct BacktestResult {
     /// Decisions taken again.
@@ -45,7 +43,6 @@ pub struct BacktestResult {
 }
 
 impl Backtest {
-    /// Nothing taken yet, and nothing learned.
     pub fn new(baseline: Active, candidate: Active) -> Self {
         let (acceptances, values) = (Vec::new(), Vec::new());
         let playbooks = [baseline, candidate];
@@ -100,7 +97,6 @@ impl Backtest {
         Ok(())
     }
 
-    /// What was found.
     pub fn result(self) -> BacktestResult {
         let [baseline, candidate] = &self.playbooks;
         let value = judge_against(&self.values).filter(|_| baseline.playbook.kpi == candidate.playbook.kpi);
@@ -124,7 +120,7 @@ fn weigh(active: &Active, shown: &Item, taken: &Decision, accepted: bool) -> (We
     (row(|_| 1.0), row(|item| item.value))
 }
 
-/// With which probability each item would have led, over all draws.
+/// Each item's probability of ranking first, including exploration.
 fn chances(active: &Active, taken: &Decision) -> Vec<f64> {
     let pool = taken.items.len();
     let best = (0..pool).max_by(|a, b| {

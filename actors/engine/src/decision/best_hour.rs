@@ -1,8 +1,7 @@
-//! A message that can wait is sent at the hour at which the customer looks at messages.
+//! Send-time optimisation: defers a message to the hour at which the customer reads messages.
 //!
-//! The hour is the customer's own where enough is known and may be used, else the playbook's. An hour in which the message would
-//! rest is passed over for the next best one. A plain function of customer, playbook and moment, so the decision that says "wait
-//! until six" replays. Leaves out the waiting ([`crate::command::send_and_retry`]).
+//! Uses the customer's own hour if there is enough usable data, otherwise the playbook's. Quiet hours are skipped for the next
+//! best hour. The function is pure, so a deferral can be replayed. For the waiting, see [`crate::command::send_and_retry`].
 
 use crate::decision::answer::Basis;
 use crate::decision::ends_at;
@@ -14,7 +13,7 @@ use playbook::base::question::Delivery;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS, Timestamp};
 use playbook::offer::Offer;
 
-/// Stands among what was withheld when a decision waits.
+/// The withholding code of a deferred decision.
 pub const CODE: &str = "best_hour";
 /// Hours of all zones begin on a quarter of an hour of UTC.
 const STEP_MS: i64 = 15 * MINUTE_MS;

@@ -1,6 +1,6 @@
-//! What a customer's address means for a message: there is none, it is on a blocklist, or nobody can tell now.
+//! Address checks: an address may be missing, blocklisted or temporarily unverifiable.
 //!
-//! The lookup itself is an input of the turn ([`crate::command::addresses`]), and is logged with the decision.
+//! The lookup is an input of the turn ([`crate::command::addresses`]), and is logged with the decision.
 
 use playbook::Playbook;
 use playbook::addresses::SUPPRESSION;
@@ -89,7 +89,6 @@ impl AddressObstacle {
         }
     }
 
-    /// For people.
     pub fn detail(self, playbook: &Playbook) -> String {
         let id = |place: u8| &*playbook.blocklists[usize::from(place)].id;
         match self {

@@ -1,17 +1,16 @@
-//! Whom entries of the calendar take from each other and from business as usual: counted by people, before anybody misses an offer.
+//! Counts the customers that exclusive calendar entries take from other entries and from business as usual.
 //!
-//! Only an exclusive entry takes anything. Leaves out the decision itself ([`super::protection`]), and what can be told of segments
-//! without looking at customers (`compiler::compile`).
+//! For enforcement, see [`super::protection`]; for static overlap checks, `compiler::compile`.
 
 use crate::decision::context::CaseFacts;
 use playbook::Playbook;
 use playbook::base::timestamp::Timestamp;
 use playbook::contact_rules::CalendarEntry;
 
-/// Pairs looked at: each is asked of each customer.
+/// Bounds the cost: each pair is evaluated for each customer.
 const PAIRS_MAX: usize = 1_000;
 
-/// An exclusive entry, and what rests for its customers or shares them.
+/// The overlap of an exclusive entry with other marketing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CalendarMeeting {
     /// The exclusive entry, by its place in the calendar.
@@ -26,7 +25,6 @@ pub struct CalendarMeeting {
     pub customers: u64,
 }
 
-/// All that meet.
 #[derive(Clone, Debug, Default)]
 pub struct CalendarMeetings(Vec<CalendarMeeting>);
 

@@ -1,8 +1,7 @@
-//! The central policy in a decision: which of the best offers leads a message, or that none is sent now.
+//! Applies the central policy, which picks one of the best offers or sends nothing.
 //!
-//! Only where the playbook chooses it, and only for marketing that we begin: service, journeys, pins and a marketer's own list are left
-//! alone. Half of the share that explores does the opposite of what the policy says, or nobody would learn what silence brings. Leaves
-//! out how it is learned ([`learning::central`]).
+//! It is opt-in and covers only outbound marketing: not service, journeys, pins or a marketer's own list. Half of the exploration
+//! share inverts the policy's choice, so that the value of silence can be learned. For training, see [`learning::central`].
 
 use crate::customer::contact_history::ContactPressure;
 use crate::decision::arbitration::{ScoredOffer, value};
@@ -35,7 +34,7 @@ pub(crate) enum Steering {
     Silent(ExclusionReason, f64),
 }
 
-/// Puts first what is worth most in the long run, and tells whether it is said; `None`: the policy has no say.
+/// Ranks the highest long-term value first and returns whether to send it; `None`: the policy does not apply.
 pub(crate) fn steer(case: &Case<'_>, selection: &mut Selection, moment: &Moment) -> Option<Steering> {
     let options = options(case, selection).filter(|options| !options.is_empty())?;
     let (without_policy, reason) = match moment.priors.central() {
@@ -75,7 +74,7 @@ pub(crate) fn silence_of(decision: &Decision) -> Option<ExclusionReason> {
         .find(is_told)
 }
 
-/// Whether the question is one for the policy. To go by somebody's history is profiling.
+/// Whether the policy applies to the request. Using a customer's history counts as profiling.
 pub(crate) fn is_asked(case: &Case<'_>) -> bool {
     let request = case.facts.request;
     case.facts.playbook.learning.model() == ModelChoice::Central
@@ -145,7 +144,7 @@ impl LoggedDecision {
             (None, None) => return Ok(None),
         };
         let sent = first.map(|item| {
-            // As the rungs below see it now: it is their word that the policy will add to.
+            // Use the lower tiers' current estimate, since the policy adds to it.
             options.iter().find(|one| one.offer == item.offer).cloned().unwrap_or_else(|| Sendable {
                 offer: Name::clone(&item.offer),
                 family: Name::clone(playbook.offer(&item.offer).map_or(&item.offer, |offer| &offer.family)),

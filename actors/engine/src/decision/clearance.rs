@@ -1,7 +1,7 @@
-//! May a reserved contact leave now? Asked again at its dispatch: since the decision a consent may have been withdrawn, an
-//! offer refused, the night come, a cap lowered, another playbook have changed its mind.
+//! Rechecks a reserved contact at dispatch. Since the decision, consent, refusals, quiet hours, caps or the playbook may have
+//! changed.
 //!
-//! I5: no contact without a valid consent at its dispatch. A plain function; leaves out who asks and who sends.
+//! I5: no contact without a valid consent at its dispatch.
 
 use crate::customer::Customer;
 use crate::customer::contact_history::{Contact, EXTERNAL, MESSAGE};
@@ -32,7 +32,6 @@ pub struct Objection {
     /// not_applicable, consent, a code of [`super::blocklists`], calendar, paused, refused, suppressed, blocked, holdout, cap or quiet_hours.
     #[serde(deserialize_with = "playbook::base::word::known")]
     pub code: Word,
-    /// For people.
     pub detail: String,
     /// When it ends, if it does by itself.
     pub until: Option<Timestamp>,
@@ -40,7 +39,7 @@ pub struct Objection {
     pub on_hit: Option<OnQuiet>,
 }
 
-/// Everything that speaks against sending a contact now; empty: it may leave.
+/// All objections to sending a contact now; empty if it may be sent.
 pub fn may_send(
     contact: &Contact,
     customer: &Customer,
@@ -145,7 +144,7 @@ fn gone(contact: &Contact, now: Timestamp) -> Option<Objection> {
     Some(Objection { code, detail, until: None, on_hit: None })
 }
 
-/// The playbook in force does not send it, whatever the one said that decided.
+/// Objects if the active playbook no longer allows the contact.
 fn withdrawn(facts: &SendingFacts<'_>) -> Option<Objection> {
     let (contact, playbook) = (facts.contact, facts.playbook);
     let (code, detail) = match &*contact.kind {
@@ -217,7 +216,7 @@ fn off_limits(facts: &SendingFacts<'_>) -> Option<Objection> {
     Some(Objection { code: "off_limits", detail, until: Some(until), on_hit: None })
 }
 
-/// Sales rest, whatever was consented to: an open complaint, an open case of care.
+/// Sales are paused regardless of consent, for example during an open complaint or care case.
 fn paused(facts: &SendingFacts<'_>) -> Option<Objection> {
     let known = SendingFacts { tags_may_be_used: true, ..*facts };
     let pause = pauses_on(facts.playbook, &known).find(|pause| pause.rests(&facts.contact.purpose))?;
@@ -239,7 +238,7 @@ fn refusal(facts: &SendingFacts<'_>) -> Option<Objection> {
     Some(Objection { code, detail, until: found.until, on_hit: None })
 }
 
-/// Somebody keeps the offer away by hand.
+/// An override blocks the offer.
 fn block(facts: &SendingFacts<'_>) -> Option<Objection> {
     let mut words = facts.customer.overrides.in_force(facts.now);
     let block = words.find(|one| one.action == OverrideAction::Block && one.offer == facts.contact.offer)?;
@@ -271,7 +270,7 @@ impl<'a> SendingFacts<'a> {
         rule.filter(knows).is_some_and(|rule| rule.holds(self) == Some(false))
     }
 
-    /// A protective rule that needs what is not to be used, or no longer known, protects.
+    /// A protective rule applies if its inputs are unavailable or may not be used.
     fn bound_by(&self, rule: &Rule) -> bool {
         let forgotten = || rule.reads_context().iter().any(|path| !REMEMBERED.contains(&&**path));
         let blind = || !self.tags_may_be_used && rule.is_profiling();

@@ -32,9 +32,7 @@ pub struct RequestedSlot<'a> {
     pub sending: SendingSpan,
     /// To which line; `None`: whichever.
     pub line: Option<&'a Name>,
-    /// In whose calendar.
     pub zone: &'a TimeZone,
-    /// In whose words.
     pub words: &'a Vocabulary,
 }
 
@@ -193,8 +191,7 @@ fn used_in(window: CapWindow, counting: &[TakenSlot<'_>], slot: RequestedSlot<'_
 /// One contact reaches into three days at most: 24 hours around a day of 23.
 const WINDOWS_OF_A_CONTACT_MAX: usize = 3;
 
-/// The first moment at which the cap has room again if nothing else is heard: one at which a window ends, or a contact
-/// leaves it.
+/// When the cap next has room, absent further changes: when a window ends or a contact drops out of it.
 fn next_free(cap: &Cap, counting: &[TakenSlot<'_>], slot: RequestedSlot<'_>) -> Option<Timestamp> {
     let sending = slot.sending;
     let life_ms = sending.until.since_ms(sending.from);

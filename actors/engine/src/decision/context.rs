@@ -1,4 +1,4 @@
-//! The facts of one decision: the customer's tags (or none of them), the moment's context, and the offer at hand.
+//! The inputs of a decision's rules: the customer's tags (if usable), the request context and the current offer.
 
 use crate::customer::Customer;
 use crate::customer::contact_history::{Contact, ContactEntry, EXTERNAL};
@@ -12,11 +12,9 @@ use playbook::{Facts, Playbook, Rule, Scalar, TagNumber, TagValue, Vocabulary};
 /// What the rules of a decision may read.
 #[derive(Clone, Copy)]
 pub struct CaseFacts<'a> {
-    /// Whose decision.
     pub customer: &'a Customer,
     /// Declares the tags.
     pub playbook: &'a Playbook,
-    /// What was asked.
     pub request: &'a DecisionRequest,
     /// Without consent to profiling every tag is missing.
     pub basis: Basis,

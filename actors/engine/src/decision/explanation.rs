@@ -1,4 +1,4 @@
-//! What became of every offer in a decision, and why: taken from the log and replayed.
+//! Replays a logged decision to explain the result for every offer.
 
 use crate::customer::Customer;
 use crate::decision::arbitration::{ScoredOffer, value};
@@ -35,7 +35,7 @@ pub struct Explanation {
     pub replay_matches: bool,
     /// Tags that offers read and that name a lawful basis, by id: which, and whether they could be used.
     pub grounds: Vec<TagGround>,
-    /// The rung of learning that would have decided, and what was wrong with it; `None`: none was wrong.
+    /// The model tier that was skipped, and its fault; `None`: no fallback.
     pub fallback: Option<Name>,
     /// Every offer of the playbook, sorted by rank, then by how far it came, then by id.
     pub fates: Vec<Fate>,
@@ -48,7 +48,7 @@ pub struct TagGround {
     pub tag: Name,
     /// Its basis, such as `consent to enrichment`.
     pub basis: String,
-    /// Whether the basis was in force. If not, the tag counted as missing.
+    /// Whether the basis applied. If not, the tag counted as missing.
     pub in_force: bool,
 }
 
@@ -135,10 +135,10 @@ pub enum DecisionStage {
     Shown,
 }
 
-/// Parts that miss the log-odds by more than this leave something out; adding them up misses by far less.
+/// A larger gap between the contributions and the log-odds is not a rounding error.
 const BOUND_SEEN: f64 = 1e-7;
 
-/// Tells the fate of every offer in a decision just replayed.
+/// Explains the result for every offer of a replayed decision.
 pub(crate) fn explain(
     customer: &Customer,
     playbook: &Playbook,

@@ -1,9 +1,9 @@
-//! Which offer an exploring decision puts first, and how likely each offer was at its place.
+//! Exploration: samples the offer to rank first, and computes each offer's probability at its rank.
 //!
-//! While the first rung decides, the best are drawn evenly. The learned model draws by inverse gaps (Foster and Rakhlin 2020): the
-//! further an offer lies behind the best, and the more is known, the more rarely it is tried. An offer with so few outcomes that its gap may
-//! be chance is tried more often: one bad start would bury it. One draw in ten goes to any offer that may be shown, so that each is
-//! reached in the end. Every draw replays: it is made from the decision's id.
+//! The base tier samples uniformly from the best offers. A learned model uses inverse gap weighting (Foster and Rakhlin 2020):
+//! the larger an offer's gap to the best, and the more data there is, the less often it is tried. An offer whose gap may be noise
+//! is tried more often, so that a bad start does not bury it. One sample in ten is uniform over all eligible offers. Sampling is
+//! seeded by the decision id, so it can be replayed.
 
 use crate::decision::Selection;
 use crate::decision::arbitration::ScoredOffer;
@@ -12,32 +12,32 @@ use playbook::arms;
 use playbook::base::limits::ITEMS_MAX;
 use smallvec::SmallVec;
 
-/// The share of draws that go to any offer that may be shown.
+/// The share of samples that are uniform over all eligible offers.
 const ANY_SHARE: f64 = 0.1;
-/// How fast draws narrow down to the best: this times the root of the outcomes learned from.
+/// Sampling concentrates on the best offer by this factor times the square root of the training outcomes.
 const NARROWING: f64 = 10.0;
-/// An offer without outcomes is as well known as one with so many: it starts from the others.
+/// The pseudo-count of a new offer, which inherits from the others.
 const OUTCOMES_AT_START: f64 = 20.0;
 
-/// The draws of one decision.
+/// The exploration distribution of one decision.
 #[derive(Debug)]
 pub(crate) enum Draw {
-    /// Evenly from the best.
+    /// Uniform over the best offers.
     Even { share: f64, pool: usize },
-    /// By inverse gaps.
+    /// Inverse gap weighting.
     Weighted {
         share: f64,
-        /// By place in the list, of the draws.
+        /// The probability of each list position, given that the decision explores.
         chances: SmallVec<[f64; ITEMS_MAX]>,
-        /// Draws that go to one of the offers that are not in the list.
+        /// The total probability of the unlisted offers.
         beyond: f64,
-        /// Draws that go to one certain offer of those.
+        /// The probability of each unlisted offer.
         each_beyond: f64,
     },
 }
 
 impl Draw {
-    /// The draws from a list, best first, of so many offers that may be shown.
+    /// The distribution for `list`, sorted best first, out of `may_be_shown` eligible offers.
     pub(crate) fn new(case: &Case<'_>, list: &[ScoredOffer], may_be_shown: usize, share: f64) -> Draw {
         let (Some(learned), Some(best)) = (case.learned(), list.first()) else {
             return Draw::Even { share, pool: list.len() };
@@ -122,8 +122,8 @@ impl Draw {
     }
 }
 
-/// How well the gap between two offers, each with the count of its outcomes, may be chance: 1 where there is none, and falling like the
-/// bell curve with its standard errors.
+/// How plausibly the gap between two offers is noise, given their outcome counts: 1 at no gap, with Gaussian decay in standard
+/// errors.
 fn doubt(best: (ScoredOffer, u32), other: (ScoredOffer, u32)) -> f64 {
     let variance = |(one, outcomes): (ScoredOffer, u32)| {
         one.priority.powi(2) * (1.0 / one.propensity - 1.0) / (f64::from(outcomes) + OUTCOMES_AT_START)

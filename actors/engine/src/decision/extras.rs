@@ -1,4 +1,4 @@
-//! What few offers declare besides their rules, checked with the layer it belongs to.
+//! Optional offer constraints, each checked with its rule layer.
 
 use crate::decision::context::CaseFacts;
 use crate::decision::reason::ExclusionReason;

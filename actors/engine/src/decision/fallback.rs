@@ -1,8 +1,7 @@
-//! A decision without a turn, for when the customer's owner or store does not answer in time: what was told last, and
-//! service offers.
+//! The fallback decision when the owner or the store times out: the last recommendation, and service offers.
 //!
-//! Nobody remembers such a decision. So it shows nothing that a cap counts, explores nothing, and nothing can be answered to
-//! it. Leaves out how the customer is read (`actors::serving::region`).
+//! It is not stored, so it contains no capped offers, does not explore and accepts no responses. For how the customer is read,
+//! see `actors::serving::region`.
 
 use crate::customer::Customer;
 use crate::decision::arbitration::Lead;

@@ -1,4 +1,4 @@
-//! Does the volume of an offer fit what the customer uses? Nobody is sold what they will not need.
+//! Checks that an offer's volume matches the customer's usage.
 
 use crate::decision::context::CaseFacts;
 use crate::decision::price_plan::UsageFacts;

@@ -1,7 +1,6 @@
-//! The plain walk: every offer through every stage, every survivor scored, all of them sorted.
+//! The reference ranker: checks every offer, then scores and sorts all survivors.
 //!
-//! Exact by being plain. Explanations are told by it, and the fast kernel is held against it; its cost grows with the
-//! catalogue.
+//! It produces explanations and is the test oracle for the kernel. Its cost grows with the catalogue.
 
 use crate::decision::arbitration::{
     Lead, Ranking, ScoredOffer, active_weights, any_of, arrange, by_priority, score,
@@ -16,7 +15,7 @@ use playbook::TagNumber;
 use playbook::base::limits::ITEMS_MAX;
 use playbook::base::sort::SharedSort;
 
-/// Chooses by walking all offers.
+/// Ranks by scanning all offers.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Walk;
 

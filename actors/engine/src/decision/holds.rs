@@ -1,7 +1,6 @@
-//! Which hold stops a message: asked when an outbound question is decided, and again whenever something is about to leave.
+//! Matches holds against messages, at an outbound decision and again before each dispatch.
 //!
-//! Leaves out what a hold is ([`playbook::base::hold`]), and what becomes of a message that meets one
-//! ([`crate::command::send_and_retry`]).
+//! For holds, see [`playbook::base::hold`]; for held messages, [`crate::command::send_and_retry`].
 
 use crate::customer::Customer;
 use crate::customer::contact_history::{Contact, MESSAGE};
@@ -30,12 +29,12 @@ pub fn hold_against<'a>(
     if holds.is_empty() { None } else { holds.against(&marks_of_contact(contact, customer, playbook)) }
 }
 
-/// The same for whoever sends a contact by himself, and asks before.
+/// A hold as a clearance objection, for callers that send contacts themselves.
 pub fn objection(hold: &Hold) -> Objection {
     Objection { code: CODE, detail: hold.told(), until: None, on_hit: None }
 }
 
-/// By which an import of consents knows a customer: hashes of all ids, as they are written and in their one spelling.
+/// The keys by which a consent import identifies a customer: hashes of all ids, raw and canonical.
 pub fn keys_of(customer: &Customer, playbook: &Playbook) -> Vec<u64> {
     customer.ids().flat_map(|id| keys_of_id(id.as_str(), playbook)).collect()
 }
@@ -54,7 +53,7 @@ pub fn holds_on<'a>(customer: &Customer, playbook: &Playbook, holds: &'a Arc<Hol
     }
 }
 
-/// What is in force for a customer.
+/// The active holds for a customer.
 pub fn active_for<'a>(customer: &Customer, active: &'a Active) -> Cow<'a, Active> {
     match holds_on(customer, &active.playbook, &active.holds) {
         Cow::Owned(holds) => Cow::Owned(Active { holds, ..active.clone() }),
@@ -62,7 +61,7 @@ pub fn active_for<'a>(customer: &Customer, active: &'a Active) -> Cow<'a, Active
     }
 }
 
-/// What holds ask of a contact.
+/// The attributes of a contact that holds match on.
 pub fn marks_of_contact(contact: &Contact, customer: &Customer, playbook: &Playbook) -> HoldMarks {
     let needs_consent = needs_consent(&contact.purpose);
     let of_channel = HoldMarks { needs_consent, ..HoldMarks::of_channel(&contact.channel) };
@@ -76,7 +75,7 @@ pub fn marks_of_contact(contact: &Contact, customer: &Customer, playbook: &Playb
     }
 }
 
-/// What holds ask of an offer that would go by this channel.
+/// The attributes of an offer in this channel that holds match on.
 pub fn marks_of_offer(offer: &Offer, channel: &Name, customer: &Customer) -> HoldMarks {
     let offering = customer.journeys.under_way().filter(|one| one.offer.as_ref() == Some(&offer.id));
     HoldMarks {

@@ -1,6 +1,4 @@
-//! Whom a change of the playbook touches: who may have a changed offer from then on, who no longer, and who stands at a changed step.
-//!
-//! A plain function of customers and two playbooks. Leaves out what was changed, and how many customers are looked at.
+//! The impact of a playbook change: customers who gain or lose eligibility for an offer, or are at a changed journey step.
 
 use crate::customer::Customer;
 use crate::decision::Basis;
@@ -45,7 +43,6 @@ pub struct StepImpact {
 }
 
 impl Impact {
-    /// Nobody counted yet.
     pub fn new(playbooks: [Arc<Playbook>; 2], offers: Vec<Name>, steps: Vec<(Name, Name)>) -> Self {
         let [before, after] = playbooks;
         Impact {

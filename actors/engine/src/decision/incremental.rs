@@ -1,9 +1,9 @@
-//! `objective: incremental` in a decision: marketing is ranked by its effect, and left out where that is not positive.
+//! `objective: incremental`: marketing is ranked by its effect, and withheld unless that is positive.
 //!
-//! Service, journeys, pins and an arm's own list are left alone. Time is cut into periods of one outcome window, which begin on
-//! different days for different customers. For a whole period a few customers get the opposite of what the model says, and a customer's
-//! first choice between contact and silence in a period is a *trial*. So treated customers, whom caps and refusals spare later on, count
-//! as often as a control group. Leaves out how the model is learned ([`learning::uplift`]).
+//! Service, journeys, pins and an arm's own list are exempt. Time is divided into periods of one outcome window, staggered by
+//! customer. For a whole period a few customers get the opposite of the model's choice, and a customer's first choice between
+//! contact and silence in a period is a *trial*. So treated customers, whom caps and refusals later exclude, count as often as
+//! controls. For training, see [`learning::uplift`].
 
 use crate::customer::Customer;
 use crate::decision::arbitration::ScoredOffer;
@@ -25,7 +25,7 @@ use playbook::offer::{Offer, OfferKind};
 use playbook::{Playbook, arms};
 use serde::{Deserialize, Serialize};
 
-/// A decision in which chance chose between an offer and silence. Logged by position: add fields at the end.
+/// A decision randomised between an offer and silence. Logged by position: add fields at the end.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Trial {
     /// What was presented, or would have been.

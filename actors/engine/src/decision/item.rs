@@ -1,4 +1,4 @@
-//! One item of the answer, in the customer's words.
+//! Renders a decision's items in the customer's language.
 
 use crate::customer::plans::PlanTerms;
 use crate::decision::answer::Item;
@@ -10,7 +10,6 @@ use playbook::base::question::Direction;
 use playbook::base::value::Name;
 use std::sync::LazyLock;
 
-/// Tells what was chosen, in the customer's words.
 pub(crate) struct ItemWriter<'a, 'b, W> {
     pub(crate) case: &'a Case<'b>,
     pub(crate) way: &'a W,

@@ -1,13 +1,11 @@
-//! The fast way to decide: exactly what the plain walk decides, at the cost of what the customer matches.
+//! The indexed ranker. It gives exactly the full scan's result, at a cost that depends on what the customer matches.
 //!
-//! 1. `look`: one pass over the customer's tags finds the rules that fail because of them, and how strong each feature is.
-//! 2. `screen`: the stages, asked once a class of offers or counted in sets; every offer that leaves is counted under its reason.
-//! 3. `sums`: short log-odds of the survivors, from their rows or from the postings of the customer's features, whichever
-//!    is cheaper. A row is added up only when `best` asks for it.
-//! 4. `best`: upper bounds leave a few dozen candidates, which are scored exactly and arranged like everywhere else.
+//! 1. `look`: one pass over the customer's tags finds the failing rules and each feature's strength.
+//! 2. `screen`: runs the stages per class or set of offers, and counts exclusions by reason.
+//! 3. `sums`: approximates the survivors' log-odds from rows (lazily) or postings, whichever is cheaper.
+//! 4. `best`: upper bounds leave a few dozen candidates, which are scored exactly and arranged.
 //!
-//! Knows no rule's meaning: what is true of an offer is asked of the same functions that the walk asks. Memory is kept from
-//! decision to decision and says nothing of the one before.
+//! Rules are evaluated by the same functions as in the full scan. Buffers are reused, but carry no state between decisions.
 
 mod look;
 mod screen;
@@ -31,7 +29,7 @@ thread_local! {
     static SCRATCH: RefCell<Scratch> = RefCell::default();
 }
 
-/// How short log-odds are summed up.
+/// How approximate log-odds are summed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum SumForm {
     /// Whichever costs less for this customer.
@@ -50,7 +48,7 @@ pub struct Kernel {
     form: SumForm,
 }
 
-/// What a decision works in. Nothing in it outlives the decision but its size.
+/// Working buffers. Only their capacity outlives a decision.
 #[derive(Debug, Default)]
 struct Scratch {
     /// By group of predicates: whether the customer has the tag they are about, fresh.
@@ -69,7 +67,7 @@ struct Scratch {
     survivors: Bits,
     /// Offers that only a control group holds back.
     held_out: Bits,
-    /// A set for a while.
+    /// A temporary set.
     marked: Bits,
     /// By formula: what is known of its value.
     values: Vec<WorthBound>,
@@ -96,7 +94,7 @@ struct ActiveFeature {
 /// What is known of a formula's value in this decision.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum WorthBound {
-    /// Nobody asked.
+    /// Not evaluated yet.
     Unasked,
     /// It is above zero.
     Some(Factor),
@@ -221,7 +219,7 @@ impl Scratch {
         self.active.reserve(features);
     }
 
-    /// Sets back what this decision set: much less than there is, and cheaper now than when the next decision has to fetch it.
+    /// Clears only the entries that this decision set, while they are still in the cache.
     fn forget_strengths(&mut self) {
         for ActiveFeature { feature, .. } in self.active.drain(..) {
             self.strengths[feature as usize] = 0.0;

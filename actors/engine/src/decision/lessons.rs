@@ -1,4 +1,4 @@
-//! What a logged decision teaches, once it is known what became of it.
+//! Turns a logged decision and its outcome into a training example.
 
 use crate::customer::Customer;
 use crate::customer::tags::TagEntry;
@@ -17,25 +17,24 @@ use playbook::base::value::Name;
 use playbook::{Facts, Playbook, TagNumber, TagValue};
 use std::sync::Arc;
 
-/// Longer texts are no choice that many customers share.
+/// Longer strings are unlikely to be categorical values.
 const TEXT_BYTES_MAX: usize = 64;
 
-/// A lesson, and what the rungs of learning tell of it.
+/// A training example with each model tier's prediction.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ToldLesson {
     pub lesson: Lesson,
-    /// The probability of a yes by the first rung.
+    /// The base tier's acceptance probability.
     pub first: f64,
     /// The same by each of the learned models.
     pub learned: Vec<f64>,
 }
 
 impl LoggedDecision {
-    /// What its first offer teaches, by the playbook in force; `None`: nothing, because it repeated what had been shown, or the
-    /// offer is gone.
+    /// The training example for the first offer, under the active playbook; `None`: the offer was a repeat, or no longer exists.
     ///
     /// # Errors
-    /// [`Unreadable`] when the remembered customer can't be read.
+    /// [`Unreadable`] when the logged customer can't be read.
     pub fn lesson(
         &self,
         customer: &CustomerId,
@@ -81,7 +80,7 @@ impl LoggedDecision {
         Ok(Some(ToldLesson { lesson, first, learned }))
     }
 
-    /// What it showed first; `None`: nothing, what had been shown before, or what may be shown later, which is no evidence.
+    /// The first item, if it counts as an impression. Repeats and decisions for later display do not.
     pub fn showing(&self) -> Option<&Item> {
         let is_showing = self.decision.lineage.is_none() && self.request.delivery != Delivery::Later;
         self.decision.items.first().filter(|_| is_showing)
@@ -118,7 +117,7 @@ pub fn teaching_tags(customer: &Customer, playbook: &Playbook, now: Timestamp) -
 }
 
 impl CaseFacts<'_> {
-    /// A tag as learned models see it: one that they were taught with may have been closed to them since.
+    /// A tag as learned models see it. One used in training may have been excluded from learning since.
     pub(super) fn teaching_tag(&self, tag: TagNumber) -> Option<&TagValue> {
         self.tag(tag).filter(|_| self.playbook.teaches(tag))
     }

@@ -1,4 +1,4 @@
-//! A decision as remembered: the answer, and everything that led to it, so that it can be taken again.
+//! A logged decision: its result and all inputs needed to replay it.
 
 mod frames;
 mod items;
@@ -29,7 +29,7 @@ use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// So many contacts stand in the log as they are, some 3 KB; of more the row keeps what the decision found in them.
+/// Up to this many contacts (about 3 KB) are logged in full. Beyond that, only what the decision derived from them.
 const CONTACTS_LOGGED_MAX: usize = 16;
 
 /// Everything needed to take a decision again, but for the playbook and the evidence it names. With them it also holds
@@ -37,9 +37,8 @@ const CONTACTS_LOGGED_MAX: usize = 16;
 /// value, with which probability the first was put first, the arm, and the models.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LoggedDecision {
-    /// The answer, shared with whoever asked.
+    /// The result, shared with the caller.
     pub decision: Arc<Decision>,
-    /// The question.
     pub request: DecisionRequest,
     /// What the decision read of the customer as it was before (`crate::customer::snapshot::logged`); empty for one never seen.
     #[serde(with = "serde_bytes")]
@@ -49,24 +48,22 @@ pub struct LoggedDecision {
     /// The table of evidence that had moved the priors; `None`: they were as written.
     #[serde(default)]
     pub evidence: Option<Name>,
-    /// What the decision was told of totals.
+    /// The remaining units of global caps, as given to the decision.
     #[serde(default)]
     pub left: Vec<UnitsLeft>,
-    /// The version of the time zones it was taken by: a replay by others may differ. `None`: the row does not tell. Stands behind
-    /// the rest, where programs that don't know of it never look.
+    /// The time zone database version; a replay with another may differ. `None`: not recorded. Encoded as a trailing field.
     #[serde(skip)]
     pub time_zones: Option<Name>,
-    /// The learned rungs that it was taken by: their table, and what of it ([`learning::rungs::Scorer::name`]). `None`: the first rung
-    /// decided. Stands behind the rest as well.
+    /// The model table and tier ([`learning::rungs::Scorer::name`]); `None`: the base tier. A trailing field.
     #[serde(skip)]
     pub interactions: Option<Name>,
-    /// The rung that would have decided, and what was wrong with it. Stands behind the rest as well.
+    /// The tier that was skipped, and its fault. A trailing field.
     #[serde(skip)]
     pub fallback: Option<Name>,
-    /// The lookup of the customer's address, for an outbound decision on a channel with `to`. Stands behind the rest as well.
+    /// The address lookup, for an outbound decision on a channel with `to`. A trailing field.
     #[serde(skip)]
     pub address: Option<AddressCheck>,
-    /// The trial that it was, under the incremental objective. Stands behind the rest as well.
+    /// The trial, under the incremental objective. A trailing field.
     #[serde(skip)]
     pub trial: Option<Trial>,
 }
@@ -112,10 +109,10 @@ impl LoggedDecision {
         Ok(LoggedDecision { time_zones, interactions, fallback, address, trial, ..logged })
     }
 
-    /// Takes the decision again with the playbook and the evidence it names, and tells the fate of every offer.
+    /// Replays the decision with its playbook and evidence, and explains the result for every offer.
     ///
     /// # Errors
-    /// [`Unreadable`] when the remembered customer can't be read, or the priors are of other evidence.
+    /// [`Unreadable`] when the logged customer can't be read, or the priors are from other evidence.
     pub fn explain(
         &self,
         customer: &CustomerId,
@@ -153,11 +150,11 @@ impl LoggedDecision {
         Ok(decide(&customer, playbook, &self.request, &moment).decision)
     }
 
-    /// Takes the decision under another playbook, with everything else as it was then. Tells all items, however few were asked for.
-    /// A standing top recommendation is kept only by the playbook that chose it, so it is dropped here for every playbook alike.
+    /// Replays the decision under another playbook, and returns all items however few were requested. A top recommendation is
+    /// kept only by the playbook that chose it, so it is dropped here for every playbook alike.
     ///
     /// # Errors
-    /// [`Unreadable`] when the remembered customer can't be read.
+    /// [`Unreadable`] when the logged customer can't be read.
     pub fn retake(&self, customer: &CustomerId, active: &Active) -> Result<Decision, Unreadable> {
         let (mut customer, moment) = self.before(customer, &active.playbook, &active.priors)?;
         customer.changed_for_decisions();

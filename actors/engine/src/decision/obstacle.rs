@@ -1,7 +1,6 @@
-//! Why a customer gets nothing, in one word: of all offers that left, the reason of those that came furthest.
+//! The main reason why a customer gets no offer: that of the offers that passed the most stages.
 //!
-//! What counts customers by reasons goes by this: a reach before a campaign, and its run. Leaves out why each offer left
-//! ([`super::explanation`]).
+//! Reach estimates and campaign runs count customers by it. For per-offer reasons, see [`super::explanation`].
 
 use crate::decision::blocklists::AddressObstacle;
 use crate::decision::explanation::DecisionStage;
@@ -14,10 +13,10 @@ use std::sync::LazyLock;
 
 /// The customer has not consented to profiling, and the rules ask for tags.
 pub const PROFILING: &str = "profiling";
-/// There is no offer for the question at all.
+/// No offer matches the request.
 pub const NO_OFFER: &str = "no_offer";
 
-/// One reason of each code that a decision tells beside others.
+/// One reason for each code that a decision reports.
 const REASONS: [ExclusionReason; 49] = [
     ExclusionReason::Channel,
     ExclusionReason::Purpose,
@@ -70,7 +69,7 @@ const REASONS: [ExclusionReason; 49] = [
     ExclusionReason::SilenceTried,
 ];
 
-/// The reason that is told of a customer who gets nothing. Offers that were not asked for tell nothing.
+/// The reason reported for a customer who gets nothing. Offers outside the request are ignored.
 pub fn main_reason(withheld: &[Withheld], basis: Basis) -> &str {
     static STAGES: LazyLock<HashMap<&str, DecisionStage>> = LazyLock::new(|| {
         let stages = REASONS.iter().map(|reason| reason.code());

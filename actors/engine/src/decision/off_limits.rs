@@ -1,4 +1,4 @@
-//! A customer whom another campaign has just contacted is left alone by ours for a while.
+//! Suspends our marketing for a while after another campaign has contacted the customer.
 
 use crate::customer::contact_history::{ContactEntry, ContactHistory};
 use crate::decision::context::ContactFacts;

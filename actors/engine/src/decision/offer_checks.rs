@@ -1,7 +1,7 @@
-//! The stages before the score, in fixed order: each drops an offer with one reason.
+//! The filter stages before scoring. Each excludes an offer with one reason.
 //!
-//! Validity, consent, calendar, eligible, applicable, suitable, refusals, caps, quiet hours, holdout. Leaves out the words
-//! of an explanation: a reason here is a small value, so that walking all offers costs little.
+//! The order is fixed: validity, consent, calendar, eligible, applicable, suitable, refusals, caps, quiet hours, holdout. Reasons
+//! are small values without text, so that scanning all offers is cheap.
 
 use crate::customer::Customer;
 use crate::customer::contact_history::Unit;
@@ -40,7 +40,7 @@ use playbook::{LawfulBasis, Pause, Playbook, Rule, TagNumber};
 use std::cell::RefCell;
 use std::sync::Arc;
 
-/// One decision's case: the facts, and everything that is the same for all offers, worked out once.
+/// The context of one decision: its rule inputs, and precomputed state shared by all offers.
 pub struct Case<'a> {
     /// The facts, without an offer at hand.
     pub facts: CaseFacts<'a>,
@@ -52,10 +52,10 @@ pub struct Case<'a> {
     is_in_control: bool,
     /// The experiment the customer takes part in; nobody in a control group does.
     pub dealt: Option<AssignedArm<'a>>,
-    /// Offers put first by hand, the newest word first.
+    /// Pinned offers, newest first.
     pub pins: Vec<&'a Override>,
     blocks: Vec<&'a Override>,
-    /// Which sending is stopped by hand; `None`: none that concerns this question.
+    /// `None`: no hold concerns this request.
     holds: Option<Arc<Holds>>,
     /// The offers that holds name one by one.
     held_offers: Vec<&'a Name>,
@@ -76,12 +76,12 @@ pub struct Case<'a> {
     /// The customer's address, for an outbound request on a channel with `to`.
     address: Option<AddressCheck>,
     priors: Arc<PriorTable>,
-    /// What this customer answers the learned model.
+    /// The customer's active features for the learned model.
     held_answers: HeldAnswers,
     /// The rules of the incremental model that this customer meets.
     matching_rules: u128,
     decision_id: String,
-    /// Tags whose lawful basis is not in force.
+    /// Tags whose lawful basis does not apply.
     barred: Vec<TagNumber>,
     /// Whether use cases are taken as if they had reached everybody.
     lets_all_in: bool,
@@ -139,7 +139,7 @@ impl<'a> Case<'a> {
         let holds = holds.filter(|holds| !holds.is_empty());
         let held_offers =
             holds.as_ref().map_or_else(Vec::new, |holds| offers_held(holds, customer, playbook));
-        // Estimates read no blocklist, but can tell who has no address.
+        // Estimates read no blocklist, but do detect a missing address.
         let lacks_address = || {
             let has_source = outbound && playbook.address_source(&request.channel).is_some();
             (has_source && customer.address(&request.channel, playbook, now).is_none())
@@ -198,13 +198,13 @@ impl<'a> Case<'a> {
         self
     }
 
-    /// The basis that is not in force of a tag that a rule reads.
+    /// The unmet lawful basis of a tag that the rule reads.
     pub fn barred_in(&self, rule: Option<&Rule>) -> Option<&'a LawfulBasis> {
         let barred = rule?.reads_tags().find(|tag| self.is_barred(*tag))?;
         self.facts.playbook.tags.get(&barred)?.basis.as_deref()
     }
 
-    /// Whether a tag's lawful basis is not in force: it counts as missing.
+    /// Whether a tag's lawful basis is unmet, so that it counts as missing.
     pub fn is_barred(&self, tag: TagNumber) -> bool {
         !self.barred.is_empty() && self.barred.contains(&tag)
     }
@@ -213,7 +213,7 @@ impl<'a> Case<'a> {
         &self.decision_id
     }
 
-    /// The model that gives the probabilities that are told.
+    /// The model that produces the reported propensities.
     pub fn model(&self) -> TopTier<'_> {
         self.learned().map_or_else(|| TopTier::First(self.base_tier()), TopTier::Learned)
     }
@@ -343,7 +343,7 @@ impl<'a> Case<'a> {
         Ok(())
     }
 
-    /// Whether the offer's text for the channel can be told. Reads of the offer its title, content and variants.
+    /// Whether the offer's text can be rendered for the channel. Reads the offer's title, content and variants.
     pub fn passes_text(&self, offer: &Offer) -> Result<(), ExclusionReason> {
         check_text(self, offer, &Voice::of(&self.facts)).map_err(|_| ExclusionReason::NoText)
     }
@@ -382,8 +382,7 @@ impl<'a> Case<'a> {
         holds.against(&HoldMarks { campaign: offer.campaign().cloned(), needs_consent, ..of_channel })
     }
 
-    /// The holds that a decision names which met some: with these alone it is the same. What stops the whole channel leaves nothing for
-    /// the others.
+    /// The holds to log, which suffice to replay the decision. A hold on the whole channel makes the others irrelevant.
     pub fn holds_told(&self) -> Vec<Hold> {
         let Some(holds) = &self.holds else { return Vec::new() };
         if let Some(hold) = holds.against(&HoldMarks::of_channel(&self.facts.request.channel)) {
@@ -532,8 +531,7 @@ impl<'a> Case<'a> {
         if is_on { self.rests_until(offer, self.facts.now) } else { None }
     }
 
-    /// When the quiet time for this offer around `at` ends; `None` when it is not quiet for it then. What is shown to who comes to us
-    /// never rests.
+    /// The end of this offer's quiet hours around `at`, if any. Inbound requests have no quiet hours.
     pub fn rests_until(&self, offer: &Offer, at: Timestamp) -> Option<Timestamp> {
         if self.facts.request.direction == Direction::Inbound {
             return None;

@@ -1,6 +1,6 @@
-//! Whether an experiment is open to a customer: its segment, its end, and the contacts and the money that it may take.
+//! Whether an experiment is open to a customer, given its segment, end date, contact limit and budget.
 //!
-//! Leaves out who is dealt to it ([`playbook::arms`]).
+//! For arm assignment, see [`playbook::arms`].
 
 use crate::customer::contact_history::Unit;
 use crate::decision::context::CaseFacts;
@@ -9,11 +9,11 @@ use playbook::base::hold::Holds;
 use playbook::base::value::Name;
 use playbook::experiments::Experiment;
 
-/// Begins the name of what a decision is told of an experiment that was stopped: among totals, so that it is logged with them. No total
-/// is called so: theirs hold an `@`.
+/// The name prefix of a stopped experiment, which is passed and logged with the totals. Their names contain `@`, so none
+/// collides.
 const STOPPED: &str = "stopped experiment ";
 
-/// What decisions are told of experiments that were stopped.
+/// Stopped experiments, as decision inputs.
 pub fn stopped(holds: &Holds) -> impl Iterator<Item = UnitsLeft> {
     holds.experiments().map(|id| UnitsLeft { name: format!("{STOPPED}{id}").into(), units: 0 })
 }

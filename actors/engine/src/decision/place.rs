@@ -1,4 +1,4 @@
-//! Can the customer get there now? How far a place is, and whether it is open.
+//! Location checks: the distance to an offer's place, and its opening hours.
 
 use crate::decision::context::CaseFacts;
 use crate::decision::reason::ExclusionReason;

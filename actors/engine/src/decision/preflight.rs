@@ -1,7 +1,6 @@
-//! What a playbook would do to the customers there are: who could get what, before anybody does.
+//! Simulates a playbook on stored customers before it is published.
 //!
-//! Customers are shown to it one by one; it counts, and says at the end what looks wrong. A pure function of customers,
-//! playbook and time: leaves out where customers come from, how fast, and what a decision costs.
+//! Counts customers one at a time, then reports likely problems. A pure function of customers, playbook and time.
 
 use crate::customer::Customer;
 use crate::decision::arbitration::value_by;
@@ -81,7 +80,6 @@ pub enum Extent {
     Some,
 }
 
-/// What was found.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Report {
     /// Customers looked at.
@@ -103,7 +101,6 @@ pub struct Report {
 /// Something that looks wrong.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// How grave.
     pub severity: Gravity,
     /// `unreachable`, `audience_below_min`, `no_decision`, `wide_rule`, `never_shown`, `not_finite`, `needs_moment`,
     /// `no_customers`, `reach_below_min`, `too_many_starved`.
@@ -126,7 +123,7 @@ pub enum Gravity {
 }
 
 impl Gravity {
-    /// The word used in answers.
+    /// The name used in the API.
     pub fn word(self) -> &'static str {
         match self {
             Gravity::Fail => "fail",
@@ -170,7 +167,6 @@ impl Preflight {
         Preflight { limits, ..self }
     }
 
-    /// The playbook looked at.
     pub fn playbook(&self) -> &Playbook {
         &self.active.playbook
     }
@@ -209,7 +205,7 @@ impl Preflight {
             offer.campaign().is_none() && !is_service(&offer.purpose) && offer.kind != OfferKind::Nothing
         };
         let gets_others = self.fitting.iter().any(is_usual);
-        // Who may not be told to be of a segment is of none.
+        // Without consent to profiling, tags can't place a customer in a segment.
         let basis = match customer.consents.permits_profiling(&request.channel, &playbook.default_bases, now)
         {
             true => Basis::Full,

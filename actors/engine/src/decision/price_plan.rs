@@ -1,7 +1,7 @@
-//! A plan made for one customer: what its formulas come to, and the terms that an item tells and an acceptance issues.
+//! Evaluates a price plan's formulas into the terms that are presented and, on acceptance, issued.
 //!
-//! The terms are told once and kept: whoever repeats the top recommendation, in whatever channel, repeats them. Leaves out what becomes
-//! of them when they are accepted ([`crate::customer::plans`]).
+//! Terms are computed once, and repeated with the top recommendation in every channel. For accepted plans, see
+//! [`crate::customer::plans`].
 
 use crate::customer::plans::PlanTerms;
 use crate::decision::arbitration::knows_all;
@@ -73,8 +73,8 @@ fn number(formula: &Formula, facts: &impl Facts) -> Result<f64, ExclusionReason>
     })
 }
 
-/// The terms of an offer's plan: as the customer was told them, with whatever offer that was, else made by this decision; `None`
-/// for an offer without a plan, or one that comes to nothing.
+/// The terms already presented for this plan, with any offer, or else new ones. `None`: the offer has no plan, or it can't be
+/// quoted.
 pub fn terms(offer: &Offer, facts: &CaseFacts<'_>, decision_id: &str) -> Option<PlanTerms> {
     let plan = offer.price_plan()?;
     let mut told = facts.customer.standing.told(facts.now).filter_map(|told| told.first.plan.as_ref());
@@ -136,7 +136,7 @@ pub struct PlanFacts<'a> {
 }
 
 impl<'a> PlanFacts<'a> {
-    /// What a formula of the offer may read: of the plan it is told only when it asks.
+    /// The inputs of an offer's formula. The plan is quoted only if the formula reads it.
     pub fn of(offer: &Offer, formula: &Formula, facts: &'a CaseFacts<'a>) -> Self {
         let asked = offer.price_plan().filter(|_| reads_the_plan(formula, offer));
         let told = asked.and_then(|plan| Some((plan, quote(plan, facts).ok()?)));

@@ -1,8 +1,7 @@
-//! P: the probability that this customer takes this offer in this channel.
+//! P: the probability that this customer accepts this offer in this channel.
 //!
-//! A model says what it starts from and what each part of what it sees adds to the log-odds (natural logarithm); the
-//! probability is their sum, so an explanation adds up whatever the model. First rung (RULES "Arbitration"):
-//! `logit P = logit p0(offer, channel) + sum of w * (logit affinity - logit mean)`, missing tags add nothing.
+//! Every model expresses its log-odds as a prior plus additive contributions, so explanations always add up. The base tier (RULES
+//! "Arbitration") is `logit P = logit p0(offer, channel) + sum of w * (logit affinity - logit mean)`; missing tags add nothing.
 
 use learning::offer_model::HeldAnswers;
 use learning::{OfferModel, PriorTable};
@@ -25,7 +24,7 @@ pub struct OfferAtMoment<'a, F> {
     pub channel: &'a str,
     /// What may be known of customer and moment.
     pub facts: &'a F,
-    /// Seeds the draws of models that draw: the decision's id, so that a draw replays.
+    /// The decision id, which seeds randomised models so that they can be replayed.
     pub seed: &'a str,
 }
 
@@ -37,7 +36,7 @@ pub enum Term {
     Named(&'static str),
 }
 
-/// Gives probabilities. The first rung, a linear model, trees or a bandit stand in the same place.
+/// Predicts propensities. The base tier, linear models, trees and bandits all fit this interface.
 pub trait PropensityModel {
     /// Names the model and its version in explanations.
     fn id(&self) -> String;
@@ -56,7 +55,7 @@ pub trait PropensityModel {
     }
 }
 
-/// The first rung: affinities moved onto the prior's log-odds.
+/// The base tier: prior log-odds plus affinities.
 #[derive(Clone, Copy, Debug)]
 pub struct AffinityModel<'a> {
     /// The priors it starts from.
@@ -80,12 +79,11 @@ impl PropensityModel for AffinityModel<'_> {
     }
 }
 
-/// A learned rung: what outcomes taught about customers and offers, on top of what the playbook says of them.
+/// A learned tier: trained effects on top of the playbook's priors and affinities.
 #[derive(Clone, Copy, Debug)]
 pub struct LearnedModel<'a> {
-    /// What was learned.
     pub model: &'a OfferModel,
-    /// What this customer answers.
+    /// The customer's active features.
     pub held: &'a HeldAnswers,
     /// What offers look at.
     pub affinity: &'a AffinityIndex,
@@ -123,7 +121,7 @@ impl PropensityModel for LearnedModel<'_> {
     }
 }
 
-/// The highest rung that decides.
+/// The highest tier in use.
 #[derive(Clone, Copy, Debug)]
 pub enum TopTier<'a> {
     /// Priors and affinities.

@@ -1,6 +1,6 @@
-//! What keeps contacts away whatever they offer: campaigns that have a customer to themselves, and pauses.
+//! Exclusive campaigns and pauses, which block contacts regardless of the offer.
 //!
-//! Asked at the decision ([`crate::decision::offer_checks`]) and again before a contact leaves ([`super::clearance`]), of whatever is known then.
+//! Checked at the decision ([`crate::decision::offer_checks`]) and again before dispatch ([`super::clearance`]).
 
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;

@@ -1,8 +1,7 @@
-//! Whom a question would reach if we went to customers with it now: who could get one of its offers, who would, who does within the
-//! share that use cases let in, and why the others are out.
+//! Estimates an outbound request's reach: who is eligible, who would get an offer at full rollout, who gets one now, and why the
+//! rest are excluded.
 //!
-//! One way to count, whoever asks: a campaign before it starts, and a preflight for each offer. A plain function of customers,
-//! playbook and time; takes no decision and no slot. Leaves out who belongs to the audience ([`super::segment`]).
+//! Shared by campaigns and preflights. It records no decision and takes no slot. For audience membership, see [`super::segment`].
 
 use crate::customer::Customer;
 use crate::decision::arbitration::value;
@@ -27,7 +26,7 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// How many customers a question reaches. Those who get nothing now stand under one reason each.
+/// How many customers a request reaches. Each excluded customer counts under one reason.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reach {
     /// Customers looked at.
@@ -130,13 +129,13 @@ impl Chances {
     }
 }
 
-/// A customer and a question, looked at for one offer after the other.
+/// Evaluates offers one at a time for a customer and a request.
 pub(crate) struct Outlook<'a> {
     pub case: Case<'a>,
     moment: &'a Moment,
     /// As if every use case had reached everybody; made when an offer asks for it.
     rolled_out: OnceCell<Case<'a>>,
-    /// The offer that was told and leads, whatever chose it once.
+    /// The presented offer that leads, regardless of why it was chosen.
     told: Option<usize>,
 }
 

@@ -1,4 +1,4 @@
-//! Why an offer leaves: one small value for each reason, and its code.
+//! The reasons for excluding an offer, and their codes.
 
 use crate::decision::blocklists::AddressObstacle;
 use crate::decision::explanation::DecisionStage;
@@ -12,7 +12,6 @@ pub const CONTACTS_FULL: &str = "contacts_full";
 /// The code of [`ExclusionReason::NoText`], and of messages that are not sent for the same reason.
 pub const NO_TEXT: &str = "no_text";
 
-/// Why an offer left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExclusionReason {
     /// It is for other channels.
@@ -29,11 +28,11 @@ pub enum ExclusionReason {
     NotInJourney,
     /// Its use case does not reach the customer yet.
     NotRolledOut,
-    /// The question is about other offers.
+    /// The request is for other offers.
     NotAskedFor,
-    /// What it answers to has not happened.
+    /// Its trigger has not fired.
     NoTrigger,
-    /// What it answers to happened too long ago: its time ended then.
+    /// Its trigger expired at this time.
     Expired(Timestamp),
     /// The customer has not consented.
     NoConsent,
@@ -43,17 +42,17 @@ pub enum ExclusionReason {
     Calendar,
     /// Another campaign has just contacted the customer.
     OffLimits(Timestamp),
-    /// Offers of its purpose rest for now.
+    /// Offers of its purpose are paused.
     Paused,
     /// A rule of this layer says no.
     Rule(Layer),
     /// A rule of this layer needs a tag that is missing.
     MissingTag(Layer),
-    /// This one of what it requires is not owned.
+    /// The required product at this index is not owned.
     Requires(u16),
     /// None of what it follows was taken.
     Follows,
-    /// This one of what it excludes is owned.
+    /// The excluded product at this index is owned.
     Excluded(u16),
     /// This one of its components is owned already.
     ComponentOwned(u16),
@@ -85,13 +84,13 @@ pub enum ExclusionReason {
     Oversized,
     /// It holds less than the customer uses.
     Undersized,
-    /// Its text for the channel can't be told: there is none, or something in it is not known.
+    /// Its text for the channel is missing, or has a placeholder without a value.
     NoText,
     /// The customer refused it for good.
     Refused,
-    /// It rests for a time.
+    /// It is suppressed until then.
     Suppressed(Timestamp),
-    /// Somebody keeps it away by hand, until then.
+    /// An override blocks it until then.
     Blocked(Timestamp),
     /// Its sending is stopped by hand.
     Held,
@@ -99,7 +98,7 @@ pub enum ExclusionReason {
     Cap(usize),
     /// So many contacts of the customer are still needed that there is no room for another.
     ContactsFull,
-    /// Contacts rest until then.
+    /// Quiet hours last until then.
     QuietHours(Timestamp),
     /// The customer is in a control group.
     Holdout,
@@ -123,15 +122,14 @@ pub enum ExclusionReason {
     BetterLater,
     /// Its expected incremental value does not cover its cost.
     NegativeEffect,
-    /// This decision was drawn to learn what silence brings.
+    /// Exploration chose silence.
     SilenceTried,
     /// Better ones in the same list take the last room in a cap on what is shown.
     ShownBefore,
 }
 
 impl ExclusionReason {
-    /// Whether an offer that was scored and then left for this reason is told as held back: nothing better took its
-    /// place.
+    /// Whether a scored offer excluded for this reason is reported as withheld, because no better offer displaced it.
     pub fn is_told(self) -> bool {
         matches!(self, ExclusionReason::ReservePrice(_) | ExclusionReason::Silence)
     }

@@ -1,7 +1,6 @@
-//! How an offer stands to what the customer owns, and to the other offers of one list.
+//! Checks an offer's relations to owned products and to other offers in the list.
 //!
-//! An owned component is not sold twice: neither in a bundle nor beside it. Leaves out how relations are read and
-//! checked ([`playbook`]).
+//! An owned component is never sold again, in a bundle or beside one. For how relations are declared, see [`playbook`].
 
 use crate::decision::Basis;
 use crate::decision::context::CaseFacts;

@@ -1,4 +1,4 @@
-//! An offer's message in a customer's words, whether or not the customer may get it now: to be looked at, not to be counted.
+//! Renders a sample of an offer's message for a customer, regardless of eligibility. Nothing is recorded.
 
 use crate::customer::Customer;
 use crate::decision::answer::Item;

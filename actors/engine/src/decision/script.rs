@@ -1,6 +1,6 @@
-//! Words: what an agent can say, what a channel shows, and the reasons behind a score.
+//! Renders agent scripts, channel content and the reasons behind a score.
 //!
-//! In the words of `super::voice`, filled by [`super::wording`]. A private tag is never named.
+//! Texts are localised by `super::voice` and filled by [`super::wording`]. A private tag is never named.
 
 use crate::decision::context::CaseFacts;
 use crate::decision::offer_checks::Case;
@@ -104,8 +104,8 @@ fn title(offer: &Offer, known: &TemplateWords<'_>, voice: &Voice<'_>) -> Result<
     fill(voice.title(offer), GapPolicy::LeaveSentenceOut, &|name| known.of(name, voice))
 }
 
-/// Whether the offer can be told in the channel. One without content is told by its title; what we send ourselves never is by
-/// its id.
+/// Whether the offer can be rendered for the channel. Without content its title is used; a message that we send never falls back
+/// to the id.
 pub fn check_text(case: &Case<'_>, offer: &Offer, voice: &Voice<'_>) -> Result<(), UntoldText> {
     let request = case.facts.request;
     let leaves = request.delivery.leaves();

@@ -8,7 +8,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::{Playbook, Rule};
 
-/// Whether nobody can tell: the rule reads tags, and the customer has not consented to profiling by the channel.
+/// Whether membership is unknown: the rule reads tags, and the customer has not consented to profiling in the channel.
 pub fn is_hidden(
     rule: &Rule,
     customer: &Customer,

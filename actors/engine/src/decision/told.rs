@@ -1,8 +1,7 @@
-//! What was told leads: whoever may still have it hears it again, with the price and terms it was told with.
+//! A presented offer keeps ranking first, with its original price and terms.
 //!
-//! Asked is only whether the customer may have the offer still, and whether something protects from it now. What chose it once
-//! (suitability, triggers, places, weights, value) is not asked again. To send it again is a new contact, with all that limits
-//! contacts; a journey that wants to send another offer may.
+//! Only eligibility and protective rules are rechecked, not suitability, triggers, places, weights or value. Resending it is a
+//! new contact, subject to all contact limits. A journey may still send another offer.
 
 use crate::customer::Customer;
 use crate::customer::standing::PresentedOffer;
@@ -22,7 +21,7 @@ use playbook::layers::Layer;
 use playbook::offer::Offer;
 use playbook::use_cases::RolloutStage;
 
-/// The offer told that leads this decision, with its place among all offers.
+/// The presented offer that leads this decision, with its index.
 pub(crate) fn find_leading<'a>(case: &Case<'a>) -> Option<(&'a PresentedOffer, ScoredOffer)> {
     let facts = &case.facts;
     let is_outbound = facts.request.direction == Direction::Outbound;
@@ -40,7 +39,7 @@ pub(crate) fn find_leading<'a>(case: &Case<'a>) -> Option<(&'a PresentedOffer, S
     })
 }
 
-/// Gives an item the price that was told, and lets whoever reads it out say when and where that was.
+/// Restores an item's presented price, and adds when and where it was presented, for the agent.
 pub(crate) fn present_again(
     told: Option<&PresentedOffer>,
     voice: &Voice<'_>,

@@ -1,9 +1,8 @@
-//! Totals: caps over all customers (a stock, a budget, a sender's quota), or over those who share an address or a home, as one
-//! decision sees them.
+//! Totals: caps across all customers (a stock, a budget, a sender's quota), or across those who share an address or household.
 //!
-//! A contact takes a unit in every window that it may be sent in, and gives back those of windows that it was not sent in. A
-//! decision does not know how much is left elsewhere: it is told which totals have little or nothing left here, and what
-//! it was told is logged with it. Leaves out where units come from (`actors::serving::shard`).
+//! A contact takes a unit in every window in which it may be sent, and releases the unused ones. A decision does not see the
+//! global balance: its input, which is logged, lists the totals that are locally low or exhausted. For how units are allocated,
+//! see `actors::serving::shard`.
 
 use crate::customer::Customer;
 use crate::customer::contact_history::Unit;
@@ -17,7 +16,7 @@ use playbook::base::value::Name;
 use playbook::contact_rules::{Cap, CapSubject, CapWindow};
 use serde::{Deserialize, Serialize};
 
-/// Units left of a total in one window, as a decision was told.
+/// The remaining units of a total in one window, as given to a decision.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnitsLeft {
     /// Which total and window: [`Unit::name`].
@@ -26,7 +25,7 @@ pub struct UnitsLeft {
     pub units: u32,
 }
 
-/// Told beside totals when the customer has no room for another contact. No total has this name: theirs hold an `@`.
+/// Passed with the totals when the customer has no room for another contact. Their names contain `@`, so none collides.
 pub const CONTACT_CAPACITY: &str = "contacts";
 
 /// A unit that a decision takes, and how many there are in all.
@@ -87,8 +86,8 @@ pub fn units_of(cap: &Cap, customer: &Customer, sending: SendingSpan, tenant_zon
     }
 }
 
-/// A counter can't roll. Windows of twice the length, one beginning with each length, do as well: wherever a stretch of the length
-/// is laid, one of them holds all of it. So the cap is never exceeded, and perhaps not used up.
+/// Approximates a rolling window by fixed windows of twice its length, overlapping by half. Every rolling window lies within one
+/// of them, so the cap is never exceeded, but may be underused.
 fn rolling_units(name: &Name, length_ms: i64, (first, last): (Timestamp, Timestamp)) -> Vec<Unit> {
     let places = first.ms().div_euclid(length_ms) - 1..=last.ms().div_euclid(length_ms);
     let unit = |place: i64| Unit {
@@ -99,8 +98,8 @@ fn rolling_units(name: &Name, length_ms: i64, (first, last): (Timestamp, Timesta
     places.map(unit).collect()
 }
 
-/// What the total is counted under. What customers share is told by its hash alone, in which case and blanks play no part; who
-/// has no such tag shares nothing.
+/// The total's counter name. A shared value appears only as a hash that ignores case and whitespace. A customer without the tag
+/// shares nothing.
 fn name_of(cap: &Cap, customer: &Customer) -> Option<Name> {
     let CapSubject::Shared(tag) = cap.subject else { return Some(Name::clone(&cap.id)) };
     let shared = match &customer.tags.get(tag)?.value {
@@ -117,8 +116,8 @@ fn name_of(cap: &Cap, customer: &Customer) -> Option<Name> {
     Some(format!("{}/{hash:032x}", cap.id).into())
 }
 
-/// How far a total is used, as far as the decision was told: not at all, unless little is left here. It ends with the
-/// last of its windows that have nothing left, and never when that is its whole life.
+/// A total's usage as the decision sees it: zero unless it is locally low. It frees up after its last exhausted window; a
+/// lifetime total never does.
 pub fn total_use(cap: &Cap, units: &[Unit], left: &[UnitsLeft]) -> CapUse {
     let left_of = |unit: &Unit| {
         let name = unit.name();

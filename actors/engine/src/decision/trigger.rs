@@ -1,4 +1,4 @@
-//! An offer that answers to something makes sense for a time only: it is decided and sent before that ends, or not at all.
+//! Triggered offers, which must be decided and sent within a time limit after their trigger.
 
 use crate::decision::context::CaseFacts;
 use crate::decision::reason::ExclusionReason;

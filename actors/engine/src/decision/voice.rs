@@ -1,8 +1,7 @@
-//! In whose words: the language and tone of one customer, the variant of an offer that speaks them, and how values are
-//! written in them.
+//! Localisation: a customer's language and tone, the matching variant of an offer, and value formatting.
 //!
-//! The language of the moment (`context.language`, such as an agent's) goes before the customer's own. An offer speaks one
-//! language: what has no words in the customer's is said in the playbook's own, its numbers and reasons too.
+//! `context.language`, such as an agent's, overrides the customer's language. An offer never mixes languages: without a
+//! translation, its text, numbers and reasons all use the playbook's default.
 
 use crate::decision::context::CaseFacts;
 use playbook::base::value::Name;
@@ -13,7 +12,7 @@ use playbook::offer::Offer;
 use playbook::price_plans::currency_decimals;
 use playbook::{Facts, Playbook, Scalar, Tag, TagNumber, TagValue, affinity};
 
-/// How one decision speaks.
+/// The language and tone of one decision.
 #[derive(Clone, Copy, Debug)]
 pub struct Voice<'a> {
     playbook: &'a Playbook,
@@ -85,7 +84,7 @@ impl<'a> Voice<'a> {
         place.and_then(written).or_else(|| written(channel)).or_else(|| written(ANY_CHANNEL))
     }
 
-    /// A tag and its value as a reason. A tag without words in the language is told in the playbook's own, its value too.
+    /// Formats a tag and its value as a reason. Without a translation, both use the playbook's default language.
     pub fn reason(&self, tag: &Tag, value: Option<&TagValue>) -> String {
         if !self.has_words_for(tag) {
             return self.own().reason(tag, value);
@@ -102,7 +101,7 @@ impl<'a> Voice<'a> {
         }
     }
 
-    /// Whether a reason about the tag is told in the language spoken.
+    /// Whether a reason for this tag is available in the current language.
     pub fn has_words_for(&self, tag: &Tag) -> bool {
         let translated = tag.translations.iter().find(|(language, _)| speaks(self.language, language));
         translated.is_some_and(|(_, words)| words.reason.is_some() || words.text.is_some())
@@ -223,7 +222,7 @@ fn place_of<'a>(facts: &impl Facts, playbook: &'a Playbook) -> Option<&'a str> {
     playbook.content_places.iter().find(is_asked).map(|place| &**place)
 }
 
-/// `de` is spoken by who speaks `de` or `de-AT`.
+/// `de` matches both `de` and `de-AT`.
 fn speaks(spoken: Option<&str>, language: &str) -> bool {
     spoken.is_some_and(|spoken| spoken == language || spoken.split('-').next() == Some(language))
 }

@@ -1,7 +1,7 @@
-//! Why this offer: what speaks for one that was shown, in words that an agent can use.
+//! Reasons for recommending an offer, phrased for an agent.
 //!
-//! First the reasons that the decision gave. Where they are few, what the offer answers to, and what its rules found in the
-//! customer. A private tag is never named. Leaves out what kept other offers away ([`super::explanation`]).
+//! The decision's own reasons come first, supplemented by the offer's trigger and the tags that its rules read. A private tag is
+//! never named. For excluded offers, see [`super::explanation`].
 
 use crate::decision::answer::Item;
 use crate::decision::offer_checks::Case;

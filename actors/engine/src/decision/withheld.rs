@@ -1,6 +1,6 @@
-//! Why offers were held back: one entry a code (and cap), how many offers it held, and when it ends.
+//! Counts withheld offers by code and cap, with the time at which each reason ends.
 //!
-//! Counts offers one by one or many alike at once: both ways of choosing fill it, so both say the same.
+//! Both rankers fill it, one offer at a time or in bulk, so they report the same.
 
 use crate::decision::Withheld;
 use crate::decision::offer_checks::Case;
@@ -9,7 +9,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::offer::Offer;
 use smallvec::SmallVec;
 
-/// Reasons of one decision, without asking for memory.
+/// Inline capacity for the reasons of one decision.
 const CODES: usize = 16;
 
 /// What was held back so far.

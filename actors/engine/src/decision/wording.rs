@@ -1,7 +1,7 @@
-//! Fills texts: those of offers, of journeys and of scripts alike.
+//! Template rendering for offers, journeys and scripts.
 //!
-//! `{{ t.first_name | 'there' }}` becomes the customer's name, else `there`. What is filled in stays text: a name with braces
-//! in it is a name. Leaves out where the words come from ([`super::script`], and the journeys' steps).
+//! `{{ t.first_name | 'there' }}` becomes the customer's name, or else `there`. Substituted values are never expanded again. The
+//! values come from [`super::script`] and from journey steps.
 
 use crate::decision::voice::Voice;
 use playbook::base::question::{DecisionRequest, Direction};
@@ -14,9 +14,9 @@ use playbook::{Facts, Playbook};
 /// What is done about a placeholder that has neither a value nor a default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GapPolicy {
-    /// Its sentence is left out: the customer is with us, and sees or hears the rest.
+    /// Omit its sentence: in a live interaction the rest is still useful.
     LeaveSentenceOut,
-    /// Nothing is told: half a message is worse than none, and costs as much.
+    /// Render nothing: half a message is worse than none, and costs as much.
     TellNothing,
 }
 
@@ -30,7 +30,7 @@ impl GapPolicy {
     }
 }
 
-/// Why a text can't be told.
+/// Why a text can't be rendered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum UntoldText {
     /// There is none, or it is empty.
@@ -40,7 +40,6 @@ pub enum UntoldText {
 }
 
 impl UntoldText {
-    /// For people.
     pub fn detail(&self) -> String {
         match self {
             UntoldText::Missing => "there is no text for it".into(),
@@ -49,10 +48,10 @@ impl UntoldText {
     }
 }
 
-/// Fills one text. `word` gives what a name stands for; an empty word counts as not known.
+/// Renders one text. `word` resolves a placeholder; an empty value counts as unknown.
 ///
 /// # Errors
-/// What is not known, where that leaves nothing to tell.
+/// The unknown placeholder, if it leaves nothing to render.
 pub fn fill(
     template: &str,
     gaps: GapPolicy,
@@ -115,11 +114,11 @@ fn fill_field(
     }
 }
 
-/// Fills every text of a content. `each_text` makes the content anew from what each of its texts becomes. Where sentences may be
-/// left out, so may texts, as long as another is left.
+/// Renders every text of a content, which `each_text` rebuilds from the results. Where sentences may be omitted, so may whole
+/// texts, provided one remains.
 ///
 /// # Errors
-/// Why the first text that can't be told can't be, where that leaves nothing to tell.
+/// The first text's error, if nothing is left to render.
 pub fn fill_all(
     each_text: impl FnOnce(&mut dyn FnMut(&str, &str) -> String) -> Value,
     gaps: GapPolicy,
@@ -145,7 +144,7 @@ pub fn tag_words(name: &str, playbook: &Playbook, facts: &impl Facts, voice: &Vo
     Some(voice.value(tag.number, Some(facts.tag(tag.number)?)))
 }
 
-/// A field of an event in words. Whole numbers are told digit by digit: most are numbers of orders, trips or tickets.
+/// Formats an event field. Integers have no digit grouping: most are order, trip or ticket numbers.
 pub fn event_words(value: &Value, voice: &Voice<'_>) -> Option<String> {
     match value {
         Value::Text(text) if Timestamp::parse(text).is_some() => text.get(..10).map(str::to_owned),

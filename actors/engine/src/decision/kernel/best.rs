@@ -1,8 +1,7 @@
-//! The best of the survivors, exactly: bounds first, exact scores for the few that the bounds leave.
+//! Exact top-k selection, pruned by bounds.
 //!
-//! For every offer two bounds of the logarithm of its priority are known. Whoever's upper bound lies below so many lower bounds
-//! is not among the so many best. The others are scored exactly and arranged in order; when family and cap limits
-//! use them up, the next best follow.
+//! Each offer has a lower and an upper bound on its log priority. An offer whose upper bound is below k lower bounds is not in
+//! the top k. The rest are scored exactly; if family and cap limits exhaust them, the search widens.
 
 use super::Scratch;
 use super::sums::{ROWS_FETCHED, from_rows};
@@ -33,7 +32,7 @@ pub struct Candidate {
     ceiling: f32,
 }
 
-/// Works out C for every class of offers, if any weight is in force.
+/// Computes C for every class of offers, if any weight is active.
 pub fn weigh_context(case: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch) {
     let weights = active_weights(case);
     if weights.is_empty() {
@@ -221,7 +220,7 @@ fn add_floor(floors: &mut Vec<f32>, bound: f32, wanted: usize) -> f32 {
     floors.get(wanted - 1).copied().unwrap_or(f32::NEG_INFINITY)
 }
 
-/// What the levers of the customer's arm add to the logarithm of an offer's own lever; what can't be told by it excludes nobody.
+/// What the arm's levers add to the logarithm of an offer's lever. An indeterminate value prunes nothing.
 fn shift(case: &Case<'_>, offer: &Offer) -> f32 {
     let (own, here) = (offer.lever_factor(), case.lever(offer));
     if own == here {
@@ -264,7 +263,7 @@ fn again(case: &Case<'_>, index: &OfferIndex, scratch: &Scratch, one: &ScoredOff
     incremental::rescored(case, one.with_propensity(learned.propensity_with(offer, terms)))
 }
 
-/// The offer's exact score: the same additions in the same order as in the plain walk.
+/// The exact score, with the same additions in the same order as the full scan.
 fn exact(
     case: &Case<'_>,
     index: &OfferIndex,

@@ -1,4 +1,4 @@
-//! The stages before the score, over sets of offers, in the order of the plain walk.
+//! The filter stages over sets of offers, in the same order as the full scan.
 
 use super::{Scratch, WorthBound};
 use crate::decision::arbitration::value;
@@ -119,7 +119,7 @@ fn one_by_one(
     }
 }
 
-/// Marks every offer that some refusal, suppression or override in force could reach.
+/// Marks every offer that an active refusal, suppression or override could match.
 fn mark_refused(case: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch) {
     let facts = &case.facts;
     let offers = &facts.playbook.offers;

@@ -1,7 +1,7 @@
-//! Short log-odds of many offers, in two forms.
+//! Approximate log-odds of many offers, computed in one of two ways.
 //!
-//! From rows: each survivor adds up what it looks at, whatever the customer has of it. From postings: each feature that the
-//! customer has adds to everybody who looks at it, survivor or not. Few survivors favour rows, few matches favour postings.
+//! By rows, each survivor sums over all its features. By postings, each of the customer's features adds to every offer that uses
+//! it. Few survivors favour rows; few matches favour postings.
 
 use super::{ActiveFeature, Scratch, SumForm};
 use playbook::index::OfferIndex;
@@ -12,7 +12,7 @@ use smallvec::SmallVec;
 /// What a term costs in each form, in the same unit: benches/decision.rs measures it. Only their ratio matters.
 const ROW_TERM_COST: f64 = 1.0;
 const POSTING_COST: f64 = 1.0;
-/// Sums side by side: additions take about four cycles, and two begin in each.
+/// Independent accumulators: an addition has a latency of about four cycles, and two start per cycle.
 const LANES: usize = 8;
 /// Rows that are fetched together: some 12 KB, which the nearest cache keeps until they are added up.
 pub const ROWS_FETCHED: usize = 64;
@@ -58,8 +58,8 @@ pub fn from_rows(index: &OfferIndex, scratch: &mut Scratch, offers: impl Iterato
     }
 }
 
-/// Brings rows into the cache. In a node few of them are there, and a processor that has nothing else to do waits for many at once;
-/// between two sums it would wait for each. Of a long row it finds the rest by itself.
+/// Prefetches rows, which are mostly cold in a node, so that their cache misses overlap. The hardware prefetcher loads the rest
+/// of a long row.
 fn fetch_rows(rows: &PostingLists, offers: &[u32]) {
     let some_words = |offer: &u32| match rows.list(*offer).words {
         [] => 0,
@@ -68,7 +68,7 @@ fn fetch_rows(rows: &PostingLists, offers: &[u32]) {
     std::hint::black_box(offers.iter().map(some_words).fold(0, u32::wrapping_add));
 }
 
-/// Several sums side by side: one alone would wait for each of its additions.
+/// Uses several accumulators to hide the latency of additions.
 fn sum_of(row: Weighed<'_>, cut: Cut, strengths: &[f32]) -> f32 {
     // One bounds check for the row instead of one for each term.
     let strengths = &strengths[..cut.numbers()];

@@ -1,4 +1,4 @@
-//! The first rung by hand, and other models behind the same trait.
+//! Worked examples for the base tier, and other models behind the same trait.
 
 use super::*;
 use compiler::compile::compile;
@@ -190,7 +190,7 @@ impl PropensityModel for Trees {
     }
 }
 
-/// A bandit in the first rung's place: the same prior, and a draw around it that replays with the decision.
+/// A bandit in place of the base tier: samples around the same prior, seeded by the decision.
 struct Bandit<'a> {
     priors: &'a PriorTable,
     width: f64,

@@ -187,7 +187,7 @@ fn shown(hours: &QuietHours, at: Timestamp, zone: &TimeZone) -> (bool, bool) {
     (is_quiet, zone.to_ambiguous_timestamp(local).is_ambiguous())
 }
 
-/// Walks over the days around every change of clocks; what `until` says of each moment is held against the clock.
+/// Checks `until` against the local clock on the days around every offset change.
 fn follows_the_clock(
     until: fn(&QuietHours, Timestamp, &TimeZone) -> Option<Timestamp>,
 ) -> Result<(), String> {
