@@ -1,7 +1,7 @@
-//! What can be asked of a customer, and what it answers: one closed list of each, and a file for each command.
+//! The commands that a customer accepts and their replies, with one file per command.
 //!
-//! Plain functions of customer, command, playbook and time. Leaves out how calls arrive, when a turn happens and where its
-//! result is kept (`actors::serving`).
+//! All are pure functions of customer, command, playbook and time. For routing, scheduling and persistence, see
+//! `actors::serving`.
 
 pub mod outcome;
 pub mod event;
@@ -82,54 +82,54 @@ use playbook::base::value::Name;
 pub use playbook::base::word::Word;
 use std::sync::Arc;
 
-/// Everything that can be asked of a customer.
+/// An operation on one customer.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub enum Command {
-    /// Hear events, in this order, saved together as one turn.
+    /// Apply events in order, in one turn.
     Events(Vec<Event>),
     /// Decide the next best action.
     Decide(Box<DecisionRequest>),
-    /// Show what the decision would be, and take none.
+    /// Preview a decision without recording it.
     Look(Box<DecisionRequest>),
-    /// Hear what became of a contact or an offer.
+    /// Record a response to a contact or an offer.
     Respond(Response),
-    /// Hear what the customer wrote back to a message.
+    /// Process a text reply to a message.
     HearText(Box<TextReply>),
-    /// Note consents.
+    /// Record consents.
     PutConsents(Vec<ConsentRecord>),
     /// Set and unset tags.
     PatchTags(TagPatch),
     /// Join or leave a list audience. Creates no customer.
     SetMembership(audiences::Membership),
-    /// Put an offer first, or keep it away, by hand.
+    /// Pin or block an offer.
     PutOverride(Override),
-    /// End what was decided by hand of an offer.
+    /// Remove an offer's override.
     RemoveOverride(Name),
     /// Cancel a plan that was issued.
     CancelPlan(PlanCancel),
     /// Show the plans that were issued.
     Plans,
-    /// Say whether a contact, named by its id, may leave now.
+    /// Check whether the contact with this id may be sent now.
     Clearance(String),
-    /// Note a contact that another tool made.
+    /// Record a contact that another tool made.
     NoteContact(Box<ExternalContact>),
-    /// Hear from the channel's adapter what became of a message that it was handed.
+    /// Record the adapter's result of a send attempt.
     Dispatched(DispatchReport),
-    /// Hear from another system what became of an order.
+    /// Record another system's result of an order.
     ReportOrder(OrderReport),
-    /// Lead the customer out of an older version of a journey.
+    /// Migrate the customer from an older version of a journey.
     MoveJourney(Box<JourneyMove>),
-    /// Send anew what was given up, named by its contact.
+    /// Resend an abandoned message, given its contact id.
     SendAnew(String),
-    /// Show everything, for a person.
+    /// Return the customer view.
     View,
-    /// Give out everything that is kept.
+    /// Export all stored data.
     Export,
-    /// Forget everything. A customer with other ids says which have to be ended first.
+    /// Erase the customer. If it has aliases, the reply lists those to remove first.
     Erase,
-    /// One step of a change of who is who.
+    /// One step of an alias change, merge or split.
     Identity(Box<IdentityStep>),
-    /// Do what is due by now. Asked by the node itself, for the row of the due index at this moment.
+    /// Run the work that is due. Sent by the node itself for the timer row with this time.
     Wake(Timestamp),
     /// Write a fact that belongs to no customer. For the record's own [entry](JournalRecord::entry).
     Journal(Box<JournalRecord>),
@@ -142,8 +142,8 @@ pub enum Command {
 }
 
 impl Command {
-    /// Whether the command may be given again when nobody knows whether it was followed: it only asks, or it carries what
-    /// makes a second one change nothing (ids, its own times, or being a step).
+    /// Whether the command is safe to retry when its result is unknown: it is read-only, or idempotent through its ids, its
+    /// timestamps or its place in a protocol.
     pub fn is_repeatable(&self) -> bool {
         match self {
             Command::Events(_) | Command::PutConsents(_) | Command::Identity(_) => true,
@@ -169,7 +169,7 @@ impl Command {
             Command::MoveJourney(_) => true,
             // A second one finds the entry of the first.
             Command::EnterJourney(_) => true,
-            // A second one finds nothing given up.
+            // A retry would find no abandoned message.
             Command::SendAnew(_) => false,
             // A second claim is refused, and a second copy would be sent.
             Command::ClaimAttempt(_) | Command::Relay(_) => false,
@@ -184,7 +184,7 @@ impl Command {
     }
 }
 
-/// What a customer says to each command.
+/// The reply to a command.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub enum Reply {
     /// To [`Command::Events`]: one outcome for each, in order.
@@ -200,17 +200,17 @@ pub enum Reply {
     Looked(Box<LoggedDecision>),
     /// To [`Command::Respond`].
     Response(ResponseOutcome),
-    /// To [`Command::Respond`]: the customer does not remember the decision. Whoever finds it in the log asks again with
-    /// what it showed; if nobody does, it was not taken for this customer.
+    /// To [`Command::Respond`]: the decision is not in the customer's state. The caller looks it up in the log and retries with
+    /// its offers. If it is not logged, it was not made for this customer.
     DecisionNotRemembered {
-        /// The customer's id and those of customers taken in: the log keeps decisions under the id they were taken for.
+        /// The customer's id and those merged into it: decisions are logged under their original id.
         taken_for: Vec<CustomerId>,
     },
-    /// To [`Command::PutConsents`]: how many were news.
+    /// To [`Command::PutConsents`].
     Consents {
         /// Records that changed the current state or the history.
         noted: usize,
-        /// Each no that stays in force, because the yes to the same came without a time.
+        /// Opt-outs that still apply because the matching grant had no timestamp.
         #[serde(default)]
         outweighed: Vec<ConsentRecord>,
         /// False for an opt-out of a customer who was not known before ([`Customer::is_known`]).
@@ -227,7 +227,7 @@ pub enum Reply {
     },
     /// To [`Command::HearText`].
     TextHeard(TextOutcome),
-    /// To [`Command::Clearance`]: everything that speaks against sending now; empty: it may leave.
+    /// To [`Command::Clearance`]: all objections to sending now; empty if it may be sent.
     Clearance(Vec<Objection>),
     /// To [`Command::PutOverride`] and [`Command::RemoveOverride`].
     Overridden {
@@ -236,7 +236,7 @@ pub enum Reply {
     },
     /// To [`Command::CancelPlan`].
     PlanCancelled {
-        /// False when it said nothing new.
+        /// False if nothing changed.
         applied: bool,
     },
     /// To [`Command::Plans`].
@@ -248,21 +248,21 @@ pub enum Reply {
         /// False when it was known, or is so old that it counts nowhere.
         applied: bool,
     },
-    /// To [`Command::Dispatched`]: whether it was news.
+    /// To [`Command::Dispatched`].
     Dispatched {
-        /// False when the message waits no more, or was handed out again since.
+        /// False if the message is no longer pending, or a later attempt has started.
         noted: bool,
     },
     /// To [`Command::ReportOrder`].
     OrderReported {
-        /// False when it said nothing new.
+        /// False if nothing changed.
         applied: bool,
         /// The order afterwards.
         order: OrderReceipt,
     },
     /// To [`Command::MoveJourney`].
     JourneyMoved {
-        /// Ways that go on in the version in force.
+        /// Instances migrated to the active version.
         moved: usize,
     },
     /// To [`Command::SendAnew`].
@@ -272,20 +272,20 @@ pub enum Reply {
     },
     /// To [`Command::View`].
     View(Box<CustomerView>),
-    /// To [`Command::Export`]. Has a form of its own between nodes: what is kept is written, never read back.
+    /// To [`Command::Export`]. Has its own wire format: the exported state is serialised but never parsed.
     #[serde(skip)]
     Export(Box<Export>),
     /// To [`Command::Erase`].
     Erased(Receipt),
-    /// The command cannot be followed; nothing was changed.
+    /// The command was rejected; nothing was changed.
     Refused(CommandError),
-    /// To any command: somebody else has to be asked; nothing was changed.
+    /// To any command: a redirect; nothing was changed.
     Elsewhere(Elsewhere),
     /// To [`Command::Identity`], and to [`Command::Erase`] of a customer with other ids.
     Identity(IdentityReply),
     /// To [`Command::Wake`].
     Woken {
-        /// When the customer wants its next turn.
+        /// The customer's next timer.
         next_at: Option<Timestamp>,
     },
     /// To [`Command::Decide`] of a campaign run.
@@ -301,7 +301,7 @@ pub enum Reply {
     },
 }
 
-/// Proof of an erasure, without saying of whom.
+/// Proof of an erasure that does not identify the customer.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Receipt {
     /// Names the erasure.
@@ -312,7 +312,7 @@ pub struct Receipt {
 }
 
 impl Customer {
-    /// Follows one command. [`Command::Erase`] is not for the customer: there is nobody left to answer ([`entry`]).
+    /// Applies one command. [`Command::Erase`] is handled by [`entry`], since it leaves no customer.
     pub fn apply(&mut self, command: &Command, turn: Turn<'_>) -> Outcome {
         let swept_on = *self.swept_on;
         match command {
@@ -327,7 +327,7 @@ impl Customer {
         }
         let mut outcome = self.execute(command, turn);
         self.note_naming(command, &mut outcome);
-        // Nothing leaves in the middle of a merge: it may yet be called off.
+        // Nothing is sent during a merge, which may still be aborted.
         let may_send = !matches!(command, Command::Identity(_));
         if may_send && outcome.changed && !self.targets.is_empty() {
             self.settle_targets(turn, &mut outcome);

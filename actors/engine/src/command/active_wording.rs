@@ -1,8 +1,7 @@
-//! A message that has waited leaves in the words in force, and not at all once it has become pointless.
+//! Refreshes a queued message's text from the active playbook, or drops the message if it is obsolete.
 //!
-//! The playbook may have been mended while the message rested for the night, was held by hand or waited for its gateway. A journey's
-//! message is then written anew by its step, and an offer is decided again: nobody was told it yet. What may have been sent stays as
-//! it is, under its key.
+//! The playbook may change while a message waits for quiet hours, a hold or its gateway. A journey's message is then rendered
+//! again, and an offer is decided again, since it was never presented. A message that may have been sent keeps its text and key.
 
 use crate::command::journey::message::Unwritten;
 use crate::command::outcome::{Outcome, Turn};
@@ -13,7 +12,7 @@ use crate::decision::clearance::Objection;
 use playbook::base::value::Name;
 
 impl Customer {
-    /// Sends what a step of a journey writes, and keeps what it is written from as long as it waits.
+    /// Sends a journey step's message, and keeps its template inputs while it is queued.
     pub(super) fn write_message(
         &mut self,
         message: &MessageToSend,
@@ -30,7 +29,7 @@ impl Customer {
         Ok(sent)
     }
 
-    /// Brings the words of a message up to date. Whether it is still to leave.
+    /// Refreshes a message's text. Returns whether it should still be sent.
     pub(super) fn renew_words(&mut self, contact_id: &str, turn: Turn<'_>, outcome: &mut Outcome) -> bool {
         let is_unsent = self.outbox.message(contact_id).is_some_and(|message| !message.is_doubtful());
         let draft = self.outbox.draft(contact_id).filter(|_| is_unsent).cloned();

@@ -1,7 +1,6 @@
-//! Which answers count: the first yes, in the time that the offer has to be answered.
+//! Response windows: only the first acceptance within the window counts.
 //!
-//! A no always counts for what protects the customer, whenever it comes. Leaves out what an answer does
-//! ([`super::respond`]).
+//! A rejection counts towards suppression whenever it arrives. For the effects of a response, see [`super::respond`].
 
 use crate::command::respond::{Response, ResponseTarget};
 use crate::customer::Customer;
@@ -14,9 +13,9 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::base::word::Word;
 
-/// It came after the time that the offer had to be answered.
+/// The response arrived after its window closed.
 pub const EXPIRED: Word = "expired";
-/// The same was said before.
+/// The response is a duplicate.
 pub const REPEATED: Word = "repeated";
 
 impl Customer {
@@ -33,7 +32,7 @@ impl Customer {
         }
         let time = self.time_to_answer(response, target, playbook)?;
         let said = (response.kind, response.by);
-        // Who was asked twice and said yes once has said yes to both.
+        // One acceptance covers all earlier presentations of the offer.
         let is_taken = || self.refusals.received_after(time.from, said, &target.subject.offer);
         if response.kind == ResponseKind::Accepted && is_taken() {
             return Some(REPEATED);
@@ -89,7 +88,7 @@ impl Customer {
     }
 }
 
-/// From when to when an offer can be answered.
+/// An offer's response window.
 pub(super) struct AnswerTime {
     pub(super) from: Timestamp,
     pub(super) until: Timestamp,
@@ -100,11 +99,9 @@ pub(super) struct AnswerTime {
 pub struct Presentation {
     /// When it was taken.
     pub at: Timestamp,
-    /// By which channel.
     pub channel: Name,
-    /// Who began.
     pub direction: Direction,
-    /// What was decided ahead of its showing can't be answered from then on.
+    /// The response deadline of a decision that was made ahead of its display.
     pub ends_at: Option<Timestamp>,
 }
 

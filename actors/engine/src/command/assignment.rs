@@ -1,8 +1,8 @@
-//! When a customer starts to count in a report, and in which group.
+//! Exposure: when a customer starts to count in a report, and in which group.
 //!
-//! The rule: an exposure depends on nothing that the treatment changes, so it selects the same customers in treated and control groups.
-//! Until a customer is first treated or held out under a holdout, its whole history may count. After that only a
-//! reference decision (`decision::reference`) can expose it. Leaves out what is credited afterwards ([`super::results`]).
+//! An exposure must not depend on anything that the treatment changes, so that it selects the same customers in treated and
+//! control groups. Until a customer is first treated or held out under a holdout, its whole history may count. After that only a
+//! reference decision (`decision::reference`) can expose it. For attribution, see [`super::results`].
 
 use crate::command::facts;
 use crate::command::outcome::Turn;

@@ -15,7 +15,7 @@ use playbook::{Adapter, Playbook};
 /// The code of an unsent message or order that may have been sent.
 pub const DOUBTFUL: &str = "doubtful";
 
-/// Asks for leave to send. Granted once for each attempt.
+/// Requests permission to send. Granted once per attempt.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct AttemptClaim {
     /// The contact, or the key of an order.
@@ -77,7 +77,7 @@ impl Customer {
         if self.outbox.unsent().iter().any(is_it) { self.outbox.take_unsent(id) } else { None }
     }
 
-    /// A report about a contact ends the doubt. A message that did not arrive stays listed, and can be sent anew.
+    /// A status report resolves the doubt. An undelivered message stays listed and can be resent.
     pub(super) fn settle_doubt(&mut self, contact_id: &str, state: &str) {
         if let Some(unsent) = self.take_doubtful(contact_id)
             && matches!(state, "failed" | "expired" | "cancelled")

@@ -1,4 +1,4 @@
-//! Billing hears of each entry of the ledger, in order, until it has taken it.
+//! Sends ledger entries to billing in order, retrying each until it is acknowledged.
 
 use crate::command::Reply;
 use crate::command::dispatch_report::{DispatchReport, DispatchResult, shortened};
@@ -15,7 +15,7 @@ use playbook::base::value::{Name, Value};
 use playbook::channels::BILLING;
 
 impl Customer {
-    /// Lets what this turn enters in the ledger wait for billing, and begins to tell it.
+    /// Queues this turn's ledger entries for billing and starts sending them.
     pub(super) fn instruct_billing(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
         if outcome.plans.is_empty() || turn.active.playbook.billing.is_none() {
             return;
@@ -27,7 +27,7 @@ impl Customer {
         self.billing_due(turn, outcome);
     }
 
-    /// Tells billing what is due. With nothing due it does nothing.
+    /// Sends any billing instructions that are due.
     pub(super) fn billing_due(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
         if self.billing.next_at().is_none_or(|next| next > turn.now) {
             return;
@@ -41,7 +41,7 @@ impl Customer {
         }
     }
 
-    /// Hears what became of an attempt to tell billing; `None`: the report is about something else.
+    /// Records the result of a billing attempt; `None`: the report is about something else.
     pub(super) fn on_instructed(&mut self, report: &DispatchReport, turn: Turn<'_>) -> Option<Outcome> {
         if self.billing.is_empty() {
             return None;
@@ -67,7 +67,7 @@ impl Customer {
 }
 
 impl PendingInstruction {
-    /// Notes that it is being handed out now, and when the next attempt is due if nothing is heard of this one.
+    /// Starts an attempt, and schedules a retry in case no result arrives.
     fn hand_out(&mut self, customer: CustomerId, adapter: &Adapter, now: Timestamp) -> OutboundMessage {
         let key = self.instruction.key();
         self.attempts += 1;
@@ -107,7 +107,7 @@ impl PendingInstruction {
             }
             DispatchResult::Doubtful { why } => why.clone(),
             DispatchResult::Refused { why } => {
-                // The same again will be refused again, until somebody mends it.
+                // Retries will be refused too until the cause is fixed.
                 self.next_at = self.next_at.max(latest);
                 format!("billing refused it: {why}")
             }

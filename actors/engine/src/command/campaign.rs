@@ -1,7 +1,7 @@
-//! A customer's part in a campaign run: what its message costs, and what becomes of it when the run is held or has ended.
+//! A customer's part in a campaign run: the cost of its message, and what happens when the run is held or has ended.
 //!
-//! A budget is a total like a stock: the turn that decides or defers a message takes a unit for each part, or is not kept
-//! ([`crate::decision::totals`]). Leaves out who is evaluated when (`node_campaigns`).
+//! A budget is a global cap: the turn that decides or defers a message takes one unit per part, or is discarded
+//! ([`crate::decision::totals`]). For scheduling, see `node_campaigns`.
 
 use crate::command::outcome::Turn;
 use crate::customer::Customer;
@@ -26,7 +26,7 @@ use playbook::contact_rules::OnQuiet;
 pub const OVER_BUDGET: Word = "budget";
 /// A message was cancelled because its run has ended.
 pub const RUN_ENDED: Word = "run_ended";
-/// The same for people.
+/// The human-readable detail for that code.
 pub(super) const RUN_HAS_ENDED: &str = "cancelled: its campaign run ends before it can be sent";
 
 /// What a run can expect of a customer, now or when a deferral ends.

@@ -1,4 +1,4 @@
-//! Which channels a question is asked for, one after the other.
+//! The order in which channels are tried for a decision request.
 
 use crate::customer::Customer;
 use playbook::Playbook;
@@ -8,7 +8,7 @@ use playbook::base::value::Name;
 use playbook::channels::PREFERRED;
 
 impl Customer {
-    /// What speaks against putting the answer to a question into the outbox at all.
+    /// Checks that the request's result can be delivered through the outbox.
     pub(super) fn check_delivery_channel(
         &self,
         question: &DecisionRequest,
@@ -43,7 +43,7 @@ impl Customer {
         None
     }
 
-    /// The question as it would be decided first: in the playbook's words, and for one channel.
+    /// The request as first evaluated: normalised to the playbook's vocabulary, for one channel.
     pub fn first_request(
         &self,
         asked: &DecisionRequest,
@@ -57,7 +57,7 @@ impl Customer {
         Ok(DecisionRequest { channel: first.unwrap_or_else(|| Name::clone(&question.channel)), ..question })
     }
 
-    /// The channels by which a question may be answered, the one to be tried first in front.
+    /// The candidate channels of a request, in order.
     pub(super) fn channels_for(&self, question: &DecisionRequest, playbook: &Playbook) -> Vec<Name> {
         match *question.channel == *PREFERRED {
             true => {
@@ -69,7 +69,7 @@ impl Customer {
         }
     }
 
-    /// The channels that come after the one that answered, where the question left the channel open.
+    /// The fallback channels after the chosen one, if the request left the channel open.
     pub(crate) fn channels_after(
         &self,
         channel: &Name,
@@ -87,7 +87,7 @@ impl Customer {
         }
     }
 
-    /// The channels that come after one that rests.
+    /// The fallbacks for a channel that is in quiet hours.
     pub(super) fn channels_instead_of(&self, channel: &str, playbook: &Playbook) -> Vec<Name> {
         let order = self.preferred_channels(playbook);
         order.into_iter().filter(|name| **name != *channel && playbook.adapter(name).is_some()).collect()

@@ -1,4 +1,4 @@
-//! Whether a contact may leave now, asked by its channel.
+//! Lets a channel check whether a contact may be sent now.
 
 use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};

@@ -1,7 +1,7 @@
-//! The one path of consent changes: every entry point ends here.
+//! Consent changes. Every entry point goes through this module.
 //!
-//! Records are noted in the playbook's words ([`playbook::vocabulary`]). An opt-out is always noted, whatever its time and whatever else was
-//! sent with it.
+//! Records are normalised by [`playbook::vocabulary`]. An opt-out is always recorded, regardless of its timestamp and the rest of
+//! the request.
 
 use crate::command::Reply;
 use crate::command::facts;
@@ -68,7 +68,7 @@ impl Customer {
             || self.ids().nth(1).is_some()
     }
 
-    /// Whether the record was news. A recent opt-out also ends the grants that arrived before it with a later time.
+    /// Returns whether the record is new. A recent opt-out also ends grants that arrived earlier with a later timestamp.
     fn record_opt_out(&mut self, mut record: ConsentRecord, now: Timestamp, told: &mut Vec<Fact>) -> bool {
         if now.since_ms(record.at) <= FUTURE_MAX_MS && self.consents.is_news(&record) {
             record.at =
@@ -77,7 +77,7 @@ impl Customer {
         self.record_consent(record, told)
     }
 
-    /// Notes each yes, or none of them. Returns how many were news, and each no that stays in force beside one without a time.
+    /// Records all grants or none. Returns how many were new, and the opt-outs that override a grant without a timestamp.
     fn record_grants(
         &mut self,
         records: &[ConsentRecord],
@@ -113,7 +113,7 @@ impl Customer {
         Ok((count, outweighed))
     }
 
-    /// Whether the record was news.
+    /// Returns whether the record is new.
     fn record_consent(&mut self, record: ConsentRecord, told: &mut Vec<Fact>) -> bool {
         let is_news = self.consents.is_news(&record);
         if is_news {
@@ -130,7 +130,7 @@ pub(super) fn opt_out_time(at: Timestamp, now: Timestamp) -> Timestamp {
     if at.ms() < CONSENT_AT_MS_MIN || at.since_ms(now) > FUTURE_MAX_MS { now } else { at }
 }
 
-/// Why a yes can't be noted; the refusal names its place in the list.
+/// Why a grant can't be recorded. The error includes its index.
 fn unknown((place, record): (usize, &ConsentRecord), words: &Vocabulary) -> Option<CommandError> {
     let refusal = words.objection_to(record)?;
     let detail = format!(

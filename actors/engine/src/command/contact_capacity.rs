@@ -1,7 +1,7 @@
-//! Room for another contact of a customer.
+//! Bounds the number of contacts in a customer's state.
 //!
-//! A contact is needed while a cap in force may count it, an answer to it may come, or an offer or a journey builds on it. Where
-//! there is no room, those that nobody needs leave first; their rows in the store stay. When all are needed, the new one is refused.
+//! A contact is needed while an active cap may count it, a response may arrive, or an offer or journey depends on it. At
+//! capacity, unneeded contacts are evicted; their rows stay in the store. If all are needed, the new one is refused.
 
 use crate::command::outcome::Turn;
 use crate::customer::contact_history::ContactEntry;
@@ -22,7 +22,7 @@ impl Customer {
         self.contacts.len() + ITEMS_MAX <= active.contacts_max
     }
 
-    /// Lets contacts go that nobody needs, where there is no room for new ones.
+    /// Evicts unneeded contacts when at capacity.
     pub(crate) fn free_contact_capacity(&mut self, turn: Turn<'_>) {
         if self.has_contact_room(turn.active) {
             return;

@@ -1,4 +1,4 @@
-//! A question for the next best action: decided, reserved, remembered and logged in one turn.
+//! Handles a decision request: decides, reserves, records and logs in one turn.
 
 use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};
@@ -89,7 +89,7 @@ impl Customer {
         }
     }
 
-    /// Notes what was decided: the slots, what stands, what leaves.
+    /// Records a decision's cap slots, top recommendation and outbound messages.
     pub(crate) fn record_decision(
         &mut self,
         asked: &PendingRequest<'_>,
@@ -194,8 +194,8 @@ impl Customer {
         outcome
     }
 
-    /// Asks one channel after the other, as far as the question leaves that open or quiet hours say so. Returns the question
-    /// as it was answered: it is what the log replays, with the address that is left in `moment`.
+    /// Tries channels in order, where the request or quiet hours allow a fallback. Returns the effective request, which the log
+    /// replays with the address left in `moment`.
     pub(crate) fn decide_in_turn(
         &self,
         question: &DecisionRequest,

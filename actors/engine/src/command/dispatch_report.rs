@@ -1,4 +1,4 @@
-//! What a channel's adapter reports of an attempt, and what becomes of the message then.
+//! Handles an adapter's result of a send attempt.
 
 use crate::command::Reply;
 use crate::command::at_most_once::{self, DOUBTFUL};
@@ -16,7 +16,7 @@ use playbook::base::value::Name;
 use playbook::contact_rules::OnQuiet;
 
 impl Customer {
-    /// Hears what became of an attempt. A message that was answered has arrived, whatever its gateway says.
+    /// Records an attempt's result. A message with a response counts as delivered, whatever the gateway reports.
     pub(super) fn on_dispatched(&mut self, report: &DispatchReport, turn: Turn<'_>) -> Outcome {
         if let Some(outcome) = self.on_instructed(report, turn) {
             return outcome;
@@ -83,8 +83,7 @@ impl Customer {
         }
     }
 
-    /// Ends a message that was not sent. Its slot is given back, unless it may have been sent all the same. Where its channel was at
-    /// fault, the next one has its turn.
+    /// Abandons a message, and releases its slot unless it may have been sent. After a channel failure, tries the next channel.
     pub(crate) fn end_message(
         &mut self,
         contact_id: &str,
@@ -132,8 +131,8 @@ impl Customer {
         }
     }
 
-    /// Sends what failed by the first of these channels that may, as a contact of its own: consent, caps and quiet hours are asked
-    /// anew. Whether there was one.
+    /// Resends a failed message as a new contact, on the first of these channels that passes consent, caps and quiet hours.
+    /// Returns whether one did.
     fn send_instead(
         &mut self,
         failed: &UnsentMessage,
@@ -209,7 +208,6 @@ pub struct DispatchReport {
     pub contact_id: String,
     /// Which attempt, from 1.
     pub attempt: u32,
-    /// What became of it.
     pub result: DispatchResult,
     pub at: Timestamp,
 }
@@ -226,7 +224,7 @@ pub enum DispatchResult {
         /// Not to be tried again before this moment.
         not_before: Option<Timestamp>,
     },
-    /// Nobody knows; it is tried again under the same key, unless its channel delivers at most once.
+    /// The result is unknown. It is retried under the same key, unless the channel delivers at most once.
     Doubtful { why: String },
     /// It was certainly not taken, and never will be.
     Refused { why: String },

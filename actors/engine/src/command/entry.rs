@@ -1,7 +1,7 @@
-//! What is kept under an id: a customer, or a pointer to one.
+//! The entry stored under an id: a customer, or an alias that points to one.
 //!
-//! An alias is an entry of its own shard like a customer is, so ownership, fencing and the order of turns hold for it as
-//! they are. Its first byte tells it from a customer's snapshot. Leaves out the customer's own list (`crate::customer::identity`).
+//! An alias belongs to a shard just as a customer does, with the same ownership, fencing and turn order. Its first byte
+//! distinguishes it from a snapshot. For a customer's list of aliases, see `crate::customer::identity`.
 
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::wake::DueMoves;
@@ -16,7 +16,6 @@ use playbook::base::timestamp::Timestamp;
 use serde_bytes::ByteBuf;
 use std::sync::Arc;
 
-/// What is kept under an id.
 #[derive(Clone, Debug, PartialEq)]
 pub enum StoredEntry {
     /// A customer; one never seen when there was nothing.
@@ -36,7 +35,7 @@ pub enum EntryAfter {
 }
 
 impl StoredEntry {
-    /// What is kept under the id.
+    /// Decodes the stored entry.
     pub fn open(id: &CustomerId, kept: &Snapshot) -> StoredEntry {
         match kept.bytes().first() {
             Some(&ALIAS_VERSION) => StoredEntry::Alias(
@@ -46,7 +45,7 @@ impl StoredEntry {
         }
     }
 
-    /// Follows one command: what to answer, and what is under the id afterwards.
+    /// Applies a command. Returns its outcome and the resulting entry.
     pub fn apply(
         self,
         id: &CustomerId,
@@ -97,7 +96,7 @@ impl StoredEntry {
         }
     }
 
-    /// When what is kept under the id wants its next turn.
+    /// The entry's next timer.
     fn next_due(&self, id: &CustomerId) -> Option<Timestamp> {
         match self {
             StoredEntry::Customer(customer) => customer.next_due(),
@@ -242,7 +241,7 @@ impl Alias {
         }
     }
 
-    /// Whom to ask instead.
+    /// Redirects the caller.
     fn elsewhere(&self, id: &CustomerId) -> Outcome {
         let elsewhere = match &self.merged {
             Some(Merged { merge_id, joined: false, kept }) => {

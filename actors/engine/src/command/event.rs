@@ -1,4 +1,4 @@
-//! What an event does: the updates its type declares, in their order, all or none.
+//! Applies an event: the updates that its type declares, in order and atomically.
 
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::tags::plausible_time;
@@ -27,11 +27,11 @@ use playbook::{
 pub const INVENTORY: &str = "_inventory";
 /// A product's name, bytes.
 const PRODUCT_BYTES_MAX: usize = 256;
-/// Amounts beyond this are no amounts: sums of them would stop being numbers.
+/// Larger amounts could overflow a sum.
 const AMOUNT_MAX: f64 = 1e200;
 
 impl Customer {
-    /// Hears one event. A rejected event leaves no trace, not even its id: it may come again, mended.
+    /// Applies one event. A rejected event's id is not recorded, so it can be corrected and resent.
     pub(super) fn on_event(&mut self, event: &Event, turn: Turn<'_>, outcome: &mut Outcome) -> EventOutcome {
         let playbook = &turn.active.playbook;
         let hash = IdHash::event(&event.source, &event.id);
@@ -172,7 +172,7 @@ impl Customer {
         }
     }
 
-    /// Notes which fences are around the customer. Without consent to `location`, and of a spot that is none, nothing is.
+    /// Records the geofences that contain the customer. Needs consent to `location` and valid coordinates.
     fn record_location(&mut self, number: TagNumber, lat: f64, lon: f64, heard: &AppliedEvent<'_>) {
         let Some(tag) = heard.playbook.tags.get(&number) else { return };
         let Some(Derived::Dwell { group, .. }) = &tag.derived else { return };
@@ -190,7 +190,7 @@ impl Customer {
         self.record(number, TagInput::Seen(sighting), heard);
     }
 
-    /// The newest thing heard of a product counts, whichever comes first.
+    /// The latest timestamp wins, regardless of arrival order.
     fn record_product(&mut self, product: Name, owned: bool, at: Timestamp) {
         if !self.derivations.marks.record_product(&product, at) {
             return;
@@ -274,7 +274,7 @@ impl Customer {
         }
     }
 
-    /// Whether the tag's value is another one afterwards.
+    /// Returns whether the tag's value changed.
     pub(super) fn update_derived_tag(
         &mut self,
         tag: &Tag,
@@ -290,7 +290,6 @@ impl Customer {
     }
 }
 
-/// Amounts beyond are no amounts.
 fn plausible(amount: &f64) -> bool {
     amount.abs() <= AMOUNT_MAX
 }
@@ -401,7 +400,7 @@ impl Facts for EventFacts<'_> {
 pub struct Event {
     /// Its identity, together with `source`.
     pub id: ShortText,
-    /// Who says so.
+    /// The sender.
     pub source: ShortText,
     /// Its type, as declared in the playbook.
     pub kind: ShortText,
@@ -415,7 +414,7 @@ pub struct Event {
 pub enum EventOutcome {
     /// Applied.
     Accepted,
-    /// Heard before; no second effect.
+    /// Already applied; ignored.
     Duplicate,
     /// Not applied.
     Rejected(CommandError),

@@ -1,4 +1,4 @@
-//! What a turn counts as evidence: of offers, and of experiments.
+//! A turn's contribution to the outcome counts of offers and experiments.
 
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
@@ -16,7 +16,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 
 impl Customer {
-    /// What may be known of the customer in a channel where no question is at hand.
+    /// Which customer data may be used in a channel, outside a decision request.
     pub(super) fn basis_at(&self, channel: &str, playbook: &Playbook, now: Timestamp) -> Basis {
         match self.consents.permits_profiling(channel, &playbook.default_bases, now) {
             true => Basis::Full,
@@ -24,7 +24,7 @@ impl Customer {
         }
     }
 
-    /// The top recommendation shown to a customer who came to us is evidence from now on. What we began is so once it is sent.
+    /// Counts an inbound top recommendation as an impression. An outbound one counts when it is sent.
     pub(crate) fn exposed(&mut self, decision: &Decision, playbook: &Playbook) -> Option<OutcomeChange> {
         let first = decision.items.first().filter(|_| decision.direction == Direction::Inbound)?;
         if !learns_in(playbook, &decision.channel) {
@@ -79,7 +79,7 @@ pub(crate) fn learns_in(playbook: &Playbook, channel: &str) -> bool {
         && (playbook.channels.is_empty() || playbook.channels.contains_key(channel))
 }
 
-/// When silence counts for what was shown to a customer who came to us; `None`: at once, the playbook gives no time to answer.
+/// When a missing response to an inbound impression starts to count; `None`: at once, as there is no response window.
 pub(super) fn silent_at(playbook: &Playbook, offer: &str, channel: &str, at: Timestamp) -> Option<Timestamp> {
     Some(Showing::silent_at(at, playbook.offer(offer)?.answer_within_ms(channel)?))
 }

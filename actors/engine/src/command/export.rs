@@ -1,7 +1,6 @@
-//! Everything remembered of a customer, for the export: what the view shows, and what it does not.
+//! The data export: the customer view plus all other stored state.
 //!
-//! A customer is taken apart here field by field, so a new field does not compile until somebody says what an export
-//! tells of it.
+//! The customer is destructured exhaustively, so a new field does not compile until the export handles it.
 
 use crate::command::view::CustomerView;
 use crate::customer::Customer;
@@ -44,26 +43,26 @@ pub struct Export {
 pub enum KeptState {
     /// As it is kept.
     Here(Box<ExportState>),
-    /// As another node, which keeps it, wrote it down for the export.
+    /// Already serialised by the owning node.
     Written(String),
 }
 
 /// What is kept of a customer beyond what the view shows. Its form follows the program's and may change with it.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ExportState {
-    /// Tags that the playbook in force does not declare, by their number.
+    /// Tags that the active playbook does not declare, by number.
     pub undeclared_tags: Vec<UndeclaredTag>,
     /// What windows, fading sums and months are made of.
     pub derivations: Derivations,
-    /// Consents that were in force until it turned out that somebody else gave them.
+    /// Consents that turned out to have been given by another person.
     pub consents_given_back: Vec<ConsentRecord>,
     /// Refusals, and the responses that may yet add up to one.
     pub refusals: Refusals,
-    /// Hashes of events, responses and requests heard before.
+    /// Deduplication hashes of events, responses and requests.
     pub recent: RecentIds,
-    /// Number ones that stand.
+    /// Current top recommendations.
     pub standing: Vec<StandingOffer>,
-    /// Offers told that can yet be answered.
+    /// Presented offers whose response window is open.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub told: Vec<PresentedOffer>,
     /// Decisions taken so far.
@@ -72,13 +71,13 @@ pub struct ExportState {
     pub life: Life,
     /// Other ids and merges, with how far each has come.
     pub identity: Identity,
-    /// Number ones shown that may yet be answered.
+    /// Impressions of top recommendations that await a response.
     pub exposures: Exposures,
-    /// Price plans told and issued; the ledger of them stands apart.
+    /// Presented and issued price plans. The ledger is separate.
     pub plans: Plans,
     /// What waits to be sent, and what was not sent after all.
     pub outbox: Outbox,
-    /// What billing has not heard yet of plans.
+    /// Instructions that billing has not acknowledged.
     pub billing: Billing,
     /// Orders to other systems.
     pub orders: Orders,
@@ -87,7 +86,6 @@ pub struct ExportState {
     /// For what it counts in reports.
     #[serde(skip_serializing_if = "Results::is_empty")]
     pub results: Results,
-    /// What people decided by hand.
     pub overrides: Overrides,
     /// Journeys under way and past.
     pub journeys: Journeys,
@@ -104,14 +102,13 @@ pub struct ExportState {
     pub trace: Trace,
 }
 
-/// A tag that the playbook in force does not declare.
+/// A tag that the active playbook does not declare.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct UndeclaredTag {
     pub number: TagNumber,
     pub value: TagValue,
     /// When it was true.
     pub as_of: Timestamp,
-    /// Who said so.
     pub source: Name,
 }
 

@@ -1,5 +1,5 @@
-//! Contacts that another tool made and reported: they count in caps with their own time, and keep our own marketing away
-//! from the customer for a while. The other way round, until when our own contacts keep a customer engaged.
+//! Contacts reported by other tools. They count in caps at their own time and suspend our marketing for a while. Conversely, this
+//! module computes how long our own contacts keep a customer engaged.
 
 use crate::command::Reply;
 use crate::command::facts;
@@ -18,7 +18,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 
 impl Customer {
-    /// Notes a contact of another tool at its own time, however late it is told. The same id of the same source is one.
+    /// Records an external contact at its own time, however late it is reported. Deduplicated by source and id.
     pub(super) fn on_external(&mut self, told: &ExternalContact, turn: Turn<'_>) -> Outcome {
         let playbook = &turn.active.playbook;
         if let Err(refusal) = plausible_time("at", told.at, turn.now) {
@@ -86,7 +86,7 @@ fn engages(playbook: &Playbook, offer: &str) -> bool {
     !matches!(purpose, Some("service" | "regulatory"))
 }
 
-/// Whether a contact is the one that is told again, perhaps with another time.
+/// Whether the report repeats this contact, ignoring its time.
 fn is_reported_by(known: &Contact, told: &ExternalContact) -> bool {
     known.offer == told.campaign
         && is_same_word(&known.channel, &told.channel)
@@ -94,7 +94,7 @@ fn is_reported_by(known: &Contact, told: &ExternalContact) -> bool {
         && known.line == told.line
 }
 
-/// The contact in the playbook's words. Words that it does not have stay: caps count the contact for all that it could have been.
+/// Normalises the contact to the playbook's vocabulary. Unknown terms are kept, and count in every cap that they might match.
 fn external(id: String, told: &ExternalContact, playbook: &Playbook) -> Contact {
     let channel = playbook.vocabulary.channels.spelt(&told.channel);
     let reservation = Reservation {
@@ -130,7 +130,6 @@ pub struct ExternalContact {
     pub id: String,
     /// The campaign it belongs to.
     pub campaign: Name,
-    /// By which channel.
     pub channel: Name,
     pub purpose: Name,
     /// When it was sent.

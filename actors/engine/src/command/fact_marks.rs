@@ -1,6 +1,6 @@
-//! By what reports tell a fact apart: the segments and the arm that the customer is in, what it cost us, and what a partner owes for it.
+//! Adds report dimensions to facts: the customer's segments and arm, our cost, and the partner's fee.
 //!
-//! Written into the fact, so that counts stay what they were when a price or a rule changes.
+//! They are stored in the fact, so that past counts are unaffected when a price or rule changes.
 
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::results::REACHED;
@@ -44,7 +44,7 @@ impl Customer {
             return Vec::new();
         }
         let request = DecisionRequest::plain("", Direction::Inbound);
-        // Whoever does not consent to profiling is in none.
+        // A customer without consent to profiling is in no segment.
         let basis = self.basis_at(ANY_CHANNEL, &turn.active.playbook, turn.now);
         let facts = CaseFacts { basis, ..self.facts_at(&request, turn) };
         let is_in = rules.iter().filter(|segment| segment.matches.holds(&facts) == Some(true));

@@ -1,6 +1,6 @@
-//! What a turn tells others: one function for each kind of fact ([`crate::customer::fact`]).
+//! Builds the facts that a turn emits, with one function per kind ([`crate::customer::fact`]).
 //!
-//! Names and fields are part of the API: readers outside are written against them ([the table](../../../docs/reference/facts.md)).
+//! Names and fields are part of the public API ([reference](../../../docs/reference/facts.md)).
 
 use crate::command::event::Event;
 use crate::command::outcome::Outcome;
@@ -21,7 +21,7 @@ use playbook::base::word::Word;
 use playbook::outcomes::CountedEvent;
 
 impl Outcome {
-    /// Tells what happened. A turn that tells something is saved.
+    /// Emits a fact, which also makes the turn save.
     pub(crate) fn tell(&mut self, fact: Fact) {
         self.changed = true;
         self.facts.push(fact);
@@ -75,7 +75,7 @@ pub(crate) fn of_contact(contact: &Contact, state: Word, at: Timestamp) -> Fact 
     Fact { kind: FactKind::Contact, at, body, personal }
 }
 
-/// What was heard of an offer. Receipts of a message are the contact's; `code` says why a yes had no effect.
+/// A response to an offer. Delivery receipts are contact facts instead. `code` says why an acceptance had no effect.
 pub(crate) fn of_response(
     response: &Response,
     offer: &Name,
@@ -133,7 +133,7 @@ pub(crate) fn of_consent(record: &ConsentRecord) -> Fact {
     Fact { kind: FactKind::Consent, at: record.at, body, personal }
 }
 
-/// What became of a way through a journey.
+/// A transition of a journey instance.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum JourneyEvent<'a> {
     /// It came to the step at which it stands; the first one is its entry.

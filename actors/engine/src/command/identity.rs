@@ -1,6 +1,6 @@
-//! Steps by which ids are added to a customer and taken away, and customers are merged and parted.
+//! The steps that add and remove aliases, and merge and split customers.
 //!
-//! Each step is one turn of one entry and harmless when repeated. Leaves out their order (`actors::serving::identity`).
+//! Each step is one idempotent turn of one entry. For their order, see `actors::serving::identity`.
 
 mod merge;
 mod retire;
@@ -18,7 +18,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 
 impl Customer {
-    /// Why the customer does not answer somebody who named it by an alias.
+    /// Why a call through an alias must be redirected, if it must.
     pub(super) fn turned_away(&self, via: Option<&Via>) -> Option<Elsewhere> {
         let via = via?;
         let unknown = !self.identity.admits(via);

@@ -1,7 +1,7 @@
-//! The facts that a restored store needs beside the consents: erasures, token revocations, blocklist changes and issued vouchers.
+//! The facts that a restore needs besides consents: erasures, token revocations, blocklist changes and issued vouchers.
 //!
-//! Only a turn writes facts. Those that belong to no customer are written in turns of a few reserved entries, which are stored as
-//! aliases, so that no scan takes them for customers. Leaves out how they are applied again (`node_recovery`).
+//! Only a turn writes facts. Those without a customer are written by a few reserved entries, stored as aliases so that scans skip
+//! them. For replay, see `node_recovery`.
 
 use crate::command::Reply;
 use crate::command::entry::{EntryAfter, StoredEntry};

@@ -1,7 +1,7 @@
-//! Journeys: who enters, what each step does, and what moves a customer on.
+//! Journey execution: entry, steps and transitions.
 //!
-//! A step is a turn: its effect and the customer's new place are saved together. Leaves out where a customer stands
-//! ([`crate::customer::journey`]).
+//! A step's effect and the customer's new position are saved in the same turn. For the stored state, see
+//! [`crate::customer::journey`].
 
 pub mod entry;
 pub(crate) mod steps;

@@ -1,4 +1,4 @@
-//! Moves along the life cycle, after events and tags.
+//! Life cycle transitions, triggered by events and tag changes.
 
 use crate::command::event::AppliedEvent;
 use crate::customer::Customer;
@@ -42,7 +42,7 @@ impl Customer {
         self.score_again(heard.playbook, heard.present.now);
     }
 
-    /// Somebody outside says which stage it was.
+    /// Sets the stage from an external source.
     pub(super) fn set_stage(&mut self, value: &TagValue, heard: &AppliedEvent<'_>) -> Option<TagWrite> {
         let cycle = heard.playbook.life_cycle.as_ref()?;
         let TagValue::Enum(value) = value else { return None };

@@ -1,7 +1,7 @@
-//! A look: what the customer's next decision would be, with nobody taking it.
+//! A dry run: previews the customer's next decision without storing anything.
 //!
-//! A copy of the customer decides, with all that the customer knows, and is forgotten. What led to the decision goes to
-//! whoever asked instead of into the log, so that it can be explained all the same.
+//! It runs on a copy of the customer. The decision's inputs are returned to the caller instead of logged, so it can still be
+//! explained.
 
 use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};
@@ -9,13 +9,13 @@ use crate::customer::Customer;
 use crate::decision::totals::UnitMoves;
 use playbook::base::question::DecisionRequest;
 
-/// How the id of a look begins; those of decisions begin with `d-`.
+/// The id prefix of dry runs. Decisions use `d-`.
 pub const LOOK_ID_PREFIX: &str = "look-";
 
 impl Customer {
-    /// Totals are asked as for a decision, or a look would show what has run out; their units are given back at once.
+    /// Checks global caps as a decision does, so that exhausted offers are hidden. The units are released at once.
     pub(super) fn on_preview(&self, question: &DecisionRequest, turn: Turn<'_>) -> Outcome {
-        // By its id the question would get the answer of another time.
+        // A request id would return an earlier decision.
         let question = DecisionRequest { request_id: None, ..question.clone() };
         let mut decided = self.clone().on_decide(&question, turn);
         let Some(logged) = decided.decisions.pop() else { return Outcome::unchanged(decided.reply) };

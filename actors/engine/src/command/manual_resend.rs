@@ -1,4 +1,4 @@
-//! A message that was given up is sent anew, when a person says so.
+//! Resends an abandoned message at an operator's request.
 
 use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};
@@ -11,7 +11,7 @@ use playbook::base::question::DecisionRequest;
 use playbook::base::value::Name;
 
 impl Customer {
-    /// Sends anew what was given up: a question is decided again, a message is cleared again. It gets a contact of its own.
+    /// Resends as a new contact. A request is decided again; a message is cleared again.
     pub(super) fn resend_message(&mut self, contact_id: &str, turn: Turn<'_>) -> Outcome {
         let found = self.outbox.unsent().iter().find(|one| one.contact_id.as_deref() == Some(contact_id));
         let Some(unsent) = found.cloned() else {

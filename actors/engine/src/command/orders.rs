@@ -1,7 +1,7 @@
-//! Orders: made by an acceptance or a journey's step, handed to the system that carries them out, and followed by what it reports.
+//! Orders: created by an acceptance or a journey step, sent to a fulfilment system, and tracked by its reports.
 //!
-//! An order is no contact: no consent, cap, quiet hour or hold speaks against what was promised. Leaves out what a journey does with
-//! the result ([`super::journey`]).
+//! An order is not a contact, so consent, caps, quiet hours and holds do not apply. For how journeys use the result, see
+//! [`super::journey`].
 
 use crate::command::Reply;
 use crate::command::at_most_once;
@@ -25,7 +25,7 @@ use playbook::orders::DoneWhen;
 use playbook::rules::PastResponse;
 use playbook::{Adapter, Facts, Scalar, TagNumber, TagValue};
 
-/// Stands as the purpose of an order on its way.
+/// The purpose of an outbound message that carries an order.
 pub const ORDER: &str = "order";
 /// An order that fails may lead a journey to the next one: so often in one turn, the rest in the next.
 const ROUNDS_MAX: usize = 4;
@@ -46,7 +46,7 @@ pub struct OrderReport {
     pub code: Option<String>,
 }
 
-/// An order, for whoever reported the acceptance that made it.
+/// An order, as returned to the caller who reported the acceptance.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct OrderReceipt {
     /// Its key.
@@ -85,7 +85,7 @@ pub(super) struct OrderCause<'a> {
     /// The channel by which it was accepted.
     pub channel: Option<Name>,
     pub line: Option<Name>,
-    /// What it costs, as the customer was told.
+    /// The price presented to the customer.
     pub price: Option<f64>,
     /// The journey that orders.
     pub journey: Option<JourneyWay>,
@@ -96,7 +96,7 @@ pub(super) struct OrderCause<'a> {
 }
 
 impl Customer {
-    /// Orders what an accepted offer promises. A second yes to the same offer of the same decision orders nothing.
+    /// Places an accepted offer's order, once per offer and decision.
     pub(super) fn order_accepted(
         &mut self,
         target: &ResponseTarget,
@@ -126,7 +126,7 @@ impl Customer {
         self.make_order(order, cause, turn)
     }
 
-    /// Adds an order, which leaves at the end of the turn. `None`: the playbook in force has no such order.
+    /// Adds an order, to be sent at the end of the turn. `None`: the active playbook has no such order.
     pub(super) fn make_order(
         &mut self,
         order: &Name,
@@ -178,7 +178,7 @@ impl Customer {
         Some(order)
     }
 
-    /// Hands out the orders that are due, and ends those whose time is over. With none due it does nothing.
+    /// Dispatches due orders and ends expired ones.
     pub(super) fn orders_due(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
         for _ in 0..ROUNDS_MAX {
             let is_due = |order: &&Order| order.next_at.is_some_and(|at| at <= turn.now);
@@ -230,7 +230,7 @@ impl Customer {
         outcome.orders.push(order.clone());
     }
 
-    /// Hears what became of an attempt to hand over an order; `None`: the report is about something else.
+    /// Records the result of an attempt to send an order; `None`: the report is about something else.
     pub(super) fn on_order_dispatched(&mut self, report: &DispatchReport, turn: Turn<'_>) -> Option<Outcome> {
         let known = self.orders().get(&report.contact_id)?;
         let mut outcome = Outcome::unchanged(Reply::Dispatched { noted: false });
@@ -256,8 +256,8 @@ impl Customer {
         Some(outcome)
     }
 
-    /// Hears from a system what became of an order. Of several reports the latest counts, in whichever order they come; one without a
-    /// time counts where none is known.
+    /// Records an order's result. The latest timestamp wins, regardless of arrival order; a report without one counts only if
+    /// none is known.
     pub(super) fn on_order_reported(&mut self, report: &OrderReport, turn: Turn<'_>) -> Outcome {
         let at = report.at.unwrap_or(turn.now);
         if let Err(refusal) = plausible_time("at", at, turn.now) {
@@ -292,7 +292,7 @@ impl Customer {
 }
 
 impl Order {
-    /// Notes that it is being handed out now, and when the next attempt is due if nothing is heard of this one.
+    /// Starts an attempt, and schedules a retry in case no result arrives.
     fn hand_out(&mut self, customer: CustomerId, adapter: &Adapter, now: Timestamp) -> OutboundMessage {
         self.attempts += 1;
         self.next_at = Some(now.plus_ms(patience_ms(&self.key, self.attempts, adapter)));

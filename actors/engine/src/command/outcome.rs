@@ -1,4 +1,4 @@
-//! What a command has at hand besides the customer, and what it did.
+//! The context and the outcome of a turn.
 
 use crate::command::Reply;
 use crate::command::addresses::{AddressLookups, RecipientChange};
@@ -17,10 +17,9 @@ use playbook::TagNumber;
 use playbook::base::command_error::CommandError;
 use playbook::base::timestamp::Timestamp;
 
-/// What a turn has at hand besides the customer and the command.
+/// A turn's inputs besides the customer and the command.
 #[derive(Clone, Copy, Debug)]
 pub struct Turn<'a> {
-    /// The playbook in force.
     pub active: &'a Active,
     pub now: Timestamp,
     /// The customer as encoded before the turn; empty for one never seen.
@@ -50,7 +49,7 @@ pub struct Outcome {
     pub evidence: Vec<OutcomeChange>,
     /// Units of totals taken and given back.
     pub units: UnitMoves,
-    /// What is due at another moment than before; filled in when the command is done.
+    /// Timer changes; filled in when the command is done.
     pub due: DueMoves,
     /// Whether the customer has gained an unsent message; filled in when the command is done.
     pub has_new_unsent: bool,
@@ -60,7 +59,7 @@ pub struct Outcome {
     pub dispatches: Vec<OutboundMessage>,
     /// To be written to the address index before anything leaves.
     pub recipients: Vec<RecipientChange>,
-    /// What others are told of the turn.
+    /// Entries for the outbound event log.
     pub facts: Vec<Fact>,
     /// Each change of an order to another system, as the order was then: made, taken, done or failed.
     pub orders: Vec<Order>,

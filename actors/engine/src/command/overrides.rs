@@ -1,4 +1,4 @@
-//! An offer put first, or kept away, by hand.
+//! Manual pins and blocks of offers.
 
 use crate::command::Reply;
 use crate::command::facts;

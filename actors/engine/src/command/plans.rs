@@ -27,7 +27,6 @@ pub struct PlanCancel {
     pub at: Option<Timestamp>,
     /// Why, as a code or in words.
     pub reason: Option<Name>,
-    /// Who says so.
     pub by: ResponseBy,
 }
 
@@ -69,8 +68,8 @@ impl Customer {
         outcome
     }
 
-    /// Remembers the plans that a decision told, so that they can be accepted. What stands as top recommendation or was sent outlasts what
-    /// stood further down in lists.
+    /// Stores the plans that a decision presented, so that they can be accepted. Top recommendations and sent offers outlast
+    /// lower-ranked ones.
     pub(super) fn present_plans(&mut self, decision: &Decision) {
         if decision.items.iter().all(|item| item.plan.is_none()) {
             return;
@@ -97,7 +96,7 @@ impl Customer {
         self.plans.let_surplus_go(|told| stands(told) || was_sent(told));
     }
 
-    /// What a word of acceptance does for the plan that the decision told with the offer: nothing for an offer without one.
+    /// Applies an acceptance to the plan presented with the offer, if any.
     pub(super) fn accept_plan(
         &mut self,
         decision_id: &str,

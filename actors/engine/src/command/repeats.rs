@@ -1,7 +1,7 @@
-//! What makes two calls under one id the same call: all that they say, but for their times.
+//! Fingerprints for idempotency keys: two calls are the same if they differ only in timestamps.
 //!
-//! Whoever tries again may tell a new time. Whoever gives a used id to something else is refused: the old result would be taken for
-//! the new one's. Leaves out how much of it is remembered ([`crate::customer::dedupe`]).
+//! A retry may carry a new time. Reusing an id for different content is refused, since the old result would pass for the new one.
+//! For retention, see [`crate::customer::dedupe`].
 
 use crate::command::outcome::Outcome;
 use crate::command::respond::{Response, ResponseTarget};
@@ -19,7 +19,6 @@ pub(super) fn id_taken(field: &str, id: &str) -> Outcome {
     Outcome::refused("id_taken", detail)
 }
 
-/// What a question asks.
 pub(super) fn question(asked: &DecisionRequest) -> CallContents {
     let delivery = match asked.delivery {
         Delivery::Caller => "caller",

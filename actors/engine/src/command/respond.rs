@@ -1,4 +1,4 @@
-//! What a response does: moves the contact on, suppresses what was refused, and ends what stood when it is an answer.
+//! Applies a response: updates the contact, suppresses rejected offers, and ends an answered top recommendation.
 
 use crate::command::Reply;
 use crate::command::answer_time::{EXPIRED, Presentation, REPEATED};
@@ -127,7 +127,7 @@ impl Customer {
         let order = decision_id.as_deref().and_then(|id| self.order_accepted(&target, id, reached, turn));
         let news = hearing != ReceiptEffect::HeardBefore;
         let moved = moved.filter(|_| news);
-        // The same word about the same contact counts once, whatever times it comes with.
+        // The same response to the same contact counts once, whatever its timestamp.
         let suppressed = match hearing {
             ReceiptEffect::First => {
                 let said = SuppressionInput { kind: response.kind, by: response.by, at };
@@ -190,7 +190,7 @@ impl Customer {
         outcome
     }
 
-    /// A yes that was said before, comes too late or finds no stock, shows that the message arrived, and does nothing else.
+    /// A duplicate, late or out-of-stock acceptance only proves that the message arrived.
     fn on_void_yes(
         &mut self,
         response: &Response,
@@ -243,7 +243,7 @@ impl Customer {
         outcome
     }
 
-    /// A word of acceptance issues the plan that was told with the offer.
+    /// An acceptance issues the plan presented with the offer.
     fn plan_accepted(
         &mut self,
         response: &Response,
@@ -261,7 +261,7 @@ impl Customer {
         }
     }
 
-    /// What became of the plan when the same word was heard first.
+    /// The plan's result from the original acceptance.
     fn accepted_before(&self, response: &Response, target: &ResponseTarget) -> Option<Acceptance> {
         if response.kind != ResponseKind::Accepted {
             return None;
@@ -269,7 +269,7 @@ impl Customer {
         self.plans.acceptance(self.decision_answered(response, target)?, &target.subject.offer)
     }
 
-    /// What became of the order when the same word was heard first.
+    /// The order's result from the original acceptance.
     fn ordered_before(&self, response: &Response, target: &ResponseTarget) -> Option<OrderReceipt> {
         if response.kind != ResponseKind::Accepted {
             return None;
@@ -288,8 +288,8 @@ impl Customer {
         response.decision_id.as_deref().or_else(of_contact)
     }
 
-    /// What the response adds to the counts: of a contact we began, what it made of it; of a top recommendation shown when the
-    /// customer came to us, what is news.
+    /// The response's change to the outcome counts: an outbound contact's transition, or a new response to an inbound top
+    /// recommendation.
     fn evidence_of(
         &mut self,
         response: &Response,
@@ -399,14 +399,14 @@ impl Customer {
     }
 }
 
-/// Whether it says what the customer thinks of the offer, so that another may be the top recommendation now. Receipts tell only how far a
-/// message came; who clicks wants to see the same offer behind the link.
+/// Whether the response gives the customer's verdict, so that the top recommendation may change. Receipts only report delivery,
+/// and a customer who clicks expects the same offer behind the link.
 fn is_an_answer(kind: ResponseKind) -> bool {
     matches!(kind, ResponseKind::Accepted | ResponseKind::Rejected | ResponseKind::Ignored)
 }
 
-/// What tells a repeated response: its own id, and, where no contact does, what is answered to which offer of which decision.
-/// A receipt with an id goes by the id alone.
+/// A response's deduplication keys: its id and, without a contact, its kind, offer and decision. A receipt with an id uses only
+/// the id.
 fn identities(response: &Response, target: &ResponseTarget) -> (Option<IdHash>, Option<IdHash>) {
     let by_id = response.response_id.as_deref().map(IdHash::response);
     let decision = response.decision_id.as_deref().filter(|_| target.contact.is_none());
@@ -452,15 +452,14 @@ pub struct Response {
     pub kind: ResponseKind,
     /// When; the time of arrival when the sender gave none.
     pub at: Option<Timestamp>,
-    /// The same id has one effect.
+    /// The idempotency key.
     pub response_id: Option<String>,
     /// Why, in the customer's or agent's words.
     pub reason: Option<String>,
-    /// Who says so.
     pub by: ResponseBy,
-    /// The offers that the decision showed, best first, as its log tells; `None`: nobody has looked yet.
+    /// The decision's offers from the log, best first; `None`: not looked up yet.
     pub shown: Option<Vec<Name>>,
-    /// When and where it showed them, as its log tells.
+    /// When and where they were shown, from the log.
     #[serde(default)]
     pub presentation: Option<Presentation>,
 }
@@ -486,21 +485,21 @@ impl Response {
 /// What a response did.
 #[derive(Clone, Debug, PartialEq, Eq, Default, serde::Serialize, serde::Deserialize)]
 pub struct ResponseOutcome {
-    /// False when it had been heard before, or came too late.
+    /// False for a duplicate or late response.
     pub applied: bool,
     /// The contact's state afterwards.
     #[serde(deserialize_with = "playbook::base::word::known_if_any")]
     pub contact_state: Option<Word>,
     /// What is suppressed from now on, as `scope:id`.
     pub suppressed: Vec<String>,
-    /// For a word of acceptance: what became of the plan that was told with the offer.
+    /// For an acceptance: the result for the plan presented with the offer.
     pub plan: Option<Acceptance>,
     /// Why it was not applied: `expired`, `repeated`, `out_of_stock` or `needs_event`.
     #[serde(default, deserialize_with = "playbook::base::word::known_if_any")]
     pub code: Option<Word>,
     /// The same, for people.
     pub detail: Option<String>,
-    /// For a word of acceptance: the order that it made.
+    /// For an acceptance: the order that it placed.
     #[serde(default)]
     pub order: Option<OrderReceipt>,
 }

@@ -1,7 +1,7 @@
-//! What responses, goals and outcomes add to the counts of reports.
+//! Attributes responses, goals and outcomes to reports.
 //!
-//! They are credited to the places in which the customer counts, in the turn's own facts, so the sums are exact whoever makes them.
-//! Leaves out when a customer starts to count (`command::assignment`), and the sums.
+//! They are credited to the customer's report groups in the turn's own facts, so any consumer computes exact sums. For exposure,
+//! see `command::assignment`.
 
 use crate::command::assignment::reports_of;
 use crate::command::event::{AppliedEvent, Event};
@@ -29,7 +29,7 @@ pub const OFFERED: &str = "offered";
 /// The field of a fact that lists the stages of a message (`sent`, `delivered`, `opened`) that this fact is the first to prove.
 pub const REACHED: &str = "reached";
 
-/// Amounts beyond this are slips; their squares would drown all others.
+/// Larger amounts are input errors, and would dominate the sums of squares.
 const AMOUNT_MAX: f64 = 1e9;
 
 /// What a response is about.
@@ -148,7 +148,7 @@ impl Customer {
         counts
     }
 
-    /// Events that count are facts, whoever they are credited to.
+    /// An outcome event is emitted as a fact regardless of attribution.
     pub(super) fn count_event(
         &mut self,
         event: &Event,

@@ -1,12 +1,10 @@
-//! How a message leaves: from a decision into the outbox, past the clearance, to its channel's adapter, until the adapter
-//! says what became of it or its time is over.
+//! Message delivery: from a decision through the outbox and clearance to the channel's adapter, with retries until a result or
+//! expiry.
 //!
-//! What leaves is an effect ([`OutboundMessage`]): the shard hands it out after the save. It carries the contact's id as its key, so
-//! that a gateway which hears it twice sends it once. Before every attempt the contact is cleared anew
-//! ([`crate::decision::clearance`]). A contact that meets quiet hours is decided again when they end, never sent blind. One that
-//! somebody holds keeps its slot and looks now and then whether it is released ([`playbook::base::hold`]).
-//! What was to go by whichever channel the customer prefers, and failed in one, goes by the next. Leaves out which message is the
-//! next one (`super::sending_order`) and the adapters (the node's).
+//! The shard dispatches an [`OutboundMessage`] after the save. The contact id is its idempotency key at the gateway. Clearance is
+//! rechecked before every attempt ([`crate::decision::clearance`]). A contact that meets quiet hours is decided again when they
+//! end. A held contact keeps its slot and polls for release ([`playbook::base::hold`]). A message for the preferred channel falls
+//! back to the next one on failure. For ordering, see `super::sending_order`.
 
 use crate::command::Reply;
 use crate::command::at_most_once::{self, DOUBTFUL};
@@ -43,16 +41,13 @@ use playbook::{Adapter, Destination};
 /// One attempt to send a contact, to be handed to its channel's adapter once the turn is saved.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct OutboundMessage {
-    /// To whom.
     pub customer: CustomerId,
-    /// The contact: the key under which it is sent, however often.
+    /// The idempotency key, shared by all attempts.
     pub contact_id: String,
     /// Which attempt, from 1.
     pub attempt: u32,
-    /// By which channel.
     pub channel: Name,
     pub purpose: Name,
-    /// About what.
     pub offer: Name,
     /// To which line; `None`: whichever.
     pub line: Option<Name>,
@@ -62,17 +57,17 @@ pub struct OutboundMessage {
     pub content: Value,
     /// What an agent can say.
     pub script: String,
-    /// For billing: the entry of the ledger that it is told.
+    /// For billing: the ledger entry.
     pub instruction: Option<Box<Instruction>>,
     /// For a system that carries out orders: the order.
     pub order: Option<Box<Order>>,
-    /// What holds ask of it; `None`: none may stop it.
+    /// The attributes that holds match on; `None`: exempt from holds.
     pub marks: Option<HoldMarks>,
     /// Whether the attempt must be [claimed](super::at_most_once) before it leaves.
     pub is_at_most_once: bool,
     /// When it was handed out.
     pub handed_at: Timestamp,
-    /// An attempt that has not begun by then is not to begin: the contact is cleared anew first.
+    /// The deadline for starting the attempt. After it, the contact must be cleared again.
     pub begin_by: Timestamp,
     /// It must not be sent at or after this.
     pub expires_at: Timestamp,
@@ -95,8 +90,8 @@ pub struct MessageToSend {
 }
 
 impl Customer {
-    /// Puts what a decision chose into the outbox: it leaves at the end of the turn, if its turn has come. Where quiet hours let
-    /// nothing through, the question waits for their end.
+    /// Queues a decision's message. It is sent at the end of the turn if it is next in line. If quiet hours block everything, the
+    /// request is deferred until they end.
     pub(super) fn put_into_outbox(
         &mut self,
         asked: &PendingRequest<'_>,
@@ -298,8 +293,7 @@ impl Customer {
         outcome
     }
 
-    /// Decides again what has waited for its time, and takes silence for an answer where that time is over. With nothing due it does
-    /// nothing.
+    /// Decides deferred requests that are due, and records missing responses whose window has closed.
     pub(super) fn settle_due_requests(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
         if self.outbox.next_at().is_none_or(|next| next > turn.now) {
             return;
@@ -315,7 +309,7 @@ impl Customer {
         }
     }
 
-    /// Clears a message once more, and hands it out or gives it up. What this very turn decided is clear.
+    /// Rechecks clearance, then dispatches or abandons the message. One decided in this turn is already cleared.
     pub(super) fn clear_and_send(&mut self, contact_id: &str, turn: Turn<'_>, outcome: &mut Outcome) {
         let playbook = &turn.active.playbook;
         let Some(message) = self.outbox.message(contact_id) else { return };
@@ -410,7 +404,7 @@ impl Customer {
         message.next_at = until.min(message.give_up_at);
     }
 
-    /// Gives back the slot of a message that was certainly not sent. What is left is the question that it answered, for then.
+    /// Releases the slot of a message that was certainly not sent, and recovers its request for a later decision.
     pub(super) fn take_request_back(
         &mut self,
         contact_id: &str,
@@ -515,7 +509,7 @@ impl Customer {
     }
 }
 
-/// A question on its way to an answer.
+/// A decision request in progress.
 pub(crate) struct PendingRequest<'a> {
     /// As it was asked.
     pub question: &'a DecisionRequest,
@@ -534,7 +528,7 @@ fn used_up(taken: &[TakenUnit], left: &[UnitsLeft]) -> Option<Objection> {
     Some(Objection { code: "cap", detail, until: full.unit.to, on_hit: None })
 }
 
-/// When everything that speaks against a contact has ended, if that is quiet hours alone and all of them defer.
+/// When all objections end, if they are all quiet hours that defer.
 fn deferred_until(objections: &[Objection]) -> Option<Timestamp> {
     let rests = |one: &Objection| one.until.filter(|_| one.on_hit == Some(OnQuiet::Defer));
     let until: Option<Vec<Timestamp>> = objections.iter().map(rests).collect();

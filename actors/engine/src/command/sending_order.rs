@@ -1,8 +1,8 @@
-//! In which order messages leave: in each channel service before marketing, and among equals what was decided first.
+//! The sending order within a channel: service before marketing, then by decision time.
 //!
-//! A channel's messages to a customer are handed out one after the other. The next one leaves when something was heard of the one
-//! before, so no gateway, retry or restart puts them in another order. A message whose time has not come (quiet hours, a hold)
-//! lets the others pass. Leaves out what becomes of one message ([`super::send_and_retry`]).
+//! A customer's messages in one channel are dispatched one at a time, each after the previous one has a result, so no gateway,
+//! retry or restart reorders them. A message delayed by quiet hours or a hold does not block the others. For a single message,
+//! see [`super::send_and_retry`].
 
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::waiting::KeptBack;
@@ -17,7 +17,7 @@ use playbook::base::timestamp::Timestamp;
 /// A message that may have been sent holds up those behind it for so many attempts: a gateway that chokes on one message must not
 /// silence the channel for its customer.
 const DOUBTFUL_ATTEMPTS_MAX: u32 = 5;
-/// Messages looked at in one turn at most: each may let all others look again.
+/// Bounds the checks in one turn: each message may trigger a recheck of all others.
 const LOOKS_MAX: usize = OUTBOX_MAX * OUTBOX_MAX;
 
 /// Where a message stands in its channel: marketing or not, when it was decided, its place in the outbox.
@@ -39,7 +39,7 @@ impl Customer {
         }
     }
 
-    /// Something became of a message: those that waited for it look again whether it is their turn.
+    /// Rechecks the messages queued behind one that has a result.
     pub(super) fn move_up(&mut self, now: Timestamp) {
         for message in self.outbox.waiting_mut().filter(|message| is_in_line(message)) {
             message.next_at = message.next_at.min(now);

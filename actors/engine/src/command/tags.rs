@@ -1,4 +1,4 @@
-//! Tags from outside: checked as a whole, then written as of their time.
+//! Tag patches: validated as a whole, then written with their timestamp.
 
 use crate::command::Reply;
 use crate::command::event::AppliedEvent;
@@ -87,7 +87,7 @@ impl Customer {
         outcome
     }
 
-    /// Writes a tag as of a time, unless something newer is known of it. A derived tag begins anew with the value.
+    /// Writes a tag unless a newer value exists. A derived tag restarts from the value.
     pub(super) fn write_tag(
         &mut self,
         tag: &Tag,
@@ -139,7 +139,7 @@ impl Customer {
         TagWrite::Changed
     }
 
-    /// Removes a tag as of a time. What is newer stays, and what was before comes back no more, however late it is heard.
+    /// Removes a tag as of a time. A newer value stays, and an older write that arrives late is ignored.
     pub(super) fn unset(&mut self, tag: &Tag, at: Timestamp, present: &LocalNow) -> TagWrite {
         let noted = match &tag.derived {
             Some(Derived::Ledger) => {
@@ -235,14 +235,14 @@ fn typed<'a>(playbook: &'a Playbook, id: &str, value: &Value) -> Result<(&'a Tag
         && playbook.tenant.zone_tag == Some(tag.number)
         && find_zone(zone).is_none()
     {
-        // The customer's nights hang on it.
+        // Quiet hours depend on it.
         let detail = format!("tag {id} takes a time zone such as Europe/Berlin or +01:00, not {zone:?}");
         return Err(CommandError { code: "bad_tag_value", detail });
     }
     Ok((tag, value))
 }
 
-/// A value as an error names it: texts by what they say, if that is short.
+/// Describes a value for an error message. Short strings are quoted.
 fn told(value: &Value) -> String {
     match value {
         Value::Text(text) if text.chars().count() <= 40 => format!("{text:?}"),
@@ -254,7 +254,7 @@ fn told(value: &Value) -> String {
 /// Tags from outside, as of a time.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct TagPatch {
-    /// Who says so, at most 64 bytes.
+    /// At most 64 bytes.
     pub source: String,
     /// When it was true; the time of arrival when left out.
     pub as_of: Option<Timestamp>,

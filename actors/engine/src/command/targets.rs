@@ -33,7 +33,7 @@ impl Customer {
         for item in decision.items.iter().filter(|item| !is_sent || item.rank == 1) {
             let Some(offer) = playbook.offer(&item.offer) else { continue };
             let Some(rule) = offer.accepted_by() else { continue };
-            // Showing it again does not prolong it.
+            // Another impression does not extend the window.
             if !is_sent && self.targets.running(&offer.id, now).is_some() {
                 continue;
             }

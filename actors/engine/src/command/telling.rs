@@ -1,7 +1,7 @@
-//! When an offer counts as told, and until when it stands then.
+//! When an offer counts as presented, and how long it stays current.
 //!
-//! Told is what was handed to a gateway, and what somebody at a desk or a voice menu read out. What was only shown in a list is
-//! not. Leaves out what follows for the next question (`crate::decision::told`).
+//! An offer is presented when it is passed to a gateway, or read out by an agent or a voice menu. Appearing in a list does not
+//! count. For the effect on later decisions, see `crate::decision::told`.
 
 use crate::command::outcome::Turn;
 use crate::command::respond::{Response, ResponseTarget};
@@ -14,7 +14,7 @@ use playbook::base::response::{ResponseBy, ResponseKind};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 
-/// What a response is about, as it was told.
+/// The presentation that a response refers to.
 struct PresentationSource {
     decision_id: String,
     telling: Telling,
@@ -23,7 +23,7 @@ struct PresentationSource {
 }
 
 impl Customer {
-    /// Notes what a response says of the offer's being told: that it was, that it was not after all, or that it was answered.
+    /// Records that a response confirms, retracts or answers a presentation.
     pub(super) fn record_presentation(
         &mut self,
         response: &Response,
@@ -72,7 +72,7 @@ impl Customer {
         self.record_presentation(&Response::to_contact(contact_id, ResponseKind::Sent, at), &target, turn);
     }
 
-    /// The offer as it was told; `None`: it was not, that is known, or it is answered or over.
+    /// The offer as presented; `None`: not presented, already recorded, answered or expired.
     fn told_by(
         &self,
         response: &Response,
@@ -117,7 +117,7 @@ impl Customer {
         Some((told, by.was_sent))
     }
 
-    /// Who told it, when and where.
+    /// Who presented it, when and where.
     fn telling(
         &self,
         response: &Response,

@@ -1,7 +1,6 @@
-//! What a customer writes back to a message: STOP ends consent, START gives back what STOP took, YES and NO answer the last offer,
-//! everything is kept as an event.
+//! Text replies: STOP withdraws consent, START restores it, YES and NO answer the last offer. Every reply is also an event.
 //!
-//! What the words mean is the playbook's ([`playbook::replies`]). Leaves out how a gateway brings them.
+//! The playbook defines the keywords ([`playbook::replies`]).
 
 use crate::command::Reply;
 use crate::command::answer_time::REPEATED;
@@ -26,7 +25,7 @@ use playbook::lawful::needs_consent;
 use playbook::replies::Meaning;
 use playbook::{Playbook, TagValue};
 
-/// The event type as which every text is heard, where a playbook declares it.
+/// The event type of replies, if the playbook declares it.
 pub const REPLY_EVENT: &str = "rapport.reply";
 /// Who sends these events, as far as their identity goes.
 const EVENT_SOURCE: &str = "reply";
@@ -35,7 +34,7 @@ const EVENT_SOURCE: &str = "reply";
 const ANSWERS_FOR_MS: i64 = 14 * DAY_MS;
 
 impl Customer {
-    /// Hears a text. The same id has one effect.
+    /// Processes a reply, once per id.
     pub(super) fn on_text(&mut self, text: &TextReply, turn: Turn<'_>) -> Outcome {
         let playbook = &turn.active.playbook;
         let text = &TextReply { channel: playbook.vocabulary.channels.spelt(&text.channel), ..text.clone() };
@@ -159,7 +158,7 @@ impl Customer {
         let answers = matches!(means, Meaning::Yes | Meaning::No);
         let is_said = !answers || !contact.decision_id.is_empty();
         let same_line = contact.line.is_none() || text.line.is_none() || contact.line == text.line;
-        // Clocks of gateways go a little wrong.
+        // Allow for gateway clock skew.
         let told_at = self.told_at(contact).filter(|told_at| told_at.since_ms(at) <= FUTURE_MAX_MS);
         let is_fresh = told_at.is_some_and(|told_at| answers || at.since_ms(told_at) <= ANSWERS_FOR_MS);
         is_same_word(&contact.channel, &text.channel)
@@ -214,7 +213,7 @@ impl Customer {
         outcome.absorb(noted);
     }
 
-    /// Gives back each consent that a STOP by the same channel took, as it was. Who had given none before has given none now.
+    /// Restores each consent that a STOP on this channel withdrew. Grants none that did not exist before.
     fn start(
         &mut self,
         text: &TextReply,
@@ -280,7 +279,7 @@ impl Customer {
         outcome.absorb(answered);
     }
 
-    /// Hears the text as an event, for journeys and tags; false where the playbook declares none.
+    /// Applies the reply as an event, for journeys and tags. False if the playbook does not declare the type.
     fn keep(
         &mut self,
         text: &TextReply,
@@ -352,7 +351,7 @@ pub struct TextOutcome {
     pub contact_id: Option<String>,
     /// The purpose and channel for which consent was withdrawn.
     pub withdrawn: Option<(Name, Name)>,
-    /// Whether it was heard as an event too.
+    /// Whether it was also applied as an event.
     pub kept: bool,
     /// Why nothing was applied: `repeated`, `expired` or `no_offer`.
     #[serde(default, deserialize_with = "playbook::base::word::known_if_any")]

@@ -1,6 +1,6 @@
-//! What a command told of a message or an offer becomes a step of its trace, and goes with the contact's row.
+//! Builds the delivery trace of messages and offers, which is stored with the contact's row.
 //!
-//! Looks at a command from outside, once it is done: nothing here changes what became of it.
+//! Runs after a command, and does not affect its result.
 
 use crate::command::answer_time::EXPIRED;
 use crate::command::dispatch_report::DispatchResult;
@@ -24,7 +24,7 @@ struct ObservedStep {
 }
 
 impl Customer {
-    /// Notes what was heard in this turn, and gives each changed contact its steps.
+    /// Records this turn's trace steps and attaches them to each changed contact.
     pub(super) fn trace_messages(&mut self, command: &Command, turn: Turn<'_>, outcome: &mut Outcome) {
         let heard = self.observed_step(command, turn, &outcome.reply);
         let told = self.presented_now(turn, outcome);
@@ -50,7 +50,7 @@ impl Customer {
                 let (event, note) = match &report.result {
                     DispatchResult::Sent => (TraceEvent::Response(ResponseKind::Sent), None),
                     DispatchResult::NotSent { why, .. } => {
-                        // What the gateway itself said last tells more.
+                        // The gateway's own last error is more informative.
                         let is_known =
                             KeptBack::of(why).is_some() && self.feedback.trace.of(id).next().is_some();
                         (TraceEvent::NotTaken, (!is_known).then(|| why.clone()))

@@ -1,6 +1,4 @@
-//! Everything known of a customer, for a person to read.
-//!
-//! Leaves out how it is written down: the node turns it into JSON.
+//! The human-readable view of a customer. The node serialises it as JSON.
 
 use crate::customer::Customer;
 use crate::customer::addresses::UsedAddresses;
@@ -50,7 +48,7 @@ pub struct CustomerView {
     pub caps: Vec<CapUse>,
     /// What is suppressed, for ever or for a time.
     pub refusals: Vec<RefusalView>,
-    /// What people decided by hand, in force, by offer.
+    /// Active overrides, by offer.
     pub overrides: Vec<Override>,
     /// What agents said of offers, oldest first.
     pub feedback: Vec<AgentFeedback>,
@@ -62,7 +60,7 @@ pub struct CustomerView {
     pub audiences: Vec<Name>,
     /// Other ids of the same customer, sorted.
     pub links: Vec<Link>,
-    /// Customers taken in, oldest first.
+    /// Merged customers, oldest first.
     pub merges: Vec<MergeView>,
     /// What waits to be sent, and what was not sent after all.
     pub outbox: Outbox,
@@ -84,7 +82,7 @@ pub struct CustomerView {
 pub struct AnswerView {
     /// Which offer; the journey for its own message.
     pub offer: Name,
-    /// Its title; `None`: the playbook in force has no such offer.
+    /// `None`: the offer is not in the active playbook.
     pub title: Option<Name>,
     /// Where it was offered; `None`: several channels showed it, or none is remembered.
     pub channel: Option<Name>,
@@ -103,14 +101,13 @@ pub struct JourneyView {
     pub journey: Name,
     /// The step it stands at.
     pub step: Name,
-    /// Since when.
     pub since: Timestamp,
     /// The version of its definition that the customer goes by.
     pub version: Name,
     /// The offer that the step makes.
     #[serde(default)]
     pub offer: Option<Name>,
-    /// The offer's title; `None`: there is no offer, or the playbook in force does not have it.
+    /// The offer's title; `None`: there is no offer, or it is not in the active playbook.
     #[serde(default)]
     pub title: Option<Name>,
     /// When it goes on by itself; `None`: not before something happens.
@@ -118,13 +115,11 @@ pub struct JourneyView {
     pub next_at: Option<Timestamp>,
 }
 
-/// A customer that was taken in.
+/// A customer that was merged into this one.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct MergeView {
     pub merge_id: Name,
-    /// Who was taken in.
     pub from: CustomerId,
-    /// Since when.
     pub at: Timestamp,
 }
 
@@ -135,7 +130,6 @@ pub struct TagView {
     pub value: Value,
     /// When it was true.
     pub as_of: Timestamp,
-    /// Who said so.
     pub source: Name,
     /// Older than its `max_age`: counts as missing.
     pub stale: bool,
@@ -153,11 +147,10 @@ pub struct RefusalView {
     pub id: Name,
     /// Only in these channels; empty: all.
     pub channels: Vec<Name>,
-    /// Since when.
     pub at: Timestamp,
     /// Until when; `None`: for ever.
     pub until: Option<Timestamp>,
-    /// The title of a single offer; `None`: it is more than one, or the playbook in force does not have it.
+    /// The title of a single offer; `None`: the scope is wider, or the offer is not in the active playbook.
     #[serde(default)]
     pub title: Option<Name>,
     /// The answer that led to it; `None`: nobody knows any more.
@@ -165,7 +158,7 @@ pub struct RefusalView {
     pub after: Option<ResponseKind>,
 }
 
-/// A decision that stands.
+/// A decision whose top recommendation is still current.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct OpenDecision {
     pub decision_id: String,
@@ -177,10 +170,10 @@ pub struct OpenDecision {
     pub expires_at: Timestamp,
     /// The channel it was first given in.
     pub channel: Name,
-    /// The title of its top recommendation; `None`: the playbook in force has no such offer.
+    /// `None`: the offer is not in the active playbook.
     #[serde(default)]
     pub title: Option<Name>,
-    /// When each channel told the customer of it last; empty: it was only shown.
+    /// When each channel last presented it; empty: it was only listed.
     #[serde(default)]
     pub told: Vec<Telling>,
 }
@@ -247,7 +240,7 @@ impl Customer {
         }
     }
 
-    /// What leads while nothing is answered; of what was told, when and where.
+    /// The unanswered top recommendations, with when and where they were presented.
     fn open_decisions(&self, now: Timestamp, title: impl Fn(&str) -> Option<Name>) -> Vec<OpenDecision> {
         let is_shown =
             |one: &&StandingOffer| now < one.expires_at && !self.standing.has_presented(&one.offer);

@@ -1,7 +1,6 @@
-//! What was decided and has not left, and why each waits: the list for whoever asks where a message is.
+//! Lists pending messages and why each is waiting.
 //!
-//! Read from a customer as it is stored; changes nothing. Leaves out whether a gateway is down at this moment: only the node
-//! knows, and says so instead of [`WaitReason::Retry`].
+//! Reads only the stored customer. The node knows whether a gateway is down, and reports that in place of [`WaitReason::Retry`].
 
 use crate::command::campaign::RUN_HAS_ENDED;
 use crate::command::orders::ORDER;
@@ -29,11 +28,11 @@ pub enum WaitReason {
     GatewayDown,
     /// Its last attempt failed; the next one has its time.
     Retry,
-    /// It was handed to its gateway, and nothing was heard yet.
+    /// It was passed to its gateway, and has no result yet.
     InHand,
     /// More messages wait for the gateway than there is room for.
     QueueFull,
-    /// Contacts of its kind rest now.
+    /// Quiet hours apply.
     QuietHours,
     /// It leaves at the hour at which the customer looks at messages.
     BestHour,
@@ -67,8 +66,8 @@ impl WaitReason {
     }
 }
 
-/// Why a message was kept back without asking its gateway. The customer remembers the sentence as the message's last error,
-/// so a sentence never changes.
+/// Why a message was delayed without calling its gateway. The text is stored as the message's last error, so it must never
+/// change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeptBack {
     /// The gateway is left alone for a while.
@@ -123,7 +122,6 @@ impl KeptBack {
 pub struct PendingDispatch {
     /// Its contact, or the key of an order or an instruction to billing; `None`: a question that is decided again has none yet.
     pub contact_id: Option<String>,
-    /// By which channel.
     pub channel: Name,
     /// What for; `None`: whatever is best then.
     pub purpose: Option<Name>,
@@ -143,7 +141,6 @@ pub struct PendingDispatch {
     pub next_at: Timestamp,
     /// It is given up at this; `None`: never.
     pub give_up_at: Option<Timestamp>,
-    /// What was last heard of it.
     pub last_error: Option<Name>,
 }
 
@@ -236,7 +233,7 @@ impl Customer {
 }
 
 impl PendingDispatch {
-    /// The same with the hold that stops it, if one does: it comes before every other reason, for nothing else helps.
+    /// Applies a matching hold, which takes precedence over every other reason.
     #[must_use]
     pub fn held_by(self, holds: &Holds, playbook: &Playbook) -> Self {
         if *self.channel == *BILLING || self.purpose.as_deref() == Some(ORDER) {

@@ -1,8 +1,7 @@
-//! What is due when for a customer, and what a wake does.
+//! Customer timers.
 //!
-//! Nothing is kept for it: each section that waits for a time says itself when it wants its next turn. The store holds one row
-//! for each customer, at the earliest of those moments, and [`DueMoves`] says how a turn moves it. Leaves out who reads the
-//! rows (`actors::serving::timers`).
+//! Timers have no state of their own: each section reports its next due time. The store holds one row per customer, at the
+//! earliest of them, and [`DueMoves`] describes how a turn moves it. For the scheduler, see `actors::serving::timers`.
 
 use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};
@@ -12,7 +11,7 @@ use playbook::base::timestamp::Timestamp;
 /// How a turn moves its customer's row in the due index.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DueMoves {
-    /// To be noted before the save.
+    /// To be written before the save.
     pub noted: Option<Timestamp>,
     /// To be removed after it.
     pub done: Vec<Timestamp>,
@@ -27,7 +26,7 @@ impl DueMoves {
         DueMoves { noted: after, done: before.into_iter().collect() }
     }
 
-    /// The row that woke the customer goes too, whatever it was for, unless the same moment is due (again).
+    /// Also deletes the row that fired, unless the same time is due again.
     #[must_use]
     pub fn woken_by(mut self, row: Timestamp, after: Option<Timestamp>) -> Self {
         if after != Some(row) && !self.done.contains(&row) {
@@ -36,14 +35,13 @@ impl DueMoves {
         self
     }
 
-    /// Whether nothing moves.
     pub fn is_empty(&self) -> bool {
         self.noted.is_none() && self.done.is_empty()
     }
 }
 
 impl Customer {
-    /// Does all that is due by now. Repeated, or with nothing due, it changes nothing.
+    /// Runs all due work. Idempotent.
     pub(super) fn on_wake(&mut self, turn: Turn<'_>) -> Outcome {
         let mut outcome = Outcome::unchanged(Reply::Woken { next_at: None });
         self.orders_due(turn, &mut outcome);

@@ -1,8 +1,8 @@
-//! A survivor's part in merges: it begins them, takes the other's state over, and gives it up again.
+//! The survivor's side of a merge: starting it, absorbing the other customer's state, and releasing it again.
 //!
-//! The survivor's record decides. A state is taken over only while its merge is open under the number it was begun
-//! with, and the other goes on alone only after the merge was called off or released here; so however often and however
-//! late a step is repeated, a state is taken over once and never while its customer goes on.
+//! The survivor's record is authoritative. State is absorbed only while the merge is open under its original number, and the
+//! other customer resumes only after an abort or release here. So despite repeated or late steps, state is absorbed once, and
+//! never while its customer is live.
 
 use crate::command::identity::said;
 use crate::command::outcome::{Outcome, Turn};
@@ -183,8 +183,7 @@ impl Customer {
         Outcome { changed: true, ..said(IdentityReply::Done) }
     }
 
-    /// Follows a command that names the customer by an id that it took in. Consents given by that id go with it when the two
-    /// part.
+    /// Applies a command addressed to a merged id. Consents given under that id follow it in a split.
     pub(crate) fn apply_for(&mut self, via: &Via, command: &Command, turn: Turn<'_>) -> Outcome {
         let before = match command {
             Command::PutConsents(_) | Command::HearText(_) => Some(self.consents.history().to_vec()),
@@ -206,7 +205,7 @@ impl Customer {
         outcome
     }
 
-    /// The one that was taken in, as it goes on alone.
+    /// Restores a merged customer after a split.
     pub(crate) fn restored(&mut self, proof: u64, released: &ReleasedState) -> Result<(), Unreadable> {
         let survivor = Customer::decode(&self.id, &released.survivor)?;
         let grants = survivor.identity.merge(proof).map(|merge| merge.over.grants()).unwrap_or_default();

@@ -1,7 +1,7 @@
-//! An id gets a new owner, as a telephone number does when it is given out again.
+//! Retires an id that has a new owner, such as a recycled phone number.
 //!
-//! Everything that is known stays with the customer, under its other ids. The id itself leads nowhere afterwards, and nothing that
-//! may still go to it is sent: it would reach a stranger. Leaves out the order of steps (`actors::serving::identity`).
+//! The customer keeps its data under its other ids. The retired id no longer resolves, and pending messages to it are cancelled,
+//! since they would reach a stranger. For the order of steps, see `actors::serving::identity`.
 
 use crate::command::Reply;
 use crate::command::identity::said;
@@ -15,7 +15,7 @@ use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 
-/// Under which messages are given up that would reach the next owner.
+/// The code of messages cancelled because they would reach the new owner.
 const CODE: &str = "id_retired";
 
 impl Customer {
@@ -72,7 +72,7 @@ impl Customer {
             outcome.changed = true;
             match self.outbox.message(&contact_id) {
                 Some(_) => self.end_message(&contact_id, CODE, detail(), turn, outcome),
-                // Whoever asked for it sends it, and is told so when he asks for its clearance.
+                // The caller sends this one, and learns of the cancellation from the clearance check.
                 None => {
                     self.record_contact_status(&contact_id, ResponseKind::Cancelled, turn.now, turn, outcome);
                 }

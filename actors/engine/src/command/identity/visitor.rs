@@ -1,7 +1,7 @@
 //! Anonymous visitors, and the anonymous ids of known customers.
 //!
-//! A record is a visitor's if an anonymous id created it, until a `userId` or an entry point other than Segment's names it. Records
-//! stored by earlier releases count as known. Leaves out the order of steps (`actors::serving::identity`).
+//! A record created by an anonymous id is a visitor until a `userId` or an entry point other than Segment's names it. Records
+//! stored by earlier releases count as known. For the order of steps, see `actors::serving::identity`.
 
 use crate::command::identity::said;
 use crate::command::outcome::{Outcome, Turn};

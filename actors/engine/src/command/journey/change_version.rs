@@ -1,7 +1,7 @@
-//! Leading a customer out of an older version of a journey, because somebody asked for it.
+//! Migrates one customer from an older version of a journey, on request.
 //!
-//! A playbook can lead people out by itself (`migrate` of a journey). This is for what its author did not foresee: the same, asked
-//! for customer by customer. Whoever is led to a step arrives there: what it waits for begins anew.
+//! This covers cases that the journey's `migrate` did not foresee. The customer enters the target step afresh, so its wait
+//! restarts.
 
 use crate::command::Reply;
 use crate::command::outcome::{Outcome, Turn};
@@ -15,7 +15,7 @@ use std::sync::Arc;
 const END: &str = "end";
 
 impl Customer {
-    /// Moves the customer from the named steps of other versions to the given steps of the version in force.
+    /// Moves the customer from the named steps of other versions to the given steps of the active version.
     pub(crate) fn on_journey_move(&mut self, wanted: &JourneyMove, turn: Turn<'_>) -> Outcome {
         let Some(newer) = turn.active.playbook.journeys.get(&wanted.journey).map(Arc::clone) else {
             let detail = format!("the active playbook has no journey {}", wanted.journey);
@@ -53,11 +53,11 @@ impl Customer {
     }
 }
 
-/// Where those go on who are in an older version of a journey.
+/// A migration from older versions of a journey.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct JourneyMove {
     /// Its id.
     pub journey: Name,
-    /// From step to step of the version in force, or to `end`. Who stands at another step stays where it is.
+    /// Maps old steps to steps of the active version, or to `end`. Customers at other steps are not moved.
     pub steps: BTreeMap<Name, Name>,
 }

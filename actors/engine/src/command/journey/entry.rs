@@ -1,8 +1,8 @@
-//! Who enters a journey: with an event, when a tag changes that the journey listens to, or by a campaign run.
+//! Journey entry by event, tag change or campaign run.
 //!
-//! Only journeys that listen to the event or the tag are asked. Of several of one group the one that is expected to be worth
-//! most is entered; of a group that the customer is in already, none. An event that is history by now lets nobody in; tags that it
-//! changed may, for they say how things are today.
+//! Only journeys subscribed to the event or tag are evaluated. Within a group, the customer enters the journey with the highest
+//! expected value, or none if already in one. A historical event triggers no entry, but the tags it changes may, since they
+//! describe the present.
 
 use crate::command::Reply;
 use crate::command::event::AppliedEvent;
@@ -16,9 +16,9 @@ use playbook::journeys::Reentry;
 use playbook::{Journey, Scalar};
 use std::sync::Arc;
 
-/// Rounds of steps that set tags that let others in: more is a mistake between journeys.
+/// Limits cascades of steps whose tags trigger further entries. More indicates a configuration error.
 const ROUNDS_MAX: usize = 8;
-/// A key of an entry at most, bytes; of a longer one its hash stands.
+/// A longer entry key is replaced by its hash.
 const KEY_BYTES_MAX: usize = 64;
 
 /// A round of a campaign run enters a customer into a journey.
@@ -75,7 +75,7 @@ impl Customer {
         under_way.chain(past).any(|(journey, at)| *journey == entry.journey && at >= entry.since)
     }
 
-    /// After an event: goes on where it was waited for, and enters what it lets in.
+    /// Resumes the journeys that wait for this event, and enters those that it triggers.
     pub(crate) fn advance_journeys_on_event(
         &mut self,
         kind: &str,
@@ -97,7 +97,7 @@ impl Customer {
         self.advance_journeys(turn, outcome);
     }
 
-    /// After tags or products changed: goes on where that was waited for, and enters what it lets in.
+    /// Resumes and enters journeys after tags or products changed.
     pub(crate) fn advance_journeys(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
         for _ in 0..ROUNDS_MAX {
             if self.stirred.is_still() {
@@ -179,7 +179,7 @@ pub(crate) struct CurrentEvent<'a> {
     pub at: Timestamp,
 }
 
-/// What tells this way from others; `None`: it has to have a key and the event has none.
+/// The instance key; `None`: the journey requires one and the event has none.
 pub(super) fn key_of(journey: &Journey, facts: &JourneyFacts<'_>) -> Option<Option<Name>> {
     let Reentry::PerKey(key) = &journey.entry.reentry else { return Some(None) };
     let text = match key.scalar(facts)? {

@@ -1,7 +1,7 @@
-//! A step that sends: writes its message for this customer, and hands it to the outbox.
+//! The message step: renders its text and queues it in the outbox.
 //!
-//! The way is that of the customer's version of the journey, the words are those of the playbook in force: a mended text reaches
-//! everybody who has not been told yet.
+//! The flow follows the customer's version of the journey, but the text comes from the active playbook, so a correction applies
+//! to all unsent messages.
 
 use super::steps::JourneyFacts;
 use crate::command::outcome::{Outcome, Turn};
@@ -33,16 +33,16 @@ pub enum MessageOutcome {
 /// Why a step writes nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Unwritten {
-    /// Nobody knows the step any more.
+    /// The step no longer exists.
     Forgotten,
-    /// Its text can't be told.
+    /// Its text can't be rendered.
     Untold(UntoldText),
-    /// What it was to be told for is over: this rule does not hold.
+    /// The message is obsolete: this rule no longer holds.
     Pointless(String),
 }
 
 impl Unwritten {
-    /// The code under which it stands among what was not sent.
+    /// Its code in the list of unsent messages.
     pub fn code(&self) -> Word {
         match self {
             Unwritten::Forgotten | Unwritten::Untold(_) => NO_TEXT,
@@ -50,7 +50,6 @@ impl Unwritten {
         }
     }
 
-    /// For people.
     pub fn detail(&self) -> String {
         match self {
             Unwritten::Forgotten => "its step is no longer in the playbook".into(),
@@ -61,8 +60,7 @@ impl Unwritten {
 }
 
 impl Customer {
-    /// The contact's id follows from the way and how many steps it has taken, so a step that is taken again after a crash is the
-    /// same contact.
+    /// The contact id derives from the instance and its step count, so repeating a step after a crash yields the same contact.
     pub(super) fn send(
         &mut self,
         instance: &JourneyInstance,
@@ -100,7 +98,7 @@ impl Customer {
         }
     }
 
-    /// What a step says now, in words for this customer. A journey that serves tells what it knows, whatever its message is for.
+    /// Renders a step's text. A service journey may use the customer's tags whatever the message's purpose.
     pub(crate) fn text_of_step(
         &self,
         journey: &Name,
@@ -130,7 +128,7 @@ impl Customer {
         }
     }
 
-    /// It takes no slot and stands among what was not sent, for whoever asks why.
+    /// Lists the message as unsent, with the reason. It takes no cap slot.
     fn record_unsent(&mut self, step: &MessageStep, untold: &Unwritten, turn: Turn<'_>) {
         let preferred = || self.preferred_channels(&turn.active.playbook).into_iter().next();
         let channel = step.channel.clone().or_else(preferred).unwrap_or_else(|| PREFERRED.into());
@@ -157,7 +155,7 @@ impl Customer {
     }
 }
 
-/// The step as the playbook in force has it; one that it has no longer, as in the version that the customer goes by.
+/// The step from the active playbook or, if removed there, from the customer's version.
 fn writing_step<'a>(
     journey: &Name,
     writer: &WritingStep,
@@ -171,7 +169,7 @@ fn writing_step<'a>(
     })
 }
 
-/// Tells the messages of a way apart.
+/// A unique key for each message of an instance.
 pub(super) fn message_key(way: &JourneyInstance, step_count: u32) -> String {
     let key = way.key.as_deref().unwrap_or_default();
     format!("{}\n{key}\n{}\n{step_count}", way.journey, way.entered_at.ms())

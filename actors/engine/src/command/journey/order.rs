@@ -1,4 +1,4 @@
-//! A step that orders: another system does something, and its result says where the journey goes on.
+//! The order step: another system fulfils an order, and the result selects the next step.
 
 use super::message::message_key;
 use super::steps::NextStep;
@@ -16,7 +16,7 @@ use playbook::base::value::{Name, Value};
 use playbook::journeys::{Action, ORDER_CODE, OrderStep};
 
 impl Customer {
-    /// Orders, and waits for the result. What this very yes has ordered, or what the way still waits for, is not ordered a second time.
+    /// Places the order and waits, unless this acceptance has already placed it or the instance is still waiting for it.
     pub(super) fn arrive_at_order(
         &mut self,
         instance: &mut JourneyInstance,

@@ -1,8 +1,8 @@
-//! A step that offers and sends: we go to the customer with its offer, if arbitration puts it first.
+//! Sends a journey step's offer, if arbitration ranks it first.
 //!
-//! Nothing is sent past arbitration: the question is an outbound one like any other, and it is taken up only when the step's offer
-//! is its top recommendation. Otherwise nothing happened, and the offer stays a candidate for whoever asks. Leaves out how it is sent
-//! ([`crate::command::send_and_retry`]).
+//! The step makes an ordinary outbound request, and the decision is kept only if the step's offer is its top recommendation.
+//! Otherwise nothing changes, and the offer remains a candidate for other requests. For delivery, see
+//! [`crate::command::send_and_retry`].
 
 use crate::command::outcome::{Outcome, Turn};
 use crate::command::send_and_retry::PendingRequest;
@@ -15,8 +15,7 @@ use playbook::base::value::Name;
 use playbook::contact_rules::OnQuiet;
 use playbook::journeys::{Action, OfferStep};
 
-/// An offer that did not come first is asked for again after so long, until the step is left: a day changes what is known of
-/// a customer.
+/// The retry interval for an offer that did not rank first, until the step is left. A day may change the customer's data.
 const ASKS_AGAIN_MS: i64 = DAY_MS;
 /// Exploring decisions that may put another offer first before the step asks again later. With a tenth exploring, one customer in
 /// a hundred million waits.
@@ -53,7 +52,7 @@ impl Customer {
         }
     }
 
-    /// Asks for the best outbound contact now; it is taken up when it is this offer.
+    /// Makes an outbound decision, and keeps it if it selects this offer.
     fn reach(&mut self, step: &OfferStep, turn: Turn<'_>, outcome: &mut Outcome) -> NextAttempt {
         let playbook = &turn.active.playbook;
         let (Some(channel), Some(offer)) = (&step.send, playbook.offer(&step.offer)) else {
@@ -108,11 +107,9 @@ impl Customer {
 enum NextAttempt {
     /// It has been sent, or can't be.
     Never,
-    /// Then.
     At(Timestamp),
     /// Caps are full: the journey goes where that leads.
     WhenThereIsRoom {
-        /// When.
         goes_on_at: Timestamp,
     },
 }

@@ -1,7 +1,7 @@
-//! What each step does and where it leads.
+//! Executes journey steps.
 //!
-//! A journey goes on from step to step until it comes to one that waits: for a time, an event, a condition, or what the customer
-//! says of an offer. The compiler has seen to it that it always comes to one.
+//! A journey advances until a step waits for a time, an event, a condition or a response. The compiler guarantees that it reaches
+//! such a step.
 
 use super::entry::CurrentEvent;
 use super::message::MessageOutcome;
@@ -27,8 +27,7 @@ use playbook::rules::PastResponse;
 use playbook::{Facts, Journey, Playbook, Rule, Scalar, TagNumber, TagValue};
 use std::sync::Arc;
 
-/// Steps that one journey takes in one turn at most; the rest a minute later. The compiler finds every round, so nobody gets
-/// there.
+/// The limit per journey; remaining steps run a minute later. A safeguard only, since the compiler detects cycles.
 const STEPS_PER_TURN_MAX: usize = 128;
 /// Written beside the tags that steps set.
 const SOURCE: &str = "journey";
@@ -100,7 +99,6 @@ impl Facts for JourneyFacts<'_> {
 pub(super) enum NextStep {
     /// It stays where it is.
     Stay,
-    /// There.
     To(StepTarget),
     /// It ends for this reason.
     End(Name),
@@ -120,7 +118,7 @@ impl Customer {
         self.walk(instance, journey, NextStep::To(Some(0)), turn, outcome);
     }
 
-    /// Something was said of an offer: those that offer it go on.
+    /// Advances the journeys that await a response to this offer.
     pub(crate) fn advance_journeys_on_response(
         &mut self,
         offer: &str,
@@ -180,8 +178,7 @@ impl Customer {
         self.send_journey_offers(turn, outcome);
     }
 
-    /// Asks each journey under way where it goes on, and goes there. Whoever is in a version that the playbook leads out of is
-    /// led out first; one whose version nobody knows any more has ended.
+    /// Computes and takes the next step of each running journey. Migrations apply first; an instance of an unknown version ends.
     pub(super) fn each_under_way(
         &mut self,
         turn: Turn<'_>,
@@ -222,8 +219,8 @@ impl Customer {
         }
     }
 
-    /// Goes on in another version, at the end when it leads there. Who waits there as here has waited since then, and is not sent the
-    /// same offer a second time.
+    /// Migrates to a step of another version, or to the end. An equivalent wait keeps its start time, and the same offer is not
+    /// sent twice.
     pub(super) fn switch_journey_version(
         &mut self,
         place: usize,
@@ -350,8 +347,7 @@ impl Customer {
         }
     }
 
-    /// Until when the customer may answer the offer, where it was sent and the playbook gives it a time: before that nobody is
-    /// silent, and then the journey hears of it.
+    /// The end of a sent offer's response window, if it has one. The journey is notified of a missing response only then.
     fn answer_awaited_until(&self, offer: &str) -> Option<Timestamp> {
         let about = |awaited: &&AwaitedAnswer| {
             self.contacts.get(&awaited.contact_id).is_some_and(|contact| *contact.offer == *offer)
@@ -453,7 +449,7 @@ fn after_silence(instance: &mut JourneyInstance, step: &OfferStep) -> NextStep {
     }
 }
 
-/// Whether who comes from one step to the other in a newer version goes on waiting: for whatever, or for the answer to the same offer.
+/// Whether a wait carries over a migration: both steps are waits, or both await a response to the same offer.
 fn is_same_wait(former: &Action, newer: &Action) -> bool {
     match (former, newer) {
         (Action::Wait(_), Action::Wait(_)) => true,
@@ -462,7 +458,7 @@ fn is_same_wait(former: &Action, newer: &Action) -> bool {
     }
 }
 
-/// Where the playbook in force leads those who stand at this step of another version.
+/// The active playbook's migration target for this step of another version.
 fn way_out(instance: &JourneyInstance, turn: Turn<'_>) -> Option<(Arc<Journey>, StepTarget)> {
     let newer = turn.active.playbook.journeys.get(&instance.journey)?;
     if newer.version == instance.version {

@@ -1,6 +1,6 @@
-//! What a wait waits for, and where it leads: an event, a condition, a length of time, a date that may move.
+//! Wait steps: for an event, a condition, a duration, or a date that may change.
 //!
-//! Leaves out what other steps do ([`super::steps`]).
+//! For other steps, see [`super::steps`].
 
 use super::entry::{CurrentEvent, key_of};
 use super::steps::{JourneyFacts, NextStep};
@@ -12,7 +12,7 @@ use playbook::journeys::{Action, Awaits, Reentry, Wait};
 use playbook::{Derived, Journey, Rule, Tag, TagNumber, TagValue};
 
 impl Customer {
-    /// An event was heard: those that wait for it go on, unless it is history from before the wait.
+    /// Resumes the journeys that wait for this event, unless it predates the wait.
     pub(super) fn go_on_with(&mut self, event: &CurrentEvent<'_>, turn: Turn<'_>, outcome: &mut Outcome) {
         self.each_under_way(turn, outcome, |customer, instance, journey, action| match action {
             Action::Wait(wait) if instance.key.is_some() && matches!(wait.awaits, Awaits::MomentIn(_)) => {
@@ -33,7 +33,7 @@ impl Customer {
                 if !meant {
                     return NextStep::Stay;
                 }
-                // The words in force may name other fields than the way that the customer goes.
+                // The active version's texts may use other fields than the customer's version.
                 let in_force = turn.active.playbook.journeys.get(&journey.id);
                 instance.remember_event(journey, event.data);
                 in_force.into_iter().for_each(|journey| instance.remember_event(journey, event.data));
@@ -57,7 +57,7 @@ impl Customer {
         });
     }
 
-    /// Tags were loaded, which names no key: who waits for a date in a journey with one follows it, where nobody else can be meant.
+    /// A tag load carries no instance key, so a keyed journey follows a changed date only if the instance is unambiguous.
     pub(crate) fn follow_loaded_dates(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
         if self.stirred.is_still() {
             return;
