@@ -1,7 +1,6 @@
-//! One customer: everything remembered of a subscriber, as data.
+//! The state of one customer: its encoding, time-dependent updates and merging.
 //!
-//! Knows how to read itself, to bring itself up to now, and to be one with another customer. Leaves out what commands do to it
-//! ([`crate::command`]) and when a turn happens (`actors::serving`).
+//! For commands, see [`crate::command`]; for the scheduling of turns, see `actors::serving`.
 
 pub mod tags;
 pub(crate) mod derived_tags;
@@ -72,54 +71,48 @@ use std::collections::BTreeSet;
 use suppression::Refusals;
 use tags::{DERIVED_SOURCE, TagVector};
 
-/// Standing top recommendations kept: one for each purpose that is asked for by name, and one for any.
+/// Maximum number of standing top recommendations: one per requested purpose, and one for requests without a purpose.
 const STANDING_MAX: usize = 4;
 
-/// Everything remembered of one subscriber.
+/// The complete state of one customer.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Customer {
     pub(crate) id: CustomerId,
-    /// What is known.
     pub tags: Section<TagVector>,
-    /// What windows and fading sums are made of.
+    /// The aggregation state behind derived tags.
     pub derivations: Section<Derivations>,
-    /// What was consented to.
     pub consents: Section<Consents>,
-    /// What was offered by us.
     pub contacts: Section<ContactHistory>,
-    /// What is not offered any more.
     pub refusals: Section<Refusals>,
     /// Products owned.
     pub products: Section<BTreeSet<Name>>,
-    /// Ids heard before.
+    /// Recently received ids, for deduplication.
     pub recent: Section<RecentIds>,
-    /// Number ones that stand, and what was told.
+    /// Standing top recommendations and presented offers.
     pub standing: Section<StandingOffers>,
-    /// How many decisions were taken: makes their ids differ.
+    /// Number of decisions so far; makes decision ids unique.
     pub decision_count: Section<u64>,
     /// What agents said of offers.
     pub feedback: Section<Feedback>,
-    /// The stages it went through.
+    /// Life-cycle stage transitions.
     pub life: Section<Life>,
-    /// The day (since 1970, UTC) on which what is past was last dropped.
+    /// The day (since 1970, UTC) on which expired data was last removed.
     pub swept_on: Section<i64>,
     /// Other ids of the same customer.
     pub identity: Section<Identity>,
-    /// Number ones shown when the customer came to us.
+    /// Inbound impressions of top recommendations.
     pub exposures: Section<Exposures>,
-    /// Price plans told and issued.
+    /// Price plans presented and issued.
     pub plans: Section<Plans>,
-    /// What waits to be sent.
     pub outbox: Section<OutboxWithDrafts>,
-    /// What billing has not heard yet of plans, and orders to other systems.
+    /// Unacknowledged billing events, and orders to other systems.
     pub billing: Section<BillingWithOrders>,
-    /// What came of experiments, and for what it counts in reports.
+    /// Experiment outcomes and report memberships.
     pub trials: Section<TrialsWithResults>,
-    /// What people decided by hand.
     pub overrides: Section<Overrides>,
     /// Journeys under way and past.
     pub journeys: Section<Journeys>,
-    /// At which hours it looks at what we send.
+    /// Engagement counts by hour of the day.
     pub hours: Section<Hours>,
     /// The addresses that messages went to.
     pub addresses: Section<addresses::UsedAddresses>,
@@ -127,17 +120,15 @@ pub struct Customer {
     pub targets: Section<targets::Targets>,
     /// What the next logged decision can refer to.
     pub(crate) log_chain: Section<log_chain::LogChain>,
-    /// What changed in this turn that journeys listen to; never kept.
+    /// Changes in this turn that may trigger journeys. Not stored.
     pub(crate) stirred: ChangedTags,
 }
 
 impl Customer {
-    /// The customer's id.
     pub fn id(&self) -> &str {
         self.id.as_str()
     }
 
-    /// The same as a [`CustomerId`].
     pub fn customer_id(&self) -> &CustomerId {
         &self.id
     }
@@ -148,7 +139,7 @@ impl Customer {
         std::iter::once(self.id.clone()).chain(links.map(|link| link.alias))
     }
 
-    /// Brings everything that time alone moves up to `now`. Doing it twice changes nothing more.
+    /// Advances all time-dependent state to `now`. Idempotent.
     pub fn refresh(&mut self, playbook: &Playbook, now: Timestamp) {
         self.sweep_once_a_day(playbook, now);
         let unheeded = self.consents.unheeded(&playbook.vocabulary);
@@ -176,13 +167,13 @@ impl Customer {
         }
     }
 
-    /// Whether something that the playbook derives of places is kept; told by the tags alone.
+    /// Whether any location-derived tag has state. Looks only at tag numbers.
     pub(crate) fn may_know_places(&self, playbook: &Playbook) -> bool {
         let of_places = |tag: &Tag| matches!(tag.derived, Some(Derived::Dwell { .. }));
         self.derivations.tags().any(|number| playbook.tags.get(&number).is_some_and(of_places))
     }
 
-    /// Without consent to `location` nothing stays of where the customer was.
+    /// Deletes all location data unless `location` is permitted.
     pub(crate) fn forget_places(&mut self, playbook: &Playbook, now: Timestamp) {
         let places = self.derivations.place_tags();
         if places.is_empty() || self.consents.permits_location(&playbook.default_bases, now) {
@@ -194,7 +185,7 @@ impl Customer {
         }
     }
 
-    /// What time alone moves, as far as an event of this kind reads or changes it.
+    /// Refreshes the time-dependent tags that this event type reads or writes.
     pub(crate) fn refresh_for(&mut self, kind: &EventType, playbook: &Playbook, present: &LocalNow) {
         for number in kind.updates.iter().flat_map(Update::tags) {
             let derived = playbook.tags.get(&number).filter(|tag| tag.derived.is_some());
@@ -214,8 +205,7 @@ impl Customer {
         }
     }
 
-    /// Drops what is past: what nothing that reads it would count any more. Once a day is enough, so that most turns
-    /// need not even look.
+    /// Removes expired data. Readers ignore it anyway, so once a day is enough and most turns skip the work.
     fn sweep(&mut self, playbook: &Playbook, now: Timestamp) {
         self.recent.forget_old(now);
         self.refusals.forget_old(now);
@@ -247,14 +237,14 @@ impl Customer {
         }
     }
 
-    /// The tag's value if rules may use it: declared, there, not stale, and on a lawful basis that is in force.
+    /// The tag's value if rules may use it: declared, present, not stale, and with a valid lawful basis.
     pub fn fresh_tag(&self, number: TagNumber, playbook: &Playbook, now: Timestamp) -> Option<&TagValue> {
         let Some(tag) = playbook.tags.get(&number) else { return self.list_tag(number, playbook) };
         let entry = self.tags.get(number)?;
         (!is_stale(tag.age_max_ms, entry.as_of, now) && self.may_use(tag, now)).then_some(&entry.value)
     }
 
-    /// Whether the tag adds up months of which one or more had no event: nobody knows whether nothing was used then, or not told.
+    /// Whether a monthly tag covers a month without events, which may mean either no usage or missing data.
     pub fn lacks_a_month(&self, number: TagNumber, playbook: &Playbook, now: Timestamp) -> bool {
         let derived = playbook.tags.get(&number).and_then(|tag| tag.derived.as_ref());
         derived.is_some_and(|derived| {
@@ -268,7 +258,6 @@ impl Customer {
         &self.billing.orders
     }
 
-    /// Whether the customer owns the product.
     pub fn owns(&self, product: &str) -> bool {
         self.products.contains(product)
     }
@@ -283,7 +272,7 @@ impl Customer {
         named.unwrap_or_else(|| playbook.tenant.zone.clone())
     }
 
-    /// Now and the customer's calendar, which is looked up only where the playbook derives something by it.
+    /// `now` with the customer's calendar, which is looked up only if a derived tag needs it.
     pub(crate) fn present(&self, playbook: &Playbook, now: Timestamp) -> LocalNow {
         if !playbook.goes_by_calendar {
             return LocalNow { now, calendar: Calendar::default() };
@@ -301,7 +290,7 @@ impl Customer {
         Calendar { zone: self.zone(playbook, now), bill_day }
     }
 
-    /// Something that decisions read has changed: what was only shown stands no longer.
+    /// Invalidates top recommendations that were only shown, because a decision input has changed.
     pub(crate) fn changed_for_decisions(&mut self) {
         if !self.standing.is_empty() {
             self.standing.clear();
@@ -319,7 +308,7 @@ impl Customer {
         }
     }
 
-    /// Tells the tag vector what a derived tag is now, or that it is nothing now. Whether its value is another one.
+    /// Updates or removes a derived tag in the tag vector. Returns whether its value changed.
     pub(crate) fn refresh_derived(&mut self, tag: &Tag, present: &LocalNow) -> bool {
         let Some(derived) = &tag.derived else { return false };
         let before = self.tags.get(tag.number);
@@ -342,7 +331,7 @@ impl Customer {
         let changed = before.is_none_or(|entry| entry.value != value);
         if changed || before.is_none_or(|entry| entry.as_of != as_of) {
             match derived {
-                // A ledger's number stays as it is until somebody changes it.
+                // A ledger's value does not depend on time.
                 Derived::Ledger => {
                     self.tags.put(tag.number, value, as_of, &DERIVED_SOURCE);
                     self.tags.set_apart(tag.number);
@@ -373,7 +362,7 @@ pub fn is_stale(age_max_ms: Option<i64>, as_of: Timestamp, now: Timestamp) -> bo
     age_max_ms.is_some_and(|age_max_ms| now.since_ms(as_of) > age_max_ms)
 }
 
-/// How long contacts stay with their customer: the longest window of any cap, or time off limits.
+/// Contact retention: the longest cap window or off-limits period.
 pub(crate) fn contact_kept_ms(playbook: &Playbook) -> i64 {
     let windows = playbook.caps.iter().map(|cap| match cap.window {
         CapWindow::Rolling { length_ms } => kept_for_ms(length_ms),
@@ -383,7 +372,7 @@ pub(crate) fn contact_kept_ms(playbook: &Playbook) -> i64 {
     windows.chain(off_limits).max().unwrap_or(0).max(CONTACT_KEPT_MS_MIN)
 }
 
-/// How long a contact is kept for a window of this length: it may leave late, and clocks may step.
+/// Contact retention for a window of this length, allowing for late sending and clock steps.
 pub(crate) fn kept_for_ms(length_ms: i64) -> i64 {
     length_ms.saturating_add(CONTACT_LIVES_MS + CLOCK_STEP_MS_MAX)
 }

@@ -17,7 +17,7 @@ const ADDRESSES_MAX: usize = 32;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct UsedAddress {
     pub channel: Name,
-    /// In the form in which addresses are compared.
+    /// Normalised for comparison.
     pub address: String,
     /// When the first contact to it was reserved.
     pub since: Timestamp,
@@ -28,7 +28,6 @@ pub struct UsedAddress {
 pub struct UsedAddresses(pub Vec<UsedAddress>);
 
 impl UsedAddresses {
-    /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -39,7 +38,7 @@ impl UsedAddresses {
         Some(&used.address)
     }
 
-    /// Adds an address. Returns those that had to make room, and are no longer known.
+    /// Adds an address. Returns the evicted addresses that no longer occur in the list.
     pub(crate) fn add(&mut self, used: UsedAddress) -> Vec<String> {
         self.0.insert(self.0.partition_point(|one| one.since <= used.since), used);
         let surplus = self.0.len().saturating_sub(ADDRESSES_MAX);
@@ -48,7 +47,7 @@ impl UsedAddresses {
         dropped
     }
 
-    /// Takes in those of a merged customer. The surplus goes with the next new address.
+    /// Adds a merged customer's addresses. Any excess is evicted with the next new address.
     pub(crate) fn absorb(&mut self, other: &UsedAddresses) {
         for used in &other.0 {
             if !self.0.contains(used) {

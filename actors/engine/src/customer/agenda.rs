@@ -1,4 +1,4 @@
-//! When a customer wants its next turn: each section that waits for a time says so itself.
+//! Computes a customer's next timer from the sections that schedule work.
 
 use crate::customer::Customer;
 use crate::customer::journey::Journeys;
@@ -8,7 +8,7 @@ use crate::customer::outbox::drafts::OutboxWithDrafts;
 use crate::customer::section::Section;
 use playbook::base::timestamp::Timestamp;
 
-/// The sections that wait for a time, as they were before a turn. Costs next to nothing until somebody asks.
+/// The sections that schedule work, as of the start of a turn. Decoded lazily.
 pub(crate) struct Agenda {
     outbox: Section<OutboxWithDrafts>,
     journeys: Section<Journeys>,
@@ -43,12 +43,12 @@ impl Customer {
         Agenda { outbox: self.outbox.clone(), journeys: self.journeys.clone(), billing: self.billing.clone() }
     }
 
-    /// When the customer wants its next turn; `None`: not by itself.
+    /// The customer's next timer, if any.
     pub fn next_due(&self) -> Option<Timestamp> {
         earliest(&self.outbox, &self.journeys, &self.billing)
     }
 
-    /// Whether no section that waits for a time was changed: nothing is due at another moment than before.
+    /// Whether no section that schedules work was modified, so that the timer is unchanged.
     pub(crate) fn waits_as_before(&self) -> bool {
         Section::is_untouched(&self.outbox)
             && Section::is_untouched(&self.journeys)

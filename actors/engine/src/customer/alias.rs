@@ -1,6 +1,6 @@
-//! An id that points to a customer, as it is kept.
+//! The stored record of an id that points to a customer.
 //!
-//! Its first byte tells it from a customer's snapshot. Leaves out the customer's own list (`crate::customer::identity`).
+//! Its first byte distinguishes it from a snapshot. For the customer's own list of aliases, see `crate::customer::identity`.
 
 use crate::customer::Customer;
 use crate::customer::snapshot::Snapshot;
@@ -13,27 +13,26 @@ use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 
-/// The first byte of an alias' entry: far from the versions of customers.
+/// The first byte of an alias record, well clear of snapshot versions.
 pub const ALIAS_VERSION: u8 = 0xA1;
 pub(crate) const WHAT: &str = "alias";
 
-/// A pointer to the customer whose id it also is.
+/// A pointer from an additional id to its customer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Alias {
-    /// Whose id it is.
     pub customer: CustomerId,
     pub(crate) line: Option<Name>,
     pub(crate) proof: u64,
     pub(crate) since: Timestamp,
-    /// For one that was a customer of its own: its merge, and its state.
+    /// Set if this id was a customer of its own before a merge.
     pub(crate) merged: Option<Merged>,
 }
 
-/// A customer that was, or is about to be, taken in by another.
+/// A customer that has been, or is being, merged into another.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Merged {
     pub(crate) merge_id: Name,
-    /// The survivor has its state; until then nobody is answered.
+    /// Whether the survivor has absorbed the state. No request is served until then.
     pub(crate) joined: bool,
     pub(crate) kept: ByteBuf,
 }
@@ -58,13 +57,13 @@ impl Alias {
         Snapshot::of_alias(bytes)
     }
 
-    /// One that waits to be taken in is due when it was: the wake brings the merge to its end. Of any other id nothing is due.
+    /// A customer frozen for a merge keeps its timer, which completes the merge when it fires. Other aliases have no timer.
     pub(crate) fn next_due(&self, id: &CustomerId) -> Option<Timestamp> {
         let waits = self.merged.as_ref().filter(|_| self.is_frozen())?;
         Customer::decode(id, &waits.kept).ok()?.next_due()
     }
 
-    /// Whether it is a customer that waits to be taken in.
+    /// Whether this is a customer whose merge is still pending.
     pub fn is_frozen(&self) -> bool {
         self.merged.as_ref().is_some_and(|merged| !merged.joined)
     }

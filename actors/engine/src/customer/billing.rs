@@ -1,9 +1,9 @@
-//! What billing is told of this customer's plans: each entry of the ledger, in the order of the ledger, until billing has heard it.
+//! The queue of ledger entries that the billing system has not acknowledged yet.
 //!
-//! An instruction waits from the turn that makes the entry, in the same save. Only the first one is handed out: a cancellation never
-//! overtakes what it cancels. Each carries a key of its own, the same however often it is sent. None is ever given up, for money
-//! hangs on it: what billing refuses is tried again, at the longest distance, until somebody mends it. Where the playbook names no
-//! billing nothing waits, and billing asks instead. Leaves out how an instruction leaves (the node's gateway).
+//! An instruction is saved atomically with its ledger entry. Only the head of the queue is dispatched, so a cancellation never
+//! overtakes its plan. Each has a stable idempotency key. Because money is involved, none is ever dropped: a rejected instruction
+//! is retried at the maximum backoff until the cause is fixed. If the playbook declares no billing, nothing is queued and billing
+//! polls instead. The node's gateway does the sending.
 
 use crate::customer::Customer;
 use crate::customer::plans::LedgerEntry;
@@ -13,19 +13,18 @@ use playbook::base::timestamp::{HOUR_MS, Timestamp};
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 
-/// Instructions that wait for one customer, some 400 bytes each: 64. With more, no plan is issued or cancelled until billing
-/// has heard some.
+/// Maximum queued instructions per customer, about 400 bytes each. While the queue is full, no plan is issued or cancelled.
 const WAITING_MAX: usize = 64;
-/// Where the playbook names no billing any more, an instruction looks again after this long.
+/// Retry interval while the playbook no longer declares billing.
 pub(crate) const NO_BILLING_RETRY_MS: i64 = HOUR_MS;
 
-/// Instructions that billing has not heard yet.
+/// Instructions that billing has not acknowledged yet.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Billing {
     pub(crate) waiting: Vec<PendingInstruction>,
 }
 
-/// An entry of the ledger, as billing is told.
+/// A ledger entry as sent to billing.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Instruction {
     /// The id under which the ledger holds it.
@@ -33,32 +32,27 @@ pub struct Instruction {
     pub entry: LedgerEntry,
 }
 
-/// An instruction that waits.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PendingInstruction {
-    /// What is to be told.
     pub instruction: Instruction,
-    /// How often it was handed out.
     pub attempts: u32,
-    /// When it wants its next attempt.
+    /// When the next attempt is due.
     pub next_at: Timestamp,
-    /// What was last heard of it.
     pub last_error: Option<Name>,
 }
 
-/// How far billing is behind, as a customer shows it.
+/// One customer's billing backlog.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct BillingState {
-    /// Instructions that it has not heard yet.
+    /// Number of unacknowledged instructions.
     pub waiting: usize,
-    /// How often the first of them was handed out.
+    /// Attempts made for the first of them.
     pub attempts: u32,
-    /// What was last heard of it.
     pub last_error: Option<Name>,
 }
 
 impl Instruction {
-    /// The key under which it is sent, however often and by whomever.
+    /// The idempotency key, stable across retries and senders.
     pub fn key(&self) -> String {
         let text = format!("{}\n{}", self.holder.as_str(), self.entry.id());
         format!("b-{:032x}", xxhash_rust::xxh3::xxh3_128(text.as_bytes()))
@@ -66,27 +60,24 @@ impl Instruction {
 }
 
 impl Billing {
-    /// Whether nothing more fits in.
     pub fn is_full(&self) -> bool {
         self.waiting.len() >= WAITING_MAX
     }
 
-    /// Whether nothing waits.
     pub fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
 
-    /// When the first one wants its next attempt.
+    /// When the head of the queue is due.
     pub fn next_at(&self) -> Option<Timestamp> {
         self.waiting.first().map(|one| one.next_at)
     }
 
-    /// What waits, in the order in which it is told.
+    /// The queue, in sending order.
     pub fn waiting(&self) -> &[PendingInstruction] {
         &self.waiting
     }
 
-    /// How far billing is behind.
     pub fn state(&self) -> BillingState {
         let first = self.waiting.first();
         BillingState {
@@ -96,13 +87,12 @@ impl Billing {
         }
     }
 
-    /// Lets an instruction wait behind all others.
+    /// Enqueues an instruction.
     pub fn wait(&mut self, instruction: Instruction, now: Timestamp) {
         self.waiting.push(PendingInstruction { instruction, attempts: 0, next_at: now, last_error: None });
     }
 
-    /// Takes in what waits in another's, behind what waits here; the other leaves it to this one. A merge loses none, so here
-    /// may be more than fits in.
+    /// Appends a merged customer's queue. Nothing is dropped, so the limit may be exceeded.
     pub fn absorb(&mut self, other: &Billing) {
         for one in &other.waiting {
             if !self.waiting.iter().any(|known| known.instruction == one.instruction) {
@@ -111,7 +101,7 @@ impl Billing {
         }
     }
 
-    /// Lets everything go that waits: somebody else tells it.
+    /// Clears the queue after an unmerge: the survivor sends it.
     pub fn leave_to_other(&mut self) {
         self.waiting.clear();
     }
@@ -122,7 +112,7 @@ impl Billing {
 }
 
 impl Customer {
-    /// Whether a new entry of the ledger could not be told to billing: too many wait already.
+    /// Whether the billing queue is too full for another ledger entry.
     pub(crate) fn is_billing_behind(&self, playbook: &Playbook) -> bool {
         playbook.billing.is_some() && self.billing.is_full()
     }

@@ -1,7 +1,6 @@
-//! Consent: what a customer said to each purpose and channel, with proof.
+//! A customer's consent records by purpose and channel, with proof.
 //!
-//! Fails closed: what was not asked is not allowed, except for service and regulatory messages, which need no consent, and for
-//! purposes with a default basis.
+//! Fails closed: without a grant nothing is allowed, except service and regulatory messages and purposes with a default basis.
 
 use playbook::Vocabulary;
 use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState};
@@ -13,13 +12,13 @@ use playbook::lawful::needs_consent;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 
-/// Consent to be known as a person: denied, only the moment itself is used to decide.
+/// The purpose for profiling. Without it, decisions use only the request context.
 pub const PROFILING: &str = "profiling";
 
-/// Consent to be seen in places.
+/// The purpose for location tracking.
 pub const LOCATION: &str = "location";
 
-/// Records kept for one customer at most: proof of several hundred changes of mind is a loop somewhere.
+/// Maximum records per customer. Hundreds of changes indicate a loop in a client.
 pub const RECORDS_MAX: usize = 512;
 
 /// Every consent ever recorded, in the order of `at`. Nothing is ever removed.
@@ -45,7 +44,7 @@ impl Consents {
         self.permits(PROFILING, channel, bases, now)
     }
 
-    /// Whether it may be noted where the customer is.
+    /// Whether the customer's location may be recorded.
     pub fn permits_location(&self, bases: &DefaultBases, now: Timestamp) -> bool {
         self.permits(LOCATION, ANY_CHANNEL, bases, now)
     }
@@ -60,7 +59,7 @@ impl Consents {
         &self.records
     }
 
-    /// The record in force for each purpose and channel named so far, as recorded.
+    /// The current record of each purpose and channel, as recorded.
     pub fn current(&self) -> Vec<ConsentRecord> {
         let mut current: Vec<ConsentRecord> = Vec::new();
         for record in &self.records {
@@ -74,20 +73,19 @@ impl Consents {
         current
     }
 
-    /// Whether a record adds something: one that is there already does not.
+    /// Whether the record is not a duplicate.
     pub fn is_news(&self, record: &ConsentRecord) -> bool {
         !self.records.contains(record)
     }
 
-    /// Adds a record at its place in time. The latest `at` counts, not the latest arrival; of several with the same `at`
-    /// the one that permits least, so that the order of arrival plays no part.
+    /// Inserts a record in time order. The latest `at` wins, and on a tie the most restrictive, so arrival order is irrelevant.
     pub fn add(&mut self, record: ConsentRecord) {
         let place = self.records.partition_point(|other| weight(other) <= weight(&record));
         self.records.insert(place, record);
     }
 
-    /// The oldest no that stands against a yes without a time, and that the yes would undo if it counted from now on: a withdrawal, or
-    /// what another source was told. Who repeats what was once granted has not asked the customer again.
+    /// The oldest opt-out that an undated grant would wrongly override if it were dated now: a withdrawal, or a denial from
+    /// another source. Resending an old grant is not fresh consent.
     pub fn standing_against(&self, undated: &ConsentRecord) -> Option<&ConsentRecord> {
         let may_undo = |no: &ConsentRecord| no.state == ConsentState::Denied && no.source == undated.source;
         let is_no = |one: &&ConsentRecord| {
@@ -112,8 +110,8 @@ impl Consents {
         self.records.iter().filter(is_no).filter(meets).find(|no| !is_undone(no))
     }
 
-    /// What STOP took by this channel and nobody has decided on since: the grant of each purpose as it was. Where a default basis
-    /// applied, the STOP itself stands for it.
+    /// The grants, one per purpose, that STOP revoked on this channel and that have not been superseded since. Where a default
+    /// basis applied, the STOP record takes the grant's place.
     pub fn taken_by_stop(&self, channel: &str, bases: &DefaultBases, now: Timestamp) -> Vec<&ConsentRecord> {
         let stops = self.records.iter().filter(|one| is_stop(one) && is_same_word(&one.channel, channel));
         let mut taken: Vec<&ConsentRecord> = Vec::new();
@@ -146,13 +144,13 @@ impl Consents {
             .max()
     }
 
-    /// What a no means that was noted for a channel that the playbook does not have, and is not noted yet.
+    /// The missing records implied by opt-outs on channels that the playbook does not declare.
     pub fn unheeded(&self, words: &Vocabulary) -> Vec<ConsentRecord> {
         let named = self.records.iter().filter(|record| !words.purposes.lacks(&record.purpose));
         named.flat_map(|record| words.meanings(record, &[])).filter(|meant| self.is_news(meant)).collect()
     }
 
-    /// Adds those that add something, and returns the grants among them.
+    /// Adds the new records and returns the grants among them.
     pub fn absorb<'a>(&mut self, records: impl Iterator<Item = &'a ConsentRecord>) -> Vec<ConsentRecord> {
         let news: Vec<&ConsentRecord> = records.filter(|record| self.is_news(record)).collect();
         for record in &news {
@@ -161,7 +159,7 @@ impl Consents {
         news.into_iter().filter(|record| record.state == ConsentState::Granted).cloned().collect()
     }
 
-    /// Takes grants that somebody else gave out of force.
+    /// Deactivates grants that another person gave.
     pub fn give_back(&mut self, grants: &[ConsentRecord]) {
         self.records.retain(|record| !grants.contains(record));
         for grant in grants {
@@ -173,12 +171,12 @@ impl Consents {
         self.given_back.drain(..surplus);
     }
 
-    /// Grants that are in force no more because it was not this customer who gave them.
+    /// Grants that were deactivated because another person gave them.
     pub fn given_back(&self) -> &[ConsentRecord] {
         &self.given_back
     }
 
-    /// A denial counts at once, even when the clock of whoever recorded it runs ahead.
+    /// A denial applies immediately, even if the sender's clock runs ahead.
     fn granted(&self, purpose: &str, channel: &str, now: Timestamp) -> bool {
         self.about(purpose, channel)
             .filter(|record| record.at <= now || record.state != ConsentState::Granted)
@@ -200,12 +198,12 @@ fn objects(record: &ConsentRecord, now: Timestamp) -> bool {
         || record.state == ConsentState::Granted && record.expires_at.is_some_and(|end| end <= now)
 }
 
-/// Whether what is said of one channel is said of the other, too.
+/// Whether a record for `said_of` applies to `channel`.
 fn covers(said_of: &str, channel: &str) -> bool {
     is_same_word(said_of, channel) || is_same_word(said_of, ANY_CHANNEL)
 }
 
-/// How the source of a consent begins that the customer wrote by text; the id of the text follows.
+/// Source prefix of consents from a text reply. The text's id follows.
 pub const REPLY_SOURCE: &str = "reply ";
 
 fn is_stop(record: &ConsentRecord) -> bool {
@@ -213,7 +211,7 @@ fn is_stop(record: &ConsentRecord) -> bool {
     record.state == ConsentState::Withdrawn && is_reply
 }
 
-/// Orders records by time, and those of one moment by how little they permit: a yes that ends sooner permits less.
+/// Sort key: time, then restrictiveness. A grant that expires sooner is more restrictive.
 fn weight(record: &ConsentRecord) -> (Timestamp, u8, Reverse<Timestamp>) {
     let no = match record.state {
         ConsentState::Granted => 0,

@@ -1,7 +1,7 @@
-//! Contacts: what was offered to a customer by us, and what became of it.
+//! Contacts: the messages to a customer and their delivery state.
 //!
-//! A contact takes its slot in the turn that decides. Receipts may come in any order and more than once: the state
-//! follows from the set of what was heard. Leaves out how caps count them (`crate::decision::contact_policy`).
+//! A contact reserves its cap slot in the turn that decides. Receipts may be reordered or duplicated, so the state is a function
+//! of the set of receipts. For frequency caps, see `crate::decision::contact_policy`.
 
 mod answers;
 mod history;
@@ -28,20 +28,13 @@ pub struct Contact {
     pub id: String,
     /// The decision that reserved it.
     pub decision_id: String,
-    /// What was offered.
     pub offer: Name,
-    /// The offer's family.
     pub family: Name,
-    /// The offer's group.
     pub group: Name,
-    /// The offer's owner.
     pub owner: Name,
-    /// The offer's kind.
     pub kind: Name,
-    /// By which channel.
     pub channel: Name,
     pub purpose: Name,
-    /// Who began.
     pub direction: Direction,
     /// When the slot was taken.
     pub reserved_at: Timestamp,
@@ -52,21 +45,21 @@ pub struct Contact {
     /// Caps that read tags and matched when the slot was taken.
     pub matched_caps: Vec<Name>,
     heard: ReceivedReceipts,
-    /// The line it goes to; `None`: whichever.
+    /// The target line; `None`: any.
     #[serde(default)]
     pub line: Option<Name>,
-    /// Who carries the channel's messages, as it was then; `None`: the channel itself.
+    /// The channel's provider at reservation time; `None`: the channel itself.
     #[serde(default)]
     pub provider: Option<Name>,
-    /// Units of totals that it took.
+    /// Units reserved from global caps.
     #[serde(default)]
     pub units: Vec<Unit>,
-    /// How long it can be answered, as the playbook said; `None`: it said nothing.
+    /// The response window, if the playbook set one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answer_within_ms: Option<i64>,
 }
 
-/// The set of what was heard of a contact.
+/// Bit set of a contact's receipts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 struct ReceivedReceipts(u16);
@@ -109,7 +102,7 @@ impl ReceivedReceipts {
     }
 }
 
-/// How far a contact has come: all that caps ask beside what it is about.
+/// A contact's times and receipts: all that caps need besides its subject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ContactProgress {
     /// When the slot was taken.
@@ -122,19 +115,18 @@ pub struct ContactProgress {
 }
 
 impl ContactProgress {
-    /// Whether its slot is taken: until a receipt gives it back. A contact of which nothing is ever heard keeps its
-    /// slot, so that a gateway without receipts can't lead to one message too many.
+    /// Whether it occupies a cap slot. Only a receipt releases the slot, so a gateway without receipts cannot cause a cap to be
+    /// exceeded.
     pub fn holds_slot(self) -> bool {
         !self.heard.gave_slot_back()
     }
 
-    /// Whether the customer said yes to it.
     pub fn accepted(self) -> bool {
         self.heard.has(ResponseKind::Accepted)
     }
 
-    /// The stretch of time in which it was, or may yet be, sent: first and last moment. Only a receipt of the sending
-    /// itself says when it was; any other says that it was sent by then.
+    /// The earliest and latest possible send time, inclusive. Only a `Sent` receipt gives the exact time; others give an upper
+    /// bound.
     pub fn span(self) -> (Timestamp, Timestamp) {
         let last = self.expires_at.plus_ms(-1).max(self.reserved_at);
         match self.sent_at {
@@ -145,40 +137,36 @@ impl ContactProgress {
     }
 }
 
-/// What a receipt told.
+/// The effect of recording a receipt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReceiptEffect {
     /// The first of its kind.
     First,
-    /// Heard before, and now with an earlier time of sending.
+    /// A duplicate that moves the send time earlier.
     EarlierThanKnown,
-    /// Nothing new.
+    /// A duplicate without effect.
     HeardBefore,
 }
 
-/// What a contact is made of when its slot is taken.
+/// The parameters of a new contact.
 #[derive(Clone, Debug)]
 pub struct Reservation {
     /// Unique within the customer.
     pub id: String,
     /// The decision that takes the slot.
     pub decision_id: String,
-    /// Where it goes.
     pub channel: Name,
     pub line: Option<Name>,
-    /// Who carries the channel's messages.
     pub provider: Option<Name>,
-    /// Who began.
     pub direction: Direction,
-    /// Now.
     pub at: Timestamp,
     /// It must not be sent at or after this.
     pub expires_at: Timestamp,
     /// Caps that read tags and match.
     pub matched_caps: Vec<Name>,
-    /// Units of totals that it takes.
+    /// Units reserved from global caps.
     pub units: Vec<Unit>,
-    /// How long it can be answered, where the playbook says so.
+    /// The response window, if the playbook sets one.
     pub answer_within_ms: Option<i64>,
 }
 
@@ -187,11 +175,8 @@ pub struct Reservation {
 pub struct ContactSubject {
     /// The offer's id; the name of the journey or campaign where there is none.
     pub offer: Name,
-    /// The offer's family.
     pub family: Name,
-    /// The offer's group.
     pub group: Name,
-    /// Whose it is.
     pub owner: Name,
     /// The offer's kind, [`MESSAGE`] or [`EXTERNAL`].
     pub kind: Name,
@@ -242,7 +227,7 @@ impl Contact {
         self.provider.as_ref().unwrap_or(&self.channel)
     }
 
-    /// Hears what became of it. Nothing was sent before it was reserved, whatever clock says so.
+    /// Records a receipt or response. Times before the reservation are clamped to it.
     pub fn record(&mut self, kind: ResponseKind, at: Timestamp) -> ReceiptEffect {
         let at = at.max(self.reserved_at);
         let first = self.heard.add(kind);
@@ -257,7 +242,7 @@ impl Contact {
         }
     }
 
-    /// Adds what another copy of the same contact heard.
+    /// Merges the receipts of another copy of this contact.
     fn absorb(&mut self, other: &Contact) {
         self.heard.0 |= other.heard.0;
         self.sent_at = match (self.sent_at, other.sent_at) {
@@ -266,13 +251,12 @@ impl Contact {
         };
     }
 
-    /// The units of totals that it holds: in windows that it was, or may yet be, sent in.
+    /// The global cap units that it holds: those whose window overlaps its possible send time.
     pub fn units_held(&self) -> impl Iterator<Item = &Unit> {
         let span = self.span();
         self.units.iter().filter(move |unit| self.holds_slot() && unit.reached_by(span))
     }
 
-    /// How far it has come.
     pub fn progress(&self) -> ContactProgress {
         let Contact { reserved_at, expires_at, sent_at, heard, .. } = *self;
         ContactProgress { reserved_at, expires_at, sent_at, heard }
@@ -283,7 +267,6 @@ impl Contact {
         self.progress().holds_slot()
     }
 
-    /// Whether this was heard of it.
     pub fn has_heard(&self, kind: ResponseKind) -> bool {
         self.heard.has(kind)
     }
@@ -318,15 +301,14 @@ impl Contact {
         }
     }
 
-    /// What it is as evidence of its offer: shown once it was sent, unless it never arrived. Where the playbook gives the
-    /// offer a time to be answered, silence says nothing before that is over.
+    /// Its contribution to the outcome counts. It is an impression once sent, unless it never arrived. If the offer has a
+    /// response window, an unanswered contact counts only after the window closes.
     pub fn outcomes(&self) -> Outcomes {
         let one = |kind| i64::from(self.heard.has(kind));
         let shown = self.sent_at.is_some() && self.holds_slot() && self.silent_at().is_none();
         Outcomes::new(i64::from(shown), one(ResponseKind::Clicked), one(ResponseKind::Accepted))
     }
 
-    /// The contact for a person to read.
     pub fn view(&self, now: Timestamp) -> ContactView {
         ContactView {
             contact_id: self.id.clone(),
@@ -362,19 +344,19 @@ fn proves_sent(kind: ResponseKind) -> bool {
     matches!(kind, Sent | Delivered | Seen | Clicked | Accepted | Rejected | Ignored)
 }
 
-/// One unit of a total in one of its windows.
+/// One unit of a global cap in one window.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Unit {
     /// The cap's id.
     pub cap: Name,
-    /// First moment of the window; `None`: the total has one window, which is its whole life.
+    /// Start of the window; `None`: a lifetime cap.
     pub from: Option<Timestamp>,
-    /// First moment after it; `None`: never.
+    /// End of the window, exclusive; `None`: never.
     pub to: Option<Timestamp>,
 }
 
 impl Unit {
-    /// Names the total and its window: no two windows share a name.
+    /// A name unique to the cap and window.
     pub fn name(&self) -> Name {
         match (self.from, self.to) {
             (Some(from), Some(to)) => format!("{}@{}-{}", self.cap, from.ms(), to.ms()).into(),
@@ -382,7 +364,7 @@ impl Unit {
         }
     }
 
-    /// Whether it is of a cap that a few customers share, whose id is followed by the hash of what they share.
+    /// Whether it belongs to a shared cap, whose id ends in the hash of the shared key.
     pub fn is_shared(&self) -> bool {
         self.cap.rsplit_once('/').is_some_and(|(_, hash)| hash.len() == 32)
     }
@@ -398,7 +380,6 @@ impl Unit {
 pub struct ContactView {
     pub contact_id: String,
     pub offer: Name,
-    /// By which channel.
     pub channel: Name,
     pub purpose: Name,
     /// To which line; `None`: whichever.
@@ -411,19 +392,18 @@ pub struct ContactView {
     /// What the customer answered: accepted, accepted_late, rejected or ignored; `None`: nothing yet.
     #[serde(default, deserialize_with = "playbook::base::word::known_if_any")]
     pub answer: Option<Word>,
-    /// The offer's title in the playbook in force; `None`: it has no such offer, or nobody has looked.
+    /// The offer's title in the active playbook; `None`: no such offer, or not looked up.
     #[serde(default)]
     pub title: Option<Name>,
     /// The journey whose own message it is.
     #[serde(default)]
     pub journey: Option<Name>,
-    /// What a journey's message said; `None`: its offer's decision tells, or nobody knows any more.
+    /// The text of a journey's message; `None`: it is in the offer's decision, or no longer known.
     #[serde(default)]
     pub text: Option<Name>,
     /// By when it had been sent, as far as is known.
     #[serde(default)]
     pub sent_at: Option<Timestamp>,
-    /// Who began; `None`: a node of an earlier release does not tell.
     #[serde(default)]
     pub direction: Option<Direction>,
     /// The decision that reserved it; empty for a journey's message.

@@ -1,6 +1,6 @@
-//! What was heard before: the ids of recent events, responses and requests.
+//! Deduplication of recent events, responses and requests by id.
 //!
-//! I9: the same id has one effect, for 48 hours or while so many newer ones have not come.
+//! I9: an id takes effect once, for 48 hours or until newer ids evict it.
 
 use crate::customer::packed::{SectionReader, put_unsigned};
 use crate::customer::section::{Section, SectionBytes, SectionFormat};
@@ -13,10 +13,10 @@ use smallvec::SmallVec;
 use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Hashes that one call leaves among those of responses at most: its id, what came under it, and what it answers.
+/// Maximum hashes that one call adds to the response ring: its id, its contents and what it answers.
 const HASHES_PER_CALL: usize = 3;
 
-/// Recent ids as 64-bit hashes, oldest first: two of 4,096 ids share one once in 10^12 customers.
+/// Recent ids as 64-bit hashes, oldest first. With 4,096 ids, one customer in 10^12 has a collision.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct RecentIds {
     events: RecentHashes,
@@ -27,19 +27,19 @@ pub struct RecentIds {
 /// A request, the decision that answered it, and when.
 type AnsweredRequest = (u64, String, Timestamp);
 
-/// Hashes in the order in which they were heard, eight bytes each, so that a look-up runs over bytes as they are stored.
+/// Eight-byte hashes in arrival order, so that a lookup scans the stored bytes directly.
 #[derive(Clone, Debug, Default)]
 struct RecentHashes {
-    /// (hour since 1970, how many were heard in it), in the order of their first use.
+    /// (hour since 1970, number of hashes), in order of first use.
     hours: SmallVec<[(i64, usize); 2]>,
-    /// The older hashes, where they lie in the snapshot: a turn does not copy up to 32 KB to add one.
+    /// Older hashes, borrowed from the snapshot so that adding one does not copy up to 32 KB.
     stored: Option<SectionBytes>,
     added: SmallVec<[HashBytes; 4]>,
 }
 
 type HashBytes = [u8; 8];
 
-/// Equal when the same was heard, wherever it lies.
+/// Ignores the split between stored and added hashes.
 impl PartialEq for RecentHashes {
     fn eq(&self, other: &Self) -> bool {
         self.hours == other.hours && self.hashes().eq(other.hashes())
@@ -57,7 +57,6 @@ impl Serialize for RecentHashes {
     }
 }
 
-/// Of hashes with their hours, in their order.
 impl FromIterator<(i64, HashBytes)> for RecentHashes {
     fn from_iter<I: IntoIterator<Item = (i64, HashBytes)>>(heard: I) -> Self {
         let mut ring = RecentHashes::default();
@@ -77,7 +76,7 @@ impl RecentHashes {
 
     fn knows(&self, hash: u64) -> bool {
         let bytes = hash.to_le_bytes();
-        // Most ids are new: without a way out, many are compared at once.
+        // Most ids are new, and a loop without early exit vectorises.
         self.hashes().fold(false, |is_known, known| is_known | (known == bytes))
     }
 
@@ -96,7 +95,7 @@ impl RecentHashes {
         self.added.push(hash);
     }
 
-    /// Takes another's hashes in. All are kept until their hours go, even if there are more than the bound for a while.
+    /// Merges another ring. The hashes are kept until they expire, even if that exceeds the limit for a while.
     fn absorb(&mut self, other: &RecentHashes) {
         let known: BTreeSet<HashBytes> = self.hashes().collect();
         let mut all: Vec<_> =
@@ -105,13 +104,13 @@ impl RecentHashes {
         *self = all.into_iter().collect();
     }
 
-    /// Each hash with the hour in which it was heard.
+    /// Each hash with its hour of arrival.
     fn by_hour(&self) -> impl Iterator<Item = (i64, HashBytes)> {
         let hours = self.hours.iter().flat_map(|(hour, count)| std::iter::repeat_n(*hour, *count));
         hours.zip(self.hashes())
     }
 
-    /// An hour goes when its last moment is 48 hours ago.
+    /// Drops the hours that ended more than 48 hours ago.
     fn forget_old(&mut self, now: Timestamp) {
         let is_old = |hour: i64| {
             now.ms().saturating_sub(hour.saturating_add(1).saturating_mul(HOUR_MS)) > EVENT_ID_KEPT_MS
@@ -204,7 +203,6 @@ impl From<RecentIdsOfVersion1> for RecentIds {
     }
 }
 
-/// An id heard, as remembered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IdHash(u64);
 
@@ -219,7 +217,7 @@ impl IdHash {
         IdHash::of(&["response", id])
     }
 
-    /// The identity of a response without an id of its own: the same word about the same offer of the same decision.
+    /// The identity of a response without an id: its decision, offer and kind.
     pub fn nameless_response(decision_id: &str, offer: &str, word: &str) -> Self {
         IdHash::of(&["nameless", decision_id, offer, word])
     }
@@ -233,16 +231,16 @@ impl IdHash {
         IdHash(hash_of(parts))
     }
 
-    /// Stands among the hashes of responses: the first half says under which id something came, the second half what.
+    /// An entry for the response ring: the high half identifies the id, the low half the contents.
     fn with(self, contents: CallContents) -> u64 {
         hash_of(&["contents", &self.0.to_string()]) & CONTENTS_OF | u64::from(contents.0)
     }
 }
 
-/// The bits of a hash that say whose contents it stands for.
+/// Mask of the half that identifies the id.
 const CONTENTS_OF: u64 = !(u32::MAX as u64);
 
-/// Each part with its length, so that no two lists of parts read the same.
+/// Parts are length-prefixed, so that the encoding is unambiguous.
 fn hash_of(parts: &[&str]) -> u64 {
     let mut bytes = SmallVec::<[u8; 256]>::new();
     for part in parts {
@@ -252,49 +250,43 @@ fn hash_of(parts: &[&str]) -> u64 {
     xxh3_64(&bytes)
 }
 
-/// What came under an id, as far as it is remembered: 32 bits tell a repeat from another call under the same id.
+/// A 32-bit fingerprint of a call, which distinguishes a retry from a reuse of its id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CallContents(u32);
 
 impl CallContents {
-    /// Of these parts, in this order.
     pub fn of(parts: &[&str]) -> Self {
         CallContents(hash_of(parts) as u32)
     }
 }
 
-/// What came under an id before.
+/// How a call's contents compare with the earlier use of its id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UsedFor {
     Same,
-    /// Something else.
     Other,
-    /// Nobody noted it: the id was heard by version 0.1.0.
+    /// Version 0.1.0 recorded the id without a fingerprint.
     Unknown,
 }
 
 impl RecentIds {
-    /// Whether the event was heard before.
     pub fn knows_event(&self, id: IdHash) -> bool {
         self.events.knows(id.0)
     }
 
-    /// Remembers an event heard now.
     pub fn record_event(&mut self, id: IdHash, now: Timestamp) {
         self.events.record(id.0, now, EVENT_IDS_MAX);
     }
 
-    /// Whether the response was heard before.
     pub fn knows_response(&self, id: IdHash) -> bool {
         self.responses.knows(id.0)
     }
 
-    /// Remembers a response heard now.
     pub fn record_response(&mut self, id: IdHash, now: Timestamp) {
         self.responses.record(id.0, now, HASHES_PER_CALL * CALL_IDS_MAX);
     }
 
-    /// What came under an id that was heard before, of a response or a request.
+    /// Compares `contents` with those recorded for a known response or request id.
     pub fn used_for(&self, id: IdHash, contents: CallContents) -> UsedFor {
         let asked = id.with(contents);
         let is_of_id = |hash: u64| (hash ^ asked) & CONTENTS_OF == 0;
@@ -307,7 +299,6 @@ impl RecentIds {
         }
     }
 
-    /// Remembers what comes under an id now.
     pub fn record_contents(&mut self, id: IdHash, contents: CallContents, now: Timestamp) {
         self.responses.record(id.with(contents), now, HASHES_PER_CALL * CALL_IDS_MAX);
     }
@@ -325,7 +316,7 @@ impl RecentIds {
         }
     }
 
-    /// Also knows all that another heard. Of one request that both answered, the own answer counts.
+    /// Merges another customer's ids. If both answered a request, this customer's answer wins.
     pub fn absorb(&mut self, other: &RecentIds) {
         self.events.absorb(&other.events);
         self.responses.absorb(&other.responses);
@@ -337,7 +328,7 @@ impl RecentIds {
         self.answered.shared_sort_by_key(|(_, _, at)| *at);
     }
 
-    /// Drops ids that were heard long ago.
+    /// Drops expired ids.
     pub fn forget_old(&mut self, now: Timestamp) {
         self.events.forget_old(now);
         self.responses.forget_old(now);
@@ -352,7 +343,7 @@ impl RecentIds {
 mod tests {
     use super::*;
 
-    /// Stored rings hold hashes that were taken piece by piece.
+    /// Stored hashes were computed incrementally.
     #[test]
     fn an_id_of_any_length_has_the_hash_that_is_stored() {
         for length in 0..600_usize {

@@ -1,11 +1,9 @@
-//! Tags that are made of more than their last change: windows, fading sums, months, thresholds, distinct counts.
+//! Tags aggregated from events: sliding windows, decaying sums, monthly sums, thresholds and distinct counts.
 //!
-//! What is kept of each is bounded and does not grow with the customer's history. Events may come late: one that comes
-//! within [`LATE_MAX_MS`](playbook::base::limits::LATE_MAX_MS) of its time leaves the same state as if it had come in time, as far
-//! as its update reads nothing but the event itself.
+//! The state of each is bounded. An event that arrives within [`LATE_MAX_MS`](playbook::base::limits::LATE_MAX_MS) of its time
+//! gives the same state as one that arrived in order, provided that its update reads only the event.
 //!
-//! Reading order: what a removal leaves behind ([`marks`]), one file for each way to derive a tag, and below how the
-//! playbook's word for it finds the right one; last, what two customers' are together (`union`).
+//! Each aggregation has a submodule, and this file dispatches to them. For tombstones, see [`marks`]; for merging, see `union`.
 
 mod marks;
 mod by_tag;
@@ -40,11 +38,11 @@ use std::collections::BTreeMap;
 use window::{FadingSum, Mean, SlidingWindow, WindowEnd};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// What derived tags are derived of.
+/// The aggregation state of all derived tags.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Derivations {
     parts: ByTag<DerivationState>,
-    /// What removals left behind.
+    /// Tombstones.
     pub marks: Section<Marks>,
 }
 
@@ -56,16 +54,16 @@ pub struct LocalNow {
     pub calendar: Calendar,
 }
 
-/// What an event, or somebody outside, says of a derived tag.
+/// An input to a derived tag, from an event or a direct write.
 #[derive(Clone, Debug, PartialEq)]
 pub enum TagInput {
-    /// A number of a window, a fading sum or a month.
+    /// An amount for a window, a decaying sum or a month.
     Amount(f64),
-    /// One of the things told apart, as a hash.
+    /// The hash of a value, for a distinct count.
     Thing(u64),
     /// An amount towards thresholds.
     Towards(f64, LevelMeasure),
-    /// One of two events that are to be near each other, with the hash of what they must have in common.
+    /// One side of an interval join, with the hash of the join key.
     Near(NearSide, u64),
     /// A change of a number that is replayed.
     Entry(LedgerStep),
@@ -80,14 +78,13 @@ pub enum DerivedValue {
     /// A stay in a fence.
     Stay {
         fence: Name,
-        /// Since when.
         since: Timestamp,
         /// How long it has lasted, milliseconds.
         lasted_ms: i64,
     },
 }
 
-/// What one derived tag is derived of.
+/// The aggregation state of one tag.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 enum DerivationState {
     #[serde(rename = "s")]
@@ -113,8 +110,8 @@ enum DerivationState {
 }
 
 impl Derivations {
-    /// Hears something said of the tag. Whether it counted: what is older than the tag's removal does not. `known` is the
-    /// tag's value so far, for a ledger to begin with.
+    /// Records an input and returns whether it counted; one older than the tag's removal does not. `known` is the tag's current
+    /// value, which seeds a ledger.
     pub fn record(
         &mut self,
         tag: TagNumber,
@@ -135,7 +132,7 @@ impl Derivations {
         part.record(derived, said, at, present)
     }
 
-    /// Begins the tag anew: at `at` it was `amount`, and nothing older counts.
+    /// Resets the tag to `amount` as of `at`. Older inputs no longer count.
     pub fn restart(
         &mut self,
         tag: TagNumber,
@@ -154,7 +151,7 @@ impl Derivations {
         }
     }
 
-    /// Nothing before `at` counts for the tag any more; windows forget whole buckets, months whole months.
+    /// Discards inputs before `at`, in whole buckets or months.
     pub fn begin(&mut self, tag: TagNumber, derived: &Derived, at: Timestamp, present: &LocalNow) -> bool {
         let newest = self.parts.get(tag).and_then(DerivationState::newest);
         if newest.is_some_and(|newest| newest <= at) {
@@ -213,12 +210,12 @@ impl Derivations {
         self.parts.get(tag)?.newest()
     }
 
-    /// Whether the tag moves with time.
+    /// Whether the tag is time-dependent.
     pub fn moves(&self, tag: TagNumber) -> bool {
         self.parts.get(tag).is_some_and(|part| !matches!(part, DerivationState::Ledger(_)))
     }
 
-    /// The tags that move with time.
+    /// The time-dependent tags.
     pub fn moving_tags(&self) -> Vec<TagNumber> {
         self.parts
             .iter()
@@ -227,17 +224,17 @@ impl Derivations {
             .collect()
     }
 
-    /// The tags that something is kept of.
+    /// The tags that have state.
     pub fn tags(&self) -> impl Iterator<Item = TagNumber> {
         self.parts.tags()
     }
 
-    /// Whether both keep the same of the tag.
+    /// Whether both have the same state for the tag.
     pub fn alike(&self, other: &Derivations, tag: TagNumber) -> bool {
         self.parts.get(tag) == other.parts.get(tag)
     }
 
-    /// Keeps of the tag what the other does, nothing included.
+    /// Copies the tag's state, or its absence, from `other`.
     pub fn take_tag(&mut self, other: &Derivations, tag: TagNumber) {
         match other.parts.get(tag) {
             Some(part) => self.parts.insert(tag, part.clone()),
@@ -245,8 +242,7 @@ impl Derivations {
         };
     }
 
-    /// Drops what has left its window, and what the playbook derives in another way by now. A tag that is not declared
-    /// at present keeps what it has.
+    /// Drops expired state, and state whose tag is now derived differently. Undeclared tags keep theirs.
     pub fn forget_old<'a>(
         &mut self,
         declared: impl Fn(TagNumber) -> Option<Option<&'a Derived>>,
@@ -263,7 +259,7 @@ impl Derivations {
     }
 }
 
-/// The hash by which a thing is told from others; numbers that are equal are one thing.
+/// Hashes a value for comparison. Numerically equal values have the same hash.
 pub fn thing_hash(thing: Scalar<'_>) -> u64 {
     let number = |number: f64| xxh3_64(&[b"n".as_slice(), &(number + 0.0).to_bits().to_le_bytes()].concat());
     match thing {
@@ -453,7 +449,7 @@ impl DerivationState {
                 part.keep_from(present.calendar.period(*per, at));
             }
             (DerivationState::Near(part), _) => part.begin(at),
-            // What has faded can't be told apart any more, and a ledger hears of removals as entries.
+            // A decaying sum cannot be split by time, and a ledger records removals as entries.
             _ => {}
         }
     }
@@ -478,7 +474,7 @@ impl SectionFormat for Derivations {
     }
 }
 
-/// A part of which nothing is kept. Never made by a turn; stands for the bytes of nothing.
+/// The value of an empty section. Turns never create it.
 impl Default for DerivationState {
     fn default() -> Self {
         DerivationState::Ledger(Ledger::new(None))

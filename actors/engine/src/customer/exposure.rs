@@ -1,9 +1,7 @@
-//! Which top recommendations a customer was shown when it came to us, so that each counts once as evidence, whatever is said of
-//! it how often.
+//! Inbound impressions of top recommendations, kept so that each counts once for [`learning`], even if responses repeat.
 //!
-//! Number ones alone are evidence: what stands further down is seen nobody knows how often. Contacts we began are
-//! evidence of their own ([`Contact::outcomes`](super::contact_history::Contact::outcomes)). Leaves out what the counts
-//! are for ([`learning`]).
+//! Only the first position counts, because it is unknown how often lower ones are seen. For outbound contacts, see
+//! [`Contact::outcomes`](super::contact_history::Contact::outcomes).
 
 use learning::Outcomes;
 use playbook::base::limits::{DECISION_STANDS_MS, EXPOSURE_KEPT_MS, EXPOSURES_MAX};
@@ -14,7 +12,7 @@ use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Number ones shown, oldest first; at most one for an offer in a channel.
+/// Impressions, oldest first; at most one per offer and channel.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Exposures(Vec<Exposure>);
 
@@ -31,14 +29,14 @@ struct Exposure {
 }
 
 impl Exposure {
-    /// A page that is loaded ten times a day shows its top recommendation once.
+    /// A page that is loaded ten times a day counts as one impression.
     fn is_same_impression(&self, now: Timestamp) -> bool {
         !self.accepted && now.since_ms(self.since) < DECISION_STANDS_MS
     }
 }
 
 impl Exposures {
-    /// Notes that a decision showed an offer first. What that adds to the counts.
+    /// Records an impression. Returns the increment of the outcome counts.
     pub fn show(&mut self, offer: &Name, channel: &Name, decision_id: &str, now: Timestamp) -> Outcomes {
         let decision = xxh3_64(decision_id.as_bytes());
         let known = self.0.iter().position(|one| one.offer == *offer && one.channel == *channel);
@@ -57,8 +55,8 @@ impl Exposures {
         Outcomes::new(1, 0, 0)
     }
 
-    /// Hears what became of an offer that a decision showed. What that adds to the counts, and in which channel; `None`
-    /// when it was not shown first, or nothing is news.
+    /// Records a response. Returns the channel and the increment of the outcome counts; `None` if the offer was not shown first
+    /// or nothing changes.
     pub fn record(&mut self, offer: &str, decision_id: &str, kind: ResponseKind) -> Option<(Name, Outcomes)> {
         let shown = self.meant(offer, decision_id)?;
         let (flag, outcomes) = match kind {
@@ -70,13 +68,12 @@ impl Exposures {
         is_news.then(|| (Name::clone(&shown.channel), outcomes))
     }
 
-    /// When the offer that a decision shows first was shown first.
+    /// When the impression that belongs to this decision began.
     pub fn shown_at(&mut self, offer: &str, decision_id: &str) -> Option<Timestamp> {
         self.meant(offer, decision_id).map(|shown| shown.since)
     }
 
-    /// The showing that a decision made or repeated last; of one that was repeated since, the only one there is. Where
-    /// several could be meant, none is.
+    /// The impression that this decision last created or repeated, or else the offer's only one. `None` if ambiguous.
     fn meant(&mut self, offer: &str, decision_id: &str) -> Option<&mut Exposure> {
         let decision = xxh3_64(decision_id.as_bytes());
         let of_offer = |one: &&Exposure| *one.offer == *offer;
@@ -84,7 +81,7 @@ impl Exposures {
         self.0.iter_mut().find(|one| *one.offer == *offer && (only || one.decision == decision))
     }
 
-    /// Whether hearing anything of an offer could be news.
+    /// Whether the offer has an impression.
     pub fn knows(&self, offer: &str) -> bool {
         self.0.iter().any(|one| *one.offer == *offer)
     }
@@ -95,8 +92,8 @@ impl Exposures {
         channels.next().filter(|_| channels.next().is_none())
     }
 
-    /// Knows what was shown to another customer as well, who is the same one now. What both were shown in one channel is one
-    /// showing, the later: a word that one of them said of it is not counted again.
+    /// Merges another customer's impressions. Two of the same offer and channel become the later one, and a response to either is
+    /// not counted again.
     pub fn absorb(&mut self, other: &Exposures) {
         for one in &other.0 {
             let known =
@@ -115,12 +112,11 @@ impl Exposures {
         self.0.drain(..self.0.len().saturating_sub(EXPOSURES_MAX));
     }
 
-    /// Drops what was shown so long ago that nobody answers any more.
+    /// Drops impressions too old to get a response.
     pub fn forget_old(&mut self, now: Timestamp) {
         self.0.retain(|one| now.since_ms(one.since) <= EXPOSURE_KEPT_MS);
     }
 
-    /// Whether nothing was shown.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -1,8 +1,7 @@
-//! What happened to a customer, as others read it: warehouses, reports, whoever learns from it.
+//! Facts: the entries of the outbound event log, read by warehouses, reports and model training.
 //!
-//! A fact has two parts. One says what happened and stays; the other holds ids, reasons and the words of people, and goes when the
-//! customer is erased. Both are maps of names and plain values, so that a reader passes over what it does not know. Leaves out when a fact
-//! is one (`command::facts`) and where it is kept (`storage::FactLog`).
+//! A fact has a body, which is retained, and a personal part (ids, reasons, free text), which is deleted on erasure. Both are
+//! maps of plain values, so readers can skip unknown fields. `command::facts` emits facts and `storage::FactLog` stores them.
 
 mod packed;
 
@@ -19,17 +18,17 @@ use std::borrow::Cow;
 /// What a fact is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FactKind {
-    /// A question was answered.
+    /// A decision request was answered.
     Decision,
-    /// A slot was taken for a message, or the message came further.
+    /// A contact was reserved or changed state.
     Contact,
-    /// Somebody said something of an offer.
+    /// A response to an offer.
     Response,
     /// A consent was given or taken.
     Consent,
     /// A journey was entered, went on, reached a goal or ended.
     Journey,
-    /// Somebody decided by hand.
+    /// A manual override.
     Override,
     /// A price plan was issued or cancelled.
     Plan,
@@ -67,7 +66,7 @@ impl FactKind {
         FactKind::Voucher,
     ];
 
-    /// The word of the API, which is stored as well.
+    /// The name in the API and in storage.
     pub fn word(self) -> &'static str {
         match self {
             FactKind::Decision => "decision",
@@ -91,24 +90,23 @@ impl FactKind {
 /// One thing that happened.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Fact {
-    /// What it is about.
     pub kind: FactKind,
     pub at: Timestamp,
     /// What happened.
     pub body: FactFields,
-    /// What only the customer's own data may hold.
+    /// Personal data, deleted on erasure.
     pub personal: FactFields,
 }
 
 impl Fact {
-    /// The same, of an offer that was shown in this channel; an empty name says nothing.
+    /// Adds the channel in which the offer was shown, unless it is empty.
     #[must_use]
     pub fn in_channel(mut self, channel: &Name) -> Self {
         self.body = self.body.with_some("channel", Some(channel));
         self
     }
 
-    /// The same with what it adds to the counts of reports.
+    /// Adds the increments of report counts.
     #[must_use]
     pub fn counting(mut self, counts: Vec<FactFields>) -> Self {
         if !counts.is_empty() {
@@ -118,7 +116,7 @@ impl Fact {
     }
 }
 
-/// Values by name, in the order in which they are told.
+/// Named values, in output order.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FactFields(Vec<(&'static str, FactValue)>);
 
@@ -130,20 +128,16 @@ pub enum FactValue {
     /// A moment; readers get it as RFC 3339.
     Time(String),
     Number(f64),
-    /// Yes or no.
     Bool(bool),
     Names(Vec<Name>),
-    /// Several of a kind.
     List(Vec<FactFields>),
 }
 
 impl FactFields {
-    /// Nothing yet.
     pub fn new() -> Self {
         FactFields::default()
     }
 
-    /// Adds a value.
     #[must_use]
     pub fn with(mut self, name: &'static str, value: impl Into<FactValue>) -> Self {
         self.0.push((name, value.into()));
@@ -246,8 +240,8 @@ impl From<Vec<FactFields>> for FactValue {
     }
 }
 
-/// The facts of one turn as stored: what happened, and apart from it whose words and ids. Each is one MessagePack value: a list,
-/// or for a turn with a decision a byte string that holds the list packed.
+/// Encodes a turn's facts as (bodies, personal parts). Each is one MessagePack value: a list or, for a turn with a decision, a
+/// byte string with the packed list.
 pub fn encode(facts: &[Fact]) -> (Vec<u8>, Vec<u8>) {
     if facts.iter().any(|fact| fact.kind == FactKind::Decision) {
         let wrap = |packed: Vec<u8>| msgpack::to_vec(Bytes::new(&packed));
@@ -258,7 +252,7 @@ pub fn encode(facts: &[Fact]) -> (Vec<u8>, Vec<u8>) {
     (msgpack::to_vec(&bodies), msgpack::to_vec(&personal))
 }
 
-/// Adds the revision that the turn made to its personal part. [`decode`] passes over it.
+/// Appends the turn's revision to the personal part. [`decode`] ignores it.
 pub fn append_revision(personal: &mut Vec<u8>, revision: u64) {
     msgpack::write(personal, &revision);
 }
@@ -284,15 +278,15 @@ pub fn outcome_changes(bodies: &[u8]) -> Result<Vec<OutcomeChange>, Unreadable> 
     if input.is_at_end() { Ok(Vec::new()) } else { input.read().map_err(wrong) }
 }
 
-/// A fact as read: `Fields` is whatever the reader takes maps for.
+/// A decoded fact. `Fields` is the reader's map type.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ToldFact<Fields> {
-    /// What it is about: a [`FactKind`], or a newer program's.
+    /// The name of a [`FactKind`], possibly from a newer release.
     pub kind: String,
     pub at: Timestamp,
     /// What happened.
     pub body: Fields,
-    /// Ids and words; `None`: the customer was erased.
+    /// `None` if the customer was erased.
     pub personal: Option<Fields>,
 }
 

@@ -1,6 +1,7 @@
-//! What agents said of offers, kept apart from what the customer said; behind it the trace of messages ([`super::trace`]).
+//! Agents' feedback on offers, stored together with the delivery trace ([`super::trace`]).
 //!
-//! An agent's word may suppress like the customer's (a rule can ask whose word it was); here it stays visible as the agent's.
+//! Feedback can suppress an offer as a customer's response does, and rules can distinguish the two. This list keeps it attributed
+//! to the agent.
 
 use crate::customer::section::{SectionBytes, SectionFormat};
 use crate::customer::trace::Trace;
@@ -11,30 +12,28 @@ use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 
-/// Words of agents kept for one customer: the newest 64.
+/// Maximum entries per customer; the newest are kept.
 pub const FEEDBACK_MAX: usize = 64;
 
-/// One word of an agent about an offer.
+/// An agent's feedback on one offer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AgentFeedback {
     pub offer: Name,
-    /// What the agent said became of it.
     pub kind: ResponseKind,
     /// Why, as a code or in words.
     pub reason: Option<Name>,
     pub at: Timestamp,
 }
 
-/// What agents said, oldest first, and what became of messages.
+/// Agents' feedback, oldest first, and the delivery trace.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Feedback {
     words: Vec<AgentFeedback>,
-    /// What became of messages, step by step.
     pub trace: Trace,
 }
 
 impl Feedback {
-    /// Notes one word at its place in time.
+    /// Inserts an entry in time order.
     pub fn note(&mut self, word: AgentFeedback) {
         let place = self.words.partition_point(|other| other.at <= word.at);
         self.words.insert(place, word);
@@ -43,7 +42,6 @@ impl Feedback {
         }
     }
 
-    /// Also notes what was said to another.
     pub fn absorb(&mut self, other: &Feedback) {
         for word in &other.words {
             if !self.words.contains(word) {
@@ -53,13 +51,13 @@ impl Feedback {
         self.trace.absorb(&other.trace);
     }
 
-    /// All words, oldest first.
+    /// All entries, oldest first.
     pub fn all(&self) -> &[AgentFeedback] {
         &self.words
     }
 }
 
-/// Two values one after the other. A node of an earlier release reads the first alone, and drops the second when it next writes.
+/// The feedback, followed by the trace unless it is empty.
 impl SectionFormat for Feedback {
     fn write_form(&self, out: &mut Vec<u8>) {
         msgpack::write(out, &self.words);
@@ -71,7 +69,7 @@ impl SectionFormat for Feedback {
     fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
         let mut input = msgpack::Reader::new(section);
         let words = Vec::deserialize(&mut input).map_err(|error| Unreadable::new("feedback", error))?;
-        // Nothing, or what a newer program wrote otherwise: it is for people alone.
+        // The trace is informational, so it may be missing or in an unknown format.
         let trace = Trace::deserialize(&mut input).unwrap_or_default();
         Ok(Feedback { words, trace })
     }

@@ -1,17 +1,16 @@
-//! At which hours of the day a customer looks at what we send: counts of what was seen, clicked and accepted, by local hour.
+//! A histogram of engagements (seen, clicked, accepted) by local hour, for [`crate::decision::best_hour`].
 //!
-//! Bounded: 24 counts, halved together before they grow large, so that what was long ago fades. Leaves out what follows from it
-//! ([`crate::decision::best_hour`]).
+//! All 24 counts are halved when their total grows large, so old behaviour decays.
 
 use playbook::base::sort::SharedSort;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 
-/// Looks counted before all counts are halved: about a year of one a day.
+/// The total at which all counts are halved: about a year of one engagement a day.
 const LOOKS_MAX: u32 = 400;
 const HOURS: usize = 24;
 
-/// Looks by hour; hours without any are left out.
+/// Engagements by hour, omitting hours without any.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hours {
     /// Sorted by hour.
@@ -19,19 +18,19 @@ pub struct Hours {
 }
 
 impl Hours {
-    /// Counts a look at this local hour, 0 to 23.
+    /// Counts an engagement at this local hour, 0 to 23.
     pub fn note(&mut self, hour: u8) {
         self.add(hour, 1);
         self.fade();
     }
 
-    /// Looks counted.
+    /// The total over all hours.
     pub fn count(&self) -> u32 {
         self.looks.iter().map(|(_, looks)| u32::from(*looks)).sum()
     }
 
-    /// The hours with looks, those with most in front; none while there are fewer than so many in all. An hour counts twice and its
-    /// neighbours once, since nobody looks by the clock; of equal ones the earliest of the day comes first.
+    /// The hours with engagements, best first; empty if the total is below `looks_min`. Counts are smoothed with a 1-2-1 kernel,
+    /// since habits are inexact. Ties go to the earlier hour.
     pub fn by_looks(&self, looks_min: u32) -> Vec<u8> {
         if self.looks.is_empty() || self.count() < looks_min {
             return Vec::new();

@@ -1,9 +1,8 @@
-//! The other ids of a customer, as the customer itself lists them.
+//! A customer's own list of its aliases.
 //!
-//! The list is the truth about erasure and about who may speak for whom: it names an alias before the alias' own entry
-//! points here and until it no longer does, so every entry that points here is on it. A call by an alias that is
-//! not on it is not answered. Leaves out the entries of aliases ([`crate::command::entry`]) and the order of steps
-//! (`actors::serving::identity`).
+//! The list is authoritative for erasure and routing. An alias is listed before its record points here and until it no longer
+//! does, so every record that points here is listed. Calls through an unlisted alias are refused. For alias records, see
+//! [`crate::command::entry`]; for the protocol, see `actors::serving::identity`.
 
 use crate::customer::merges::{Merge, MergeStage};
 use playbook::base::customer_id::CustomerId;
@@ -12,7 +11,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 
-/// Aliases of one customer at most: a person with more lines and devices than this is a loop somewhere.
+/// Maximum aliases per customer. More indicate a loop in a client.
 pub const ALIASES_MAX: usize = 64;
 /// Anonymous ids of one customer at most, aliases and merged visitors together. They count against no other limit.
 pub const ANONYMOUS_IDS_MAX: usize = 32;
@@ -21,11 +20,11 @@ pub const ANONYMOUS_IDS_MAX: usize = 32;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Identity {
     pub(crate) aliases: Vec<ListedAlias>,
-    /// The number given last.
+    /// The last proof number issued.
     proof: u64,
     /// The customer is being erased: no id is added any more.
     pub(crate) erasing: bool,
-    /// Customers taken in.
+    /// Customers merged into this one.
     #[serde(default)]
     pub(crate) merges: Vec<Merge>,
     /// Names of merges that were undone, the latest last.
@@ -49,7 +48,7 @@ pub(crate) struct ListedAlias {
     /// The merge by which the link came here.
     #[serde(default)]
     pub(crate) came_with: Option<u64>,
-    /// A customer that the one which came here had taken in.
+    /// The alias is a customer that the merged customer had itself absorbed.
     #[serde(default)]
     merged: bool,
     /// The id of a browser or device, linked at a sign-in.
@@ -96,7 +95,7 @@ impl Identity {
             || self.merges.iter().any(|merge| merge.anonymous && merge.from == *id)
     }
 
-    /// Customers taken in for good: the merge's name, who, and since when.
+    /// Completed merges: merge id, merged customer and time.
     pub fn merges(&self) -> impl Iterator<Item = (&Name, &CustomerId, Timestamp)> {
         let joined = self
             .merges
@@ -112,13 +111,13 @@ impl Identity {
         self.aliases.iter().any(|listed| listed.is(via)) || self.merges.iter().any(merged)
     }
 
-    /// One that was taken in and is being released answers for itself before anybody else is asked by its name.
+    /// Redirects calls for a customer that is being unmerged: the unmerge must finish before its id is served.
     pub(crate) fn leaves(&self, id: &CustomerId, via: &Via) -> Option<Elsewhere> {
         let released = |merge: &&Merge| merge.proof == via.proof && merge.stage == MergeStage::Released;
         self.merges.iter().find(released).and_then(|merge| merge.elsewhere(id))
     }
 
-    /// Greater than every number given before, also before an erasure of the customer.
+    /// Strictly increasing, even across an erasure of the customer.
     pub(crate) fn next_proof(&mut self, now: Timestamp) -> u64 {
         self.proof = (self.proof + 1).max(u64::try_from(now.ms()).unwrap_or(0));
         self.proof

@@ -1,21 +1,20 @@
-//! The journeys a customer is in, and those it was in: where it stands, since when, and when it goes on by itself.
+//! A customer's active and past journey instances.
 //!
-//! A step is a turn: what a step does and where the customer stands afterwards are saved together, so no step has its effect
-//! twice and none is passed over. Leaves out what moves the customer on
-//! ([`crate::command::journey`]).
+//! A step's effects and the new position are saved in one turn, so no step is repeated or skipped. For transitions, see
+//! [`crate::command::journey`].
 
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::{Name, Value};
 use playbook::{Journey, TagNumber};
 use serde::{Deserialize, Serialize};
 
-/// Journeys that a customer is in at once, at most: more conversations than a person can follow.
+/// Maximum concurrent instances per customer: more than a person can follow.
 pub const INSTANCES_MAX: usize = 16;
-/// Journeys left that are remembered, so that nobody enters twice; of more, those with a key go first, the oldest before others.
+/// Maximum past instances, kept to prevent re-entry. Keyed ones are evicted first, oldest first.
 pub const PAST_MAX: usize = 256;
-/// Steps that are remembered of one journey, for people who ask how the customer came there.
+/// Steps kept per instance, for display.
 const TRAIL_MAX: usize = 16;
-/// A longer text of an event is not remembered, bytes: no message has room for it.
+/// Longer event texts are not kept: they would not fit in a message.
 const EVENT_TEXT_BYTES_MAX: usize = 1_024;
 
 /// All of a customer's journeys.
@@ -35,30 +34,28 @@ pub struct MissedJourney {
     pub at: Timestamp,
 }
 
-/// One way through a journey.
+/// One execution of a journey.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct JourneyInstance {
     /// The journey's id.
     pub journey: Name,
-    /// The version of its definition that the customer goes by.
+    /// The version of the definition that this instance follows.
     pub version: Name,
-    /// What tells this way from others of the same journey.
+    /// Distinguishes instances of the same journey.
     pub key: Option<Name>,
-    /// The journey's group.
     pub group: Option<Name>,
-    /// When it was entered.
     pub entered_at: Timestamp,
-    /// The step it stands at.
+    /// The current step.
     pub step: Name,
-    /// Since when.
+    /// When the step was entered.
     pub since: Timestamp,
-    /// When it goes on by itself.
+    /// The step's timer.
     pub due_at: Option<Timestamp>,
-    /// The step found no room under the caps: at `due_at` it goes where that leads.
+    /// A cap blocked the step; the branch for that case is taken at `due_at`.
     pub is_capped: bool,
-    /// The offer that is a candidate while it stands here.
+    /// The offer that is a candidate during this step.
     pub offer: Option<Name>,
-    /// How often silence was followed, by step.
+    /// How often the `ignored` branch was taken, by step.
     pub ignored: Vec<(Name, u32)>,
     /// Goals reached.
     pub goals: Vec<Name>,
@@ -66,24 +63,22 @@ pub struct JourneyInstance {
     pub step_count: u32,
     /// The last steps, oldest first.
     pub trail: Vec<(Name, Timestamp)>,
-    /// When we go to the customer with the offer of the step, if arbitration puts it first then.
+    /// When the step's offer is sent, if arbitration ranks it first then.
     #[serde(default)]
     pub asks_at: Option<Timestamp>,
-    /// What the events that led here said, as far as messages of the journey name it.
+    /// Fields of the triggering events that the journey's messages reference.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub event: Vec<(Name, Value)>,
 }
 
-/// A way that has ended.
+/// An instance that has ended.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PastJourney {
     /// The journey's id.
     pub journey: Name,
-    /// What told this way from others.
+    /// Distinguishes instances of the same journey.
     pub key: Option<Name>,
-    /// When it was entered.
     pub entered_at: Timestamp,
-    /// When it ended.
     pub ended_at: Timestamp,
     /// Why: `end`, the reason of an exit, `ignored`, `offer_gone`, `definition_gone`, `migrated`.
     pub reason: Name,
@@ -96,12 +91,12 @@ pub struct PastJourney {
 pub struct ChangedTags {
     /// Tags, in the order of their change.
     pub tags: Vec<TagNumber>,
-    /// What is owned.
+    /// Whether the owned products changed.
     pub products: bool,
 }
 
 impl ChangedTags {
-    /// Whether nothing did.
+    /// Whether nothing changed.
     pub fn is_still(&self) -> bool {
         self.tags.is_empty() && !self.products
     }
@@ -129,7 +124,7 @@ impl JourneyInstance {
         }
     }
 
-    /// Remembers of an event what messages of the journey name; what it does not say stays as an earlier one said it.
+    /// Stores the event fields that the journey's messages reference. Absent fields keep their earlier values.
     pub(crate) fn remember_event(&mut self, journey: &Journey, data: &Value) {
         for field in &journey.told_fields {
             let Some(value) = data.at(field).filter(|value| is_short(value)) else { continue };
@@ -153,7 +148,7 @@ impl JourneyInstance {
         self.trail.push((Name::clone(step), now));
     }
 
-    /// Counts silence at this step; how often there was.
+    /// Increments and returns the current step's ignored count.
     pub(crate) fn count_ignored(&mut self) -> u32 {
         match self.ignored.iter_mut().find(|(step, _)| *step == self.step) {
             Some((_, count)) => {
@@ -177,17 +172,17 @@ fn is_short(value: &Value) -> bool {
 }
 
 impl Journeys {
-    /// The ways under way, in the order of their entry.
+    /// Active instances, in order of entry.
     pub fn under_way(&self) -> impl Iterator<Item = &JourneyInstance> {
         self.under_way.iter()
     }
 
-    /// The ways that have ended, in the order of their end.
+    /// Past instances, in the order in which they ended.
     pub fn past(&self) -> impl Iterator<Item = &PastJourney> {
         self.past.iter()
     }
 
-    /// The last journey that found no room.
+    /// The last journey missed because of the instance limit.
     pub fn turned_away(&self) -> Option<&MissedJourney> {
         self.turned_away.as_ref()
     }
@@ -197,7 +192,7 @@ impl Journeys {
         self.under_way.is_empty()
     }
 
-    /// When the first of them goes on by itself.
+    /// The earliest timer.
     pub fn next_at(&self) -> Option<Timestamp> {
         self.under_way.iter().flat_map(|one| [one.due_at, one.asks_at]).flatten().min()
     }
@@ -207,7 +202,7 @@ impl Journeys {
         self.offering(offer).is_some()
     }
 
-    /// The way whose step offers this now.
+    /// The instance whose current step makes this offer.
     pub fn offering(&self, offer: &str) -> Option<&JourneyInstance> {
         self.under_way.iter().find(|one| one.offer.as_deref() == Some(offer))
     }
@@ -223,7 +218,7 @@ impl Journeys {
         self.remember(PastJourney { journey, key, entered_at, ended_at: now, reason, goals });
     }
 
-    /// Of a way without a key only the last is of use.
+    /// Keeps only the latest instance per journey and key.
     fn remember(&mut self, past: PastJourney) {
         if self.last_entry(&past.journey, past.key.as_ref()) > Some(past.entered_at) {
             return;
@@ -236,7 +231,7 @@ impl Journeys {
         }
     }
 
-    /// Takes another customer's in: its ways go on here, unless the same one was or is gone here too.
+    /// Adopts a merged customer's instances, except those that are active or past here too.
     pub fn take_in(&mut self, other: &Journeys) {
         for past in &other.past {
             self.remember(past.clone());
@@ -254,7 +249,8 @@ impl Journeys {
         }
     }
 
-    /// Leaves a survivor, who keeps what was under way, and remembers all that either went through: nobody takes a step twice.
+    /// On unmerge, the survivor keeps the active instances. This customer records the history of both, so that no step is
+    /// repeated.
     pub fn leave(&mut self, survivor: &Journeys) {
         for instance in std::mem::take(&mut self.under_way) {
             let since = instance.since;

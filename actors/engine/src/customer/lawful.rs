@@ -1,7 +1,6 @@
-//! Tags that rest on a consent of their own: refused, not used and forgotten without it.
+//! Tags that require a specific consent. Without it they are rejected, ignored and deleted.
 //!
-//! Leaves out consent to profiling, which is about all tags in a decision, and what a ground is
-//! ([`playbook::lawful`]).
+//! Consent to profiling is separate and covers all tags in a decision. For lawful bases, see [`playbook::lawful`].
 
 use crate::customer::Customer;
 use playbook::base::command_error::CommandError;
@@ -15,7 +14,7 @@ impl Customer {
         consent.is_none_or(|purpose| self.consents.permits_use(purpose, now))
     }
 
-    /// What comes from outside without its basis is refused by name.
+    /// Rejects a direct write to a tag that lacks its lawful basis.
     pub(crate) fn lawful(&self, tag: &Tag, now: Timestamp) -> Result<(), CommandError> {
         match &tag.basis {
             Some(basis) if !self.may_use(tag, now) => Err(CommandError {
@@ -26,20 +25,20 @@ impl Customer {
         }
     }
 
-    /// Tags whose lawful basis is not in force now.
+    /// Tags that currently lack their lawful basis.
     pub fn barred(&self, playbook: &Playbook, now: Timestamp) -> Vec<TagNumber> {
         let barred =
             |number: &&TagNumber| playbook.tags.get(number).is_some_and(|tag| !self.may_use(tag, now));
         playbook.consent_tags.iter().filter(barred).copied().collect()
     }
 
-    /// Whether something may be noted in a tag, from whatever event.
+    /// Whether events may write to the tag.
     pub(crate) fn may_note(&self, number: TagNumber, playbook: &Playbook, now: Timestamp) -> bool {
         let on_consent = playbook.consent_tags.binary_search(&number).is_ok();
         !on_consent || playbook.tags.get(&number).is_none_or(|tag| self.may_use(tag, now))
     }
 
-    /// Forgets what is kept on a consent that is in force no more, whoever said it.
+    /// Deletes tags whose consent has ended, regardless of their source.
     pub(crate) fn forget_unlawful(&mut self, playbook: &Playbook, now: Timestamp) {
         for number in &playbook.consent_tags {
             let Some(tag) = playbook.tags.get(number) else { continue };

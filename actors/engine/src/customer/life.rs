@@ -1,7 +1,7 @@
-//! In which stage of its life the customer is: moves in the order in which things happened.
+//! The customer's life-cycle stage, computed by replaying transitions in event-time order.
 //!
-//! A move that comes with an event is noted with the event's time, so that one heard late still takes its place among the
-//! others. A move by condition alone is noted when its condition is first seen to hold.
+//! A transition triggered by an event has the event's time, so late events are ordered correctly. One triggered by a condition
+//! has the time at which the condition was first seen to hold.
 
 use crate::customer::Customer;
 use crate::customer::derived_tags::ordered::{Ordered, OrderedStep};
@@ -10,25 +10,24 @@ use playbook::base::value::Name;
 use playbook::{LifeCycle, Move, Playbook, TagValue};
 use serde::{Deserialize, Serialize};
 
-/// Moves that stay in order: one may come behind 32 newer ones.
+/// Size of the reorder buffer.
 const MOVES_MAX: usize = 32;
 
 /// A stage and since when it lasts.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct InStage {
     pub name: Name,
-    /// Since when.
     pub since: Timestamp,
 }
 
-/// What may move a customer.
+/// A possible stage transition.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 enum LifeMove {
-    /// The customer was first heard of.
+    /// The customer was first seen.
     Begin(Name),
     /// The first of these that leads from the present stage.
     By(Vec<StagePath>),
-    /// Whatever the stage was, it is this.
+    /// Sets the stage unconditionally.
     To(Name),
 }
 
@@ -64,12 +63,12 @@ impl OrderedStep<Option<InStage>> for LifeMove {
     }
 }
 
-/// The customer's way through its life.
+/// The customer's stage history.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Life(Option<Ordered<Option<InStage>, LifeMove>>);
 
 impl Life {
-    /// The stage, if the customer was heard of.
+    /// The current stage, if the life cycle has begun.
     pub fn stage(&self) -> Option<InStage> {
         self.0.as_ref()?.state()
     }
@@ -95,14 +94,14 @@ impl Life {
         }
     }
 
-    /// Somebody who knows says which stage it was at that time. Whether that is news.
+    /// Sets the stage as of `at`. Returns whether this was recorded as new.
     pub fn set(&mut self, stage: &Name, at: Timestamp) -> bool {
         let said = (at, LifeMove::To(Name::clone(stage)));
         let known = self.0.as_ref().is_some_and(|known| known.recent().contains(&said));
         !known && self.record(said.1, at)
     }
 
-    /// Both, every move in its place. Where the oldest moves of both are settled, the one with the newer move.
+    /// Merges both in time order. If both have settled transitions, the one with the newest wins.
     pub fn united(&self, other: &Life) -> Life {
         let (Some(ours), Some(theirs)) = (&self.0, &other.0) else {
             return if self.0.is_some() { self.clone() } else { other.clone() };
@@ -156,7 +155,7 @@ mod tests {
         }
     }
 
-    /// Heard as (minute, move), where the move -1 stands for the beginning.
+    /// Takes (minute, move) pairs in arrival order; move -1 is the beginning.
     fn stage(heard: &[(i64, i32)]) -> Option<(String, i64)> {
         let cycle = life_cycle();
         let mut life = Life::default();
@@ -190,7 +189,7 @@ mod tests {
             late.sort_by_key(|(n, _)| xxhash_rust::xxh3::xxh3_64_with_seed(&n.to_le_bytes(), seed));
             let (expected, found) = (stage(&in_time), stage(&late));
             prop_assert_eq!(expected.as_ref().map(|(name, _)| name), found.as_ref().map(|(name, _)| name));
-            // Since when is known too, unless nothing ever moved: then it is since the first event that was heard.
+            // The start time matches too, except without any move: then it is that of the first event to arrive.
             if expected.as_ref().is_some_and(|(name, _)| name != "new") {
                 prop_assert_eq!(expected, found);
             }

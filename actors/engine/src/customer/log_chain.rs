@@ -1,6 +1,6 @@
-//! What a customer keeps of its last logged decision, so that the next one is logged as a difference without a read.
+//! A summary of the last logged decision, so that the next can be logged as a delta without a read.
 //!
-//! It is saved atomically with the rows that it describes. Leaves out the format of the rows (`crate::decision::log`).
+//! It is saved atomically with the rows that it describes. For their format, see `crate::decision::log`.
 
 use crate::customer::Customer;
 use crate::customer::section::Section;

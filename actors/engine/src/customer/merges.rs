@@ -7,7 +7,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 
-/// Customers that one takes in at most, and undone merges that are remembered.
+/// Maximum merges per survivor, and maximum undone merges remembered.
 pub const MERGES_MAX: usize = 32;
 
 /// A merge, as the survivor remembers it.
@@ -54,7 +54,7 @@ impl Merge {
         }
     }
 
-    /// What has to be done before somebody else's turn; `None` when the merge is at its end.
+    /// The work that must finish before another turn can run; `None` if the merge is complete.
     pub(crate) fn elsewhere(&self, into: &CustomerId) -> Option<Elsewhere> {
         let stage = self.unfinished()?;
         Some(Elsewhere::Unfinished(Unfinished { merge: self.named(into), stage }))

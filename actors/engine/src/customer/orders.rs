@@ -1,9 +1,8 @@
-//! Orders to other systems: what was promised to the customer, until the system that does it says what became of it.
+//! Fulfilment orders, tracked until the external system reports a result.
 //!
-//! An order waits from the turn that makes it, in the same save, and is handed out under one key until the system takes it or its time
-//! is over. What became of it is remembered for a while. Orders stand behind the instructions to billing that nodes of every release
-//! read: one of an earlier release passes them over, and drops them only when it writes such an instruction. Leaves out how an order
-//! leaves (the node's gateway) and what follows from its result ([`crate::command::orders`]).
+//! An order is saved by the turn that creates it, and the node's gateway retries it under one idempotency key until it is
+//! accepted or expires. Results are kept for a limited time. Orders are stored after the billing instructions, in the same
+//! section. For the handling of results, see [`crate::command::orders`].
 
 use crate::customer::billing::Billing;
 use crate::customer::journey::JourneyInstance;
@@ -16,17 +15,17 @@ use playbook::base::value::{Name, Value};
 use serde::{Deserialize, Serialize};
 use std::ops::{Deref, DerefMut};
 
-/// Orders of one customer without a result at most, some 300 bytes each. With more, a new one fails at once.
+/// Maximum open orders per customer, about 300 bytes each. Further orders fail immediately.
 pub const OPEN_MAX: usize = 32;
-/// Orders with a result that are remembered at most; the oldest go first.
+/// Maximum settled orders; the oldest are evicted.
 const SETTLED_MAX: usize = 32;
-/// They are remembered this long.
+/// Retention of settled orders.
 const SETTLED_KEPT_MS: i64 = 90 * DAY_MS;
 
 /// Something that another system is to do for the customer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Order {
-    /// The key under which it is sent, however often: the system follows it once.
+    /// The idempotency key.
     pub key: Name,
     /// What is ordered, as the playbook names it.
     pub order: Name,
@@ -43,14 +42,13 @@ pub struct Order {
     pub journey: Option<JourneyWay>,
     #[serde(default)]
     pub line: Option<Name>,
-    /// What the system is told beside that; emptied when the order is taken.
+    /// Additional payload; cleared once the order is taken.
     #[serde(default)]
     pub data: Vec<(Name, Value)>,
     /// When it was ordered.
     pub made_at: Timestamp,
-    /// How far it has come.
     pub state: OrderState,
-    /// Since when, as the system tells the time.
+    /// When the state last changed, by the external system's clock.
     pub changed_at: Timestamp,
     /// Why it failed, or why the last attempt to hand it over did.
     #[serde(default)]
@@ -58,12 +56,11 @@ pub struct Order {
     /// What the customer gets by it and needs to know: a voucher's code, an activation key.
     #[serde(default)]
     pub code: Option<Name>,
-    /// How often it was handed out.
     pub attempts: u32,
-    /// When it wants a turn: for the next attempt, or because its time is over.
+    /// When the next attempt or the timeout is due.
     #[serde(default)]
     pub next_at: Option<Timestamp>,
-    /// It is not handed out at or after this.
+    /// It is not dispatched at or after this time.
     pub give_up_at: Timestamp,
     /// How long the system may take to report a result; `None`: taken is done.
     #[serde(default)]
@@ -71,12 +68,11 @@ pub struct Order {
     /// The time of the latest report that the system gave of its result.
     #[serde(default)]
     pub reported_at: Option<Timestamp>,
-    /// Whether the system may have taken it, though nobody heard so.
+    /// Whether the system may have taken it without an acknowledgement arriving.
     #[serde(default)]
     pub is_doubtful: bool,
 }
 
-/// How far an order has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OrderState {
     /// The system has not taken it yet.
@@ -89,7 +85,7 @@ pub enum OrderState {
 }
 
 impl OrderState {
-    /// The word used in answers.
+    /// The name in the API.
     pub fn word(self) -> &'static str {
         match self {
             OrderState::Waiting => "waiting",
@@ -100,15 +96,14 @@ impl OrderState {
     }
 }
 
-/// One way through a journey, as an order remembers it.
+/// Identifies a journey instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JourneyWay {
     /// The journey's id.
     pub journey: Name,
-    /// What tells this way from others of the same journey.
+    /// Distinguishes instances of the same journey.
     #[serde(default)]
     pub key: Option<Name>,
-    /// When it was entered.
     pub entered_at: Timestamp,
 }
 
@@ -138,7 +133,7 @@ impl Order {
         !self.is_open() && now.since_ms(self.changed_at) > SETTLED_KEPT_MS
     }
 
-    /// Comes to an end.
+    /// Records the final state.
     pub(crate) fn settle(&mut self, state: OrderState, reason: Option<Name>, at: Timestamp) {
         (self.state, self.reason, self.changed_at) = (state, reason, at);
         self.next_at = None;
@@ -156,7 +151,6 @@ impl Orders {
         &self.0
     }
 
-    /// One of them by its key.
     pub fn get(&self, key: &str) -> Option<&Order> {
         self.0.iter().find(|order| *order.key == *key)
     }
@@ -178,12 +172,11 @@ impl Orders {
         self.0.iter().rfind(|one| one.journey.as_ref() == Some(way) && *one.order == *order)
     }
 
-    /// When the first of them wants a turn.
+    /// The earliest timer.
     pub fn next_at(&self) -> Option<Timestamp> {
         self.0.iter().filter_map(|order| order.next_at).min()
     }
 
-    /// Whether no more fit in.
     pub fn are_full(&self) -> bool {
         self.0.iter().filter(|order| order.is_open()).count() >= OPEN_MAX
     }
@@ -209,7 +202,7 @@ impl Orders {
         }
     }
 
-    /// Takes another customer's in. A merge loses none, so there may be more than fit in.
+    /// Adopts a merged customer's orders. None is dropped, so the limit may be exceeded.
     pub fn absorb(&mut self, other: &Orders) {
         for order in &other.0 {
             if self.get(&order.key).is_none() {
@@ -219,13 +212,13 @@ impl Orders {
         self.0.shared_sort_by_key(|order| order.made_at);
     }
 
-    /// Leaves those without a result to somebody else.
+    /// Drops the open orders after an unmerge: the survivor keeps them.
     pub fn leave_to_other(&mut self) {
         self.0.retain(|order| !order.is_open());
     }
 }
 
-/// What other systems are told of a customer: billing of plans, and orders.
+/// The section that holds billing instructions and orders.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct BillingWithOrders {
     billing: Billing,
@@ -250,7 +243,7 @@ impl SectionFormat for BillingWithOrders {
     fn write_form(&self, out: &mut Vec<u8>) {
         self.billing.write_form(out);
         if !self.orders.0.is_empty() {
-            // By name, so that nodes of the next release may add to an order.
+            // Named fields, so that later releases can add some.
             msgpack::write_named(out, &self.orders);
         }
     }

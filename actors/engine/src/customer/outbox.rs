@@ -1,9 +1,8 @@
-//! What waits to be sent to a customer, and what was not sent after all.
+//! A customer's queued messages, deferred decision requests and abandoned messages.
 //!
-//! A message waits beside its contact, which holds the slot: here is only what is to be said, how often it was handed to its
-//! channel's adapter, and when it wants its next attempt. Every hand-out notes the next one first, so that nothing is lost
-//! when nobody answers. A deferred question waits too; it holds no slot, for it is decided again. Leaves out what a
-//! message does when its time has come ([`crate::command::send_and_retry`]), and from what it was written (`drafts`).
+//! The contact holds the cap slot; the outbox holds the content and the retry state. The next attempt is scheduled before each
+//! dispatch, so a missing reply loses nothing. A deferred request holds no slot, because it is decided again. For sending, see
+//! [`crate::command::send_and_retry`]; for re-rendering, see `drafts`.
 
 pub(crate) mod drafts;
 
@@ -23,42 +22,39 @@ pub struct Outbox {
     waiting: Vec<WaitingMessage>,
     deferred: Vec<Deferred>,
     unsent: Vec<UnsentMessage>,
-    /// The first to be over in front.
+    /// Sorted by deadline.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     awaited: Vec<AwaitedAnswer>,
 }
 
-/// An answer that may yet come to a message that was sent.
+/// The open response window of a sent message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AwaitedAnswer {
     /// The message's contact.
     pub contact_id: String,
-    /// From then on silence is the answer.
+    /// From then on the message counts as ignored.
     pub until: Timestamp,
 }
 
-/// A message that waits.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct WaitingMessage {
-    /// Its contact, and the key under which it is sent however often.
+    /// Also the idempotency key.
     pub contact_id: String,
     /// What the channel shows.
     pub content: Value,
     /// What an agent can say.
     pub script: String,
-    /// How often it was handed out.
     pub attempts: u32,
-    /// When it wants its next attempt.
+    /// When the next attempt is due.
     pub next_at: Timestamp,
     /// It is not sent at or after this.
     pub give_up_at: Timestamp,
     /// What became of the attempts so far.
     pub standing: DeliveryState,
-    /// What was last heard of it.
     pub last_error: Option<Name>,
-    /// The question that it answers, to be decided again; `None`: it is sent as it is.
+    /// The request to decide again; `None`: the message is sent as it is.
     pub question: Option<Box<DecisionRequest>>,
-    /// By which channels it may go instead should this one fail, the next first.
+    /// Fallback channels, in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub others: Vec<Name>,
 }
@@ -74,7 +70,7 @@ pub enum DeliveryState {
     Doubtful,
 }
 
-/// A question that is decided again when its time has come.
+/// A decision request to be evaluated again later.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Deferred {
     pub question: DecisionRequest,
@@ -92,22 +88,20 @@ pub struct Deferred {
 /// A message that was given up.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct UnsentMessage {
-    /// Its contact; `None` for a deferred question, which had none.
+    /// `None` for a deferred request, which has no contact.
     pub contact_id: Option<String>,
-    /// By which channel.
     pub channel: Name,
     /// expired, failed, doubtful, no_adapter, quiet_hours, or why it was not to leave: what is in
     /// [`Objection::code`](crate::decision::clearance::Objection::code).
     pub code: Name,
-    /// For people.
+    /// A human-readable explanation.
     pub detail: String,
     /// When it was given up.
     pub at: Timestamp,
-    /// How often it was handed out.
     pub attempts: u32,
     /// Whether it may have been sent all the same; its slot stays taken then.
     pub doubtful: bool,
-    /// What was to be sent, for whoever sends it anew.
+    /// The content, for resending.
     #[serde(default)]
     pub letter: Option<Box<OutboundContent>>,
 }
@@ -115,36 +109,35 @@ pub struct UnsentMessage {
 /// What was to be sent.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum OutboundContent {
-    /// The answer to this question.
+    /// The result of this decision request.
     Answer(DecisionRequest),
     Message {
         /// What the channel shows.
         content: Value,
         purpose: Name,
-        /// What stands as the contact's offer.
+        /// Recorded as the contact's offer.
         about: Name,
     },
 }
 
 impl Outbox {
-    /// The earliest moment at which something in it wants a turn.
+    /// The earliest timer.
     pub fn next_at(&self) -> Option<Timestamp> {
         let waiting = self.waiting.iter().map(|one| one.next_at);
         let deferred = self.deferred.iter().map(|one| one.next_at);
         waiting.chain(deferred).chain(self.awaited.first().map(|one| one.until)).min()
     }
 
-    /// The earliest moment at which a message wants its next attempt.
+    /// When the next send attempt is due.
     pub fn next_message_at(&self) -> Option<Timestamp> {
         self.waiting.iter().map(|one| one.next_at).min()
     }
 
-    /// Whether nothing more fits in.
     pub fn is_full(&self) -> bool {
         self.waiting.len() + self.deferred.len() >= OUTBOX_MAX
     }
 
-    /// Lets a message wait.
+    /// Enqueues a message.
     pub fn wait(&mut self, message: WaitingMessage) {
         debug_assert!(
             !self.waiting.iter().any(|one| one.contact_id == message.contact_id),
@@ -153,60 +146,53 @@ impl Outbox {
         self.waiting.push(message);
     }
 
-    /// Lets a question wait.
     pub fn defer(&mut self, deferred: Deferred) {
         self.deferred.push(deferred);
     }
 
-    /// Messages that wait.
     pub fn waiting(&self) -> impl Iterator<Item = &WaitingMessage> {
         self.waiting.iter()
     }
 
-    /// Messages that wait, to change them.
     pub fn waiting_mut(&mut self) -> impl Iterator<Item = &mut WaitingMessage> {
         self.waiting.iter_mut()
     }
 
-    /// Questions that wait.
     pub fn deferred(&self) -> impl Iterator<Item = &Deferred> {
         self.deferred.iter()
     }
 
-    /// What was given up, oldest first.
+    /// Abandoned messages, oldest first.
     pub fn unsent(&self) -> &[UnsentMessage] {
         &self.unsent
     }
 
-    /// Takes out what was given up, to send it anew.
+    /// Removes an abandoned message in order to resend it.
     pub fn take_unsent(&mut self, contact_id: &str) -> Option<UnsentMessage> {
         let place = self.unsent.iter().position(|one| one.contact_id.as_deref() == Some(contact_id))?;
         Some(self.unsent.remove(place))
     }
 
-    /// Whether a message waits, or was given up and can be sent anew.
+    /// Whether the message is queued, or abandoned and available for resending.
     pub fn knows(&self, contact_id: &str) -> bool {
         let given_up = |one: &UnsentMessage| one.contact_id.as_deref() == Some(contact_id);
         self.message(contact_id).is_some() || self.unsent.iter().any(given_up)
     }
 
-    /// A message that waits.
     pub fn message(&self, contact_id: &str) -> Option<&WaitingMessage> {
         self.waiting.iter().find(|one| one.contact_id == contact_id)
     }
 
-    /// A message that waits, to change it.
     pub fn message_mut(&mut self, contact_id: &str) -> Option<&mut WaitingMessage> {
         self.waiting.iter_mut().find(|one| one.contact_id == contact_id)
     }
 
-    /// Takes a message out.
     pub fn take(&mut self, contact_id: &str) -> Option<WaitingMessage> {
         let place = self.waiting.iter().position(|one| one.contact_id == contact_id)?;
         Some(self.waiting.remove(place))
     }
 
-    /// Takes the questions out that are due, the one that was asked first in front.
+    /// Removes and returns the due requests, oldest first.
     pub fn take_due_requests(&mut self, now: Timestamp) -> Vec<Deferred> {
         let (mut due, rest): (Vec<Deferred>, Vec<Deferred>) =
             std::mem::take(&mut self.deferred).into_iter().partition(|one| one.next_at <= now);
@@ -215,12 +201,11 @@ impl Outbox {
         due
     }
 
-    /// Answers that are awaited.
     pub fn awaited(&self) -> &[AwaitedAnswer] {
         &self.awaited
     }
 
-    /// Awaits the answer to a contact until then; `None`: no more. Where that is so already, nothing is touched.
+    /// Sets or clears a contact's response deadline. Leaves the section untouched if nothing changes.
     pub fn await_answer(this: &mut Section<OutboxWithDrafts>, contact_id: &str, until: Option<Timestamp>) {
         let known = this.awaited.iter().find(|one| one.contact_id == contact_id);
         if known.map(|one| one.until) == until {
@@ -237,7 +222,7 @@ impl Outbox {
         }
     }
 
-    /// Takes out the contacts whose time to be answered is over.
+    /// Removes and returns the contacts whose response window has closed.
     pub fn take_silent(&mut self, now: Timestamp) -> Vec<AwaitedAnswer> {
         let over = self.awaited.partition_point(|one| one.until <= now);
         self.awaited.drain(..over).collect()
@@ -248,7 +233,7 @@ impl Outbox {
         self.message(contact_id).is_some_and(|message| !message.is_doubtful())
     }
 
-    /// Takes out the questions that wait and for which this holds.
+    /// Removes and returns the matching deferred requests.
     pub fn take_requests(&mut self, wanted: impl Fn(&DecisionRequest) -> bool) -> Vec<Deferred> {
         let (taken, rest) =
             std::mem::take(&mut self.deferred).into_iter().partition(|one| wanted(&one.question));
@@ -264,7 +249,7 @@ impl Outbox {
         self.unsent.push(unsent);
     }
 
-    /// Takes in what waits in another's, as far as there is room. What does not find room is told to its contact when it expires.
+    /// Adopts a merged customer's queue, up to the limit. The contact of a message that does not fit is left to expire.
     pub fn absorb(&mut self, other: &Outbox) {
         for message in &other.waiting {
             if self.message(&message.contact_id).is_none() && !self.is_full() {
@@ -293,17 +278,15 @@ impl Outbox {
         self.awaited.clear();
     }
 
-    /// Whether something was given up so long ago that nobody asks any more.
+    /// Whether any abandoned message is past its retention.
     pub fn has_old(&self, now: Timestamp) -> bool {
         self.unsent.iter().any(|one| now.since_ms(one.at) > UNSENT_KEPT_MS)
     }
 
-    /// Drops that.
     pub fn forget_old(&mut self, now: Timestamp) {
         self.unsent.retain(|one| now.since_ms(one.at) <= UNSENT_KEPT_MS);
     }
 
-    /// Whether nothing waits and nothing was given up.
     pub fn is_empty(&self) -> bool {
         let Outbox { waiting, deferred, unsent, awaited } = self;
         waiting.is_empty() && deferred.is_empty() && unsent.is_empty() && awaited.is_empty()
@@ -311,10 +294,10 @@ impl Outbox {
 }
 
 impl WaitingMessage {
-    /// Notes that it is being handed out now, and when the next attempt is due if nothing is heard of this one.
+    /// Records a dispatch, and schedules a retry in case no result arrives.
     pub fn hand_out(&mut self, adapter: &Adapter, now: Timestamp) {
         self.standing = match self.standing {
-            // It is in hand once the attempt is claimed.
+            // It is in flight only once the attempt is claimed.
             DeliveryState::NotSent if adapter.is_at_most_once() => DeliveryState::NotSent,
             DeliveryState::NotSent => DeliveryState::InHand,
             DeliveryState::InHand | DeliveryState::Doubtful => DeliveryState::Doubtful,
@@ -334,8 +317,8 @@ impl WaitingMessage {
     }
 }
 
-/// From this attempt to the next: twice as long each time, up to the adapter's most, and up to a quarter more, so that
-/// what failed together does not come again together. Always the same for the same key and attempt.
+/// The retry delay: exponential backoff up to the adapter's maximum, plus up to 25 % jitter to spread retries. Deterministic for
+/// a key and attempt.
 pub fn patience_ms(key: &str, attempt: u32, adapter: &Adapter) -> i64 {
     let doublings = attempt.saturating_sub(1).min(20);
     let base = adapter.retry_first_ms.saturating_mul(1 << doublings).min(adapter.retry_most_ms);

@@ -1,9 +1,9 @@
-//! Counts and lengths in as few bytes as they need, for the parts of a customer that have a form of their own.
+//! Varints and a reader for sections with a custom encoding.
 
 use crate::customer::section::SectionBytes;
 use playbook::base::unreadable::Unreadable;
 
-/// Writes a number, seven bits a byte.
+/// Writes an unsigned LEB128 varint.
 pub(crate) fn put_unsigned(out: &mut Vec<u8>, mut value: u64) {
     while value >= 0x80 {
         out.push(value as u8 | 0x80);
@@ -59,8 +59,7 @@ impl<'a> SectionReader<'a> {
         Err(self.wrong("a number does not end"))
     }
 
-    /// A count of things that take at least `bytes_each`: more than the rest can hold is refused before anything is
-    /// allocated.
+    /// Reads a count of items of at least `bytes_each`. Rejects one that exceeds the remaining input, before any allocation.
     pub fn count(&mut self, bytes_each: usize) -> Result<usize, Unreadable> {
         let count = usize::try_from(self.unsigned()?).unwrap_or(usize::MAX);
         if count > (self.section.len() - self.at) / bytes_each {
@@ -74,7 +73,7 @@ impl<'a> SectionReader<'a> {
         std::str::from_utf8(self.take(length)?).map_err(|_| self.wrong("text is not UTF-8"))
     }
 
-    /// Nothing may be left.
+    /// Fails if there are trailing bytes.
     pub fn end(&self) -> Result<(), Unreadable> {
         match self.at == self.section.len() {
             true => Ok(()),

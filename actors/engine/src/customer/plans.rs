@@ -1,10 +1,8 @@
-//! Plans made for this customer: what was told and may yet be accepted, and what was issued.
+//! A customer's presented and issued price plans.
 //!
-//! An acceptance issues the very terms that were told, once, and enters them in the ledger; so does a cancellation. The ledger is
-//! only added to, and an entry of it is also the instruction to whoever bills: the same entry twice is one plan. At any
-//! moment the plan that began last counts, for its unit and line; where that one has ended there is none, for what a newer
-//! plan has replaced does not come back. What is remembered here follows from the set of entries, never from the order in which
-//! they were heard.
+//! An acceptance issues exactly the presented terms, once. Issues and cancellations go to an append-only ledger, whose entries
+//! are also idempotent instructions to billing. For each unit and line, the plan that began last applies. Once it ends none does:
+//! a replaced plan never resumes. The state depends on the set of entries, not on their arrival order.
 
 use crate::customer::Customer;
 use crate::customer::billing::BillingState;
@@ -20,20 +18,19 @@ use playbook::price_plans::in_unit;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Plans that may yet be accepted, kept for one customer: the newest 16. A decision tells 13 at most, and most tell none.
+/// Maximum presented plans per customer; the newest are kept. A decision presents at most 13, and usually none.
 const TOLD_MAX: usize = 16;
-/// Decisions that told the same plan, remembered for it: the first, which a message may have carried, and the newest 15.
+/// Decisions kept per presented plan: the first, which a message may have carried, and the newest 15.
 const TELLINGS_MAX: usize = 16;
 /// Issued plans kept with the customer, about 300 bytes each: two years of monthly plans. Older ones are in the ledger.
 pub const ISSUED_MAX: usize = 24;
-/// An acceptance may be heard this long after it happened.
+/// How late an acceptance may arrive.
 const LATE_ACCEPTANCE_MS: i64 = 7 * DAY_MS;
 
-/// What a customer remembers of plans.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Plans {
     told: Vec<OfferedPlan>,
-    /// By beginning and name.
+    /// Sorted by start time and name.
     issued: Vec<Issued>,
     /// Entries written to the ledger under the customer's own id.
     entered: u64,
@@ -45,22 +42,19 @@ pub struct Plans {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct OfferedPlan {
     pub(crate) terms: PlanTerms,
-    /// The decisions that told it. Where that was with another offer than its terms name, the offer follows after a line break.
+    /// The decisions that presented it. If the offer differs from that in the terms, it follows after a newline.
     decisions: Vec<String>,
 }
 
 /// A plan that was accepted.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Issued {
-    /// What was agreed.
     pub terms: PlanTerms,
     /// The id of the customer it was issued to, as it was then.
     pub holder: CustomerId,
-    /// When it was accepted.
     pub accepted_at: Timestamp,
-    /// Who said so.
+    /// Who reported the acceptance.
     pub by: ResponseBy,
-    /// When it was cancelled.
     pub cancelled_at: Option<Timestamp>,
 }
 
@@ -85,20 +79,18 @@ pub enum LedgerEntry {
     Cancelled(Cancelled),
 }
 
-/// A cancellation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Cancelled {
     /// The plan.
     pub instance: Name,
     /// From when on.
     pub at: Timestamp,
-    /// Why.
     pub reason: Option<Name>,
-    /// Who said so.
+    /// Who reported the cancellation.
     pub by: ResponseBy,
 }
 
-/// What an acceptance came to for the plan it was about.
+/// The result of accepting a plan.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Acceptance {
     /// The plan; `None` when no plan of that offer is known any more.
@@ -110,14 +102,14 @@ pub struct Acceptance {
     pub reason: Option<playbook::base::word::Word>,
 }
 
-/// How to rate at a moment: for one unit, on one line.
+/// The plan that applies to one unit and line at a given time.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Rate<'a> {
     /// What is counted.
     pub unit: &'a Name,
     /// On which line; `None`: on any that has no plan of its own.
     pub line: Option<&'a Name>,
-    /// By this plan, or why by none.
+    /// The plan, or why none applies.
     pub plan: Result<&'a Issued, NoPlan>,
 }
 
@@ -133,14 +125,14 @@ pub enum NoPlan {
 }
 
 impl OfferedPlan {
-    /// The decisions that told it, each with the offer that it was told with.
+    /// The (decision, offer) pairs that presented it.
     pub(crate) fn tellings(&self) -> impl Iterator<Item = (&str, &str)> {
         self.decisions.iter().map(|one| one.split_once('\n').unwrap_or((one, &self.terms.offer)))
     }
 }
 
 impl LedgerEntry {
-    /// Unique within the customer; what it tells happens once, however often it is heard.
+    /// Unique within the customer. Duplicates of an entry have no effect.
     pub fn id(&self) -> String {
         match self {
             LedgerEntry::Issued(issued) => issued.terms.instance.to_string(),
@@ -156,7 +148,7 @@ impl LedgerEntry {
         }
     }
 
-    /// The entry as a row beside its customer. Named fields: it is read for longer than most programs live.
+    /// Encodes the entry with named fields, because rows outlive many releases.
     pub fn to_row(&self) -> Vec<u8> {
         msgpack::to_vec_named(self)
     }
@@ -171,17 +163,17 @@ impl LedgerEntry {
 }
 
 impl Issued {
-    /// From when on it counts: what was accepted is never valid before.
+    /// The start of validity, never before the acceptance.
     pub fn begins_at(&self) -> Timestamp {
         self.terms.valid_from.max(self.accepted_at)
     }
 
-    /// The first moment at which it counts no more, unless a newer one replaces it before.
+    /// The exclusive end of validity, unless a newer plan replaces it earlier.
     pub fn ends_at(&self) -> Timestamp {
         self.cancelled_at.map_or(self.terms.valid_to, |at| at.min(self.terms.valid_to))
     }
 
-    /// One that was cancelled before it began never was.
+    /// False if it was cancelled before its start.
     fn ever_begins(&self) -> bool {
         self.ends_at() > self.begins_at()
     }
@@ -195,7 +187,7 @@ impl Issued {
     }
 }
 
-/// How to rate at a moment, by unit and line. Exact for every moment that `issued` is complete for, in whatever order it comes.
+/// The applicable plan per unit and line. Exact for any time for which `issued` is complete, in any order.
 pub fn rates<'a>(issued: impl IntoIterator<Item = &'a Issued>, at: Timestamp) -> Vec<Rate<'a>> {
     let mut kinds: BTreeMap<(&Name, Option<&Name>), Vec<&Issued>> = BTreeMap::new();
     for plan in issued.into_iter().filter(|plan| plan.ever_begins()) {
@@ -217,7 +209,7 @@ pub fn rates<'a>(issued: impl IntoIterator<Item = &'a Issued>, at: Timestamp) ->
     kinds.into_iter().map(rate).collect()
 }
 
-/// The plans that a ledger's entries tell, in whatever order they come.
+/// Reconstructs the issued plans from ledger entries in any order.
 pub fn issued_by(entries: impl IntoIterator<Item = LedgerEntry>) -> Vec<Issued> {
     let mut plans = Plans::default();
     let mut cancelled = Vec::new();
@@ -251,7 +243,7 @@ impl Plans {
         self.entered
     }
 
-    /// Notes that a decision told a plan with an offer. One that is told again is as new as any.
+    /// Records that a decision presented a plan with an offer. A repeated plan becomes the newest.
     pub fn tell(&mut self, terms: &PlanTerms, decision_id: &str, offer: &str) {
         let known = self.told.iter().position(|told| told.terms.instance == terms.instance);
         let mut told = match known {
@@ -268,7 +260,7 @@ impl Plans {
         self.told.push(told);
     }
 
-    /// Lets the surplus of told plans go: the oldest that nothing holds, else the oldest.
+    /// Evicts excess presented plans: the oldest that is not held, or else the oldest.
     pub(crate) fn let_surplus_go(&mut self, is_held: impl Fn(&OfferedPlan) -> bool) {
         while self.told.len() > TOLD_MAX {
             let gone = self.told.iter().position(|told| !is_held(told)).unwrap_or(0);
@@ -276,7 +268,7 @@ impl Plans {
         }
     }
 
-    /// Whether the plan that the decision told with the offer is issued; `None` when it told none that is known.
+    /// Whether the plan presented with this decision and offer is issued; `None` if no such plan is known.
     pub fn acceptance(&self, decision_id: &str, offer: &str) -> Option<Acceptance> {
         let terms = self.told_by(decision_id, offer)?;
         let issued = self.issued_for(terms);
@@ -284,8 +276,8 @@ impl Plans {
         Some(Acceptance { instance: Some(instance), issued: issued.is_some(), reason: None })
     }
 
-    /// The plan that the customer has by accepting these terms: the same, or the one that it took of the same kind after it was
-    /// told these. Whoever says yes to both has one.
+    /// The issued plan that satisfies these terms: the same instance, or one of the same kind accepted after they were presented.
+    /// Accepting both issues one plan.
     fn issued_for(&self, terms: &PlanTerms) -> Option<&Issued> {
         let is_same = |issued: &&Issued| issued.terms.instance == terms.instance;
         let is_instead = |issued: &&Issued| {
@@ -295,12 +287,12 @@ impl Plans {
         self.issued.iter().find(is_same).or_else(|| self.issued.iter().find(is_instead))
     }
 
-    /// Until when the plan can be accepted that the decision told with the offer.
+    /// The acceptance deadline of the plan presented with this decision and offer.
     pub fn accept_until(&self, decision_id: &str, offer: &str) -> Option<Timestamp> {
         Some(self.told_by(decision_id, offer)?.accept_until)
     }
 
-    /// Issues the plan that the decision told with the offer, unless it is issued already.
+    /// Issues the plan presented with this decision and offer, unless it is issued already.
     pub fn accept(
         &mut self,
         decision_id: &str,
@@ -340,7 +332,7 @@ impl Plans {
         Some(LedgerEntry::Cancelled(cancelled))
     }
 
-    /// Takes in what another remembers of plans issued to these holders.
+    /// Merges another customer's plans that were issued to these holders.
     pub fn absorb(&mut self, other: &Plans, of: impl Fn(&CustomerId) -> bool) {
         for plan in other.issued.iter().filter(|plan| of(&plan.holder)) {
             self.note(plan);
@@ -349,7 +341,7 @@ impl Plans {
         self.trim();
     }
 
-    /// Takes in what another was told and may yet accept.
+    /// Merges another customer's presented plans.
     pub fn absorb_presented(&mut self, other: &Plans) {
         for told in &other.told {
             if !self.told.iter().any(|known| known.terms.instance == told.terms.instance) {
@@ -368,19 +360,19 @@ impl Plans {
         self.told.iter().any(|told| is_old(told, now))
     }
 
-    /// Drops what can't be accepted any more, however late it is heard.
+    /// Drops presented plans for which even a late acceptance can no longer arrive.
     pub fn forget_old(&mut self, now: Timestamp) {
         self.told.retain(|told| !is_old(told, now));
     }
 
-    /// The plan that the decision told with the offer, while it may be accepted.
+    /// The plan presented with this decision and offer, while it may be accepted.
     pub fn told_by(&self, decision_id: &str, offer: &str) -> Option<&PlanTerms> {
         let told =
             self.told.iter().find(|told| told.tellings().any(|telling| telling == (decision_id, offer)));
         told.map(|told| &told.terms)
     }
 
-    /// Adds a plan at its place, or what is new of one that is known.
+    /// Inserts a plan in order, or updates a known one.
     fn note(&mut self, plan: &Issued) {
         match self.issued.iter_mut().find(|known| known.terms.instance == plan.terms.instance) {
             Some(known) => {
@@ -401,7 +393,7 @@ impl Plans {
         self.issued.len() < ISSUED_MAX || !(0..self.issued.len()).all(counts)
     }
 
-    /// Lets those go that count no more, where there are too many: the oldest that was replaced, else the one that ends first.
+    /// Evicts excess plans: the oldest replaced one, or else the one that ends first.
     fn trim(&mut self) {
         while self.issued.len() > ISSUED_MAX {
             let all = 0..self.issued.len();
@@ -439,7 +431,7 @@ impl Customer {
         }
     }
 
-    /// Takes back what became of one's own plans while a survivor answered for them.
+    /// On unmerge, copies the changes to this customer's plans back from the survivor.
     pub(super) fn take_back_plans(&mut self, survivor: &Customer) {
         let mut plans = (*self.plans).clone();
         plans.absorb(&survivor.plans, |holder| self.answers_for(holder));
@@ -453,20 +445,19 @@ fn is_old(told: &OfferedPlan, now: Timestamp) -> bool {
     now.since_ms(told.terms.accept_until) > LATE_ACCEPTANCE_MS
 }
 
-/// A plan as offered to one customer. Nothing of it changes any more.
+/// The immutable terms of a plan offered to one customer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PlanTerms {
-    /// Names this plan of this customer among all plans of all customers.
+    /// Unique across all customers.
     pub instance: Name,
     /// The kind of plan.
     pub plan: Name,
-    /// The offer that it was offered by.
     pub offer: Name,
     /// What the volume is counted in.
     pub unit: Name,
     /// How much it holds, in the unit.
     pub volume: f64,
-    /// What it costs, in the currency's smallest parts.
+    /// The price in minor currency units.
     pub price_minor: i64,
     /// Decimals of the currency's smallest part.
     pub price_decimals: u8,
@@ -476,11 +467,10 @@ pub struct PlanTerms {
     pub line: Option<Name>,
     /// The playbook whose formulas made it.
     pub playbook: Name,
-    /// From when on it may be used.
     pub valid_from: Timestamp,
-    /// The first moment at which it may not.
+    /// Exclusive.
     pub valid_to: Timestamp,
-    /// The first moment at which it can't be accepted any more.
+    /// The acceptance deadline, exclusive.
     pub accept_until: Timestamp,
 }
 

@@ -1,8 +1,8 @@
-//! The reports in which this customer counts: each offer, campaign, use case, journey and experiment that it was exposed to, its group
-//! there, and what has happened since.
+//! The reports that count this customer: each offer, campaign, use case, journey and experiment that it was exposed to, with its
+//! group and later outcomes. Each such membership is a *place*.
 //!
-//! A customer counts once, from its exposure on. It remembers that itself, so that a report is a sum over facts and nobody has to be
-//! looked up. Leaves out what is an exposure (`command::assignment`), what is credited ([`crate::command::results`]) and the sums.
+//! A customer counts once, from its exposure. Tracking that here makes a report a sum over facts, without customer lookups. For
+//! exposure, see `command::assignment`; for attribution, see [`crate::command::results`].
 
 mod place;
 mod programme;
@@ -21,19 +21,18 @@ use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 use std::ops::{Deref, DerefMut};
 
-/// Places remembered for one customer, some 70 bytes each. Beyond them the one goes that was decided for longest ago, those that are
-/// never compared first.
+/// Maximum places per customer, about 70 bytes each. The least recently decided is evicted, those in uncompared groups first.
 pub const PLACES_MAX: usize = 64;
 /// Rounds of one run that are remembered, for late events.
 const ROUNDS_MAX: usize = 3;
-/// Events that counted, remembered so that none counts twice, however late it is sent again: eight bytes each.
+/// Credited events kept for deduplication regardless of age, eight bytes each.
 const EVENTS_MAX: usize = 64;
 
 /// The group that is compared with a control group.
 pub const OPTIMISED: &str = "optimised";
-/// The group of an offer that led by chance.
+/// The group of an offer that exploration ranked first.
 pub const TEST: &str = "test";
-/// The group of an offer that was accepted or followed though another led.
+/// The group of an offer that was accepted or clicked although another ranked first.
 pub const LISTED: &str = "listed";
 /// The group of an offer that led only because of earlier marketing, which a control group never gets.
 pub const FOLLOW_UP: &str = "follow_up";
@@ -79,28 +78,28 @@ impl ReportKind {
     }
 }
 
-/// A group that a customer was dealt to, in something that is reported.
+/// The group to which a customer was assigned in a report.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AssignedGroup {
     pub kind: ReportKind,
     pub id: Name,
     pub group: Name,
-    /// The chance to be dealt to this group; 0: it is not known.
+    /// The assignment probability; 0 if unknown.
     pub chance: f64,
-    /// The offer that a run of a campaign led to: what comes of that alone is the run's.
+    /// The offer that a campaign run selected. Only its outcomes are attributed to the run.
     pub offer: Option<Name>,
     /// The round of a recurring run; 0 for the first one, and for everything else.
     pub round: u32,
 }
 
 impl AssignedGroup {
-    /// A group of something that is no run.
+    /// A group outside any campaign run.
     pub fn new(kind: ReportKind, id: &Name, group: Name, chance: f64) -> Self {
         AssignedGroup { kind, id: Name::clone(id), group, chance, offer: None, round: 0 }
     }
 }
 
-/// Everything for which a customer counts.
+/// A customer's report memberships.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Results {
     #[serde(rename = "p", default, skip_serializing_if = "Vec::is_empty")]
@@ -126,9 +125,9 @@ pub struct Results {
 #[derive(Clone, Copy, Debug)]
 pub struct Coming<'a> {
     pub at: Timestamp,
-    /// By which channel; empty: by none.
+    /// Empty if there is no channel.
     pub channel: &'a Name,
-    /// The tenant's, in which days are counted.
+    /// The tenant's time zone, which defines days.
     pub zone: &'a TimeZone,
     /// Decisions no farther apart are one stretch.
     pub gap_ms: i64,
@@ -150,7 +149,7 @@ pub struct Happening<'a> {
 }
 
 impl<'a> Happening<'a> {
-    /// Something that is only counted.
+    /// An outcome without an amount or worth.
     pub fn of(what: &'a Name) -> Self {
         Happening { what, amount: None, is_score: false, worth: 0.0 }
     }
@@ -217,7 +216,7 @@ impl Results {
         self.places.iter_mut()
     }
 
-    /// The experiment that was decided in within so long a time before, and the customer's arm; of several the one decided in last.
+    /// The experiment and arm with the latest decision in the `within_ms` before `at`.
     pub fn experiment_at(
         &self,
         at: Timestamp,
@@ -231,7 +230,7 @@ impl Results {
         Some((&last.id, &last.group))
     }
 
-    /// Notes an event; whether it is the first time.
+    /// Records an event. Returns whether it is new.
     pub fn hear(&mut self, event: u64) -> bool {
         if self.events.contains(&event) {
             return false;
@@ -325,13 +324,12 @@ impl Results {
         counts
     }
 
-    /// After a merge is undone: the places stay with the survivor, and this customer counts anew.
+    /// After an unmerge, the survivor keeps the places and this customer starts without any.
     pub fn leave_places(&mut self) {
         self.places.clear();
         self.programme.clear();
     }
 
-    /// Whether the customer counts for nothing.
     pub fn is_empty(&self) -> bool {
         self.places.is_empty()
             && self.events.is_empty()
@@ -345,11 +343,10 @@ fn is_outcome(what: &str) -> bool {
     what.starts_with("outcome:")
 }
 
-/// What came of experiments, and for what the customer counts.
+/// The section that holds experiment outcomes and report memberships.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TrialsWithResults {
     trials: Trials,
-    /// For what it counts.
     pub results: Results,
 }
 
@@ -371,7 +368,7 @@ impl SectionFormat for TrialsWithResults {
     fn write_form(&self, out: &mut Vec<u8>) {
         self.trials.write_form(out);
         if !self.results.is_empty() {
-            // By name, so that nodes of the next release may add to it.
+            // Named fields, so that later releases can add some.
             msgpack::write_named(out, &self.results);
         }
     }

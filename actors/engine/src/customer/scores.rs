@@ -1,4 +1,5 @@
-//! Tags that the playbook's models answer. They are worked out in each turn and never stored, so a new model counts for everybody at once.
+//! Tags computed by imported models. They are evaluated in each turn and never stored, so a new model applies to all customers at
+//! once.
 
 use crate::customer::Customer;
 use crate::customer::section::Section;
@@ -7,7 +8,7 @@ use playbook::models::ImportedModel;
 use playbook::{Playbook, TagValue};
 
 impl Customer {
-    /// Asks all models again after tags have changed, and notes which of them answer otherwise.
+    /// Re-evaluates all models after a tag change, and records which scores changed.
     pub(crate) fn score_again(&mut self, playbook: &Playbook, now: Timestamp) {
         for model in &playbook.models {
             if self.score(model, playbook, now) {
@@ -16,7 +17,7 @@ impl Customer {
         }
     }
 
-    /// Asks a model. Whether its tag has another value now.
+    /// Evaluates a model. Returns whether its tag changed.
     pub(super) fn score(&mut self, model: &ImportedModel, playbook: &Playbook, now: Timestamp) -> bool {
         let value = |customer: &Customer| customer.tags.get(model.tag).map(|entry| entry.value.clone());
         let before = value(self);

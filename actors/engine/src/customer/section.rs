@@ -1,8 +1,6 @@
-//! One part of a customer: kept as the bytes it was read from until somebody looks, and written back as it was until
-//! somebody changes it.
+//! A lazily decoded part of a customer, written back verbatim unless it was modified.
 //!
-//! A turn so costs what it reads and changes, not what the customer is. Leaves out where sections lie in a snapshot
-//! ([`super::snapshot`]).
+//! The cost of a turn thus depends on what it touches, not on the customer's size. For the layout, see [`super::snapshot`].
 
 use playbook::base::msgpack;
 use playbook::base::unreadable::Unreadable;
@@ -12,8 +10,8 @@ use std::fmt;
 use std::ops::{Deref, DerefMut, Range};
 use std::sync::{Arc, OnceLock};
 
-/// How a part of a customer is written. Plain data is MessagePack by itself: derive `Serialize`, `Deserialize`,
-/// `Default` and `PartialEq`. Parts that a turn often looks at have a form of their own.
+/// The encoding of a section. Types with `Serialize`, `Deserialize`, `Default` and `PartialEq` get MessagePack; frequently read
+/// sections have a custom encoding.
 pub trait SectionFormat: Default + PartialEq {
     /// Writes the part at the end of `out`.
     fn write_form(&self, out: &mut Vec<u8>);
@@ -25,16 +23,16 @@ pub trait SectionFormat: Default + PartialEq {
     /// hold.
     fn read_form(section: &SectionBytes) -> Result<Self, Unreadable>;
 
-    /// Looks at everything inside, where [`SectionFormat::read_form`] puts that off.
+    /// Validates what [`SectionFormat::read_form`] left undecoded.
     fn check_form(&self) -> Result<(), Unreadable> {
         Ok(())
     }
 }
 
-/// Reads plain data that nodes of every release know, and what was added behind it since; without an addition its default.
+/// Reads a value and the optional extension after it, which takes its default if absent.
 ///
 /// # Errors
-/// [`Unreadable`], under the name of the part that is damaged.
+/// [`Unreadable`], with the name of the corrupt part.
 pub fn read_with_addition<T: DeserializeOwned, A: DeserializeOwned + Default>(
     section: &SectionBytes,
     [known_name, addition_name]: [&'static str; 2],
@@ -58,7 +56,7 @@ impl<T: Serialize + DeserializeOwned + Default + PartialEq> SectionFormat for T 
     }
 }
 
-/// The bytes of a section: a place in a snapshot that is shared by all its sections.
+/// A byte range of a shared snapshot.
 #[derive(Clone, Debug)]
 pub struct SectionBytes {
     snapshot: Arc<[u8]>,
@@ -66,7 +64,6 @@ pub struct SectionBytes {
 }
 
 impl SectionBytes {
-    /// A place inside a snapshot.
     pub fn new(snapshot: &Arc<[u8]>, place: Range<usize>) -> Self {
         assert!(
             place.start <= place.end && place.end <= snapshot.len(),
@@ -75,7 +72,7 @@ impl SectionBytes {
         SectionBytes { snapshot: Arc::clone(snapshot), place }
     }
 
-    /// A place inside this one.
+    /// A subrange.
     pub(super) fn part(&self, place: Range<usize>) -> Self {
         let start = self.place.start;
         SectionBytes::new(&self.snapshot, start + place.start..start + place.end)
@@ -90,11 +87,10 @@ impl Deref for SectionBytes {
     }
 }
 
-/// A part of a customer.
+/// A lazily decoded part of a customer.
 ///
-/// Reading it ([`Deref`]) decodes it, once. Borrowing it to change ([`DerefMut`]) also marks it as changed, and a
-/// changed section is encoded anew: look first, and borrow to change only when there is something to change. Its own
-/// functions take no `self`, so that they never hide a method of what is inside.
+/// [`Deref`] decodes it once. [`DerefMut`] also marks it dirty, which forces re-encoding, so borrow mutably only when something
+/// changes. Its functions take no `self`, so that they cannot shadow the inner type's methods.
 pub struct Section<T> {
     /// As it was read; `None` when it is new or may have been changed.
     stored: Option<SectionBytes>,
@@ -102,16 +98,15 @@ pub struct Section<T> {
 }
 
 impl<T: SectionFormat> Section<T> {
-    /// A section as it was read; no bytes hold nothing. It must have been [checked](Section::check) before, here or as
-    /// another copy.
+    /// Wraps stored bytes; empty bytes mean the default. This or another copy must be [checked](Section::check) before use.
     pub(super) fn stored(bytes: SectionBytes) -> Self {
         Section { stored: Some(bytes).filter(|bytes| !bytes.is_empty()), value: OnceLock::new() }
     }
 
-    /// Decodes the section for good and looks at everything in it.
+    /// Decodes, validates and caches the section.
     ///
     /// # Errors
-    /// [`Unreadable`] when it is damaged or of a newer version.
+    /// [`Unreadable`] if it is corrupt or of a newer version.
     pub(super) fn check(this: &Self) -> Result<(), Unreadable> {
         let Some(stored) = &this.stored else { return Ok(()) };
         let value = T::read_form(stored)?;
@@ -120,7 +115,7 @@ impl<T: SectionFormat> Section<T> {
         Ok(())
     }
 
-    /// Borrows the section to change what is not written.
+    /// Borrows mutably without marking the section dirty, for transient state.
     pub(super) fn unwritten(this: &mut Self) -> &mut T {
         let _ = &**this;
         this.value.get_mut().expect("just decoded")
@@ -136,7 +131,7 @@ impl<T: SectionFormat> Section<T> {
         this.stored.as_ref().map_or(0, |stored| stored.len())
     }
 
-    /// Writes the section at the end of `out`: nothing for one that holds nothing.
+    /// Appends the section to `out`. A default value takes no bytes.
     pub(super) fn write(this: &Self, out: &mut Vec<u8>) {
         match (&this.stored, this.value.get()) {
             (Some(stored), _) => out.extend_from_slice(stored),
@@ -183,8 +178,7 @@ impl<T: Clone> Clone for Section<T> {
     }
 }
 
-/// Equal when what is inside is equal, however it is written.
-/// As the part itself.
+/// Serialises as the inner value.
 impl<T: SectionFormat + Serialize> Serialize for Section<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         (**self).serialize(serializer)

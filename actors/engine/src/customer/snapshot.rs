@@ -1,18 +1,16 @@
-//! A customer as bytes.
+//! The binary encoding of a customer.
 //!
-//! Version 2: the version byte, a table of sections (a count, then each one's number and length), the sections in the
-//! order of the table, and a checksum of everything before it. Each section is decoded when somebody first looks at it
-//! and copied as it was when nobody changed it ([`Section`]), so a turn costs what it changes.
+//! Version 2: the version byte, a section table (a count, then each section's number and length), the sections in table order,
+//! and a checksum of everything before it. Sections are decoded lazily and copied verbatim if unmodified ([`Section`]).
 //!
-//! To add a section: a field `Section<YourState>` in [`Customer`] and one line in the table below, with the next free
-//! number. A section that is not there, in older bytes or because it holds nothing, is `YourState::default()`. Inside
-//! a MessagePack section, fields may be added at the end with `#[serde(default)]`. A number is never given twice.
-//! Then fill it in the customer of `tests/rules/golden_sample.rs` and write the golden file of the version anew: a test
-//! fails until both are done, and says how.
+//! To add a section, add a field `Section<YourState>` to [`Customer`] and a line with the next free number to the table below.
+//! Never reuse a number. An absent section, whether empty or in older data, reads as `YourState::default()`. Fields may be
+//! appended to a MessagePack section with `#[serde(default)]`. Then populate the section in `tests/rules/golden_sample.rs` and
+//! regenerate the golden file; a test fails with instructions until both are done.
 //!
-//! Damage is found before anything is used: bytes from outside become a [`Snapshot`] only when their checksum is right
-//! and every section could be decoded, so that decoding one later can't fail. A newer version, and a section this
-//! program does not know, are refused by name: an older program that carried them along could act against them.
+//! External bytes become a [`Snapshot`] only if the checksum matches and every section decodes, so lazy decoding cannot fail. A
+//! newer version or an unknown section is rejected by name: a program that merely carried it along could act against its
+//! contents.
 
 pub(crate) mod logged;
 mod version_1;
@@ -39,7 +37,7 @@ macro_rules! sections {
         /// The names of the sections there are, in the order of their numbers.
         pub const SECTIONS: &[&str] = &[$(stringify!($field)),+];
 
-        /// A customer whose sections lie where `section` says. None is decoded.
+        /// A customer backed by these ranges. Decodes nothing.
         fn with_sections(id: &CustomerId, places: &SectionPlaces) -> Customer {
             Customer { id: id.clone(), $($field: places.section($number)),+, stirred: ChangedTags::default() }
         }
@@ -50,7 +48,7 @@ macro_rules! sections {
             Ok(())
         }
 
-        /// Writes every section and tells their numbers and lengths.
+        /// Writes all sections and returns their numbers and lengths.
         fn write_sections(customer: &Customer, out: &mut Vec<u8>) -> [(u8, usize); NUMBERS.len()] {
             [$({
                 let start = out.len();
@@ -94,11 +92,11 @@ const CHECKSUM_BYTES: usize = 8;
 const HEAD_BYTES_MAX: usize = 2 + NUMBERS.len() * 5;
 
 thread_local! {
-    /// Where customers are written before it is known how long they are.
+    /// Reusable encoding buffer.
     static SCRATCH: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
-/// A customer's bytes that are known to be whole: every section in them can be decoded.
+/// A validated encoding of a customer: every section can be decoded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Snapshot(Arc<[u8]>);
 
@@ -173,7 +171,6 @@ impl Snapshot {
         }
     }
 
-    /// How many bytes there are.
     pub fn len(&self) -> usize {
         self.0.len()
     }
@@ -230,8 +227,8 @@ fn in_section(section: &str, error: &Unreadable) -> Unreadable {
     Unreadable::new(WHAT, format!("section {section}: {}", error.detail))
 }
 
-/// Version, table, bodies, checksum. `write` adds the bodies and tells their table, `keep` copies the whole: every turn that changes
-/// something comes by here, so it is written in one piece and copied once.
+/// Assembles version, table, bodies and checksum. `write` appends the bodies and returns their table; `keep` copies the result.
+/// Every modifying turn runs this, so it uses one buffer and one copy.
 fn sealed<T>(
     write: impl FnOnce(&mut Vec<u8>) -> [(u8, usize); NUMBERS.len()],
     keep: impl FnOnce(&[u8]) -> T,
@@ -248,7 +245,7 @@ fn sealed<T>(
     kept
 }
 
-/// Writes version and table right before the bodies, into the room that is left for them: where the snapshot begins.
+/// Writes version and table into the space reserved before the bodies. Returns the snapshot's start offset.
 fn put_head(table: &[(u8, usize)], bytes: &mut [u8]) -> usize {
     let mut head = Vec::with_capacity(HEAD_BYTES_MAX);
     let there = table.iter().filter(|(_, length)| *length > 0);

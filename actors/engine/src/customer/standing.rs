@@ -1,11 +1,9 @@
-//! The same offer everywhere: what was told stands until it is answered, and what was only shown until something that matters
-//! changes.
+//! Keeps the top recommendation consistent across channels (I7).
 //!
-//! I7. An offer is **told** when a message with it was handed to its gateway, or somebody read it out. It stands for as long as it
-//! can be answered, whatever changes meanwhile; whether the customer may still have it is asked at each question
-//! (`crate::decision::told`). What was only **shown** first stands until a tag that some rule or weight reads, an owned
-//! product, a consent or an answer changes (the customer drops it then), another playbook, the end of the decision's time, or
-//! a moment that weighs offers differently (the customer walked into a shop).
+//! An offer is **presented** once it is dispatched to a gateway or read out. It stands until it is answered or its response
+//! window closes, whatever else changes; each request rechecks that the customer may have it (`crate::decision::told`). An offer
+//! that was only **shown** first stands until the decision expires or an input changes: a tag that a rule or weight reads, an
+//! owned product, a consent, a response, the playbook, or context that weights offers differently (such as entering a shop).
 
 use crate::customer::plans::PlanTerms;
 use crate::customer::section::{SectionBytes, SectionFormat, read_with_addition};
@@ -18,22 +16,22 @@ use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 use std::ops::{Deref, DerefMut};
 
-/// Offers told that can yet be answered, kept for one customer.
+/// Maximum open presented offers per customer.
 const TOLD_MAX: usize = 8;
 
-/// What stands for a customer: as a list the top recommendations that were shown, and beside it what was told.
+/// The top recommendations that were shown, to which it dereferences, and the presented offers.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct StandingOffers {
     shown: Vec<StandingOffer>,
     told: Vec<PresentedOffer>,
 }
 
-/// An offer that was told and can yet be answered.
+/// A presented offer that can still be answered.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PresentedOffer {
-    /// How it came to be first, and the plan it was told with. Stands until it can't be answered any more.
+    /// The original recommendation and its plan. Expires with the response window.
     pub first: StandingOffer,
-    /// When it was last told, by each channel that told it.
+    /// The latest presentation in each channel.
     pub tellings: Vec<Telling>,
     /// Its price then, where it has no plan.
     pub price: Option<f64>,
@@ -41,10 +39,9 @@ pub struct PresentedOffer {
     pub holds_unit: bool,
 }
 
-/// When and where an offer was told.
+/// When and where an offer was presented.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Telling {
-    /// By which channel.
     pub channel: Name,
     pub at: Timestamp,
 }
@@ -57,26 +54,25 @@ pub struct StandingOffer {
     pub offer: Name,
     /// When it was taken.
     pub at: Timestamp,
-    /// Until when it stands.
     pub expires_at: Timestamp,
     /// The channel it was first given in.
     pub channel: Name,
     /// The playbook it was taken with.
     pub playbook: Name,
-    /// The purpose that was asked for: questions for another purpose have a top recommendation of their own.
+    /// The requested purpose. Each purpose has its own top recommendation.
     pub asked_purpose: Option<Name>,
-    /// The moment, as `moment_mark` saw it.
+    /// The fingerprint of the context, from `moment_mark`.
     pub moment_mark: u64,
     /// How it came to be first.
     pub arm: Arm,
     /// With which probability it was put first.
     pub shown_probability: f64,
-    /// The plan it was told with.
+    /// The plan offered with it.
     #[serde(default)]
     pub plan: Option<PlanTerms>,
 }
 
-/// What a new question has to share with a standing top recommendation.
+/// What a request must match to reuse a standing top recommendation.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Question<'a> {
     /// The active playbook.
@@ -88,7 +84,7 @@ pub struct Question<'a> {
 }
 
 impl StandingOffer {
-    /// Whether it answers the question.
+    /// Whether it applies to the request.
     pub fn answers(&self, question: &Question<'_>) -> bool {
         self.playbook == *question.playbook
             && self.asked_purpose.as_ref() == question.purpose
@@ -99,17 +95,17 @@ impl StandingOffer {
 }
 
 impl PresentedOffer {
-    /// When and where it was told last.
+    /// The latest presentation.
     pub fn last(&self) -> Option<&Telling> {
         self.tellings.iter().max_by_key(|one| one.at)
     }
 
-    /// When this channel told it.
+    /// When this channel presented it.
     pub fn told_by(&self, channel: &str) -> Option<Timestamp> {
         self.tellings.iter().find(|one| *one.channel == *channel).map(|one| one.at)
     }
 
-    /// Knows of another telling of the same offer: what it was told with first stays.
+    /// Adds another presentation of the offer, keeping the original terms.
     fn repeat(&mut self, again: PresentedOffer) {
         self.first.expires_at = self.first.expires_at.max(again.first.expires_at);
         self.holds_unit |= again.holds_unit;
@@ -123,12 +119,12 @@ impl PresentedOffer {
 }
 
 impl StandingOffers {
-    /// What was told and can yet be answered. What leads comes first: the last message, then what was read out.
+    /// The open presented offers by precedence: the latest message first, then those read out.
     pub fn told(&self, now: Timestamp) -> impl Iterator<Item = &PresentedOffer> {
         self.told.iter().filter(move |one| now < one.first.expires_at)
     }
 
-    /// Notes that an offer was told. One that was sent leads from now on; one that was read out leads nothing that stands.
+    /// Records a presentation. A sent offer takes precedence; one that was read out displaces none.
     pub fn tell(&mut self, told: PresentedOffer, was_sent: bool, now: Timestamp) {
         self.told.retain(|one| now < one.first.expires_at);
         match self.told.iter_mut().find(|one| one.first.offer == told.first.offer) {
@@ -139,17 +135,17 @@ impl StandingOffers {
         self.told.truncate(TOLD_MAX);
     }
 
-    /// Whether the offer was told and has not ended.
+    /// Whether the offer was presented and has not ended.
     pub fn has_presented(&self, offer: &str) -> bool {
         self.told.iter().any(|one| *one.first.offer == *offer)
     }
 
-    /// These were answered: they stand no longer.
+    /// Removes the answered offers.
     pub fn end(&mut self, is_answered: impl Fn(&PresentedOffer) -> bool) {
         self.told.retain(|one| !is_answered(one));
     }
 
-    /// A message did not arrive: by this channel the offer was not told.
+    /// Retracts this channel's presentation because the message did not arrive.
     pub fn take_back(&mut self, offer: &str, channel: &str) {
         for one in self.told.iter_mut().filter(|one| *one.first.offer == *offer) {
             one.tellings.retain(|telling| *telling.channel != *channel);
@@ -157,7 +153,7 @@ impl StandingOffers {
         self.told.retain(|one| !one.tellings.is_empty());
     }
 
-    /// What another was told, who is the same customer, was told to this one.
+    /// Merges another customer's presented offers.
     pub fn absorb_presented(&mut self, other: &StandingOffers, now: Timestamp) {
         for one in other.told(now) {
             self.tell(one.clone(), false, now);
@@ -192,7 +188,7 @@ impl DerefMut for StandingOffers {
     }
 }
 
-/// What was told stands behind the list that nodes of earlier releases read, which pass it over.
+/// The shown offers, followed by the presented ones if there are any.
 impl SectionFormat for StandingOffers {
     fn write_form(&self, out: &mut Vec<u8>) {
         msgpack::write(out, &self.shown);

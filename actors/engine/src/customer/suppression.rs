@@ -1,7 +1,6 @@
-//! Refusals and suppression: what is not offered any more, for ever or for a time.
+//! Temporary suppressions and permanent refusals of offers.
 //!
-//! I6: a refused offer never returns. A refusal for ever has no end and nothing removes it but the erasure of the
-//! customer.
+//! I6: a refused offer never returns. Only erasing the customer removes a permanent refusal.
 
 use crate::customer::contact_history::Contact;
 use playbook::Playbook;
@@ -29,7 +28,6 @@ pub struct Refusals {
 /// Something that is not offered.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Suppressed {
-    /// How far it reaches.
     pub scope: SuppressScope,
     /// The offer, family, group or owner; `*` for everything.
     pub id: Name,
@@ -62,15 +60,13 @@ struct CountedResponse {
 /// A response as suppression sees it.
 #[derive(Clone, Copy, Debug)]
 pub struct SuppressionInput {
-    /// What became of the offer.
     pub kind: ResponseKind,
-    /// Whose word it is.
     pub by: ResponseBy,
     pub at: Timestamp,
 }
 
 impl Subject {
-    /// An offer of which nothing but its id is known any more. It belongs to nothing else.
+    /// The subject for an offer of which only the id is still known. It shares no family, group or owner.
     pub fn gone(offer: &Name) -> Self {
         let id = || Name::clone(offer);
         Subject { offer: id(), family: id(), group: id(), owner: id() }
@@ -137,7 +133,7 @@ impl Suppressed {
     }
 }
 
-/// Playbooks write owners in any spelling; offers, families and groups that differ in it are others.
+/// Owners match in any spelling; offers, families and groups must match exactly.
 fn is_same_id(scope: SuppressScope, one: &str, other: &str) -> bool {
     one == other || scope == SuppressScope::Partner && is_same_word(one, other)
 }
@@ -148,12 +144,12 @@ impl Refusals {
         self.suppressed.iter()
     }
 
-    /// Everything that keeps some offer from this channel now.
+    /// The suppressions active in this channel.
     pub fn in_force(&self, channel: &str, now: Timestamp) -> impl Iterator<Item = &Suppressed> {
         self.suppressed.iter().filter(move |one| one.is_in_force(channel, now))
     }
 
-    /// What keeps this offer from this channel now; a refusal for ever before one that ends.
+    /// The suppression that blocks this offer in this channel, preferring a permanent one.
     pub fn against(
         &self,
         offer: &Offer,
@@ -165,7 +161,7 @@ impl Refusals {
         reaching.max_by_key(|one| one.until.map_or(i64::MAX, Timestamp::ms))
     }
 
-    /// The answer that led to it; a no goes before others. `None`: it was given longer ago than answers are kept.
+    /// The response that caused it, preferring a rejection. `None` if it is past retention.
     pub fn cause(&self, one: &Suppressed) -> Option<ResponseKind> {
         let led = |heard: &&CountedResponse| {
             heard.at >= one.at && is_same_id(one.scope, &heard.subject.id(one.scope), &one.id)
@@ -174,14 +170,14 @@ impl Refusals {
         kinds().find(|kind| *kind == ResponseKind::Rejected).or_else(|| kinds().next())
     }
 
-    /// What keeps a contact made before from its channel now.
+    /// The suppression that now blocks an existing contact.
     pub fn against_subject(&self, subject: &Subject, channel: &str, now: Timestamp) -> Option<&Suppressed> {
         let reaching =
             self.in_force(channel, now).filter(|one| is_same_id(one.scope, &one.id, &subject.id(one.scope)));
         reaching.max_by_key(|one| one.until.map_or(i64::MAX, Timestamp::ms))
     }
 
-    /// Hears a response and follows the playbook's rules. Returns what became suppressed, as `scope:id`.
+    /// Records a response and applies the suppression rules. Returns what became suppressed, as `scope:id`.
     pub fn record(&mut self, said: SuppressionInput, subject: &Subject, rules: &[Suppress]) -> Vec<String> {
         let SuppressionInput { kind, by, at } = said;
         if !kind.may_suppress() {
@@ -203,7 +199,7 @@ impl Refusals {
         news
     }
 
-    /// Whether this was said of an offer, by the same side, after a moment.
+    /// Whether the offer got this response from the same party later than `after`.
     pub fn received_after(
         &self,
         after: Timestamp,
@@ -222,7 +218,7 @@ impl Refusals {
         of_kind.any(|one| *past.offer == *ANY_OFFER || one.subject.offer == past.offer)
     }
 
-    /// Takes all of another's in: whatever either refused stays refused.
+    /// Merges another customer's state. Whatever either refused stays refused.
     pub fn absorb(&mut self, other: &Refusals) {
         for one in &other.suppressed {
             self.suppress(one.clone());
@@ -242,7 +238,7 @@ impl Refusals {
         self.responses.retain(|heard| now.since_ms(heard.at) <= RESPONSE_KEPT_MS);
     }
 
-    /// Adds a suppression, or makes the one that is there last longer. Both together began when the first did.
+    /// Adds a suppression or extends the existing one, keeping the earlier start.
     fn suppress(&mut self, added: Suppressed) {
         let same = |one: &&mut Suppressed| {
             one.scope == added.scope && one.id == added.id && one.channels == added.channels
@@ -282,13 +278,13 @@ impl Refusals {
         reaching.fold(None, |span, at| Some((span.map_or(at, |(first, _)| first), at)))
     }
 
-    /// Earlier builds kept receipts as well, and all as they came.
+    /// Earlier builds also stored receipts, and stored everything in arrival order.
     fn put_in_order(&mut self) {
         self.responses.retain(|heard| heard.kind.may_suppress());
         self.responses.shared_sort_by_key(|heard| heard.at);
     }
 
-    /// Of each kind the newest stay, so that many clicks push out no rejection.
+    /// The limit is per kind, so that clicks cannot evict a rejection.
     fn forget_surplus(&mut self) {
         for kind in ResponseKind::MAY_SUPPRESS {
             let is_it = |heard: &CountedResponse| heard.kind == kind;

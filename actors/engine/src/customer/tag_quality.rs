@@ -1,6 +1,4 @@
-//! How good a customer's tags are: which are there, too old to be used, or outside their range.
-//!
-//! Leaves out whether decisions may use them; that is a matter of consents.
+//! Data quality of a customer's tags: present, stale or out of range. Consent is not considered.
 
 use super::{Customer, is_stale};
 use playbook::base::timestamp::Timestamp;
@@ -17,7 +15,7 @@ pub struct TagQuality {
 }
 
 impl Customer {
-    /// Each declared tag that the customer has. The customer was brought up to now ([`Customer::refresh`]).
+    /// One entry per declared tag that the customer has. Call [`Customer::refresh`] first.
     pub fn tag_quality(&self, playbook: &Playbook, now: Timestamp) -> Vec<TagQuality> {
         let mut all = Vec::with_capacity(self.tags.len());
         self.tags.for_each(|entry| {

@@ -1,9 +1,8 @@
-//! The tag vector: what is known of a customer, sparse and sorted by tag number.
+//! The tag vector: a customer's attributes, sparse and sorted by tag number.
 //!
-//! It is kept in blocks of some dozens of tags. A block is decoded when a tag in it is looked at and written back as it
-//! was when none of its tags changed, so a turn that touches five tags pays for five blocks, not for the vector.
-//! Reading order: one block as bytes (`block`), values and stamps in it (`values`, `stamps`), bits (`bits`), who said
-//! so (`sources`), the vector as bytes (`form`). Leaves out what a tag means and whether it is stale; that is the playbook's.
+//! Tags are stored in blocks of a few dozen. Blocks are decoded lazily and written back verbatim if unmodified, so a turn pays
+//! only for those it touches. For the encoding, read `block`, `values`, `stamps`, `bits`, `sources` and `form`, in that order.
+//! The playbook defines a tag's meaning and staleness.
 
 mod bits;
 mod block;
@@ -23,11 +22,11 @@ use sources::{SourceNumber, Sources};
 use std::fmt;
 use std::sync::LazyLock;
 
-/// A block is cut in two when it would have more tags than this.
+/// A block is split above this many tags.
 const BLOCK_TAGS_MAX: usize = 64;
-/// Tags of a block that is cut anew: room to grow, and few enough to decode in about a microsecond.
+/// Target block size when repartitioning: leaves room to grow, and decodes in about a microsecond.
 const BLOCK_TAGS: usize = 48;
-/// Tags of a block in which events write, at most. Each further block takes about 14 bytes.
+/// Maximum size of a block that events write to. Each extra block costs about 14 bytes.
 const BUSY_BLOCK_TAGS_MAX: usize = 8;
 
 /// The source of values that follow from others.
@@ -40,16 +39,15 @@ pub static DERIVED_SOURCE: LazyLock<Name> = LazyLock::new(|| "derived".into());
 pub struct TagVector {
     blocks: Vec<Block>,
     sources: Sources,
-    /// Values that time alone moves, as of this turn: they follow from what they are derived of and are not written. They
-    /// stand before values of the same number in the blocks.
+    /// Time-dependent derived values for this turn. They are not stored, and shadow the blocks.
     moving: Vec<TagEntry>,
-    /// Whether blocks were cut in this turn to set a tag apart: they are written as they are.
+    /// Whether blocks were split in this turn to isolate a hot tag; the split is then preserved.
     has_set_apart: bool,
     /// The tags written or removed since the vector was read, and whether the value stayed the same.
     writes: Vec<(TagNumber, bool)>,
 }
 
-/// A tag's value, since when it holds, and who said so.
+/// A tag's value, timestamp and source.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TagEntry {
     pub number: TagNumber,
@@ -59,10 +57,9 @@ pub struct TagEntry {
     source: SourceNumber,
 }
 
-/// Whether a newer value was there.
+/// The result of a last-write-wins update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TagWrite {
-    /// The value is another one now.
     Changed,
     /// The value is the same; it is known to be true at a later time.
     Refreshed,
@@ -71,7 +68,6 @@ pub enum TagWrite {
 }
 
 impl TagVector {
-    /// The tag, if it is there.
     pub fn get(&self, number: TagNumber) -> Option<&TagEntry> {
         if let Ok(ix) = self.moving_place(number) {
             return Some(&self.moving[ix]);
@@ -100,24 +96,21 @@ impl TagVector {
     /// Calls `look` with all tags, by number.
     pub fn for_each(&self, look: impl FnMut(&TagEntry)) {
         match self.moving.is_empty() {
-            // Cheaper than to ask of each tag whether time moves it.
+            // Fast path: no time-dependent values to merge in.
             true => self.blocks.iter().flat_map(Block::entries).for_each(look),
             false => self.iter().for_each(look),
         }
     }
 
-    /// How many tags there are.
     pub fn len(&self) -> usize {
         let hidden = self.moving.iter().filter(|entry| self.kept(entry.number).is_some()).count();
         self.kept_count() + self.moving.len() - hidden
     }
 
-    /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.blocks.is_empty() && self.moving.is_empty()
     }
 
-    /// Who said so.
     pub fn source(&self, entry: &TagEntry) -> &Name {
         match entry.source {
             SourceNumber::DERIVED => &DERIVED_SOURCE,
@@ -125,7 +118,7 @@ impl TagVector {
         }
     }
 
-    /// Writes the value unless what is there is newer; at the same time another value still replaces it.
+    /// Writes the value unless the stored one is newer. On a tie the new value wins.
     pub fn write(&mut self, number: TagNumber, value: TagValue, as_of: Timestamp, source: &Name) -> TagWrite {
         let Some(there) = self.kept(number) else {
             self.put(number, value, as_of, source);
@@ -139,7 +132,7 @@ impl TagVector {
         if same { TagWrite::Refreshed } else { TagWrite::Changed }
     }
 
-    /// Puts the value there whatever its time.
+    /// Writes the value regardless of its timestamp.
     pub fn put(&mut self, number: TagNumber, value: TagValue, as_of: Timestamp, source: &Name) {
         let is_same = self.kept(number).is_some_and(|there| delta::is_identical(&there.value, &value));
         self.writes.push((number, is_same));
@@ -161,7 +154,7 @@ impl TagVector {
         }
     }
 
-    /// Halves the block of a tag that is written again and again, until few others are decoded, encoded and stored with it.
+    /// Isolates a hot tag by halving its block until few others are re-encoded with it.
     pub fn set_apart(&mut self, number: TagNumber) {
         loop {
             let ix = self.block_of(number);
@@ -175,7 +168,7 @@ impl TagVector {
         }
     }
 
-    /// Removes the tag unless it is newer than `as_of`, whether it is written or moved by time. Whether it was there.
+    /// Removes a stored or time-dependent tag unless it is newer than `as_of`. Returns whether it did.
     pub fn remove(&mut self, number: TagNumber, as_of: Timestamp) -> bool {
         if self.get(number).is_none_or(|there| there.as_of > as_of) {
             return false;
@@ -196,7 +189,7 @@ impl TagVector {
         true
     }
 
-    /// Sets a value that time alone moves, for this turn. It is not written.
+    /// Sets a time-dependent value for this turn, without storing it.
     pub fn move_to(&mut self, number: TagNumber, value: TagValue, as_of: Timestamp) {
         let entry = TagEntry { number, value, as_of, source: SourceNumber::DERIVED };
         match self.moving_place(number) {
@@ -205,14 +198,14 @@ impl TagVector {
         }
     }
 
-    /// Forgets a value that time alone moves.
+    /// Clears a time-dependent value.
     pub fn stand_still(&mut self, number: TagNumber) {
         if let Ok(ix) = self.moving_place(number) {
             self.moving.remove(ix);
         }
     }
 
-    /// The tag as it is written, whatever time made of it.
+    /// The stored entry, ignoring time-dependent values.
     fn kept(&self, number: TagNumber) -> Option<&TagEntry> {
         self.blocks.get(self.block_of(number))?.get(number)
     }
@@ -236,7 +229,7 @@ impl TagVector {
     }
 }
 
-/// Equal when the same is known, from the same sources, however it lies in blocks.
+/// Compares entries and sources, ignoring the block layout.
 impl PartialEq for TagVector {
     fn eq(&self, other: &Self) -> bool {
         if self.is_empty() || other.is_empty() {

@@ -1,7 +1,7 @@
 //! The targets of offers that events accept (`accepted_by`), and the customer's progress towards them.
 //!
-//! Each presentation has a target of its own, so that one whose message fails takes no other with it. Leaves out when a target is
-//! presented and accepted ([`crate::command::targets`]).
+//! Each presentation has its own target, so a failed message affects no other. For presentation and acceptance, see
+//! [`crate::command::targets`].
 
 use playbook::base::question::Direction;
 use playbook::base::sort::SharedSort;
@@ -34,7 +34,6 @@ pub struct Target {
     pub channel: Name,
     /// Whether it is sent or shown.
     pub direction: Direction,
-    /// When it was decided.
     pub decided_at: Timestamp,
     /// The sum to reach.
     pub at_least: f64,
@@ -48,7 +47,6 @@ pub struct Target {
     pub amounts: Vec<Amount>,
     /// The data of the event that reached the target, for the order.
     pub event: Vec<(Name, Value)>,
-    /// How far it has come.
     pub state: TargetState,
 }
 
@@ -63,7 +61,6 @@ pub struct Amount {
     pub is_in_flight: bool,
 }
 
-/// How far a target has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TargetState {
     /// Not reached yet.
@@ -114,7 +111,6 @@ impl Target {
 }
 
 impl Targets {
-    /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

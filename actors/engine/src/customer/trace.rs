@@ -1,7 +1,7 @@
-//! What became of messages and of offers that were shown, step by step with times: for people who ask later.
+//! The timestamped history of messages and shown offers, for display only.
 //!
-//! No rule and no decision reads it. A customer keeps the steps of the last weeks, and each contact's row those of the contact. In both
-//! they stand behind what nodes of earlier releases read, which pass them over. Leaves out who asks (the node).
+//! No rule or decision reads it. The customer keeps the last few weeks of steps, and each contact's row keeps its own. In both,
+//! the steps follow the main value.
 
 use crate::customer::contact_history::{Contact, ContactView};
 use playbook::base::limits::{PRESENTED_BYTES_MAX, SEND_ERROR_BYTES_MAX, TRACE_KEPT_MS, TRACE_STEPS_MAX};
@@ -13,7 +13,6 @@ use playbook::base::unreadable::Unreadable;
 use playbook::base::value::{Name, Value};
 use serde::{Deserialize, Serialize};
 
-/// What a step was.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "u8", into = "u8")]
 pub enum TraceEvent {
@@ -27,13 +26,13 @@ pub enum TraceEvent {
     Refused,
     /// It was given up.
     GivenUp,
-    /// The customer wrote that it wants no more.
+    /// The customer replied with an opt-out.
     Stopped,
-    /// A yes came when the time to answer was over.
+    /// Accepted after the response window.
     AcceptedLate,
-    /// A message of a journey was handed out, with these words: they stand in no decision.
+    /// A journey's message was dispatched. The note has its text, which no decision records.
     Told,
-    /// What a newer program noted.
+    /// An event from a newer release.
     Other(u8),
 }
 
@@ -87,12 +86,12 @@ impl From<TraceEvent> for u8 {
 }
 
 impl TraceEvent {
-    /// Everything that can be heard of a contact.
+    /// All receipt and response kinds.
     pub fn responses() -> [ResponseKind; 10] {
         RESPONSES
     }
 
-    /// The word used in answers.
+    /// The name in the API.
     pub fn word(self) -> &'static str {
         match self {
             TraceEvent::Response(kind) => kind.word(),
@@ -112,9 +111,8 @@ impl TraceEvent {
 pub struct TraceStep {
     /// Of which contact, or decision: a hash of its id.
     about: u32,
-    /// What it was.
     pub event: TraceEvent,
-    /// When; of attempts in a row the last.
+    /// For consecutive attempts, the time of the last.
     pub at: Timestamp,
     /// How many attempts in a row ended so.
     pub times: u32,
@@ -157,7 +155,7 @@ impl Trace {
         presented_text(self.of(contact_id))
     }
 
-    /// Knows the steps of another's messages too.
+    /// Merges another customer's trace.
     pub fn absorb(&mut self, other: &Trace) {
         for step in &other.0 {
             if !self.0.contains(step) {
@@ -168,7 +166,6 @@ impl Trace {
         self.0.drain(..self.0.len().saturating_sub(TRACE_STEPS_MAX));
     }
 
-    /// Whether nothing was noted.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -194,7 +191,7 @@ pub fn row_with_steps(contact: &Contact, steps: &[TraceStep]) -> Vec<u8> {
 pub fn read_row_with_steps(row: &[u8]) -> Result<(Contact, Vec<TraceStep>), Unreadable> {
     let mut input = msgpack::Reader::new(row);
     let contact = Contact::deserialize(&mut input).map_err(|error| Unreadable::new("contact", error))?;
-    // Nothing, or what a newer program wrote otherwise: it is for people alone.
+    // The steps are informational, so they may be missing or in an unknown format.
     let steps = Vec::deserialize(&mut input).unwrap_or_default();
     Ok((contact, steps))
 }
@@ -212,7 +209,7 @@ fn presented_text<'a>(steps: impl Iterator<Item = &'a TraceStep>) -> Option<&'a 
     steps.filter(|step| step.event == TraceEvent::Told).last()?.note.as_ref()
 }
 
-/// The words of a channel's content in one line: its title first. What it links to and how it looks is left out.
+/// The content's text on one line, title first, without links or styling.
 pub fn words_of(content: &Value) -> String {
     let parts = ["title", "subject", "text", "body", "script"];
     let mut told = String::new();

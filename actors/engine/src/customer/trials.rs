@@ -1,8 +1,7 @@
-//! What came of the experiments that this customer took part in: for a report of what an arm gained.
+//! The customer's outcomes in each experiment, for comparing arms ([`learning::lift`]).
 //!
-//! An arm's gain is told by customers, not by showings: one who is asked ten times is one customer. So each customer remembers of an
-//! experiment whether it was shown a top recommendation there, followed one, accepted one. What counts as that is the same evidence that
-//! moves priors. Leaves out the comparison of arms ([`learning::lift`]).
+//! Lift is measured per customer, not per impression, so each customer records whether it was shown, clicked and accepted a top
+//! recommendation. These are the same outcomes that update the priors.
 
 use learning::Outcomes;
 use learning::lift::TrialReach;
@@ -18,24 +17,20 @@ const TRIALS_MAX: usize = 16;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Trials(Vec<Trial>);
 
-/// What came of one experiment.
+/// The outcomes in one experiment.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Trial {
     pub experiment: Name,
-    /// The arm that the customer was dealt.
     pub arm: Name,
     /// When the first top recommendation was shown there.
     pub since: Timestamp,
-    /// Number ones shown.
+    /// Impressions of top recommendations.
     pub shown: u32,
-    /// Of those, followed.
     pub clicked: u32,
-    /// Of those, accepted.
     pub accepted: u32,
 }
 
 impl Trials {
-    /// What came of an arm of an experiment.
     pub fn of(&self, experiment: &str, arm: &str) -> Option<&Trial> {
         self.0.iter().find(|trial| *trial.experiment == *experiment && *trial.arm == *arm)
     }
@@ -45,7 +40,7 @@ impl Trials {
         &self.0
     }
 
-    /// Counts what came of an arm of an experiment.
+    /// Adds outcomes to an arm.
     pub fn count(&mut self, experiment: &Name, arm: &Name, outcomes: Outcomes, now: Timestamp) {
         let known = self.0.iter().position(|one| one.experiment == *experiment && one.arm == *arm);
         let place = known.unwrap_or_else(|| {
@@ -82,7 +77,6 @@ impl Trials {
         self.0.drain(..surplus);
     }
 
-    /// Whether nothing is remembered.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -1,9 +1,9 @@
-//! What two customers are together, and what each gets back.
+//! Merging and unmerging customer state.
 //!
-//! What protects is a union and stays one: refusals, denials of consent, contacts, ids heard, agents' words. A grant goes
-//! back to whom it was given by: nobody is contacted on somebody else's consent. What is made of events adds up. What
-//! describes is taken from whoever knew it last. Both what the survivor has then and what it had before are remembered, so
-//! that it can be given up again as long as nobody has changed it since.
+//! Protective state (refusals, denials of consent, contacts, recent ids, agents' feedback) is united, and both keep it after an
+//! unmerge. Grants return to the customer who gave them, so nobody is contacted on another's consent. Event aggregates are added
+//! up; for other attributes the newest value wins. The survivor's values before and after are recorded, so that an unmerge can
+//! revert those unchanged since.
 
 use crate::customer::Customer;
 use crate::customer::derived_tags::LocalNow;
@@ -20,7 +20,7 @@ use serde_bytes::ByteBuf;
 use std::collections::BTreeSet;
 
 impl Customer {
-    /// Takes all of another customer over.
+    /// Merges another customer into this one.
     pub(crate) fn unite(&mut self, other: &Customer, playbook: &Playbook, now: Timestamp) -> TakenOver {
         self.protect_like(other);
         let grants = self.consents.absorb(other.consents.history().iter());
@@ -87,8 +87,7 @@ impl Customer {
         }
     }
 
-    /// Gives up what was taken over and is still as it was taken. Returns the other's products that were given up while
-    /// the two were one.
+    /// Reverts the merged values that are unchanged since. Returns the other customer's products that were dropped while merged.
     pub(crate) fn give_up(&mut self, over: &TakenOver, stacked: &mut [&mut TakenOver]) -> Vec<Name> {
         self.changed_for_decisions();
         self.consents.give_back(&over.grants);
@@ -117,7 +116,7 @@ impl Customer {
         lost
     }
 
-    /// What the survivor of a merge protected, the one that leaves it protects as well. `grants` were given under its ids.
+    /// On unmerge, copies the survivor's protective state. `grants` were given under this customer's ids.
     pub(crate) fn leave(&mut self, survivor: &Customer, grants: &[ConsentRecord], lost: &[Name]) {
         self.protect_like(survivor);
         let denials = survivor.consents.history().iter().filter(|one| one.state != ConsentState::Granted);
@@ -157,7 +156,7 @@ impl Customer {
         *self.decision_count = (*self.decision_count).max(*other.decision_count);
     }
 
-    /// Adds up what both know of a tag, if it is made of events alone. Whether it was.
+    /// Combines a tag that is computed only from events. Returns whether it did.
     fn add_tag(&mut self, other: &Customer, tag: TagNumber, playbook: &Playbook, present: &LocalNow) -> bool {
         let Some(declared) = playbook.tags.get(&tag) else { return false };
         let Some(derived) = &declared.derived else { return self.add_number(other, declared, playbook) };
@@ -169,7 +168,7 @@ impl Customer {
         adds_up
     }
 
-    /// Adds up numbers that events only ever count on, in one way.
+    /// Combines numbers that events only ever accumulate, with a single operation.
     fn add_number(&mut self, other: &Customer, tag: &Tag, playbook: &Playbook) -> bool {
         let (Some(ours), Some(theirs)) = (self.tags.get(tag.number), other.tags.get(tag.number)) else {
             return false;
@@ -196,7 +195,7 @@ impl Customer {
         true
     }
 
-    /// The way through the life cycle is that of both, and so is the stage.
+    /// Merges the life-cycle histories and updates the stage.
     fn unite_life(&mut self, other: &Customer, playbook: &Playbook, noted: [&mut Customer; 2]) {
         let [taken, replaced] = noted;
         *replaced.life = (*self.life).clone();
@@ -217,13 +216,13 @@ impl Customer {
         self.tags.iter().map(|entry| entry.number).chain(self.derivations.tags()).collect()
     }
 
-    /// How new what is known of a tag is.
+    /// The tag's latest update time.
     fn known_at(&self, tag: TagNumber) -> Option<Timestamp> {
         let as_of = self.tags.get(tag).map(|entry| entry.as_of);
         as_of.max(self.derivations.newest(tag))
     }
 
-    /// Whether both know the same of a tag. The value of one that moves with time follows from what it is derived of.
+    /// Whether both have the same state for a tag. Time-dependent tags are compared by their aggregation state.
     fn has_like(&self, other: &Customer, tag: TagNumber) -> bool {
         let derived = other.derivations.tags().any(|kept| kept == tag);
         let value = |tags: &TagVector| {
@@ -233,7 +232,7 @@ impl Customer {
             && (derived || value(&self.tags) == value(&other.tags))
     }
 
-    /// Knows of a tag what the other does, nothing included.
+    /// Copies the tag, or its absence, from `other`.
     fn take_tag(&mut self, other: &Customer, tag: TagNumber) {
         match other.tags.get(tag) {
             Some(entry) => {
@@ -247,12 +246,12 @@ impl Customer {
     }
 }
 
-/// What a survivor took over, and what it had instead.
+/// The undo record of a merge.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct TakenOver {
-    /// Tags, what they are derived of, and the life cycle as the survivor has them then: a customer that has nothing else.
+    /// The merged tags, aggregation state and life cycle, encoded as an otherwise empty customer.
     taken: ByteBuf,
-    /// What the survivor had of the same before.
+    /// The survivor's previous values of the same.
     replaced: ByteBuf,
     /// Products that only the other had.
     products: BTreeSet<Name>,
@@ -264,12 +263,12 @@ pub(crate) struct TakenOver {
 }
 
 impl TakenOver {
-    /// Consents that only the one taken in gave.
+    /// Consents that only the merged customer gave.
     pub(crate) fn grants(&self) -> &[ConsentRecord] {
         &self.grants
     }
 
-    /// The one taken in gives a consent.
+    /// Records consents given under the merged customer's ids.
     pub(crate) fn record_grants(&mut self, grants: Vec<ConsentRecord>) {
         self.grants.extend(grants);
     }

@@ -1,4 +1,4 @@
-//! How long a contact can be answered, what its answer was, and when silence is one.
+//! A contact's response window and response, and when no response counts as ignored.
 
 use super::Contact;
 use playbook::base::question::Direction;
@@ -6,18 +6,17 @@ use playbook::base::response::ResponseKind;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::word::Word;
 
-/// Beside the receipts: the customer said yes when it was too late.
+/// An extra bit in the receipt set: accepted after the response window.
 const ACCEPTED_LATE: u16 = 1 << 10;
 
 impl Contact {
-    /// The first moment at which an answer comes too late, counted from the last one at which it may have been sent.
+    /// The exclusive end of the response window, counted from the latest possible send time.
     pub fn answer_until(&self) -> Timestamp {
         let within_ms = self.answer_within_ms.unwrap_or(self.direction.answer_within_ms());
         self.span().1.plus_ms(within_ms)
     }
 
-    /// When silence becomes the answer: of what we sent, where the playbook gives the offer a time. `None`: something was
-    /// said, or silence says nothing.
+    /// When a sent outbound contact with a response window counts as ignored. `None` if it was answered or this does not apply.
     pub fn silent_at(&self) -> Option<Timestamp> {
         use ResponseKind::{Accepted, Clicked, Ignored, Rejected};
         let was_told = self.direction == Direction::Outbound && self.sent_at.is_some() && self.holds_slot();
@@ -25,14 +24,14 @@ impl Contact {
         (was_told && !said && self.answer_within_ms.is_some()).then(|| self.answer_until())
     }
 
-    /// Notes a yes that came too late. Whether it is the first.
+    /// Returns whether this is the first late acceptance.
     pub fn record_late_acceptance(&mut self) -> bool {
         let before = self.heard.0;
         self.heard.0 |= ACCEPTED_LATE;
         self.heard.0 != before
     }
 
-    /// What the customer answered; of several answers the one that binds most.
+    /// The customer's response; the most binding one if there are several.
     pub fn answer(&self) -> Option<Word> {
         match self.heard {
             heard if heard.has(ResponseKind::Accepted) => Some("accepted"),

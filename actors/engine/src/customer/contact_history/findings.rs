@@ -1,24 +1,24 @@
-//! What a decision found in a customer's contacts.
+//! A summary of what a decision ([`crate::decision`]) read from the contact history.
 //!
-//! Its log row keeps this in their place where there are many, so that a row is as large for a customer with thousands of contacts
-//! as for one with few, and the decision can still be taken again. Leaves out who looks ([`crate::decision`]).
+//! The decision log stores it in place of a long history, which keeps the row size independent of the number of contacts and
+//! still allows replay.
 
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 
-/// Everything that a decision asks of contacts, with the answers.
+/// The results of all queries that a decision makes on contacts.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ContactFindings {
-    /// How far the caps that bind it were used.
+    /// Usage of the applicable caps.
     pub caps: Vec<CapFinding>,
     /// Until when another campaign's contact keeps our marketing away.
     pub off_limits: Option<Timestamp>,
-    /// When and by which channel the customer was told the top recommendation that stands.
+    /// Channel and time at which the standing top recommendation was presented.
     pub told: Option<(Name, Timestamp)>,
-    /// Offers to which the customer said yes.
+    /// Accepted offers.
     pub accepted: Vec<Name>,
-    /// What the central policy asked; `None`: it had no say.
+    /// Inputs of the central policy; `None` if it did not apply.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pressure: Option<ContactPressure>,
 }

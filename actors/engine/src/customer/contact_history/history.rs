@@ -1,8 +1,7 @@
-//! A customer's contacts: the newest as they are, those before them packed.
+//! A customer's contacts: the newest in full, older ones packed ([`super::older`]).
 //!
-//! Thousands of contacts may count in caps or be answered yet, and a turn pays for what it decodes. So caps look at entries,
-//! which packed contacts have too, and a packed contact is unpacked only for who asks for all of it. Leaves out how packed
-//! contacts are written ([`super::older`]).
+//! Thousands of contacts may still count in caps or be answered, and decoding them is expensive. Caps therefore read entries,
+//! which need no unpacking; a contact is unpacked only when all its fields are needed.
 
 use super::Contact;
 use super::findings::ContactFindings;
@@ -19,10 +18,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::OnceLock;
 
-/// As long as none is packed, so many contacts stand as they are: nodes of release 0.1.0 can't read packed ones, and few
-/// customers have more.
+/// Packing starts above this many contacts. Few customers have more.
 const UNPACKED_MAX: usize = 128;
-/// Beside packed ones so many do. When there are more, all but the newest [`NEWEST`] are packed.
+/// Maximum unpacked contacts once some are packed. Above it, all but the [`NEWEST`] are packed.
 const BESIDE_PACKED_MAX: usize = 16;
 const NEWEST: usize = 4;
 
@@ -31,7 +29,7 @@ const NEWEST: usize = 4;
 pub struct ContactHistory {
     older: OlderContacts,
     newer: Vec<Contact>,
-    /// The packed contact that was asked for.
+    /// Caches the first packed contact that was looked up.
     asked_for: OnceLock<Contact>,
     /// In the log row of a decision: what it found here, in place of the contacts.
     findings: Option<Box<ContactFindings>>,
@@ -43,33 +41,30 @@ impl ContactHistory {
         ContactHistory { findings: Some(Box::new(findings)), ..ContactHistory::default() }
     }
 
-    /// What a decision found, where that is all that is left.
+    /// The findings, if they replace the contacts.
     pub fn findings(&self) -> Option<&ContactFindings> {
         self.findings.as_deref()
     }
 
-    /// How many there are.
     pub fn len(&self) -> usize {
         self.older.len() + self.newer.len()
     }
 
-    /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// All of them, oldest first. Unpacks them: a turn that needs few of them or little of each asks for [`entries`](Self::entries).
+    /// Unpacks all contacts, oldest first. Prefer [`entries`](Self::entries) where that is enough.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Contact> {
         self.older.unpacked().iter().chain(&self.newer)
     }
 
-    /// All of them as they are counted, oldest first.
+    /// All contacts, oldest first, without unpacking.
     pub fn entries(&self) -> impl Iterator<Item = ContactEntry<'_>> {
         self.older.entries().chain(self.newer.iter().map(ContactEntry::of))
     }
 
-    /// Those of which `is_meant` says yes by what they are about. It is asked once for many packed ones, and must not look at ids,
-    /// times and receipts.
+    /// Filters by subject. `is_meant` is called once per kind of packed contact, so it must not read ids, times or receipts.
     pub fn about<'a>(
         &'a self,
         is_meant: impl Fn(&Contact) -> bool + 'a,
@@ -93,13 +88,11 @@ impl ContactHistory {
         self.newer.insert(place, contact);
     }
 
-    /// One contact by its id.
     pub fn get(&self, id: &str) -> Option<&Contact> {
         let newer = self.newer.iter().find(|contact| contact.id == id);
         newer.or_else(|| self.unpacked(self.older.entries().find(|one| one.is_named(id))?))
     }
 
-    /// One contact by its id, to change it.
     pub fn get_mut(&mut self, id: &str) -> Option<&mut Contact> {
         if !self.newer.iter().any(|contact| contact.id == id) {
             self.unpack(id);
@@ -118,7 +111,7 @@ impl ContactHistory {
         }
     }
 
-    /// When and by which channel we last went to the customer with an offer.
+    /// Channel and time of the offer's latest outbound contact.
     pub fn told(&self, offer: &str) -> Option<(Name, Timestamp)> {
         if let Some(findings) = &self.findings {
             return findings.told.clone();
@@ -131,7 +124,6 @@ impl ContactHistory {
         Some((Name::clone(&last.about.channel), at))
     }
 
-    /// Whether the customer said yes to an offer.
     pub fn accepted(&self, offer: &str) -> bool {
         match &self.findings {
             Some(findings) => findings.accepted.iter().any(|one| **one == *offer),
@@ -139,12 +131,11 @@ impl ContactHistory {
         }
     }
 
-    /// The offers to which the customer said yes.
     pub fn accepted_offers(&self) -> BTreeSet<&Name> {
         self.entries().filter(|one| one.progress.accepted()).map(|one| &one.about.offer).collect()
     }
 
-    /// Takes another's contacts in; of one that both know, all that either heard.
+    /// Merges another history. A contact that occurs in both gets the union of its receipts.
     pub fn absorb(&mut self, other: &ContactHistory) {
         let mut all: Vec<Contact> = self.iter().cloned().collect();
         let places: BTreeMap<String, usize> =
@@ -152,7 +143,7 @@ impl ContactHistory {
         for contact in other.iter() {
             match places.get(&contact.id) {
                 Some(place) => all[*place].absorb(contact),
-                // Units of totals stay with the copy that took them: given back by both, they would be granted twice.
+                // Global cap units stay with the copy that reserved them, or they could be released twice.
                 None => all.push(Contact { units: Vec::new(), ..contact.clone() }),
             }
         }
@@ -165,21 +156,20 @@ impl ContactHistory {
         self.retain(|one| now.since_ms(one.progress.span().1) <= kept_ms);
     }
 
-    /// Keeps only those of which `is_kept` says yes.
     pub fn retain(&mut self, is_kept: impl Fn(&ContactEntry<'_>) -> bool) {
         self.older.retain(&is_kept);
         self.newer.retain(|contact| is_kept(&ContactEntry::of(contact)));
         self.asked_for = OnceLock::new();
     }
 
-    /// Packs all but so many of the newest.
+    /// Packs all but the `newest` contacts.
     pub fn pack(&mut self, newest: usize) {
         let newer = self.newer.split_off(self.newer.len().saturating_sub(newest));
         self.newer.retain(|contact| !self.older.add(contact));
         self.newer.extend(newer);
     }
 
-    /// One packed contact as it was. Few turns look at a second one.
+    /// Unpacks one contact. Few turns need a second one.
     fn unpacked(&self, entry: ContactEntry<'_>) -> Option<&Contact> {
         let asked_for = self.asked_for.get_or_init(|| entry.to_contact());
         match entry.is_named(&asked_for.id) {
@@ -188,7 +178,7 @@ impl ContactHistory {
         }
     }
 
-    /// Lets a packed contact stand as it is again; with it those of the same decision, so that they keep their order.
+    /// Moves a contact out of the packed list, with the others of its decision so that they keep their order.
     fn unpack(&mut self, id: &str) {
         let found = self.older.entries().find(|one| one.is_named(id)).map(|one| one.to_contact());
         let Some(Contact { decision_id, reserved_at, .. }) = found else { return };
@@ -212,7 +202,7 @@ impl ContactHistory {
     }
 }
 
-/// However they are written.
+/// Ignores which contacts are packed.
 impl PartialEq for ContactHistory {
     fn eq(&self, other: &Self) -> bool {
         self.findings == other.findings && self.len() == other.len() && self.iter().eq(other.iter())
@@ -225,7 +215,7 @@ impl fmt::Debug for ContactHistory {
     }
 }
 
-/// Contacts that stand as they are, all there is to a history of few.
+/// The stored form of a history without packed contacts.
 #[derive(Serialize, Deserialize)]
 pub(in crate::customer) struct PlainContacts<T> {
     contacts: T,

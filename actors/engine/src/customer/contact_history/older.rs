@@ -1,7 +1,7 @@
-//! Older contacts, packed: 44 bytes each, and what many of them have in common once.
+//! Older contacts, dictionary-encoded in records of 44 bytes.
 //!
-//! Contacts of one offer by one channel differ in ids, times and receipts alone. A record holds these and names the contact's kind.
-//! Form: how many kinds, each with its length; how many records; the records, oldest first.
+//! Contacts of one offer and channel differ only in ids, times and receipts. A record holds these and the index of its kind.
+//! Format: kind count, length-prefixed kinds, record count, records (oldest first).
 
 use super::{Contact, ContactProgress, ReceivedReceipts};
 use crate::customer::packed::{SectionReader, put_unsigned};
@@ -33,32 +33,31 @@ const NOT_SENT: u64 = (1 << 48) - 1;
 pub(super) struct OlderContacts {
     kinds: Vec<ContactKind>,
     records: Vec<Record>,
-    /// As they were; for who wants to see them all.
+    /// Cache of all contacts, unpacked.
     unpacked: OnceLock<Vec<Contact>>,
 }
 
 /// What packed contacts have in common.
 #[derive(Clone, PartialEq)]
 struct ContactKind {
-    /// One of them with zeros for the digits of its ids, reserved when 1970 began, of which nothing was heard.
+    /// A template: id digits zeroed, reserved at the Unix epoch, no receipts.
     example: Contact,
     id_bytes: usize,
     decision_id_bytes: usize,
 }
 
-/// A contact as it is counted, packed or not.
+/// A view of a contact, packed or not.
 #[derive(Clone, Copy, Debug)]
 pub struct ContactEntry<'a> {
-    /// What it is about: all but ids, times and receipts.
+    /// The subject. Its ids, times and receipts must not be used.
     pub about: &'a Contact,
-    /// When it was sent, and what was heard of it.
     pub progress: ContactProgress,
     id_digits: &'a [u8],
     decision_id_digits: &'a [u8],
 }
 
 impl<'a> ContactEntry<'a> {
-    /// A contact that stands as it is.
+    /// The view of an unpacked contact.
     pub fn of(contact: &'a Contact) -> Self {
         let progress = contact.progress();
         ContactEntry { about: contact, progress, id_digits: &[], decision_id_digits: &[] }
@@ -80,7 +79,6 @@ impl<'a> ContactEntry<'a> {
         by_time.then_with(|| filled_in(&self.about.id, self.id_digits).cmp(&other.id)).is_lt()
     }
 
-    /// The contact as it was.
     pub(super) fn to_contact(self) -> Contact {
         let ContactProgress { reserved_at, expires_at, sent_at, heard } = self.progress;
         Contact {
@@ -113,7 +111,7 @@ impl OlderContacts {
         self.records.iter().map(|record| entry(&self.kinds, record))
     }
 
-    /// Those of the kinds that are meant.
+    /// The entries whose kind matches.
     pub fn about<'a>(
         &'a self,
         is_meant: &dyn Fn(&Contact) -> bool,
@@ -124,7 +122,6 @@ impl OlderContacts {
         records.map(|record| entry(&self.kinds, record))
     }
 
-    /// All of them as they were.
     pub fn unpacked(&self) -> &[Contact] {
         self.unpacked.get_or_init(|| self.entries().map(ContactEntry::to_contact).collect())
     }
@@ -229,7 +226,7 @@ impl OlderContacts {
     }
 }
 
-/// Without what was unpacked for somebody.
+/// Does not copy the cache.
 impl Clone for OlderContacts {
     fn clone(&self) -> Self {
         let (kinds, records) = (self.kinds.clone(), self.records.clone());
@@ -278,7 +275,7 @@ fn number(bytes: &[u8]) -> u64 {
     u64::from_le_bytes(all)
 }
 
-/// `None`: it needs more bytes.
+/// Returns `None` if the number does not fit.
 fn put(bytes: &mut [u8], number: i64) -> Option<()> {
     let all = u64::try_from(number).ok()?.to_le_bytes();
     let (low, high) = all.split_at(bytes.len());
@@ -306,14 +303,14 @@ fn with_zeros(id: &str, digits: &str) -> String {
     id[..id.len() - digits.len()].to_owned() + &"0".repeat(digits.len())
 }
 
-/// An id with zeros, with these digits in their place.
+/// Replaces the zeros of a template id with these digits.
 fn filled_in(zeros: &str, digits: &[u8]) -> String {
     let mut id = zeros.as_bytes().to_vec();
     hex::encode_to_slice(digits, &mut id[zeros.len() - 2 * digits.len()..]).expect("two digits per byte");
     String::from_utf8(id).expect("ASCII digits replaced ASCII zeros")
 }
 
-/// Whether that is this id. Most differ in the first digits.
+/// Whether the filled-in template equals `id`. Most ids differ in the first digits.
 fn is_filled_in(zeros: &str, digits: &[u8], id: &str) -> bool {
     let (before, after) = zeros.as_bytes().split_at(zeros.len() - 2 * digits.len());
     let pairs = id.as_bytes().get(before.len()..).unwrap_or_default().chunks_exact(2);

@@ -1,4 +1,4 @@
-//! Something kept for some tags, each decoded when its tag is touched and copied as it was when it is not.
+//! A map by tag whose values are decoded lazily. Untouched values are written back verbatim.
 
 use crate::customer::packed::{SectionReader, put_unsigned};
 use crate::customer::section::{Section, SectionFormat};
@@ -6,7 +6,7 @@ use playbook::TagNumber;
 use playbook::base::unreadable::Unreadable;
 use serde::{Serialize, Serializer};
 
-/// What is kept, sorted by tag.
+/// Sorted by tag.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct ByTag<T: SectionFormat> {
     kept: Vec<(TagNumber, Section<T>)>,
@@ -51,17 +51,16 @@ impl<T: SectionFormat> ByTag<T> {
         self.kept.iter().map(|(tag, value)| (*tag, &**value))
     }
 
-    /// The tags, without a look at what is kept of them.
+    /// The keys, without decoding the values.
     pub fn tags(&self) -> impl Iterator<Item = TagNumber> {
         self.kept.iter().map(|(tag, _)| *tag)
     }
 
-    /// Keeps what `stays` says, which may also change it.
     pub fn retain(&mut self, mut stays: impl FnMut(TagNumber, &mut T) -> bool) {
         self.kept.retain_mut(|(tag, value)| stays(*tag, value));
     }
 
-    /// A count, each tag and length, and everything.
+    /// Writes the count, each tag and length, then the values.
     pub fn write(&self, out: &mut Vec<u8>) {
         put_unsigned(out, self.kept.len() as u64);
         let mut bodies = Vec::with_capacity(self.kept.len() * 64);
@@ -90,7 +89,7 @@ impl<T: SectionFormat> ByTag<T> {
         Ok(ByTag { kept: table.into_iter().map(kept).collect::<Result<_, _>>()? })
     }
 
-    /// Decodes everything for good.
+    /// Decodes and validates all values.
     pub fn check(&self) -> Result<(), Unreadable> {
         self.kept.iter().try_for_each(|(_, value)| Section::check(value))
     }

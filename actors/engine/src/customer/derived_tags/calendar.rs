@@ -31,7 +31,7 @@ impl Calendar {
         if date.day() < begins { month - 1 } else { month }
     }
 
-    /// The unit around `at`, counted from some beginning: equal for moments in the same one, growing with time.
+    /// The index of the period that contains `at`, from an arbitrary origin. Increases with time.
     pub fn period(&self, unit: CalendarUnit, at: Timestamp) -> i64 {
         let date = self.date(at);
         let day = || {

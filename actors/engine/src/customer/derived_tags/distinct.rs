@@ -1,20 +1,19 @@
-//! How many different things there were in a window: exact while they are few, estimated beyond.
+//! Distinct count over a sliding window: exact for small sets, estimated for large ones.
 //!
-//! Up to [`EXACT_MAX`] hashes are kept with the bucket in which each was seen last. More become a HyperLogLog of 256
-//! registers (standard error 6.5 %) in which every register remembers, newest first, the ranks that no newer bucket
-//! exceeds, so that old ones leave with the window. What is kept does not depend on the order of the events.
-//! Source: Flajolet and others, "HyperLogLog", 2007; for small counts linear counting, as proposed there.
+//! Up to [`EXACT_MAX`] hashes are kept, each with its latest bucket. Larger sets use a sliding HyperLogLog of 256 registers
+//! (standard error 6.5 %). Each register keeps, newest first, the ranks that no newer bucket exceeds, so that old ones expire
+//! with the window. The state does not depend on event order. Source: Flajolet et al., "HyperLogLog", 2007, including linear
+//! counting for small cardinalities.
 
 use super::window::{bucket_ms, first_bucket};
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// Different things that are counted exactly.
+/// The largest cardinality that is counted exactly.
 pub const EXACT_MAX: usize = 128;
 const REGISTER_BITS: u32 = 8;
 const REGISTERS: usize = 1 << REGISTER_BITS;
 
-/// Different things seen.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Distinct {
     bucket_ms: i64,
@@ -30,18 +29,16 @@ enum DistinctCount {
     Sketch(Vec<Vec<(i64, u8)>>),
 }
 
-/// Over which time things are told apart; without a window there is one endless bucket.
+/// Without a window there is a single unbounded bucket.
 fn bucket_length(window_ms: Option<i64>) -> i64 {
     window_ms.map_or(i64::MAX, bucket_ms)
 }
 
 impl Distinct {
-    /// Nothing seen yet.
     pub fn new(window_ms: Option<i64>, at: Timestamp) -> Self {
         Distinct { bucket_ms: bucket_length(window_ms), newest: at, seen: DistinctCount::Exact(Vec::new()) }
     }
 
-    /// Sees the thing with this hash.
     pub fn record(&mut self, hash: u64, at: Timestamp, window_ms: Option<i64>, now: Timestamp) {
         self.cut_anew(bucket_length(window_ms));
         let bucket = at.ms().div_euclid(self.bucket_ms);
@@ -54,7 +51,7 @@ impl Distinct {
         self.stay_small();
     }
 
-    /// Also sees what another saw.
+    /// Set union.
     pub fn unite(&mut self, other: &Distinct, window_ms: Option<i64>, now: Timestamp) {
         let mut other = other.clone();
         other.cut_anew(bucket_length(window_ms));
@@ -81,7 +78,7 @@ impl Distinct {
         self.stay_small();
     }
 
-    /// More things than are counted exactly are estimated.
+    /// Switches to the sketch once the exact set is too large.
     fn stay_small(&mut self) {
         if let DistinctCount::Exact(items) = &self.seen
             && items.len() > EXACT_MAX
@@ -92,7 +89,7 @@ impl Distinct {
         }
     }
 
-    /// How many different things the window holds.
+    /// The distinct count in the window.
     pub fn value(&self, window_ms: Option<i64>, now: Timestamp) -> f64 {
         let first = self.first(window_ms, now);
         match &self.seen {
@@ -101,7 +98,7 @@ impl Distinct {
         }
     }
 
-    /// The time of the newest event heard.
+    /// The time of the newest event.
     pub fn newest(&self) -> Timestamp {
         self.newest
     }

@@ -1,18 +1,18 @@
-//! In which fence a customer is, and since when.
+//! The geofence that a customer is in, and since when.
 //!
-//! Who was seen inside stays inside until seen well outside: positions jitter. Sightings may come late and in any order;
-//! the newest [`SIGHTINGS_MAX`] are replayed. Nothing is kept of where somebody is but the fences around.
+//! Positions jitter, so there is hysteresis: a customer stays inside until seen well outside. Sightings may arrive out of order;
+//! the newest [`SIGHTINGS_MAX`] are replayed. Only the nearby geofences are stored, never positions.
 
 use super::ordered::{Ordered, OrderedStep};
 use playbook::base::timestamp::{HOUR_MS, Timestamp};
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 
-/// Sightings that stay in order: one may come behind 16 newer ones and still find its place.
+/// Size of the reorder buffer.
 pub const SIGHTINGS_MAX: usize = 16;
-/// Fences noted of one sighting at most, the nearest.
+/// Maximum geofences per sighting; the nearest are kept.
 pub const FENCES_MAX: usize = 4;
-/// Without a sighting for so long it is not known whether somebody is still there: 6 hours.
+/// A stay expires after this long without a sighting.
 const SILENCE_MS: i64 = 6 * HOUR_MS;
 
 /// The fences around a customer at a moment, nearest first.
@@ -52,17 +52,16 @@ impl OrderedStep<Option<Stay>> for Sighting {
 pub struct Dwell(Ordered<Option<Stay>, Sighting>);
 
 impl Dwell {
-    /// Nothing seen yet.
     pub fn new() -> Self {
         Dwell(Ordered::new(None, None))
     }
 
-    /// Notes a sighting. `false` when it comes too late to find its place.
+    /// Records a sighting. Returns `false` if it predates the reorder buffer.
     pub fn record(&mut self, sighting: Sighting, at: Timestamp) -> bool {
         self.0.record(at, sighting, SIGHTINGS_MAX)
     }
 
-    /// Both, every sighting in its place. Where the oldest of both are settled, the one with the newer sighting.
+    /// Merges both in time order. If both have settled sightings, the one with the newest sighting wins.
     pub fn united(&self, other: &Dwell) -> Dwell {
         let newer = if other.newest_at() > self.newest_at() { other } else { self };
         self.0.united(&other.0, SIGHTINGS_MAX).map_or_else(|| newer.clone(), Dwell)
@@ -97,7 +96,7 @@ mod tests {
         Timestamp::from_ms(minutes * MINUTE_MS)
     }
 
-    /// `i` inside the shop, `n` near it, `o` out of sight, `b` inside the bar next door and near the shop.
+    /// `i` inside the shop, `n` near it, `o` out of range, `b` inside the adjacent bar and near the shop.
     fn sighting(sign: char) -> Sighting {
         let names = |names: &[&str]| names.iter().map(|name| Name::from(*name)).collect();
         let (inside, near) = match sign {

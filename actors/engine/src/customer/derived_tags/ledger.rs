@@ -1,19 +1,17 @@
-//! A number that is both set and counted on: what counts is the order in which things happened, so they are replayed.
+//! A number that events both set and increment. These operations do not commute, so they are replayed in event-time order.
 
 use super::ordered::{Ordered, OrderedStep};
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// Entries that stay in order: a change of the tag may come behind 32 newer ones and still find its place.
+/// Size of the reorder buffer.
 pub const ENTRIES_MAX: usize = 32;
 
 /// One change of the number.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub enum LedgerStep {
     Set(f64),
-    /// It is not there.
     Unset,
-    /// It grows by this.
     Add(f64),
     /// It is at least this.
     Max(f64),
@@ -24,7 +22,7 @@ pub enum LedgerStep {
 }
 
 impl LedgerStep {
-    /// The number after the entry; one that would be beyond all numbers leaves it as it is.
+    /// Applies the step. A non-finite result leaves the value unchanged.
     pub fn after(self, old: Option<f64>) -> Option<f64> {
         let new = match (self, old) {
             (LedgerStep::Set(value), _) => value,
@@ -55,8 +53,8 @@ impl Ledger {
         Ledger(Ordered::new(known.map(|(value, _)| value), known.map(|(_, at)| at)))
     }
 
-    /// Hears a change. One that is too late for its place still counts when it adds, and is dropped when it sets or
-    /// removes. Whether it counted; the same value set at the same time again does not.
+    /// Records a change and returns whether it counted. If it predates the reorder buffer, an addition still counts, but a set or
+    /// unset is dropped. So is a duplicate set with the same time.
     pub fn record(&mut self, entry: LedgerStep, at: Timestamp) -> bool {
         let sets = matches!(entry, LedgerStep::Set(_) | LedgerStep::Unset);
         if sets && self.0.recent().contains(&(at, entry)) {
@@ -72,7 +70,7 @@ impl Ledger {
         !sets
     }
 
-    /// Both, every change in its place. Where the oldest changes of both are settled, the one with the newer change.
+    /// Merges both in time order. If both have settled changes, the one with the newest change wins.
     pub fn united(&self, other: &Ledger) -> Ledger {
         let newer = if other.newest_at() > self.newest_at() { other } else { self };
         self.0.united(&other.0, ENTRIES_MAX).map_or_else(|| newer.clone(), Ledger)

@@ -1,6 +1,6 @@
-//! Which thresholds an amount has crossed in the present day, week, month or quarter: each is crossed once a period.
+//! The thresholds that a sum has crossed in the current day, week, month or quarter. Each is crossed once per period.
 //!
-//! Amounts only add up within a period, so that the order of events plays no part: an amount below zero counts nothing.
+//! Negative amounts are ignored, so the sum is monotonic and event order is irrelevant.
 
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,6 @@ pub struct Levels {
     newest: Timestamp,
 }
 
-/// One period: its number, what came together in it, and the thresholds that it crossed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Period {
     number: i64,
@@ -25,12 +24,11 @@ struct Period {
 pub enum LevelMeasure {
     /// The amount itself.
     Amount,
-    /// Percents of this; while it is not known nothing is crossed, and the next event looks again.
+    /// A percentage of this base. While it is unknown nothing is crossed; the next event checks again.
     PercentOf(Option<f64>),
 }
 
 impl Levels {
-    /// Nothing yet.
     pub fn new(at: Timestamp) -> Self {
         Levels { periods: Vec::new(), newest: at }
     }
@@ -60,8 +58,8 @@ impl Levels {
         }
     }
 
-    /// Also adds what another heard: a threshold that either crossed is crossed. One that only both together reach is
-    /// crossed with the next amount.
+    /// Adds the other's sums and crossed thresholds. A threshold that only the combined sum reaches is crossed by the next
+    /// amount.
     pub fn unite(&mut self, other: &Levels) {
         self.newest = self.newest.max(other.newest);
         for theirs in &other.periods {
@@ -87,7 +85,7 @@ impl Levels {
         found.map_or(0.0, |period| period.crossed.iter().copied().fold(0.0, f64::max))
     }
 
-    /// The time of the newest event heard.
+    /// The time of the newest event.
     pub fn newest(&self) -> Timestamp {
         self.newest
     }

@@ -1,7 +1,6 @@
-//! What removals leave behind, so that an event which comes late can't bring back what a newer one took away.
+//! Tombstones, which keep a late event from undoing a newer removal.
 //!
-//! A mark is kept as long as an event may be late, and there are never more than [`MARKS_MAX`] of a kind: beyond that the
-//! oldest goes first.
+//! They are kept for the maximum event lateness. Above [`MARKS_MAX`] of a kind, the oldest is evicted.
 
 use playbook::TagNumber;
 use playbook::base::limits::LATE_MAX_MS;
@@ -10,10 +9,10 @@ use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Marks of tags, and of products, that one customer keeps at most: 512 each, some 5 KB at the worst.
+/// Maximum tombstones per customer, for tags and for products each: about 5 KB at worst.
 pub const MARKS_MAX: usize = 512;
 
-/// From when on tags count, and since when products are owned or not.
+/// When tags were last removed or reset, and when product ownership last changed.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Marks {
     tags: BTreeMap<TagNumber, Timestamp>,
@@ -21,17 +20,17 @@ pub struct Marks {
 }
 
 impl Marks {
-    /// Whether something of that time came before the tag was removed or begun anew, and so counts no more.
+    /// Whether `at` precedes the tag's removal or reset.
     pub fn outdate(&self, tag: TagNumber, at: Timestamp) -> bool {
         self.tags.get(&tag).is_some_and(|begun_at| at < *begun_at)
     }
 
-    /// From when on the tag counts, if something was removed or begun anew.
+    /// When the tag was last removed or reset.
     pub fn begun_at(&self, tag: TagNumber) -> Option<Timestamp> {
         self.tags.get(&tag).copied()
     }
 
-    /// Nothing before `at` counts for the tag any more. Whether that is news.
+    /// Invalidates inputs before `at`. Returns whether the tombstone advanced.
     pub fn begin(&mut self, tag: TagNumber, at: Timestamp) -> bool {
         if self.tags.get(&tag).is_some_and(|begun_at| *begun_at >= at) {
             return false;
@@ -41,12 +40,12 @@ impl Marks {
         true
     }
 
-    /// The tag has a value with a time of its own again, no older than the mark.
+    /// Removes the tombstone once the tag has a value that is at least as new.
     pub fn settle(&mut self, tag: TagNumber) {
         self.tags.remove(&tag);
     }
 
-    /// Notes that the product was got or given up at that time; `false` when something newer is known of it.
+    /// Records a change of ownership. Returns `false` if a newer one is known.
     pub fn record_product(&mut self, product: &Name, at: Timestamp) -> bool {
         if self.products.get(product).is_some_and(|known_at| *known_at > at) {
             return false;
@@ -56,7 +55,6 @@ impl Marks {
         true
     }
 
-    /// Also keeps the marks of another.
     pub fn absorb(&mut self, other: &Marks) {
         for (tag, at) in &other.tags {
             self.begin(*tag, *at);
@@ -66,7 +64,7 @@ impl Marks {
         }
     }
 
-    /// Drops marks that no event can be late for any more.
+    /// Drops tombstones older than the maximum event lateness.
     pub fn forget_old(&mut self, now: Timestamp) {
         let recent = |at: &Timestamp| now.since_ms(*at) <= LATE_MAX_MS;
         self.tags.retain(|_, at| recent(at));

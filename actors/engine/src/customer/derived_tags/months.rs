@@ -1,4 +1,4 @@
-//! What came together in each of the last billing months: one of them, or the mean of several complete ones.
+//! Sums per billing month. A tag reads one month, or the mean of several complete months.
 
 use super::calendar::Calendar;
 use playbook::MonthPick;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 /// Sums by month.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Months {
-    /// The month of the first event ever heard: before it nothing is known.
+    /// The month of the first event. Earlier months are unknown.
     first: i64,
     /// (month, sum), sorted.
     sums: Vec<(i64, f64)>,
@@ -16,12 +16,11 @@ pub struct Months {
 }
 
 impl Months {
-    /// Nothing yet.
     pub fn new(at: Timestamp, calendar: &Calendar) -> Self {
         Months { first: calendar.month(at), sums: Vec::new(), newest: at }
     }
 
-    /// What is known when somebody says that the tag was `amount` at `at`: of the month asked for, or of the last one for a mean.
+    /// The state after a direct write of `amount`, which is assigned to the selected month, or to the previous one for a mean.
     pub fn said(pick: MonthPick, amount: f64, at: Timestamp, calendar: &Calendar) -> Self {
         let back = match pick {
             MonthPick::Back(back) => i64::from(back),
@@ -39,7 +38,7 @@ impl Months {
         self.add(month, amount);
     }
 
-    /// Also adds the months of another. Months are counted by each one's own billing day, and meet by their number.
+    /// Adds the other's sums by month number, even if the billing days differ.
     pub fn unite(&mut self, other: &Months) {
         self.first = self.first.min(other.first);
         self.newest = self.newest.max(other.newest);
@@ -68,8 +67,7 @@ impl Months {
         }
     }
 
-    /// Whether something was heard in each month that the value is made of. A month in which nothing was heard counts as 0 there,
-    /// which need not mean that there was nothing.
+    /// Whether every month in the value had an event. A month without events counts as 0, but its data may be missing.
     pub fn is_complete(&self, pick: MonthPick, now: Timestamp, calendar: &Calendar) -> bool {
         let current = calendar.month(now);
         let mut months = match pick {
@@ -79,12 +77,12 @@ impl Months {
         months.all(|month| self.sums.binary_search_by_key(&month, |(month, _)| *month).is_ok())
     }
 
-    /// The time of the newest event heard.
+    /// The time of the newest event.
     pub fn newest(&self) -> Timestamp {
         self.newest
     }
 
-    /// Drops months that nobody asks for any more.
+    /// Drops months that `pick` no longer covers.
     pub fn forget_old(&mut self, pick: MonthPick, now: Timestamp, calendar: &Calendar) {
         let reach = match pick {
             MonthPick::Back(months) | MonthPick::MeanOf(months) => i64::from(months),

@@ -1,7 +1,7 @@
-//! How many events of one kind fell near an event of another kind, in whichever order the two come.
+//! An interval join: counts events that occurred close in time to an event of another kind, in either arrival order.
 //!
-//! A dropped call near a fault of the same cell, say. One that has found its cause is counted in a window; those that
-//! may yet find one wait as long as an event may be late, the newest [`WAITING_MAX`] of each kind.
+//! An example is a dropped call near a fault of the same cell. Matched events are counted in a window. The newest [`WAITING_MAX`]
+//! of each kind are buffered for the maximum event lateness.
 
 use super::window::{SlidingWindow, WindowEnd};
 use playbook::WindowFold;
@@ -9,7 +9,7 @@ use playbook::base::limits::LATE_MAX_MS;
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// Events of each kind that wait for one of the other: the newest 64.
+/// Maximum buffered events per side; the newest are kept.
 pub const WAITING_MAX: usize = 64;
 
 /// Which of the two kinds an event is.
@@ -20,12 +20,11 @@ pub enum NearSide {
     Cause,
 }
 
-/// How near is near, and how long counted events stay.
+/// The join interval and the counting window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NearReach {
     /// Between the two events at most, either way.
     pub within_ms: i64,
-    /// Over which counted events are counted.
     pub window_ms: i64,
 }
 
@@ -33,20 +32,18 @@ pub struct NearReach {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Near {
     found: SlidingWindow,
-    /// (when, hash of what both must have in common), sorted.
+    /// Unmatched events as (time, hash of the join key), sorted.
     lonely: Vec<(Timestamp, u64)>,
     causes: Vec<(Timestamp, u64)>,
     newest: Timestamp,
 }
 
 impl Near {
-    /// Nothing yet.
     pub fn new(reach: NearReach, at: Timestamp) -> Self {
         let found = SlidingWindow::new(reach.window_ms, at);
         Near { found, lonely: Vec::new(), causes: Vec::new(), newest: at }
     }
 
-    /// Hears an event of either kind.
     pub fn record(&mut self, side: NearSide, key: u64, at: Timestamp, reach: NearReach, now: Timestamp) {
         let over = WindowEnd { window_ms: reach.window_ms, now };
         self.newest = self.newest.max(at);
@@ -62,7 +59,7 @@ impl Near {
         }
     }
 
-    /// Also hears what another heard: what waits on either side may find what it waits for on the other.
+    /// Merges another state. Buffered events of one may match those of the other.
     pub fn unite(&mut self, other: &Near, reach: NearReach, now: Timestamp) {
         let over = WindowEnd { window_ms: reach.window_ms, now };
         self.found.unite(&other.found, over, WindowFold::Sum);
@@ -80,12 +77,12 @@ impl Near {
         self.found.value(reach.window_ms, WindowFold::Sum, now).unwrap_or(0.0)
     }
 
-    /// The time of the newest event heard.
+    /// The time of the newest event.
     pub fn newest(&self) -> Timestamp {
         self.newest
     }
 
-    /// Drops what has left the window and what can find nothing any more.
+    /// Drops expired counts, and events that can no longer match.
     pub fn forget_old(&mut self, reach: NearReach, now: Timestamp) {
         self.found.forget_old(reach.window_ms, now);
         let waits_ms = LATE_MAX_MS + reach.within_ms;

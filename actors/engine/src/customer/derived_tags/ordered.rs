@@ -1,19 +1,18 @@
-//! Steps replayed in the order in which they happened: one that comes late takes its place among those after it.
+//! A bounded reorder buffer that replays steps in event-time order.
 //!
-//! Keeps the newest steps, and of all before them only what they came to. Costs no more than that many steps an event.
+//! Older steps are folded into a *settled* state, so the cost per event is bounded by the buffer size.
 
 use playbook::base::limits::LATE_MAX_MS;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// Something that happened, and what it makes of a state.
+/// A state transition.
 pub trait OrderedStep<S> {
-    /// Takes the state on.
     fn apply(&self, state: &mut S, at: Timestamp);
 }
 
-/// A state, with its newest steps still in order. Of two steps at the same time the later arrival is the later one.
+/// A settled state and the buffered steps after it. Ties are ordered by arrival.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Ordered<S, T> {
     settled: S,
@@ -22,13 +21,12 @@ pub struct Ordered<S, T> {
 }
 
 impl<S: Clone, T: OrderedStep<S>> Ordered<S, T> {
-    /// A state that holds since `at`, if since anything.
+    /// Starts from a state that is settled as of `at`.
     pub fn new(state: S, at: Option<Timestamp>) -> Self {
         Ordered { settled: state, settled_at: at, recent: Vec::new() }
     }
 
-    /// Puts a step in its place; at most `recent_max` stay in order. `false`, and nothing is done, when it is too late:
-    /// the steps around it are settled.
+    /// Inserts a step, buffering at most `recent_max`. Returns `false` and does nothing if it predates the settled state.
     pub fn record(&mut self, at: Timestamp, step: T, recent_max: usize) -> bool {
         if self.settled_at.is_some_and(|settled_at| at < settled_at) {
             return false;
@@ -45,7 +43,7 @@ impl<S: Clone, T: OrderedStep<S>> Ordered<S, T> {
         true
     }
 
-    /// Both, every step in its place; `None` when both have settled steps, whose order is not known any more.
+    /// Merges both in time order; `None` if both have settled steps, which cannot be interleaved.
     pub fn united(&self, other: &Self, recent_max: usize) -> Option<Self>
     where
         T: Clone,
@@ -64,7 +62,7 @@ impl<S: Clone, T: OrderedStep<S>> Ordered<S, T> {
         Some(united)
     }
 
-    /// What all steps came to.
+    /// The state after all steps.
     pub fn state(&self) -> S {
         let mut state = self.settled.clone();
         for (at, step) in &self.recent {
@@ -73,7 +71,7 @@ impl<S: Clone, T: OrderedStep<S>> Ordered<S, T> {
         state
     }
 
-    /// What the settled steps came to, for a change whose place among them does not matter.
+    /// The settled state, for changes whose order does not matter.
     pub fn settled_mut(&mut self) -> &mut S {
         &mut self.settled
     }
@@ -83,7 +81,7 @@ impl<S: Clone, T: OrderedStep<S>> Ordered<S, T> {
         self.recent.last().map(|(at, _)| *at).or(self.settled_at)
     }
 
-    /// The steps that are still in order.
+    /// The buffered steps.
     pub fn recent(&self) -> &[(Timestamp, T)] {
         &self.recent
     }

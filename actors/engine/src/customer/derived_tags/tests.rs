@@ -1,4 +1,4 @@
-//! Whatever the order of the events: what is derived equals a recount of the list.
+//! Derived values equal a recomputation from the event list, in any event order.
 
 use super::*;
 use jiff::tz::TimeZone;
@@ -33,7 +33,7 @@ fn number(value: Option<(DerivedValue, Timestamp)>) -> Option<f64> {
 /// An event as its list has it.
 type Listed = (i64, f64);
 
-/// What the events come to, heard in this order, each as `said` tells it; between them time goes by and nothing is read.
+/// The value after recording the events in this order, each mapped by `said`. Time advances between them without reads.
 fn derived_of(
     events: &[Listed],
     derived: &Derived,

@@ -1,9 +1,8 @@
-//! What two customers' derivations of a tag are together: as if one customer had heard what both heard.
+//! Merges two customers' aggregation state, as if one customer had received all events.
 //!
-//! Exact for sums, counts, means and extremes over windows, for months of one billing day, for fading sums (but for rounding),
-//! for things told apart as long as they are counted exactly, and for changes and sightings that are still in order. A
-//! threshold that only both together reach is crossed with the next event. An event that both heard counts twice: ids of
-//! events are told apart by customer.
+//! Exact for windowed sums, counts, means and extremes, months with the same billing day, decaying sums (up to rounding), exact
+//! distinct counts, and changes and sightings still in the reorder buffer. A threshold that only the combined sum reaches is
+//! crossed by the next event. An event that both received counts twice, because deduplication is per customer.
 
 use super::window::WindowEnd;
 use super::{DerivationState, Derivations, LocalNow, NearReach};
@@ -11,14 +10,13 @@ use playbook::base::timestamp::Timestamp;
 use playbook::{Derived, TagNumber};
 
 impl Derivations {
-    /// Whether both keep something of the tag that adds up.
+    /// Whether both have mergeable state for the tag.
     pub fn add_up(&self, other: &Derivations, tag: TagNumber, derived: &Derived) -> bool {
         let fits = |kept: &Derivations| kept.parts.get(tag).is_some_and(|part| part.fits(derived));
         fits(self) && fits(other)
     }
 
-    /// Also keeps of the tag what the other keeps. What either removed does not count for the other, as far as it can be
-    /// told apart.
+    /// Merges the tag's state. Each side's tombstone also applies to the other, as far as the state can be split by time.
     pub fn unite_tag(&mut self, other: &Derivations, tag: TagNumber, derived: &Derived, present: &LocalNow) {
         let (Some(ours), Some(theirs)) = (self.parts.get(tag), other.parts.get(tag)) else { return };
         let ours = ours.clone().since(other.marks.begun_at(tag), derived, present);
@@ -36,7 +34,7 @@ impl Derivations {
 }
 
 impl DerivationState {
-    /// What counts of it when nothing before `begun_at` does.
+    /// The state without inputs before `begun_at`.
     fn since(
         mut self,
         begun_at: Option<Timestamp>,

@@ -1,13 +1,13 @@
-//! Sums, counts, means and extremes over a window, and sums that fade.
+//! Sliding-window sums, counts, means and extremes, and exponentially decaying sums.
 //!
-//! A window is kept in buckets of a thirtieth of its length: an event leaves the window with its bucket, so a window reaches
-//! back between its length and a thirtieth less. Events may come in any order.
+//! A window has 30 buckets. Events expire with their bucket, so the effective length is up to a thirtieth shorter. Events may
+//! arrive in any order.
 
 use playbook::WindowFold;
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// Buckets beyond which a window is swept while it hears: twice what one holds.
+/// Above this many buckets, about two windows' worth, recording also drops expired ones.
 const BUCKETS_MAX: usize = 64;
 
 /// How long a bucket of a window is, milliseconds.
@@ -23,28 +23,25 @@ pub fn first_bucket(window_ms: i64, bucket_ms: i64, now: Timestamp) -> i64 {
 /// A window that ends now.
 #[derive(Clone, Copy, Debug)]
 pub struct WindowEnd {
-    /// Its length.
     pub window_ms: i64,
-    /// Its end.
     pub now: Timestamp,
 }
 
-/// One number for each bucket of the last so many milliseconds.
+/// One aggregate per bucket.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SlidingWindow {
     bucket_ms: i64,
-    /// (number of the bucket since 1970, what its events came to), sorted.
+    /// (bucket index since 1970, aggregate), sorted.
     buckets: Vec<(i64, f64)>,
     newest: Timestamp,
 }
 
 impl SlidingWindow {
-    /// Nothing yet.
     pub fn new(window_ms: i64, at: Timestamp) -> Self {
         SlidingWindow { bucket_ms: bucket_ms(window_ms), buckets: Vec::new(), newest: at }
     }
 
-    /// Hears a number of that time. Buckets are cut anew when the window has got another length.
+    /// Records a number, rebucketing first if the window length has changed.
     pub fn record(&mut self, number: f64, at: Timestamp, over: WindowEnd, fold: WindowFold) {
         self.cut_anew(over.window_ms, fold);
         self.put(number, at, fold);
@@ -52,7 +49,6 @@ impl SlidingWindow {
         self.stay_small(over);
     }
 
-    /// Also hears what another window heard.
     pub fn unite(&mut self, other: &SlidingWindow, over: WindowEnd, fold: WindowFold) {
         self.cut_anew(over.window_ms, fold);
         self.put_all(other, fold);
@@ -79,14 +75,14 @@ impl SlidingWindow {
         }
     }
 
-    /// What the window's events come to; `None` when there are none in it.
+    /// The aggregate; `None` if the window is empty.
     pub fn value(&self, window_ms: i64, fold: WindowFold, now: Timestamp) -> Option<f64> {
         let first = first_bucket(window_ms, self.bucket_ms, now);
         let inside = self.buckets.iter().filter(|(bucket, _)| *bucket >= first);
         inside.map(|(_, number)| *number).reduce(|all, number| folded(fold, all, number))
     }
 
-    /// The time of the newest event heard.
+    /// The time of the newest event.
     pub fn newest(&self) -> Timestamp {
         self.newest
     }
@@ -120,7 +116,7 @@ fn folded(fold: WindowFold, one: f64, other: f64) -> f64 {
     }
 }
 
-/// The mean over a window: what its events add up to, and how many they are.
+/// The mean over a sliding window.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Mean {
     sum: SlidingWindow,
@@ -128,18 +124,15 @@ pub struct Mean {
 }
 
 impl Mean {
-    /// Nothing yet.
     pub fn new(window_ms: i64, at: Timestamp) -> Self {
         Mean { sum: SlidingWindow::new(window_ms, at), count: SlidingWindow::new(window_ms, at) }
     }
 
-    /// Hears a number of that time.
     pub fn record(&mut self, number: f64, at: Timestamp, over: WindowEnd) {
         self.sum.record(number, at, over, WindowFold::Sum);
         self.count.record(1.0, at, over, WindowFold::Sum);
     }
 
-    /// Also hears what another heard.
     pub fn unite(&mut self, other: &Mean, over: WindowEnd) {
         self.sum.unite(&other.sum, over, WindowFold::Sum);
         self.count.unite(&other.count, over, WindowFold::Sum);
@@ -151,7 +144,7 @@ impl Mean {
         Some(sum / self.count.value(window_ms, WindowFold::Sum, now)?)
     }
 
-    /// The time of the newest event heard.
+    /// The time of the newest event.
     pub fn newest(&self) -> Timestamp {
         self.sum.newest()
     }
@@ -169,7 +162,7 @@ impl Mean {
     }
 }
 
-/// A sum of which half is left after each half-life.
+/// An exponentially decaying sum.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FadingSum {
     sum: f64,
@@ -177,12 +170,11 @@ pub struct FadingSum {
 }
 
 impl FadingSum {
-    /// Nothing yet.
     pub fn new(at: Timestamp) -> Self {
         FadingSum { sum: 0.0, at }
     }
 
-    /// Adds what happened then; a late amount has faded meanwhile.
+    /// Adds an amount. A late one is decayed first.
     pub fn record(&mut self, amount: f64, at: Timestamp, half_life_ms: i64) {
         if at >= self.at {
             self.sum = self.value(at, half_life_ms) + amount;
@@ -192,17 +184,15 @@ impl FadingSum {
         }
     }
 
-    /// Also adds what another came to.
     pub fn unite(&mut self, other: &FadingSum, half_life_ms: i64) {
         self.record(other.sum, other.at, half_life_ms);
     }
 
-    /// What is left now.
     pub fn value(&self, now: Timestamp, half_life_ms: i64) -> f64 {
         self.sum * left_after(now.since_ms(self.at).max(0), half_life_ms)
     }
 
-    /// The time of the newest event heard.
+    /// The time of the newest event.
     pub fn newest(&self) -> Timestamp {
         self.at
     }

@@ -1,7 +1,6 @@
-//! From what the messages in the outbox were written, so that they leave in the words in force.
+//! The inputs from which queued messages were rendered, so that they can be sent with the active playbook's texts.
 //!
-//! It stands behind the outbox that nodes of every release read. One of an earlier release passes it over and drops it when it next
-//! writes; the messages then leave as they were written.
+//! Drafts are stored after the outbox. A message without one is sent as first rendered.
 
 use super::Outbox;
 use crate::customer::section::{SectionBytes, SectionFormat};
@@ -11,18 +10,17 @@ use playbook::base::value::{Name, Value};
 use serde::{Deserialize, Serialize};
 use std::ops::{Deref, DerefMut};
 
-/// From what a message was written.
+/// The inputs from which a message was rendered.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct MessageDraft {
-    /// The message's contact.
     pub contact_id: String,
-    /// The playbook whose words it has.
+    /// The playbook that supplied the text.
     pub playbook: Name,
-    /// Where they stand, for a message that a journey's step writes; `None`: with the offer.
+    /// The journey step that defines the text; `None` if the offer does.
     pub step: Option<WritingStep>,
 }
 
-/// A step that writes, and what it knows of events.
+/// A journey's message step, with its event data.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct WritingStep {
     /// The version of the journey that the customer went by.
@@ -33,7 +31,7 @@ pub struct WritingStep {
 }
 
 impl WritingStep {
-    /// What the events that led there said last in this field.
+    /// The field's latest value in the triggering events.
     pub fn event_field(&self, field: &str) -> Option<&Value> {
         self.event.iter().find(|(known, _)| **known == *field).map(|(_, value)| value)
     }
@@ -47,19 +45,18 @@ pub struct OutboxWithDrafts {
 }
 
 impl OutboxWithDrafts {
-    /// From what a message was written; `None`: nobody knows any more.
     pub fn draft(&self, contact_id: &str) -> Option<&MessageDraft> {
         self.drafts.iter().find(|draft| draft.contact_id == contact_id)
     }
 
-    /// Keeps a draft as long as its message waits, or can be sent anew.
+    /// Keeps a draft while its message is queued or can be resent.
     pub fn keep_draft(&mut self, draft: MessageDraft) {
         self.drafts
             .retain(|known| known.contact_id != draft.contact_id && self.outbox.knows(&known.contact_id));
         self.drafts.push(draft);
     }
 
-    /// Takes in what waits in another's, as [`Outbox::absorb`] does.
+    /// Like [`Outbox::absorb`], including the drafts.
     pub fn absorb(&mut self, other: &OutboxWithDrafts) {
         self.outbox.absorb(&other.outbox);
         for draft in &other.drafts {
@@ -97,7 +94,7 @@ impl SectionFormat for OutboxWithDrafts {
     fn read_form(section: &SectionBytes) -> Result<Self, Unreadable> {
         let mut input = msgpack::Reader::new(section);
         let outbox = Outbox::deserialize(&mut input).map_err(|error| Unreadable::new("outbox", error))?;
-        // Nothing, or what a newer program wrote otherwise: its messages leave as they are.
+        // If the drafts are missing or in an unknown format, the messages are sent as they are.
         let drafts = Vec::deserialize(&mut input).unwrap_or_default();
         Ok(OutboxWithDrafts { outbox, drafts })
     }

@@ -1,4 +1,4 @@
-//! One report in which a customer counts, and the entries by which facts add it to the counts or take it out again.
+//! A customer's membership in one report, and the fact entries that add it to the counts or retract it.
 
 use super::{AssignedGroup, Coming, Happening, ReportKind, UNCOMPARED};
 use crate::customer::fact::FactFields;
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 /// The version of the exposure rule. Places without one were made when every decision extended the outcome window.
 const RULE: u8 = 2;
 
-/// One thing for which a customer counts.
+/// A customer's membership in one report.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct CountedPlace {
     #[serde(rename = "k")]
@@ -57,7 +57,7 @@ pub(crate) struct CountedPlace {
     pub(super) last_day: Option<i32>,
 }
 
-/// What has happened, of one kind.
+/// The totals of one kind of outcome.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct ResultTally {
     #[serde(rename = "k")]
@@ -142,7 +142,8 @@ impl CountedPlace {
         self.since.plus_ms(self.last_ms)
     }
 
-    /// Whether a decision was taken within so long a time before. Exact but for an event that comes later than a whole pause.
+    /// Whether there was a decision in the `within_ms` before `at`. Exact unless the event is late by more than a gap between
+    /// stretches.
     pub(super) fn is_followed_by(&self, at: Timestamp, within_ms: i64) -> bool {
         let ms = at.since_ms(self.since);
         let of_last = self.stretch_ms <= ms && ms <= self.last_ms.saturating_add(within_ms);

@@ -1,7 +1,7 @@
-//! What a decision read of a customer, to be kept in its log row: enough to take the decision again, and no more.
+//! The subset of a snapshot that the decision log needs for replay.
 //!
-//! Ids heard before, messages that wait and plans issued decide nothing. Where a customer has many contacts, what the decision
-//! found in them stands in their place. So rows of busy customers are as large as those of others.
+//! Recent ids, queued messages and issued plans do not affect decisions and are omitted. A long contact history is replaced by
+//! the decision's findings, so busy customers do not have larger rows.
 
 use super::{NUMBERS, SECTIONS, VERSION, WHAT, places_in, sealed};
 use crate::customer::contact_history::ContactHistory;
@@ -13,7 +13,7 @@ pub const TAGS: u8 = NUMBERS[0];
 /// Stands for the whole of a snapshot that has no sections: an empty one, or one of version 1.
 const UNDIVIDED: u8 = 0;
 
-/// Sections that a decision reads, or that bring what it reads up to its moment.
+/// Sections that a decision reads, directly or to refresh its inputs.
 const READ: [&str; 12] = [
     "tags",
     "derivations",
@@ -32,7 +32,7 @@ const READ: [&str; 12] = [
 /// The part of a customer's bytes that a decision reads. `found` stands in the place of contacts that are too many.
 pub fn read_by_decision(before: &[u8], found: Option<&ContactHistory>) -> Vec<u8> {
     if before.first() != Some(&VERSION) {
-        // Nobody yet, or still as an older version wrote it.
+        // A new customer, or an older snapshot version.
         return before.to_vec();
     }
     let places = places_in(before).expect("a turn begins with a checked snapshot");

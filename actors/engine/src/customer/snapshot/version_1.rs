@@ -1,6 +1,4 @@
-//! Snapshots of version 1, read for ever: one MessagePack array of everything.
-//!
-//! Leaves out writing: what is read here is written as the version of today.
+//! The reader for version 1 snapshots, a single MessagePack array. It stays supported; writes use the current version.
 
 mod tags;
 
@@ -40,7 +38,7 @@ pub(super) fn decode(id: &CustomerId, body: &[u8]) -> Result<Customer, Unreadabl
     let derivations = Derivations::from(body.derivations);
     let mut tags = tags::decode(&body.tags)?;
     for number in derivations.moving_tags() {
-        // Was written beside what it follows from.
+        // Version 1 stored the derived value beside its state.
         tags.remove(number, Timestamp::from_ms(i64::MAX));
     }
     Ok(Customer {

@@ -1,11 +1,10 @@
-//! Numbers of any width in bits, one after the other, lowest bit first.
+//! A bit stream, least significant bit first, used by [`super::block`].
 //!
-//! Leaves out what the numbers mean ([`super::block`]). Reading beyond the end reads zeros; who reads asks afterwards where
-//! it came to.
+//! Reads past the end return zeros, so the caller must check the position afterwards.
 
 /// The widest number that is read or written at once, bits.
 pub const WIDTH_MAX: u32 = 56;
-/// The longest run of ones before a number is written as it is.
+/// The unary length at which a Rice code escapes to a raw value.
 const RUN_MAX: u32 = 24;
 
 /// Writes bits at the end of bytes.
@@ -37,7 +36,7 @@ impl<'a> BitWriter<'a> {
         self.put(value >> 32, 32);
     }
 
-    /// A number by its distance from nothing: cheap when it is about `2^low_width`.
+    /// Writes a Rice code, which is efficient for values near `2^low_width`.
     pub fn put_rice(&mut self, value: u32, low_width: u32) {
         let run = value >> low_width;
         if run < RUN_MAX {
@@ -49,7 +48,7 @@ impl<'a> BitWriter<'a> {
         }
     }
 
-    /// Fills the last byte up.
+    /// Pads the last byte.
     pub fn finish(self) {
         if self.pending_width > 0 {
             self.out.push(self.pending as u8);
@@ -123,12 +122,12 @@ impl<'a> BitReader<'a> {
     }
 }
 
-/// Small numbers of either sign become small numbers without one.
+/// Zigzag encoding.
 pub(super) fn fold(value: i64) -> u64 {
     ((value << 1) ^ (value >> 63)) as u64
 }
 
-/// The number that [`fold`] made it of.
+/// The inverse of [`fold`].
 pub(super) fn unfold(folded: u64) -> i64 {
     (folded >> 1) as i64 ^ -((folded & 1) as i64)
 }

@@ -1,9 +1,8 @@
-//! Some dozens of tags that lie next to each other, and their form as bytes.
+//! A block of adjacent tags and its encoding.
 //!
-//! A block stands by itself: which tag is its first, how many there are and how many bytes it takes stand in the vector's
-//! table. It is a row of bits: the low width of distances; since when and by whom, as most of its tags have it
-//! (`super::stamps`); for each tag the distance of its number from the one before (Rice's code, with the low width that
-//! suits the block best) and its value (`super::values`); then what is known since another time. Texts follow after the bits.
+//! Blocks decode independently; the vector's table has each one's first tag, count and length. The bit stream holds the Rice
+//! parameter, the base timestamp and source (`super::stamps`), each tag's Rice-coded number delta and value (`super::values`),
+//! and the stamps that differ from the base. Texts follow the bit stream.
 
 use super::bits::{BitReader, BitWriter, rice_width};
 use super::form::wrong;
@@ -67,7 +66,7 @@ impl Block {
         place(entries, number).ok().map(|ix| &entries[ix])
     }
 
-    /// Puts a tag there and gives back what it replaces.
+    /// Inserts an entry and returns the one it replaces.
     pub(super) fn put(&mut self, entry: TagEntry) -> Option<TagEntry> {
         self.change(|entries| match place(entries, entry.number) {
             Ok(ix) => Some(std::mem::replace(&mut entries[ix], entry)),
@@ -87,7 +86,7 @@ impl Block {
         Block::new(self.change(|entries| entries.split_off(count)))
     }
 
-    /// Decodes the block for good.
+    /// Decodes, validates and caches the block.
     pub(super) fn check(&self) -> Result<(), Unreadable> {
         if let Some(stored) = &self.stored {
             let _ = self.entries.set(decode(self.first, self.count, stored)?);
@@ -193,7 +192,7 @@ fn step(entries: &[TagEntry], ix: usize) -> u32 {
     entries[ix].number.0 - entries[ix - 1].number.0 - 1
 }
 
-/// The low width that takes the fewest bits for the distances of this block.
+/// The Rice parameter that encodes this block's deltas in the fewest bits.
 fn low_width(entries: &[TagEntry]) -> u32 {
     let (Some(first), Some(last)) = (entries.first(), entries.last()) else { return 0 };
     let mean = (last.number.0 - first.number.0) / entries.len() as u32;

@@ -19,7 +19,7 @@ pub(super) const WHAT: &str = "tag vector";
 const BLOCK_BYTES_MIN: usize = 4;
 
 thread_local! {
-    /// Where blocks are written until their table is known. Empty between two vectors.
+    /// Scratch buffer for blocks until their table is known. Empty between uses.
     static BODIES: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
@@ -75,7 +75,7 @@ impl SectionFormat for TagVector {
 }
 
 impl TagVector {
-    /// When all of it is encoded anyhow, or removals have left too many small blocks.
+    /// True if every block must be re-encoded anyway, or removals have left too many small ones.
     fn is_to_be_cut_anew(&self) -> bool {
         (!self.has_set_apart && self.blocks.iter().all(Block::is_changed))
             || self.blocks.len() > self.blocks_max()
@@ -105,7 +105,7 @@ fn put_blocks(out: &mut Vec<u8>, blocks: &[Block]) {
     BODIES.set(bodies);
 }
 
-/// What a block of so many tags often takes, bytes. The table says by how much a block differs, which is a byte.
+/// The predicted block length in bytes. The table stores the residual, which usually takes one byte.
 fn usual_length(tag_count: usize) -> i64 {
     tag_count as i64 * 3
 }

@@ -1,6 +1,6 @@
-//! Who said so: the names of the sources of a customer's tags, each once.
+//! The interned source names of a customer's tags.
 //!
-//! Names are counted: one that no tag names any more is gone at once, and its place is free for the next.
+//! Names are reference-counted, and the slot of an unused one is freed immediately.
 
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
@@ -10,14 +10,13 @@ use playbook::base::value::Name;
 pub struct SourceNumber(pub u32);
 
 impl SourceNumber {
-    /// Said by nobody: it follows from something else.
+    /// The pseudo-source of derived values.
     pub const DERIVED: SourceNumber = SourceNumber(u32::MAX);
 }
 
-/// The sources that some tag names.
 #[derive(Clone, Debug, Default)]
 pub struct Sources {
-    /// Name, and how many tags name it; an empty name that none names is a free place.
+    /// Name and reference count. A free slot has an empty name and a count of 0.
     places: Vec<(Name, u32)>,
 }
 
@@ -26,7 +25,7 @@ impl Sources {
         &self.places[source.0 as usize].0
     }
 
-    /// One more tag names the source.
+    /// Interns the name and increments its reference count.
     pub(super) fn name_once_more(&mut self, name: &Name) -> SourceNumber {
         let known = self.places.iter().position(|(known, count)| *count > 0 && known == name);
         let free = || self.places.iter().position(|(_, count)| *count == 0);
@@ -42,7 +41,7 @@ impl Sources {
         SourceNumber(ix as u32)
     }
 
-    /// One tag less names the source.
+    /// Decrements the reference count.
     pub(super) fn name_once_less(&mut self, source: SourceNumber) {
         let Some(place) = self.places.get_mut(source.0 as usize) else { return };
         place.1 = place.1.saturating_sub(1);

@@ -1,8 +1,7 @@
-//! Since when the tags of a block hold, and by whom.
+//! The encoding of timestamps and sources in a block.
 //!
-//! A load brings many tags of one time and source, so a block says that once, and then which tags differ: how many, how
-//! many tags lie before each, and its time as a distance from the block's. One that its successors share says that it
-//! stays. A tag of the load costs nothing here.
+//! An import gives many tags the same stamp, so a block stores one base stamp and then the exceptions: their count, and for each
+//! the gap in tags and the time delta. A flag extends an exception to the following tags. Tags with the base stamp cost nothing.
 
 use super::TagEntry;
 use super::bits::{BitReader, BitWriter, fold, unfold};
@@ -26,7 +25,7 @@ const FAR: [(i64, u32); 3] = [(60_000, 24), (1_000, 31), (1, 40)];
 /// Any other: 64 bits.
 const WORD: u64 = 3;
 
-/// Since when, and by whom.
+/// A tag's timestamp and source.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Stamp {
     pub as_of: Timestamp,
@@ -57,7 +56,7 @@ pub(super) fn take_base(bits: &mut BitReader<'_>) -> Stamp {
     Stamp { as_of, source: take_source(bits) }
 }
 
-/// A tag whose stamp is another than what held so far.
+/// A tag whose stamp differs from the current one.
 struct StampChange {
     /// Tags between it and the one before that changes.
     gap: u32,
@@ -123,7 +122,7 @@ fn changes(entries: &[TagEntry], base: Stamp) -> Vec<StampChange> {
     changes
 }
 
-/// The low width for gaps: two thirds of the mean, which takes about the fewest bits. Both sides know both counts.
+/// The Rice parameter for gaps, from two thirds of the mean, which is near optimal. The reader can derive it too.
 fn gap_width(tag_count: usize, change_count: usize) -> u32 {
     (tag_count * 2 / 3).checked_div(change_count).and_then(usize::checked_ilog2).unwrap_or(0)
 }

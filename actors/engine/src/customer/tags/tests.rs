@@ -1,4 +1,4 @@
-//! What a tag vector promises, whatever blocks its tags lie in: checked beside a plain map.
+//! Checks the tag vector against a plain map, for any block layout.
 
 use super::*;
 use crate::customer::section::{SectionBytes, SectionFormat};
@@ -59,7 +59,7 @@ fn any_step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// Bit for bit: a zero below nothing is not a zero.
+/// Bitwise comparison: -0 differs from 0.
 fn same(one: &TagValue, other: &TagValue) -> bool {
     match (one, other) {
         (TagValue::Number(one), TagValue::Number(other)) => one.to_bits() == other.to_bits(),
@@ -173,7 +173,7 @@ proptest! {
         bytes[ix] = to;
         if let Ok(tags) = read(&bytes) {
             let again = bytes_of(&tags);
-            // Bytes, not values: damage can make a number that is none, which is not even equal to itself.
+            // Compare bytes, since corruption can produce a NaN.
             prop_assert_eq!(bytes_of(&read(&again).expect("what we write we read")), again);
         }
     }

@@ -1,7 +1,7 @@
-//! A tag's value in bits: a code for its kind, then the value.
+//! The encoding of a tag's value: a kind code, then the value.
 //!
-//! Numbers take the shortest form that gives them back bit for bit: most are short decimals, like 29.90. Leaves out where
-//! a text's bytes go ([`super::block`]): only its length is among the bits.
+//! Numbers take the shortest lossless form; most are short decimals such as 29.90. For a text only the length is written here,
+//! and [`super::block`] writes the bytes.
 
 use super::bits::{BitReader, BitWriter, fold, unfold};
 use super::form::wrong;
@@ -10,8 +10,7 @@ use playbook::TagValue;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 
-/// Codes of the kinds of values. The first seven take three bits, the others are [`kind::MORE`] and four bits more. Never
-/// give one again, once it was released.
+/// Kind codes. The first seven take three bits, the others [`kind::MORE`] plus four bits. Never reuse a released code.
 mod kind {
     pub const FALSE: u64 = 0;
     pub const TRUE: u64 = 1;
@@ -126,7 +125,7 @@ fn put_number(bits: &mut BitWriter<'_>, number: f64) {
     }
 }
 
-/// The fewest decimal places that give the number back exactly, and its digits, folded, in 32 bits.
+/// The fewest decimal places that represent the number exactly, and its digits, zigzag-encoded in 32 bits.
 fn decimal(number: f64) -> Option<(usize, u64)> {
     POWERS.iter().enumerate().find_map(|(places, power)| {
         let digits = (number * power).round();

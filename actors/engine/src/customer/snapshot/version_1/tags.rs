@@ -1,4 +1,4 @@
-//! The tag vector of version 1: numbers as distances, times as distances, values by their kind.
+//! The tag vector of version 1: delta-encoded numbers and times, and values prefixed by their kind.
 
 use crate::customer::tags::TagVector;
 use playbook::base::timestamp::Timestamp;
