@@ -1,6 +1,6 @@
 //! Which URLs of a message become short links, and what a text message costs once they have.
 //!
-//! Leaves out signing the links and storing their targets (`node_delivery`).
+//! For signing links and storing their targets, see `node_delivery`.
 
 mod find;
 mod authored;
