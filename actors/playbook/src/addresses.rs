@@ -1,6 +1,4 @@
-//! Addresses: where a channel finds a customer's phone number or e-mail address, how addresses are compared, and the blocklists.
-//!
-//! Leaves out what is on a list, which is in the store.
+//! Address look-up and normalisation, and blocklist declarations. Blocklist entries are in the store.
 
 use crate::alias_kinds::{AliasKind, email_spelling, phone_spelling, without_scheme};
 use crate::base::value::Name;
@@ -19,9 +17,7 @@ const NATIONAL_DIGITS_MAX: usize = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AddressKind {
-    /// A phone number.
     Phone,
-    /// An e-mail address.
     Email,
 }
 
@@ -53,7 +49,6 @@ pub enum AddressSource {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Blocklist {
     pub id: Name,
-    /// What its addresses are.
     pub kind: AddressKind,
     /// The country of numbers without a calling code.
     pub country: Option<Name>,

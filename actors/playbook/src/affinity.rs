@@ -1,13 +1,13 @@
-//! The terms of an offer's log-odds: what about a customer speaks for it, and how strongly.
+//! Affinities: the terms of an offer's log-odds, each a weight times a feature's strength.
 //!
-//! A term is a weight times a strength. Leaves out how terms become a probability (`engine::decision::propensity`).
+//! For the conversion to a probability, see `engine::decision::propensity`.
 
 use crate::{TagNumber, TagValue};
 
 /// Probabilities are held within this and one minus this.
 pub const PROBABILITY_MIN: f64 = 1e-6;
 
-/// One term of the log-odds: RULES "First rung of P".
+/// One term of the log-odds in the lowest model tier.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Affinity {
     /// `weight * (clamp((x - center) / scale, -4, 4) - mean_logit)`, natural logarithm.

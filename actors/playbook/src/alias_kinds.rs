@@ -1,20 +1,18 @@
-//! Kinds of ids that one person writes in several ways: e-mail addresses and phone numbers.
+//! Normalises ids that are e-mail addresses or phone numbers.
 //!
-//! `Ann@Example.com` and `ann@example.com` have one spelling, and so have `0170 1234567` and `+491701234567`. An id that may be
-//! something else has none: two people must not look like one. Leaves out who has these ids, and changes none.
+//! `Ann@Example.com` and `ann@example.com` have the same normal form, as do `0170 1234567` and `+491701234567`. An ambiguous id
+//! has none, so that two people are never confused. Stored ids are not changed.
 
 use super::Playbook;
 use crate::base::value::Name;
 use phonelib::{PhoneFormat, PhoneNumber};
 
-/// Digits of a number as it is dialled within a country that dials nothing before it, at most. Longer ones begin with the
-/// country's calling code.
+/// Maximum digits of a national number in a country without a trunk prefix. Longer numbers start with the calling code.
 const DIALLED_DIGITS_MAX: usize = 11;
 
 /// A kind of ids that have several spellings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AliasKind {
-    /// E-mail addresses.
     Email,
     /// Phone numbers. Those without a calling code are of this country (ISO 3166, two letters).
     Phone {
@@ -24,7 +22,7 @@ pub enum AliasKind {
 }
 
 impl AliasKind {
-    /// The one spelling of an id; `None` when it is not of this kind.
+    /// The normal form of an id; `None` if it is not of this kind.
     pub fn spelling(&self, id: &str) -> Option<String> {
         match self {
             AliasKind::Email => email_spelling(id),
@@ -34,7 +32,7 @@ impl AliasKind {
 }
 
 impl Playbook {
-    /// The one spelling of an id, if it is of a declared kind.
+    /// The normal form of an id, if it is of a declared kind.
     pub fn spelling(&self, id: &str) -> Option<String> {
         self.aliases.iter().find_map(|kind| kind.spelling(id))
     }
@@ -76,8 +74,7 @@ pub(crate) fn phone_spelling(id: &str, country: &str) -> Option<String> {
     Some(number?.e164().to_owned())
 }
 
-/// A number without anything before it. Where one dials a 0 first, digits without it are rather a customer number of another
-/// system.
+/// Parses a national number. Where the country has a trunk prefix, digits without it are more likely an external customer number.
 fn as_dialled(digits: &str, country: &str) -> Option<PhoneNumber> {
     let number = PhoneNumber::parse_with_country(digits, country)?;
     let dialled = number.format(PhoneFormat::National);

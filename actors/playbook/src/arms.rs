@@ -1,16 +1,16 @@
-//! Who is held out and who explores: pure functions of salts, customers and decision ids.
+//! Assignment to holdouts, experiment arms and exploration, by hashing salts, customer ids and decision ids.
 //!
-//! I8: arms and holdouts never flip. The same salt and customer give the same bucket on every node, for ever.
+//! Invariant I8: assignments never change. A salt and a customer give the same bucket on every node, for ever.
 
 use crate::base::timestamp::Timestamp;
 use crate::experiments::{Experiment, ExperimentArm, Explore, Holdout};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// Buckets that customers are dealt into.
+/// The number of hash buckets for customers.
 pub const BUCKETS: u64 = 10_000;
 
-/// Keeps draws for different questions apart.
+/// One seed per use keeps the hashes independent.
 mod seed {
     pub const BUCKET: u64 = 1;
     pub const EXPLORE: u64 = 2;
@@ -34,29 +34,27 @@ fn draw(salt: &str, customer: &str, seed: u64) -> u64 {
     xxh3_64_with_seed(customer.as_bytes(), xxh3_64_with_seed(salt.as_bytes(), seed)) % BUCKETS
 }
 
-/// The first control group for everything that the customer is in.
+/// The first global holdout that contains the customer.
 #[inline]
 pub fn held_out<'a>(holdouts: &'a [Holdout], customer: &str) -> Option<&'a Holdout> {
     holdouts.iter().find(|holdout| holdout.matches.is_none() && is_in(holdout, customer))
 }
 
-/// Whether the customer was dealt to a control group.
+/// Whether the customer is in the holdout.
 #[inline]
 pub fn is_in(holdout: &Holdout, customer: &str) -> bool {
     bucket(&holdout.salt, customer) < u64::from(holdout.buckets)
 }
 
-/// An experiment a customer takes part in, and the arm dealt to them.
+/// An experiment and the customer's arm in it.
 #[derive(Clone, Copy, Debug)]
 pub struct AssignedArm<'a> {
     pub experiment: &'a Experiment,
-    /// The customer's arm.
     pub arm: &'a ExperimentArm,
 }
 
-/// The first experiment that the customer takes part in, of those that are open to it. Who takes part and in which arm are two draws: a larger ramp lets
-/// more customers in and moves nobody to another arm. Control groups come first: who is held out, of
-/// whatever, takes part in nothing.
+/// The first open experiment that enrols the customer. Enrolment and arm use independent hashes, so raising the ramp moves nobody
+/// to another arm. Holdouts take precedence over experiments.
 pub fn dealt<'a>(
     experiments: &'a [Experiment],
     customer: &str,
@@ -73,7 +71,7 @@ pub fn dealt<'a>(
     Some(AssignedArm { experiment, arm })
 }
 
-/// The same for a customer who may be in a control group: whoever is, of whatever, is dealt nothing.
+/// Assigns an arm unless the customer is in any holdout.
 pub fn takes_part<'a>(
     holdouts: &[Holdout],
     experiments: &'a [Experiment],
@@ -84,7 +82,7 @@ pub fn takes_part<'a>(
     if is_held_out { None } else { dealt(experiments, customer, is_open) }
 }
 
-/// The share of exploring decisions at `now`: a straight line from `start` to `steady` over the ramp.
+/// The exploration rate at `now`, interpolated linearly from `start` to `steady` over the ramp.
 #[inline]
 pub fn explore_share(explore: Explore, learning_since: Timestamp, now: Timestamp) -> f64 {
     let elapsed = now.since_ms(learning_since).max(0) as f64;
@@ -92,8 +90,8 @@ pub fn explore_share(explore: Explore, learning_since: Timestamp, now: Timestamp
     explore.start + (explore.steady - explore.start) * done
 }
 
-/// The place (counted from 0) of the candidate that an exploring decision puts first; `None` when this decision does not
-/// explore. Drawn from the decision's id, evenly over `pool` candidates.
+/// The zero-based rank of the candidate to put first, sampled uniformly from `pool` by the decision id; `None` if the decision
+/// does not explore.
 #[inline]
 pub fn explored(decision_id: &str, share: f64, pool: usize) -> Option<usize> {
     if pool == 0 || !explores(decision_id, share) {
@@ -119,19 +117,19 @@ pub fn period(customer: &str, length_ms: i64, at: Timestamp) -> i64 {
     (at.ms() + (unit(customer, seed::PERIOD) * length_ms as f64) as i64).div_euclid(length_ms)
 }
 
-/// In [0, 1): which of the best an exploring decision tries.
+/// A sample in [0, 1) that selects which top candidate to explore.
 #[inline]
 pub fn drawn_place(decision_id: &str) -> f64 {
     unit(decision_id, seed::PICK)
 }
 
-/// In [0, 1): whether an exploring decision tries any offer that may be shown.
+/// A sample in [0, 1) that decides whether to explore among all eligible offers.
 #[inline]
 pub fn drawn_for_any(decision_id: &str) -> f64 {
     unit(decision_id, seed::FOR_ANY)
 }
 
-/// Which of so many offers that may be shown that one is; there is at least one.
+/// A uniformly sampled index below `offers`, which must be at least 1.
 #[inline]
 pub fn drawn_any(decision_id: &str, offers: usize) -> usize {
     ((unit(decision_id, seed::ANY) * offers as f64) as usize).min(offers.saturating_sub(1))
@@ -161,7 +159,7 @@ pub fn tie_break(offer: &str, customer: &str) -> u64 {
     xxh3_64_with_seed(customer.as_bytes(), xxh3_64_with_seed(offer.as_bytes(), seed::TIE))
 }
 
-/// A number in [0, 1) drawn from a text.
+/// Hashes a text to [0, 1).
 #[inline]
 fn unit(text: &str, seed: u64) -> f64 {
     (xxh3_64_with_seed(text.as_bytes(), seed) >> 11) as f64 / (1u64 << 53) as f64
@@ -204,7 +202,7 @@ mod tests {
             counts[(bucket("u-2026", &format!("customer {n}")) / 1000) as usize] += 1;
         }
         assert!(counts.iter().all(|count| (9_600..10_400).contains(count)), "{counts:?}");
-        // Written down: these are promises to customers already dealt.
+        // Golden values: existing assignments must not change.
         for (salt, customer, expected) in
             [("u-2026", "wa-00001", 7854), ("u-2026", "wa-00002", 9543), ("x", "wa-00001", 2721)]
         {
@@ -277,8 +275,7 @@ mod tests {
         dealt(experiments, &format!("customer {n}"), |_| true).map(|dealt| Name::clone(&dealt.arm.id))
     }
 
-    /// Chi-square of what was dealt against the shares, two degrees of freedom: below 13.82 in 999 of 1,000 fair deals,
-    /// and far above when a twentieth of one arm goes to another.
+    /// Chi-square test with two degrees of freedom; 13.82 is the 99.9 % quantile. Moving 5 % of an arm exceeds it by far.
     #[test]
     fn arms_are_dealt_by_their_shares_and_never_flip() {
         let shares = [0.5, 0.3, 0.2];
@@ -295,7 +292,7 @@ mod tests {
         };
         assert!(chi_square(&[experiment(&shares, BUCKETS)]) < 13.82);
         assert!(chi_square(&[experiment(&[0.475, 0.325, 0.2], BUCKETS)]) > 100.0, "a lopsided deal is seen");
-        // Written down: these are promises to customers already dealt.
+        // Golden values: existing assignments must not change.
         let fixed = [experiment(&shares, BUCKETS)];
         let arms: Vec<_> = (0..6).filter_map(|n| arm_of(&fixed, n)).collect();
         assert_eq!(arms.iter().map(|arm| &**arm).collect::<Vec<_>>(), PROMISED);

@@ -1,6 +1,6 @@
-//! What every layer speaks of: time, names, ids, limits, and the records that more than one layer reads.
+//! Types shared by all layers: time, names, ids, limits and common records.
 //!
-//! A record that a single command reads stands with that command.
+//! A record used by only one command is defined with that command.
 
 pub mod timestamp;
 pub mod zones;

@@ -17,25 +17,24 @@ pub struct Channel {
     pub provider: Option<Name>,
     /// Where a customer's address is found; `None`: the gateway knows.
     pub to: Option<AddressSource>,
-    /// How its messages leave; `None`: they don't.
+    /// `None`: the channel does not send.
     pub adapter: Option<Adapter>,
 }
 
-/// How a channel's messages leave, and how patiently.
+/// A channel's destination, limits and retry policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Adapter {
     /// Where they go; `None`: they are orders for a code of a pool, which the node itself gives.
     pub reach: Option<Destination>,
     /// How long one attempt may take.
     pub timeout_ms: i64,
-    /// Attempts under way at once, at most.
+    /// Maximum concurrent attempts.
     pub in_flight_max: usize,
-    /// Messages handed over in a second at most, by all nodes together; `None`: as many as it takes.
+    /// Cluster-wide limit in messages per second; `None`: unlimited.
     pub rate: Option<u32>,
-    /// From the first attempt to the second, at least; twice as long before each next one. At least twice the time-out, so
-    /// that an attempt has ended before the next begins.
+    /// The first delay of the exponential backoff, which doubles. At least twice the timeout, so that attempts never overlap.
     pub retry_first_ms: i64,
-    /// Between two attempts, at most (but for a quarter of it that spreads them).
+    /// The maximum retry delay, before 25 % jitter.
     pub retry_most_ms: i64,
     /// A message that was not sent by this age is given up.
     pub give_up_after_ms: i64,
@@ -95,7 +94,7 @@ pub struct PreferredChannel {
     pub order: Vec<Name>,
 }
 
-/// The name under which billing is told of plans; also that of its secret.
+/// The channel name for billing events, and the name of its secret.
 pub const BILLING: &str = "billing";
 
 /// The word that stands for the customer's preferred channel where one is asked for.

@@ -13,12 +13,10 @@ pub struct Cap {
     pub matches: Rule,
     /// Over what they are counted together.
     pub subject: CapSubject,
-    /// How many at most.
     pub limit: u32,
-    /// In which time.
     pub window: CapWindow,
     pub counts: CountedContacts,
-    /// Its last place is kept for an offer of at least this priority.
+    /// The last slot is reserved for offers of at least this priority.
     pub reserve: Option<f64>,
 }
 
@@ -40,7 +38,7 @@ pub enum CapSubject {
 pub enum CapWindow {
     /// A calendar unit in the customer's zone.
     Calendar(CalendarUnit),
-    /// Every stretch of this length.
+    /// A sliding window.
     Rolling { length_ms: i64 },
     /// From the first contact on, for ever. Only for totals.
     Life,
@@ -74,7 +72,7 @@ pub enum CountedContacts {
 pub struct Suppress {
     /// Which response: rejected, ignored, clicked or accepted.
     pub on: crate::base::response::ResponseKind,
-    /// Only when it is this one's word; `None`: anybody's.
+    /// Counts only responses from this originator; `None`: from any.
     pub by: Option<crate::base::response::ResponseBy>,
     /// After how many of them.
     pub count: u32,
@@ -89,7 +87,7 @@ pub struct Suppress {
 }
 
 impl Suppress {
-    /// Whether the rule counts a word of this one.
+    /// Whether the rule counts responses from this originator.
     #[inline]
     pub fn hears(&self, by: crate::base::response::ResponseBy) -> bool {
         self.by.is_none_or(|one| one == by)
@@ -150,7 +148,7 @@ pub enum OnQuiet {
     SwitchChannel,
 }
 
-/// How contacts of other campaigns and ours keep out of each other's way.
+/// Minimum spacing between our contacts and those of external campaigns.
 #[derive(Debug)]
 pub struct OffLimits {
     /// Contacts that open an off-limits window; asked of each contact alone.
@@ -168,9 +166,9 @@ pub struct CalendarEntry {
     pub id: Name,
     /// Whom it is for; `None`: everybody.
     pub segment: Option<Rule>,
-    /// First moment.
+    /// Inclusive.
     pub from: Timestamp,
-    /// First moment after.
+    /// Exclusive.
     pub to: Timestamp,
     /// Marketing offers of no or another campaign wait meanwhile.
     pub exclusive: bool,

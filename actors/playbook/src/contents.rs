@@ -1,21 +1,20 @@
-//! What is shown of an offer, by channel, in as few bytes as it takes: most of it is never shown.
+//! A compact encoding of an offer's content by channel. Most content is never shown, so it is decoded lazily.
 //!
-//! Channels follow each other: the length of a name, the name, the length of its content, the content. A content is a code for
-//! its kind, then the value; lengths and counts take seven bits a byte. It is read when it is shown, and only as far as it is
-//! shown: nothing is built that is not.
+//! Each entry is: name length, name, content length, content. A content is a type code followed by the value. Lengths and counts
+//! are varints.
 
 use crate::base::value::Value;
 use crate::placeholder::placeholders;
 use std::fmt;
 
-/// Where a content stands that is for all channels without one of their own.
+/// The key of the fallback content for channels without their own.
 pub const ANY_CHANNEL: &str = "default";
 
 /// Contents by channel, or by placement in one: `web:home_banner`.
 #[derive(Clone, Default, PartialEq)]
 pub struct Contents(Box<[u8]>);
 
-/// Codes of the kinds of values. They live as long as the program runs and may change with it.
+/// Type codes. They are never persisted, and may change between releases.
 mod kind {
     pub const NULL: u8 = 0;
     pub const FALSE: u8 = 1;

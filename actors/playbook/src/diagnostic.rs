@@ -1,12 +1,10 @@
-//! What is wrong with a playbook, said so that its author can mend it.
+//! Compiler errors and warnings, each with a position and a suggested fix.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// One finding in a playbook's files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Diagnostic {
-    /// Whether the playbook can be used all the same.
     pub severity: Severity,
     /// The file, as named by its author.
     pub file: String,

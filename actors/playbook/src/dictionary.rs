@@ -1,7 +1,7 @@
-//! Numbers for tags and for the values of enum tags, stable over all playbooks.
+//! Numbers for tags and enum values, stable across playbooks.
 //!
-//! Customers remember numbers, so a number is never given twice: the dictionary only grows. A tag that changes its
-//! type gets a new number, and its old values are no longer seen.
+//! Snapshots store these numbers, so the dictionary is append-only. A tag that changes type gets a new number, which hides its
+//! old values.
 
 use crate::Tag;
 use crate::base::msgpack;
@@ -21,17 +21,14 @@ pub struct TagNumber(pub u32);
 /// A tag's type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum TagKind {
-    /// A whole number.
     Int,
     /// A finite number.
     Number,
-    /// Yes or no.
     Bool,
     /// One of the listed values.
     Enum,
     /// Text, at most 256 bytes.
     Text,
-    /// A moment.
     Time,
 }
 
@@ -56,16 +53,13 @@ impl TagKind {
 /// A tag's value. An enum value is its number among the values of its tag.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum TagValue {
-    /// A whole number.
     Int(i64),
     /// A finite number.
     Number(f64),
-    /// Yes or no.
     Bool(bool),
     /// One of the listed values.
     Enum(u16),
     Text(Box<str>),
-    /// A moment.
     Time(Timestamp),
 }
 
@@ -95,19 +89,16 @@ struct DictionaryEntry {
 #[derive(Clone, Copy, Debug)]
 pub struct Declaration<'a> {
     pub id: &'a str,
-    /// Its type.
     pub kind: TagKind,
     /// The values of an enum tag; else empty.
     pub values: &'a [Name],
 }
 
-/// Why a dictionary can't be had.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DictionaryError {
     /// More values than 16 bits can number, those of earlier playbooks included. Use another tag id.
     #[error("tag {id} has had more than {ENUM_VALUE_COUNT_MAX} values over all playbooks")]
     TooManyValues {
-        /// The tag.
         id: Name,
     },
     /// More tags than a dictionary holds, those of earlier playbooks included.
@@ -130,7 +121,6 @@ impl Dictionary {
         Some(&self.entry(tag)?.id)
     }
 
-    /// The type of a tag.
     #[inline]
     pub fn kind(&self, tag: TagNumber) -> Option<TagKind> {
         Some(self.entry(tag)?.kind)

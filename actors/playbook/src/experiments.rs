@@ -14,7 +14,7 @@ pub struct Holdout {
     pub id: Name,
     /// Its size in buckets of 10,000.
     pub buckets: u32,
-    /// Draws the group.
+    /// Salts the membership hash.
     pub salt: Name,
     /// The offers it is held out of, by what they are; `None`: of everything but service.
     pub matches: Option<Rule>,
@@ -22,11 +22,11 @@ pub struct Holdout {
     pub use_case: Option<Name>,
 }
 
-/// A comparison of ways to decide, by customers dealt into arms.
+/// An A/B test of decision strategies.
 #[derive(Debug, Default)]
 pub struct Experiment {
     pub id: Name,
-    /// Deals the customers.
+    /// Salts the assignment hash.
     pub salt: Name,
     /// How many of 10,000 buckets take part. Growing, it only lets more in.
     pub ramp_buckets: u64,
@@ -96,7 +96,7 @@ impl Experiment {
         self.arms.iter().any(|arm| !arm.content.is_empty()) && self.arms.iter().all(ranks_as_usual)
     }
 
-    /// The share of those who take part that is dealt to an arm.
+    /// The share of participants assigned to an arm.
     #[inline]
     pub fn share_of(&self, arm: &str) -> Option<f64> {
         let place = self.arms.iter().position(|one| *one.id == *arm)?;
@@ -105,7 +105,7 @@ impl Experiment {
     }
 }
 
-/// Money for contacts, in parts so small that the dearest contact takes [`BUDGET_PARTS`] of them.
+/// A contact budget in integer units. The most expensive contact costs [`BUDGET_PARTS`] units.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ContactBudget {
     /// How many parts there are.
@@ -117,11 +117,11 @@ pub struct ContactBudget {
 /// Parts of a budget that the dearest contact takes: others are rounded up to a twentieth of it.
 pub const BUDGET_PARTS: f64 = 20.0;
 
-/// One way to decide.
+/// One variant of an experiment.
 #[derive(Debug)]
 pub struct ExperimentArm {
     pub id: Name,
-    /// Buckets below this one, and not below that of the arm before, are dealt to it.
+    /// The exclusive end of its bucket range, which starts where the previous arm's ends.
     pub upto_bucket: u64,
     /// The share of exploring decisions here; `None`: the playbook's.
     pub explore: Option<f64>,
@@ -147,6 +147,6 @@ pub struct Explore {
     pub start: f64,
     /// Share after the ramp.
     pub steady: f64,
-    /// Length of the way from `start` to `steady`, a straight line.
+    /// Duration of the linear ramp from `start` to `steady`.
     pub ramp_ms: i64,
 }

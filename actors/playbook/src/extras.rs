@@ -1,8 +1,7 @@
-//! What few offers declare: relations to others, a volume to fit, a plan made for the customer, a place with opening hours, a
-//! trigger, variants.
+//! The rarely used parts of an offer: relations, volume fit, price plan, location, opening hours, trigger and variants.
 //!
-//! Kept apart from [`Offer`](crate::offer::Offer), so that an offer which declares none of it costs a pointer. What each of
-//! them means for a customer is in `engine::decision`.
+//! They are separate from [`Offer`](crate::offer::Offer), so that an offer without them pays for only a pointer.
+//! `engine::decision` evaluates them.
 
 use super::price_plans::PricePlan;
 use super::{Contents, Formula, Rule, TagNumber, UseCase};
@@ -12,12 +11,11 @@ use jiff::tz::TimeZone;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What few offers declare.
+/// The rarely used parts of an offer.
 #[derive(Debug, Default)]
 pub struct Extras {
     /// The exclusive calendar entry it belongs to.
     pub campaign: Option<Name>,
-    /// How it stands to other offers and products.
     pub relations: Relations,
     /// What it holds, against what the customer uses.
     pub fit: Option<Fit>,
@@ -29,13 +27,12 @@ pub struct Extras {
     pub hours: Vec<OpenHours>,
     /// The zone of `hours`; `None`: the tenant's.
     pub zone: Option<TimeZone>,
-    /// What it answers to, and for how long.
     pub trigger: Option<Trigger>,
     /// What the partner pays for it, in the tenant's currency.
     pub partner_pays: Option<f64>,
     /// What it costs us when it is accepted, in the tenant's currency.
     pub cost: Option<f64>,
-    /// Fewer customers than this must not be singled out by its rules; 0: any number may.
+    /// The minimum audience size that its rules may target; 0: no minimum.
     pub audience_min: u64,
     /// Other words for some customers, in the order of the file.
     pub variants: Vec<Variant>,
@@ -70,7 +67,7 @@ pub struct AcceptedBy {
     pub on_reversal: Option<Name>,
 }
 
-/// How long an offer can be answered after it was told or shown, where the playbook says so.
+/// An offer's declared response windows, counted from its presentation or impression.
 #[derive(Debug, Default)]
 pub struct AnswerTimes {
     /// In channels that have no time of their own.
@@ -88,7 +85,7 @@ impl AnswerTimes {
 }
 
 impl Extras {
-    /// Whether some stage before the score asks about any of it.
+    /// Whether any stage before scoring needs these fields.
     pub fn are_asked(&self) -> bool {
         let Extras {
             campaign: _,
@@ -123,9 +120,9 @@ impl Extras {
 /// How an offer stands to other offers and to products. All names are ids of offers or of products.
 #[derive(Debug, Default)]
 pub struct Relations {
-    /// All of these are owned by whoever gets the offer.
+    /// The customer must own all of these.
     pub requires: Vec<Name>,
-    /// None of these is.
+    /// The customer must own none of these.
     pub excludes: Vec<Name>,
     /// One of these was taken before: it is owned, or a contact with it was accepted.
     pub follows: Vec<Name>,
@@ -133,7 +130,7 @@ pub struct Relations {
     pub components: Vec<Name>,
     /// Bundles that hold this offer.
     pub bundles: Vec<Name>,
-    /// Offers that never stand in one list with this one, by their places in the playbook, in ascending order.
+    /// Sorted indices of the offers that never appear in the same decision as this one.
     pub rivals: Vec<usize>,
 }
 
@@ -157,7 +154,6 @@ pub struct OfferPlace {
     pub lat: f64,
     /// Degrees east.
     pub lon: f64,
-    /// Metres.
     pub within_m: f64,
 }
 
@@ -186,7 +182,7 @@ pub struct OpenHours {
     pub holidays: Vec<Date>,
 }
 
-/// What an offer answers to, and how long an answer makes sense.
+/// Limits an offer to a period after a triggering event.
 #[derive(Debug)]
 pub struct Trigger {
     /// Where the time of the trigger stands.
@@ -228,7 +224,7 @@ pub struct Partner {
     pub audience_min: u64,
 }
 
-/// How words are chosen and written.
+/// Localisation settings.
 #[derive(Debug, Default)]
 pub struct Languages {
     /// The tag that holds a customer's language.
@@ -248,7 +244,7 @@ pub struct Languages {
 pub struct FixedWords {
     /// Before the reasons in a script.
     pub why_this: Name,
-    /// Before the channel and the time that an offer was told at.
+    /// Precedes the channel and time of an earlier presentation.
     pub told_before: Name,
     /// True.
     pub yes: Name,

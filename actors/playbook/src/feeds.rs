@@ -1,6 +1,6 @@
-//! Where facts are sent on to: warehouses, reports, other systems.
+//! Feeds: subscribers to the outbound event log, such as warehouses.
 //!
-//! Leaves out what a fact says (`engine::customer::fact`) and how far a feed has come, which the store keeps.
+//! For the entries, see `engine::customer::fact`. Feed offsets are in the store.
 
 use super::Destination;
 use crate::base::value::Name;

@@ -1,5 +1,4 @@
-//! Places that customers come to: shops, stadiums, airports. Which of ten thousand are around a spot is looked up in a
-//! grid, at a cost that does not grow with their number.
+//! Geofences, such as shops and airports. A multi-level grid makes the cost of a look-up independent of their number.
 
 use super::extras::OfferPlace;
 use crate::base::sort::SharedSort;
@@ -10,7 +9,7 @@ use std::collections::HashMap;
 pub const RADIUS_M_MAX: f64 = 50_000.0;
 /// Fences lie between these latitudes: nearer to the poles the cells of the grid become slivers.
 pub const LAT_MAX: f64 = 85.0;
-/// Who is inside stays so until this many times the radius away, and [`LEAVE_SLACK_M`] more: positions jitter.
+/// Hysteresis against position jitter: a customer leaves at this multiple of the radius plus [`LEAVE_SLACK_M`].
 const LEAVE_TIMES: f64 = 1.2;
 const LEAVE_SLACK_M: f64 = 50.0;
 /// Metres of a degree of latitude, rounded down so that a cell is never too small.
@@ -19,7 +18,7 @@ const DEGREE_M: f64 = 110_500.0;
 const CELL_DEGREES_MIN: f64 = 0.01;
 const LEVELS: usize = 4;
 
-/// A place with a border.
+/// A circular geofence.
 #[derive(Debug)]
 pub struct Fence {
     /// Unique in the playbook.
@@ -34,7 +33,7 @@ pub struct Fence {
 #[derive(Clone, Copy, Debug)]
 pub struct NearbyFence<'a> {
     pub fence: &'a Fence,
-    /// The spot is inside, not only so near that who was inside stays inside.
+    /// The point is within the radius, not just within the hysteresis margin.
     pub inside: bool,
 }
 
@@ -47,7 +46,7 @@ pub struct Fences {
 }
 
 impl Fence {
-    /// How far from the centre one has left, metres.
+    /// The exit radius in metres.
     pub fn leave_m(&self) -> f64 {
         self.place.within_m * LEAVE_TIMES + LEAVE_SLACK_M
     }
@@ -74,12 +73,10 @@ impl Fences {
         Fences { all, levels }
     }
 
-    /// How many fences there are.
     pub fn len(&self) -> usize {
         self.all.len()
     }
 
-    /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.all.is_empty()
     }
@@ -121,7 +118,7 @@ fn column(lon: f64, cell: f64) -> i32 {
     lon.div_euclid(cell) as i32
 }
 
-/// A stretch of longitudes that may reach across the line where days begin, as stretches that don't.
+/// Splits a longitude range at the antimeridian.
 fn round_the_earth(west: f64, east: f64) -> impl Iterator<Item = (f64, f64)> {
     let beyond_west = (west < -180.0).then_some((west + 360.0, 180.0));
     let beyond_east = (east > 180.0).then_some((-180.0, east - 360.0));

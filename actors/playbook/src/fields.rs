@@ -3,7 +3,7 @@
 use crate::Formula;
 use crate::offer::Offer;
 
-/// Fields of `c.*` that the question, the contact or its offer has, always text. All others are of the question's own context.
+/// The built-in string fields of `c.*`, from the request, contact or offer. All others come from the request context.
 pub const TEXT_FIELDS: [&str; 11] = [
     "purpose",
     "channel",
@@ -26,7 +26,7 @@ pub const EXTERNAL: &str = "external";
 /// Fields of `c.*` that say something of the offer at hand. All others are the same for every offer of a decision.
 pub const OF_THE_OFFER: [&str; 6] = ["purpose", "owner", "offer", "family", "group", "kind"];
 
-/// What a contact remembers of itself; a rule that reads more has to be asked when the contact is reserved.
+/// Fields stored with a contact. A rule that reads others must be evaluated when the contact is reserved.
 pub const REMEMBERED: [&str; 10] =
     ["channel", "direction", "purpose", "line", "provider", "owner", "offer", "family", "group", "kind"];
 

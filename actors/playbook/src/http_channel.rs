@@ -1,6 +1,6 @@
-//! A channel of `kind: http`: the request that a message becomes, what its response means, and how callbacks are read.
+//! A channel of `kind: http`: request templates, response classification and callback mappings.
 //!
-//! Leaves out where the values of placeholders come from, and the sending (`node_delivery::kinds`).
+//! For rendering and sending, see `node_delivery::kinds`.
 
 use crate::base::value::Name;
 use crate::placeholder::{Piece, pieces};

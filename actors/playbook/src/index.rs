@@ -1,7 +1,7 @@
-//! The catalogue turned around, so that a decision costs what the customer matches and not what the catalogue holds.
+//! An inverted index of the offers, so that a decision's cost depends on what the customer matches, not on the catalogue's size.
 //!
-//! Made once a playbook, read by `engine::decision::kernel`. Says nothing of its own: every question about an offer that is
-//! not answered by counting here is put to the same functions that the plain walk uses.
+//! Built once per playbook and read by `engine::decision::kernel`. It adds no semantics: whatever it can't resolve is evaluated
+//! by the same functions as in the linear scan.
 
 pub mod bits;
 mod classes;
@@ -28,7 +28,7 @@ use worth::OfferWorth;
 pub struct OfferIndex {
     /// How many offers there are.
     pub offers: usize,
-    /// Offers alike in channels, purpose, validity and campaign, without those that are asked one by one.
+    /// Classes by channels, purpose, validity and campaign. Excludes offers that are evaluated individually.
     pub frames: Classes,
     /// Offers alike to caps, quiet hours and control groups.
     pub contacts: Classes,
@@ -37,7 +37,6 @@ pub struct OfferIndex {
     /// Tags that offers read.
     pub slots: TagSlots,
     pub rules: RuleIndex,
-    /// Affinities.
     pub affinity: AffinityIndex,
     /// Values and levers.
     pub worth: OfferWorth,
@@ -47,10 +46,9 @@ pub struct OfferIndex {
     pub plain_texts: Classes,
     /// Offers that make a plan for each customer.
     pub with_plans: Bits,
-    /// Offers that stand for saying nothing.
+    /// Offers of the kind `nothing`.
     pub silences: Bits,
     pub ids: ById,
-    /// By family.
     pub families: ByName,
     pub groups: ByName,
     pub owners: ByName,

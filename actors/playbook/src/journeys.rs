@@ -1,6 +1,4 @@
-//! Journeys: conversations that go on over days, step by step, as they are declared.
-//!
-//! What a step means for a customer is in `engine::customer::journey`.
+//! Compiled journeys: multi-step flows for one customer. For their execution, see `engine::customer::journey`.
 
 use super::{Formula, Rule, TagNumber, TagValue, UseCase};
 use crate::base::timestamp::Timestamp;
@@ -9,10 +7,10 @@ use crate::contact_rules::CalendarUnit;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-/// Under this name texts say what the last order of the journey gave: a voucher's code, an activation key.
+/// The placeholder for the code from the journey's last order, such as a voucher or an activation key.
 pub const ORDER_CODE: &str = "order.code";
 
-/// The journeys of a playbook, and who listens to what, so that an event that no journey listens to costs one look-up.
+/// The journeys, indexed by entry trigger so that an irrelevant event costs one look-up.
 #[derive(Debug, Default)]
 pub struct JourneyCatalogue {
     /// Sorted by id.
@@ -23,7 +21,6 @@ pub struct JourneyCatalogue {
 }
 
 impl JourneyCatalogue {
-    /// Takes journeys in, by whatever they are entered.
     pub fn of(list: Vec<Journey>) -> Self {
         let mut journeys = JourneyCatalogue {
             list: list.into_iter().map(Arc::new).collect(),
@@ -54,7 +51,6 @@ impl JourneyCatalogue {
         self.list.iter()
     }
 
-    /// One of them by its id.
     pub fn get(&self, id: &str) -> Option<&Arc<Journey>> {
         let ix = self.list.binary_search_by(|journey| (*journey.id).cmp(id)).ok()?;
         self.list.get(ix)
@@ -82,7 +78,6 @@ impl JourneyCatalogue {
         found.into_iter().map(|ix| &self.list[ix]).collect()
     }
 
-    /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.list.is_empty()
     }
@@ -91,21 +86,21 @@ impl JourneyCatalogue {
 #[derive(Debug)]
 pub struct Journey {
     pub id: Name,
-    /// Names what is written: 16 hexadecimal digits of a hash. Another playbook with the same text has the same version.
+    /// A hash of the journey's source, as 16 hexadecimal digits. Independent of the rest of the playbook.
     pub version: Name,
     /// Who enters.
     pub entry: JourneyEntry,
     /// The first is the start.
     pub steps: Vec<JourneyStep>,
-    /// Fields of events that its messages name: they are remembered of each event that leads on.
+    /// Event fields that its messages use. They are saved from each event that advances the journey.
     pub told_fields: Vec<Name>,
-    /// Of journeys of one group a customer is in one at a time.
+    /// A customer is in at most one journey of a group at a time.
     pub group: Option<Name>,
     /// What it is expected to be worth for a customer, in units of the active KPI; 0 when it does not say.
     pub worth: Option<Formula>,
     /// What it is for. Without consent to profiling only service and regulatory journeys read tags.
     pub purpose: Name,
-    /// Where those go on who are in another version: from step to step of this one; `None`: at the end.
+    /// Maps steps of other versions to steps of this one; `None`: the end.
     pub migrate: BTreeMap<Name, StepTarget>,
     /// The use case that it is rolled out with; `None`: it is in none, or everybody may enter.
     pub use_case: Option<UseCase>,
@@ -137,7 +132,6 @@ pub struct JourneyEntry {
     pub on: Option<Name>,
     /// Only while this holds.
     pub when: Option<Rule>,
-    /// Whether again.
     pub reentry: Reentry,
     /// An event that happened longer ago than this is history: it lets nobody in, and ends no wait that began after it.
     pub within_ms: i64,
@@ -157,7 +151,6 @@ pub enum Reentry {
     Never,
     /// This long after the last entry.
     After {
-        /// How long.
         ms: i64,
     },
     /// Once for each value of this, such as a trip's number.
@@ -166,13 +159,12 @@ pub enum Reentry {
     Per(CalendarUnit),
 }
 
-/// A step by its place; `None`: the end.
+/// A step's index; `None`: the end.
 pub type StepTarget = Option<usize>;
 
 #[derive(Debug)]
 pub struct JourneyStep {
     pub id: Name,
-    /// What it does.
     pub action: Action,
 }
 
@@ -182,23 +174,21 @@ pub enum Action {
     Wait(Wait),
     /// Takes the first way whose rule holds; the last has none.
     Branch(Vec<(Option<Rule>, StepTarget)>),
-    /// Offers: its offer is a candidate until something is said of it.
+    /// Makes an offer a candidate until the customer responds.
     Offer(OfferStep),
     /// Sends a message.
     Message(MessageStep),
-    /// Has another system do something, and waits for what became of it.
+    /// Places an order and waits for its result.
     Order(OrderStep),
     /// Sets tags, and removes them.
     SetTag {
         /// Which, to what; `None`: it is removed.
         tags: Vec<(TagNumber, Option<TagValue>)>,
-        /// Where it goes on.
         then: StepTarget,
     },
     /// Notes that a goal is reached.
     Goal {
         name: Name,
-        /// Where it goes on.
         then: StepTarget,
     },
     /// Ends for a reason.
@@ -224,11 +214,10 @@ pub struct Wait {
 pub enum Awaits {
     /// A length of time.
     Length {
-        /// How long.
         ms: i64,
     },
     Moment(Timestamp),
-    /// The moment in a tag, wherever that moves to; without one it goes on otherwise at once.
+    /// The time in a tag, following its changes. If the tag is missing, `otherwise` is taken at once.
     MomentIn(TagNumber),
     /// That this holds.
     Condition(Rule),
@@ -244,8 +233,8 @@ pub enum Awaits {
 #[derive(Debug)]
 pub struct OfferStep {
     pub offer: Name,
-    /// By which channel (or `preferred`) we go to the customer with it, once arbitration puts it first there; `None`: it waits
-    /// until somebody asks.
+    /// The channel (or `preferred`) on which to send the offer once it ranks first there; `None`: it waits for a decision
+    /// request.
     pub send: Option<Name>,
     /// Accepted: where it goes on.
     pub accept: StepTarget,
@@ -257,23 +246,19 @@ pub struct OfferStep {
     pub capped: Option<LaterStep>,
 }
 
-/// What follows silence.
+/// The transition taken when there is no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ignored {
-    /// How long.
     pub after_ms: i64,
-    /// Where it goes on.
     pub then: StepTarget,
     /// So many times; after that the journey ends. `None`: each time.
     pub times_max: Option<u32>,
 }
 
-/// Somewhere else, after a time.
+/// A delayed transition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LaterStep {
-    /// How long.
     pub after_ms: i64,
-    /// Where it goes on.
     pub then: StepTarget,
 }
 
@@ -297,7 +282,6 @@ pub struct MessageStep {
     pub content: Value,
     /// It is pointless when this does not hold, and not sent.
     pub only_while: Option<Rule>,
-    /// Where it goes on.
     pub then: StepTarget,
     /// Where it goes on when it may not be sent.
     pub otherwise: StepTarget,

@@ -1,8 +1,7 @@
-//! On what lawful ground a tag may be kept and used, and for which purposes.
+//! The lawful bases (GDPR article 6(1)) and permitted purposes of tags.
 //!
-//! The grounds are those of article 6(1) of the GDPR. A tag that names none is covered by consent to profiling, like
-//! everything else that is known of a customer. Leaves out what a customer consented to
-//! (`engine::customer::consent`) and what is forgotten when it ends (`engine::customer::lawful`).
+//! A tag without a basis is covered by consent to profiling. For consents, see `engine::customer::consent`. For deletion when one
+//! ends, see `engine::customer::lawful`.
 
 use crate::base::spelling::is_same_word;
 use crate::base::value::Name;
@@ -11,7 +10,7 @@ use std::fmt;
 /// Why a tag may be kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ground {
-    /// The customer agreed, and may stop to.
+    /// The customer consented, and may withdraw.
     Consent,
     /// The contract with the customer needs it.
     Contract,

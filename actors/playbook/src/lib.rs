@@ -84,7 +84,6 @@ use std::sync::Arc;
 pub struct Playbook {
     /// SHA-256 of the canonical form, hexadecimal. With added offers, a point and the number of their edition follow.
     pub id: Name,
-    /// Whose customers, in which zone and money.
     pub tenant: Tenant,
     /// The KPI in whose units values are given.
     pub kpi: Name,
@@ -114,7 +113,7 @@ pub struct Playbook {
     pub calendar: Vec<CalendarEntry>,
     /// Control groups.
     pub holdouts: Vec<Holdout>,
-    /// Experiments, in the order of the files: a customer takes part in the first that has a place for them.
+    /// In file order: a customer takes part in the first that enrols them.
     pub experiments: Vec<Experiment>,
     /// What counts as a result.
     pub results: ResultRules,
@@ -142,9 +141,9 @@ pub struct Playbook {
     pub approvals: usize,
     /// Channels by name. Empty: any channel named by an offer is taken as inbound and outbound.
     pub channels: BTreeMap<Name, Channel>,
-    /// How billing is told of plans that are issued or cancelled; `None`: it asks.
+    /// The adapter for billing events; `None`: billing polls.
     pub billing: Option<Adapter>,
-    /// What other systems are told to do, by id.
+    /// Fulfilment orders, by id.
     pub orders: BTreeMap<Name, OrderTemplate>,
     /// Pools of codes, by id.
     pub vouchers: BTreeMap<Name, VoucherPool>,
@@ -156,44 +155,40 @@ pub struct Playbook {
     pub audiences: audiences::Audiences,
     /// A label for each of them.
     pub audience_labels: BTreeMap<Name, audiences::AudienceLabel>,
-    /// Who is told what happened, sorted by id.
+    /// Subscribers to facts, sorted by id.
     pub feeds: Vec<Feed>,
-    /// Whom contacts of other campaigns keep from ours, and the other way round.
+    /// Spacing between our contacts and those of external campaigns.
     pub off_limits: Option<OffLimits>,
     /// Which channel is tried first for a customer, and which next.
     pub preferred_channel: PreferredChannel,
-    /// The stages of a customer's life.
     pub life_cycle: Option<LifeCycle>,
-    /// What makes offers rest.
+    /// Conditions that suspend offers.
     pub pauses: Vec<Pause>,
-    /// Conversations that go on over days.
     pub journeys: JourneyCatalogue,
-    /// Places that customers come to.
+    /// Geofences.
     pub fences: Fences,
     /// Some tag is derived by months or other periods of the customer's calendar.
     pub goes_by_calendar: bool,
     /// Tags that rest on a consent of their own, by number.
     pub consent_tags: Vec<TagNumber>,
-    /// Tags that some rule, value, weight or affinity reads: a change of one of them is a change that matters.
+    /// Tags read by any rule, value, weight or affinity. Changing one can change a decision.
     pub read_tags: HashSet<TagNumber>,
-    /// Places of the offers that have a place or opening hours.
+    /// Indices of the offers that have a location or opening hours.
     pub placed: Vec<usize>,
     /// Placements for which some offer has a content of its own: `web:home_banner`.
     pub content_places: BTreeSet<Name>,
     /// Partners whose offers may read some tags only, sorted by id.
     pub partners: Vec<Partner>,
-    /// How words are chosen and written.
     pub languages: Languages,
     /// Which messages wait for a customer's best hour.
     pub best_hour: Option<BestHour>,
-    /// What customers write back.
+    /// Reply keywords.
     pub replies: Replies,
     /// Its channels, purposes and owners, for what comes from outside.
     pub vocabulary: Vocabulary,
-    /// Rules that name what there is not, so that they may protect nobody. Only a playbook that was stored before such words were
-    /// refused has any.
+    /// Rules with unknown names, which may protect nobody. Only playbooks stored before these became errors have any.
     pub misspelt: Vec<Diagnostic>,
-    /// The offers turned around, for deciding fast.
+    /// The inverted index of the offers.
     pub index: OfferIndex,
 }
 
@@ -206,7 +201,7 @@ pub struct AddedOffers {
     pub left_out: BTreeMap<Name, String>,
 }
 
-/// Whose playbook it is.
+/// Tenant-wide settings.
 #[derive(Debug)]
 pub struct Tenant {
     /// The zone of calendars and quiet hours for customers without one of their own.
@@ -226,13 +221,12 @@ pub struct Tag {
     pub id: Name,
     /// Its number in the dictionary.
     pub number: TagNumber,
-    /// Its type.
     pub kind: TagKind,
     /// Never named in a reason or a script.
     pub private: bool,
     /// False: no model reads it.
     pub learn: bool,
-    /// An amount in the tenant's currency: told with all decimals of that.
+    /// An amount in the tenant's currency, formatted with that currency's decimals.
     pub money: bool,
     /// Older values count as missing.
     pub age_max_ms: Option<i64>,
@@ -242,18 +236,18 @@ pub struct Tag {
     pub governance: Option<Box<TagGovernance>>,
     /// What it is, in plain words.
     pub text: Name,
-    /// How it is told as a reason, with `{{ value }}` for its value; `None`: its text and its value.
+    /// The template for citing it as a reason, with `{{ value }}`; `None`: its text and value.
     pub reason: Option<Name>,
     /// Text and reason in other languages.
     pub translations: BTreeMap<Name, TagWords>,
     /// How events derive it, if its value is made of more than its last change.
     pub derived: Option<Derived>,
-    /// Events count on to it (`add`, `max`, `min`), and nothing in the playbook sets it.
+    /// Events accumulate into it (`add`, `max`, `min`), and nothing in the playbook sets it.
     pub counted_on: bool,
 }
 
 impl Tag {
-    /// Whether learning may read it. What is learned serves offers of every purpose, and moments in time repeat for nobody.
+    /// Whether it may be a model feature. Models serve all purposes, and timestamps do not generalise.
     pub fn teaches(&self) -> bool {
         self.learn && !self.private && self.kind != TagKind::Time && self.purposes().is_empty()
     }
@@ -275,7 +269,7 @@ impl Tag {
 pub struct TagWords {
     /// What it is, in plain words.
     pub text: Option<Name>,
-    /// How it is told as a reason, with `{{ value }}` for its value.
+    /// The template for citing it as a reason, with `{{ value }}`.
     pub reason: Option<Name>,
 }
 
@@ -286,9 +280,8 @@ pub enum Learning {
     Frozen,
     /// Priors move.
     Smoothed {
-        /// Earlier showings that a prior stands for: the larger, the slower it moves. At least 1.
+        /// The prior's weight in pseudo-impressions, at least 1. Larger values adapt more slowly.
         strength: f64,
-        /// What decides beyond them.
         model: ModelChoice,
     },
 }
@@ -316,19 +309,19 @@ impl Objective {
     }
 }
 
-/// Which rung of learning decides.
+/// The model tier that scores offers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ModelChoice {
-    /// The highest that is well.
+    /// The highest healthy tier.
     #[default]
     Auto,
     /// Priors and affinities alone.
     Bayes,
-    /// The model of customers and offers, however it stands.
+    /// The customer-offer interaction model, regardless of its health.
     Interactions,
-    /// The same with weights and draws of each channel's own.
+    /// The interaction model with per-channel weights and sampling.
     Touchpoint,
-    /// The highest that is well, and above it one policy that weighs what a message leads to later.
+    /// The highest healthy tier, plus a policy that accounts for a message's long-term effect.
     Central,
     /// Boosted trees.
     Trees,
@@ -367,7 +360,6 @@ impl Learning {
         }
     }
 
-    /// Which rung decides.
     pub fn model(self) -> ModelChoice {
         match self {
             Learning::Frozen => ModelChoice::Bayes,
@@ -377,7 +369,6 @@ impl Learning {
 }
 
 impl Playbook {
-    /// The offer with this id.
     #[inline]
     pub fn offer(&self, id: &str) -> Option<&Offer> {
         self.offer_ix(id).map(|ix| &self.offers[ix])
@@ -388,7 +379,7 @@ impl Playbook {
         self.offer(id).is_some() && !self.added.taken.contains(id)
     }
 
-    /// The place of the offer with this id among all offers.
+    /// The index of the offer with this id.
     #[inline]
     pub fn offer_ix(&self, id: &str) -> Option<usize> {
         self.index.ids.find(&self.offers, id)
@@ -400,7 +391,7 @@ impl Playbook {
         self.channels.get(channel)?.provider.as_ref()
     }
 
-    /// How a channel's messages leave, or instructions to billing, or orders for a code; `None`: they don't.
+    /// The adapter of a channel, billing or a voucher pool; `None` if it does not send.
     #[inline]
     pub fn adapter(&self, channel: &str) -> Option<&Adapter> {
         match channel {
@@ -443,6 +434,5 @@ impl Playbook {
     }
 }
 
-/// Earlier showings that a prior stands for when the playbook does not say: 200, so that a prior of 3 % has moved half
-/// way to what is seen after 200 showings.
+/// The default weight of a prior: after this many impressions the estimate is halfway to the observed rate.
 pub const STRENGTH_DEFAULT: f64 = 200.0;

@@ -1,4 +1,4 @@
-//! Where in its life a customer is, how it moves on, and what rests meanwhile.
+//! Customer life-cycle stages, their transitions, and pauses.
 
 use super::{Rule, TagNumber};
 use crate::base::value::Name;
@@ -35,18 +35,18 @@ pub struct Move {
     pub when: Option<Rule>,
 }
 
-/// While its condition holds, offers of some purposes rest.
+/// Suspends offers of some purposes while a condition holds.
 #[derive(Debug)]
 pub struct Pause {
     pub id: Name,
-    /// The condition. It protects, so it reads tags whatever was consented to.
+    /// A protective rule, so it reads tags regardless of consent.
     pub when: Rule,
-    /// The purposes that rest; empty: all but service and regulatory.
+    /// The suspended purposes; empty: all but service and regulatory.
     pub purposes: Vec<Name>,
 }
 
 impl Pause {
-    /// Whether offers of this purpose rest while the pause lasts.
+    /// Whether the pause suspends offers of this purpose.
     pub fn rests(&self, purpose: &str) -> bool {
         match self.purposes.is_empty() {
             true => !matches!(purpose, "service" | "regulatory"),

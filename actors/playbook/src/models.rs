@@ -1,7 +1,7 @@
-//! Boosted trees that were trained elsewhere: each model answers with one number, which customers have as a tag.
+//! Imported gradient-boosted trees. Each model's score is exposed as a tag.
 //!
-//! They are part of the playbook, so they are approved, put in force, rolled back and replayed with it. They add up in as many bits as
-//! the program that trained them, and answer as it does. Leaves out that program's files: the node turns them into this form.
+//! Models are part of the playbook, so they are approved, published, rolled back and replayed with it. They use the training
+//! library's floating-point precision and reproduce its predictions. The node converts that library's files to this form.
 
 use crate::affinity::number;
 use crate::base::timestamp::Timestamp;
@@ -21,19 +21,19 @@ const CATEGORIES_PER_LEVEL: usize = 32;
 
 #[derive(Debug)]
 pub struct ImportedModel {
-    /// The tag that has its answer.
+    /// The tag that holds the score.
     pub tag: TagNumber,
     /// The offer whose propensity that is.
     pub offer: Option<Name>,
     /// When it was imported.
     pub since: Option<Timestamp>,
-    /// What its trees ask about, by number.
+    /// The features, by index.
     pub inputs: Vec<ModelInput>,
-    /// What the sum of its trees begins with.
+    /// The base score.
     pub base: f64,
-    /// The sum times this are the log-odds of the answer; `None`: the sum is the answer.
+    /// Scales the sum to log-odds; `None`: the sum is the score.
     pub sigmoid: Option<f64>,
-    /// Whether it counts in 32 bits.
+    /// Whether it computes in `f32`.
     pub is_short: bool,
     pub trees: Vec<ModelTree>,
 }
@@ -46,11 +46,11 @@ pub struct ModelInput {
     pub equals: Option<TagValue>,
 }
 
-/// The points of a tree, each followed by those on its left and then those on its right; with each, where the latter begin.
+/// A tree's nodes in preorder, each with the index of its right child.
 #[derive(Debug)]
 pub struct ModelTree(Vec<(TreePoint, usize)>);
 
-/// A point of a tree. Written `0.25`, `3<=78.5:l` or `3|4|7=1:r`.
+/// A tree node. Written `0.25`, `3<=78.5:l` or `3|4|7=1:r`.
 #[derive(Clone, Debug, PartialEq)]
 pub enum TreePoint {
     /// This is added.
@@ -59,7 +59,7 @@ pub enum TreePoint {
     Split {
         /// By which input.
         input: usize,
-        /// Left up to this.
+        /// Values up to this threshold go left.
         most: f64,
         /// Where a missing input leads: `l` or `r`.
         missing_left: bool,
@@ -98,7 +98,7 @@ impl ModelInput {
 }
 
 impl ImportedModel {
-    /// Its answer; `None`: none of its inputs is known.
+    /// The score; `None` if all inputs are missing.
     pub fn answer<'a>(&self, tag: impl Fn(TagNumber) -> Option<&'a TagValue>) -> Option<f64> {
         let cut = |number: f64| if self.is_short { f64::from(number as f32) } else { number };
         let read = |input: &ModelInput| match (tag(input.tag)?, &input.equals) {
@@ -118,7 +118,7 @@ impl ImportedModel {
 }
 
 impl ModelTree {
-    /// Reads points that blanks set apart, of a model with so many inputs.
+    /// Parses whitespace-separated nodes. `inputs` is the model's feature count.
     pub fn read(text: &str, inputs: usize) -> Result<ModelTree, String> {
         let mut points: Vec<(TreePoint, usize)> = Vec::new();
         let mut without_right: Vec<usize> = Vec::new();

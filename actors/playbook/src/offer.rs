@@ -1,4 +1,4 @@
-//! An offer, and what weighs it in a moment.
+//! Offers and context weights.
 
 use crate::base::timestamp::Timestamp;
 use crate::base::value::Name;
@@ -13,7 +13,7 @@ use std::sync::{Arc, LazyLock};
 #[derive(Debug)]
 pub struct BestHour {
     pub matches: Rule,
-    /// Looks that have to be known of a customer.
+    /// Minimum observations needed to choose a customer's hour.
     pub looks_min: u32,
     /// A message does not wait longer than this.
     pub within_ms: i64,
@@ -26,15 +26,13 @@ pub struct BestHour {
 pub enum OfferKind {
     /// Something to buy.
     Offer,
-    /// A service action.
     Service,
     /// Keeping a customer.
     Retention,
-    /// Information.
     Info,
     /// A question to the customer.
     Survey,
-    /// To say nothing: what is worth less is not shown.
+    /// Stay silent: offers that rank below it are not shown.
     Nothing,
 }
 
@@ -83,11 +81,9 @@ pub struct Offer {
     pub family: Name,
     /// Group for context weights.
     pub group: Name,
-    /// What kind of action.
     pub kind: OfferKind,
     /// Purpose of a contact with it: marketing, service, regulatory, telesales...
     pub purpose: Name,
-    /// When it can be had.
     pub valid: Validity,
     /// Price in the tenant's currency.
     pub price: Option<f64>,
@@ -109,11 +105,10 @@ pub struct Offer {
     pub channels: Arc<[Name]>,
     /// Content by channel.
     pub content: Contents,
-    /// What few offers declare.
     pub extras: Option<Box<Extras>>,
 }
 
-/// A stretch of time that may be open at either end. Catalogues hold tens of thousands: it takes no more than its two moments.
+/// A period that may be open at either end. It takes only two timestamps, since catalogues hold tens of thousands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Validity {
     from: Timestamp,
@@ -121,7 +116,7 @@ pub struct Validity {
 }
 
 impl Validity {
-    /// From the first moment until the first one after it; `None`: open.
+    /// `from` is inclusive and `to` exclusive; `None`: unbounded.
     pub fn new(from: Option<Timestamp>, to: Option<Timestamp>) -> Self {
         Validity { from: from.unwrap_or(Timestamp::MIN), to: to.unwrap_or(Timestamp::MAX) }
     }

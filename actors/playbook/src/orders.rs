@@ -1,6 +1,6 @@
-//! What other systems are told to do: activate a pass, stop a transfer, send a phone.
+//! Fulfilment orders to other systems, such as activating a pass or shipping a phone.
 //!
-//! What becomes of an order is in `engine::customer::orders`.
+//! For their life cycle, see `engine::customer::orders`.
 
 use super::Formula;
 use crate::base::value::Name;
@@ -10,9 +10,8 @@ use crate::base::value::Name;
 pub struct OrderTemplate {
     /// The channel that leads to the system.
     pub to: Name,
-    /// What the system is told beside what every order says, by field.
+    /// Payload fields in addition to the standard ones.
     pub data: Vec<(Name, Formula)>,
-    /// What counts as done.
     pub done_when: DoneWhen,
 }
 

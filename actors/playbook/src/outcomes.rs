@@ -1,6 +1,4 @@
-//! Which events count as a result, and to what an offer belongs in a report.
-//!
-//! Leaves out how a customer's results are kept (`engine::customer::results`) and what is made of them.
+//! Outcome definitions, and the grouping of offers in reports. For per-customer results, see `engine::customer::results`.
 
 use crate::base::question::Direction;
 use crate::base::value::Name;
@@ -19,14 +17,14 @@ pub struct ResultRules {
     pub use_case_of_journey: HashMap<Name, Name>,
     /// What a contact costs, by channel, in the tenant's currency.
     pub contact_costs: BTreeMap<Name, f64>,
-    /// Groups of customers that figures tell apart, sorted by id.
+    /// The segments by which reports are broken down, sorted by id.
     pub segments: Vec<ReportedSegment>,
 }
 
-/// Segments at most: each turn that is counted asks all of their rules.
+/// Maximum report segments: each counted turn evaluates all their rules.
 pub const SEGMENTS_MAX: usize = 20;
 
-/// Customers that figures tell apart from others.
+/// A customer group that reports show separately.
 #[derive(Debug)]
 pub struct ReportedSegment {
     pub id: Name,
@@ -82,7 +80,7 @@ impl ResultRules {
         self.outcomes.iter().find(|outcome| *outcome.id == *id)
     }
 
-    /// What a contact costs. Showing an offer to a customer who comes to us is free.
+    /// The cost of a contact. Inbound impressions are free.
     pub fn contact_cost(&self, channel: &str, direction: Direction) -> f64 {
         self.contact_costs.get(channel).copied().filter(|_| direction == Direction::Outbound).unwrap_or(0.0)
     }

@@ -1,19 +1,15 @@
-//! Placeholders in texts: `{{ t.first_name | 'there' }}`.
-//!
-//! Finds them and reads what they say. Leaves out what they stand for for a customer (`engine::decision::wording`).
+//! Parses placeholders in texts: `{{ t.first_name | 'there' }}`. For rendering, see `engine::decision::wording`.
 
 /// A part of a text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Piece<'a> {
     /// Words that stay as they are.
     Words(&'a str),
-    /// Something to fill in.
     Placeholder(Placeholder<'a>),
     /// `{{` that nothing closes; the text ends with it.
     Unclosed,
 }
 
-/// Something to fill in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Placeholder<'a> {
     /// What it stands for: `t.first_name`.
@@ -51,7 +47,7 @@ pub fn placeholders(text: &str) -> impl Iterator<Item = Placeholder<'_>> {
 }
 
 impl<'a> Placeholder<'a> {
-    /// What is not written as a default in quotes is taken for a part of the name, which nothing has then.
+    /// Anything but a quoted default becomes part of the name, which then fails to resolve.
     #[inline]
     fn read(inner: &'a str) -> Self {
         let whole = Placeholder { name: inner.trim(), default: None };

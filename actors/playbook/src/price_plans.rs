@@ -1,7 +1,7 @@
-//! Price plans made for one customer: how much, for what price, for how long.
+//! Personal price plans: volume, price and duration.
 //!
-//! Amounts are whole counts of a smallest part (a tenth of a gigabyte, a cent), so that what is told, billed and added up is the
-//! same number everywhere. What a plan comes to for a customer is in `engine::decision::price_plan`.
+//! Amounts are fixed-point integers, counted in *parts* such as 0.1 GB or a cent, so that presented, billed and reported amounts
+//! agree. For evaluation, see `engine::decision::price_plan`.
 
 use super::Formula;
 use crate::base::value::Name;
@@ -29,17 +29,15 @@ pub struct PricePlan {
 pub struct BoundedNumber {
     /// The exact number, in the unit.
     pub formula: Formula,
-    /// Decimals of the unit that are told apart: a part is 10^-decimals.
+    /// The precision: a part is 10^-decimals of the unit.
     pub decimals: u8,
     /// What it is rounded to a multiple of, in parts.
     pub step: i64,
-    /// How it is rounded.
     pub rounding: Rounding,
     /// The least there is, in parts.
     pub min: i64,
     /// The most there is, in parts.
     pub max: i64,
-    /// What becomes of what lies outside.
     pub outside: OutOfBounds,
 }
 
@@ -66,7 +64,7 @@ pub enum OutOfBounds {
 /// Amounts of more parts than this are refused: up to here a double holds every whole number, and sums of a few do not overflow.
 pub const PARTS_MAX: i64 = 1_000_000_000_000_000;
 
-/// A quotient this near to a whole number, or to a half, is that: sums and products of decimals are off by far less.
+/// Tolerance for snapping a quotient to an integer or a half. Floating-point error is far smaller.
 const NEAR: f64 = 1e-9;
 
 impl BoundedNumber {
@@ -98,7 +96,7 @@ pub fn in_unit(parts: i64, decimals: u8) -> f64 {
     parts as f64 / 10f64.powi(i32::from(decimals))
 }
 
-/// The number, or the multiple of 1 / `grain` that it only misses by the way doubles are written.
+/// Snaps a number to a multiple of 1 / `grain` if it differs only by floating-point error.
 fn settled(number: f64, grain: f64) -> f64 {
     let whole = (number * grain).round();
     match (number * grain - whole).abs() <= NEAR * whole.abs().max(1.0) {

@@ -1,7 +1,7 @@
-//! Words that customers write back: STOP, START, YES and NO in each language.
+//! Reply keywords: STOP, START, YES and NO in each language.
 //!
-//! A playbook's words are compared with the text as a whole, without case, accents and punctuation around it. So is every yes. To stop, it
-//! is enough to say so in other words (`replies/usual_words.rs`). Leaves out what a word does (`engine::command::text_reply`).
+//! Declared keywords, and so every acceptance, must match the whole text, ignoring case, accents and surrounding punctuation.
+//! Opt-outs are also recognised in free text (`replies/usual_words.rs`). For their effects, see `engine::command::text_reply`.
 
 mod usual_words;
 
@@ -12,9 +12,9 @@ use std::collections::BTreeMap;
 /// What a text means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Meaning {
-    /// Leave me alone.
+    /// Opt out.
     Stop,
-    /// Write to me again.
+    /// Opt back in.
     Start,
     /// Yes to what was offered.
     Yes,
@@ -57,8 +57,7 @@ impl Replies {
         None
     }
 
-    /// What a text means to somebody who speaks this language: as the playbook declares it, else whether it asks to stop, or to start
-    /// again, as people usually do.
+    /// Classifies a reply by the declared keywords, then by the built-in opt-out and opt-in phrases.
     pub fn meaning(&self, text: &str, language: Option<&str>) -> Meaning {
         match self.declared(text, language) {
             Meaning::Unknown if usual_words::asks_to_stop(text, |phrase| self.stops(phrase)) => Meaning::Stop,
@@ -67,8 +66,8 @@ impl Replies {
         }
     }
 
-    /// A word to stop counts in whatever language it is written; of others, one that the language does not have counts when all
-    /// languages that have it mean the same.
+    /// A stop keyword applies in every language. Other keywords from a different language apply if all languages that declare
+    /// them agree.
     fn declared(&self, text: &str, language: Option<&str>) -> Meaning {
         let Some(meanings) = self.words.get(&folded(text)) else { return Meaning::Unknown };
         if meanings.iter().any(|(_, meaning)| *meaning == Meaning::Stop) {

@@ -1,7 +1,7 @@
 //! Rules and formulas: a subset of CEL, checked against the tag dictionary and lowered to flat typed predicates.
 //!
-//! A rule over a missing tag is unknown, which is a third answer beside yes and no: `false && unknown` is no,
-//! `true || unknown` is yes, everything else it touches stays unknown. `has(t.x)` asks.
+//! Logic is three-valued, and a missing tag is unknown: `false && unknown` is false, `true || unknown` is true, and all other
+//! operations propagate unknown. `has(t.x)` tests for presence.
 
 //!
 //! Reading order: text to tree ([`parse`]), tree to typed expression (`check`, [`expr`]), expression to the form
@@ -28,7 +28,7 @@ use std::sync::Arc;
 /// Operands and operators of an audience's rule. Audiences that name each other could otherwise grow exponentially, and nest deeply.
 const AUDIENCE_PARTS_MAX: usize = 400;
 
-/// What a rule may read. Whoever checks a rule brings an implementation.
+/// The inputs of rule evaluation, supplied by the caller.
 pub trait Facts {
     /// `t.x`: the customer's tag, `None` when missing, stale or not to be used.
     fn tag(&self, tag: TagNumber) -> Option<&TagValue>;
@@ -55,16 +55,13 @@ pub trait Facts {
 /// A simple value while a rule is checked. Numbers are finite.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Scalar<'a> {
-    /// Yes or no.
     Bool(bool),
-    /// A whole number.
     Int(i64),
     /// Any other number.
     Number(f64),
     Text(&'a str),
     /// A word of a closed list, such as a channel or a purpose: equal to every spelling of it.
     Word(&'a str),
-    /// A moment.
     Time(Timestamp),
 }
 
@@ -84,7 +81,6 @@ impl<'a> Scalar<'a> {
 /// A rule's answer.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Verdict {
-    /// Yes.
     Pass,
     /// No, because of this predicate.
     Fail {
@@ -172,11 +168,11 @@ pub struct Fault {
     pub fix: String,
 }
 
-/// A condition, ready to be checked. Copies share it.
+/// A compiled condition. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Rule(Arc<CompiledExpr<lower::Code>>);
 
-/// A formula that gives a value. Copies share it.
+/// A compiled formula. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Formula(Arc<CompiledExpr<expr::Expr>>);
 
@@ -315,8 +311,7 @@ impl Rule {
         self.reads_tags().next().is_some() || self.reads_responses()
     }
 
-    /// Whether the rule asks what a customer lacks, as `!has(t.x)` and `!owns('x')` do: nobody can say that of one who can't be
-    /// read.
+    /// Whether the rule tests for absence, as `!has(t.x)` and `!owns('x')` do. That can't be decided for an unreadable customer.
     #[inline]
     pub fn asks_for_gaps(&self) -> bool {
         let mut asks =
@@ -348,7 +343,7 @@ impl Rule {
         &self.0.about.text
     }
 
-    /// The rule for everybody: where it reads a private tag, only that it does.
+    /// The rule's text, redacted if it reads a private tag.
     #[inline]
     pub fn public_text(&self) -> &str {
         if self.0.about.private().is_empty() { self.text() } else { explain::A_PRIVATE_CONDITION }
@@ -372,7 +367,7 @@ impl Formula {
         Formula::compile(text, scope, ExpectedType::Text)
     }
 
-    /// Reads and checks a formula that gives anything: a thing to be told from others.
+    /// Compiles a formula of any type, such as a key.
     pub fn thing(text: &str, scope: &Scope<'_>) -> Result<Formula, Vec<Fault>> {
         Formula::compile(text, scope, ExpectedType::Anything)
     }
@@ -438,20 +433,20 @@ impl Formula {
         &self.0.about.text
     }
 
-    /// The formula for everybody: where it reads a private tag, only that it does.
+    /// The formula's text, redacted if it reads a private tag.
     #[inline]
     pub fn public_text(&self) -> &str {
         if self.reads_private() { "a formula over a private tag" } else { self.text() }
     }
 
-    /// Whether the formula reads a private tag, so that what it comes to may tell that tag.
+    /// Whether the formula reads a private tag, which its result could reveal.
     #[inline]
     pub fn reads_private(&self) -> bool {
         !self.0.about.private().is_empty()
     }
 }
 
-/// The facts of nobody at no time, for what reads none.
+/// Empty inputs, for evaluating constants.
 struct Nothing;
 
 impl Facts for Nothing {

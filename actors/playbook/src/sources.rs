@@ -1,6 +1,4 @@
-//! Where events are read from: topics of Kafka and what the fields of their records mean, and folders.
-//!
-//! Plain data. Leaves out who reads them, and passwords: those never stand in a playbook.
+//! Event source settings: Kafka topics with their record mappings, and folders. Playbooks never contain passwords.
 
 use crate::Destination;
 use crate::base::value::{Name, Value};
@@ -52,9 +50,8 @@ pub struct FolderSource {
 /// How brokers are reached.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerAccess {
-    /// Some of them: `host:port`, with commas between them.
+    /// Bootstrap servers: comma-separated `host:port`.
     pub addresses: Name,
-    /// Whether they have to show a certificate, and all is encrypted.
     pub tls: bool,
     /// As whom the node logs in; `None`: it does not.
     pub user: Option<BrokerUser>,
@@ -71,17 +68,16 @@ impl BrokerAccess {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerUser {
     pub name: Name,
-    /// How the password is shown.
     pub mechanism: Mechanism,
 }
 
-/// How a password is shown to brokers.
+/// The SASL mechanism.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mechanism {
     Plain,
-    /// By a proof that does not contain it.
+    /// SCRAM-SHA-256.
     Scram256,
-    /// The same with a longer hash.
+    /// SCRAM-SHA-512.
     Scram512,
 }
 
@@ -123,7 +119,6 @@ pub enum RecordType {
     Fixed(Name),
     /// A field says it.
     Field {
-        /// The field.
         path: Name,
         /// Its words that stand for a type of another name.
         words: BTreeMap<Name, Name>,

@@ -1,8 +1,7 @@
-//! How sure a number is: shares, means, differences between groups, and what a policy would have brought.
+//! Statistical inference: proportions, means, differences between groups, and off-policy evaluation.
 //!
-//! Plain functions of counts. People look at a report every day, so a verdict comes from a confidence sequence
-//! ([`sequence`]), which may be looked at as often as one likes; the interval shown beside it is the one of the planned end.
-//! Leaves out where counts come from, and every word about customers.
+//! Reports are read daily, so verdicts come from a confidence sequence ([`sequence`]), which stays valid under continuous
+//! monitoring. The interval shown next to a verdict is a fixed-horizon one.
 
 pub mod shares;
 pub mod means;
@@ -16,11 +15,9 @@ mod tests;
 /// The 97.5 % quantile of the normal distribution.
 pub const Z_95: f64 = 1.959_963_984_540_054;
 
-/// A range that holds the truth in 95 of 100 cases.
+/// A 95 % confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Interval {
-    /// Its lower end.
     pub low: f64,
-    /// Its upper end.
     pub high: f64,
 }

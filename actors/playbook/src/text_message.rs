@@ -1,7 +1,7 @@
-//! How long a text message is, in the parts that networks charge for.
+//! SMS length and segmentation.
 //!
-//! One holds 160 characters of the basic alphabet (GSM 03.38), or 70 where a single letter lies beyond that. A longer text is cut
-//! into parts of 153 or 67: each says which it is.
+//! One message holds 160 GSM 03.38 characters, or 70 if any character is outside that alphabet. Longer texts are split into
+//! billable parts of 153 or 67, leaving space for the concatenation header.
 
 use crate::base::value::Value;
 
@@ -17,7 +17,7 @@ pub struct TextMessageLength {
     pub characters: usize,
     /// Messages that are paid for.
     pub parts: usize,
-    /// The first letter beyond the basic alphabet, for which fewer go into a part.
+    /// The first non-GSM character, which forces UCS-2.
     pub rare_letter: Option<char>,
 }
 
@@ -30,7 +30,7 @@ impl TextMessageLength {
         TextMessageLength { characters, parts, rare_letter }
     }
 
-    /// Characters that go into one message, where it has such a letter, or none.
+    /// The capacity of a single-part message, in characters.
     pub fn alone_max(rare_letter: Option<char>) -> usize {
         if rare_letter.is_some() { 70 } else { 160 }
     }

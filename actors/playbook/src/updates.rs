@@ -5,19 +5,17 @@ use crate::base::value::Name;
 use crate::contact_rules::CalendarUnit;
 use std::collections::BTreeMap;
 
-/// A tag whose value is made of more than its last change.
+/// How a tag aggregates events.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Derived {
     /// Sum, count or extreme over the last `window_ms`.
     Window {
-        /// Length of the window.
         window_ms: i64,
         /// How its events are folded.
         fold: WindowFold,
     },
     /// The mean over the last `window_ms`.
     Mean {
-        /// Length of the window.
         window_ms: i64,
     },
     /// Exponentially weighted: what was added halves every `half_life_ms`.
@@ -25,12 +23,12 @@ pub enum Derived {
         /// Time in which a value halves.
         half_life_ms: i64,
     },
-    /// How many different things there were, over the last `window_ms` or ever.
+    /// A distinct count, over the last `window_ms` or all time.
     Distinct {
         /// Length of the window; `None`: ever.
         window_ms: Option<i64>,
     },
-    /// What came together in billing months.
+    /// Totals by billing month.
     Months(MonthPick),
     /// The highest threshold that an amount has crossed in the present period.
     Crosses {
@@ -41,12 +39,11 @@ pub enum Derived {
     },
     /// How many events over the last `window_ms` fell within `within_ms` of one of another kind.
     Near {
-        /// Length of the window.
         window_ms: i64,
         /// Between the two events at most, either way.
         within_ms: i64,
     },
-    /// A number that events both set and count on: its changes are replayed in order.
+    /// A number that events both set and accumulate into. Its changes are replayed in order.
     Ledger,
     /// The fence in which the customer stays: its id, since when, for how many minutes or whether, by the tag's type.
     Dwell {
@@ -60,7 +57,6 @@ pub enum Derived {
 /// How the events of a window are folded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WindowFold {
-    /// Added up.
     Sum,
     /// The smallest.
     Least,
@@ -103,7 +99,7 @@ pub struct Update {
 }
 
 impl Playbook {
-    /// The way in which events count on to a plain number tag, if there is only one and nothing else changes it.
+    /// How events accumulate into a plain number tag, if they use one operation and nothing else changes it.
     pub fn only_folding(&self, tag: TagNumber) -> Option<Folding> {
         let changes = self.events.values().flat_map(|event| &event.updates).map(|update| &update.change);
         let mut foldings =
@@ -160,16 +156,15 @@ impl EventChange {
 pub enum EventChange {
     /// The tag becomes the value, unless a newer one is there (`set`, `last`).
     Set(TagNumber, Formula),
-    /// The value is counted on to the tag's number (`add`, `take`, `max`, `min`; `sum` and `count` without a window).
+    /// Accumulates the value into the tag (`add`, `take`, `max`, `min`; `sum` and `count` without a window).
     Fold(TagNumber, Folding, Formula),
     /// The value is an amount of the tag's window, fading sum or months.
     Amount(TagNumber, Formula),
-    /// The value is one of the things that the tag tells apart (`distinct`).
+    /// Adds the value to the tag's distinct count (`distinct`).
     Thing(TagNumber, Formula),
     /// The value counts towards the tag's thresholds (`crosses`).
     Towards {
         tag: TagNumber,
-        /// How much.
         amount: Formula,
         /// What thresholds are percents of; `None`: they are amounts.
         percent_of: Option<Formula>,
@@ -202,7 +197,7 @@ pub enum EventChange {
     Disown(Formula),
 }
 
-/// How a value is counted on to a plain number.
+/// How a value is accumulated into a plain number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Folding {
     /// It grows by the value.

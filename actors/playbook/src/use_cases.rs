@@ -1,7 +1,7 @@
-//! Use cases scale in waves: a draft is shown to nobody, a pilot to few, and only then to all.
+//! Staged rollout of use cases: draft (nobody), pilot (a few), then everyone.
 //!
-//! Offers name the use case they belong to. Who is let in is drawn by the use case and the customer alone: a larger share lets
-//! more in and nobody out. From one playbook to the next a use case moves one stage forward at most, and back as far as wanted.
+//! Admission is a hash of the use case and the customer, so raising the share removes nobody. Each new playbook may advance a use
+//! case by at most one stage, or move it back by any number.
 
 use super::{Playbook, TagNumber};
 use crate::arms::{BUCKETS, bucket};
@@ -50,7 +50,6 @@ impl RolloutStage {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UseCase {
     pub id: Name,
-    /// How far it is.
     pub wave: RolloutStage,
     /// Customers in the buckets below this one, of 10,000, may get its offers.
     pub upto_bucket: u64,
@@ -65,7 +64,7 @@ impl UseCase {
     }
 }
 
-/// Use cases that would skip a stage if `next` came into force after `before`: each with what to do instead.
+/// Use cases that would skip a stage if `next` replaced `before`, each with a suggested fix.
 pub fn skipped(before: &Playbook, next: &Playbook) -> Vec<String> {
     let wave_before = |id: &Name| before.use_cases.iter().find(|one| one.id == *id).map(|one| one.wave);
     let skips = |one: &&UseCase| !one.wave.may_follow(wave_before(&one.id));
@@ -97,7 +96,7 @@ mod tests {
         assert_eq!(allowed(Some(Draft)), [Draft, Pilot]);
         assert_eq!(allowed(Some(Pilot)), [Draft, Pilot, Scale]);
         assert_eq!(allowed(Some(Scale)), [Draft, Pilot, Scale]);
-        // Whatever the walk, nobody comes to all customers without having been a pilot before.
+        // No sequence of transitions reaches all customers without a pilot.
         let mut seeds = 1u64;
         for _ in 0..200 {
             let (mut at, mut piloted) = (None, false);

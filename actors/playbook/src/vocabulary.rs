@@ -1,8 +1,7 @@
-//! The words of a playbook: which channels, purposes and owners there are, and how each is written.
+//! A playbook's channels, purposes and owners, with their canonical spellings.
 //!
-//! Whatever comes from outside is put into these words in one place: questions, consents, contacts, replies. Spelling is forgiven.
-//! A word that is none of them is refused where it would permit or ask something. A no, and a contact that has happened, are never
-//! dropped: they count for everything that they could have meant.
+//! Decision requests, consents, contacts and replies are all normalised here. An unknown name is rejected in a request or a
+//! grant. Opt-outs and past contacts are never dropped: they apply to everything that the name could mean.
 
 use crate::base::command_error::CommandError;
 use crate::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState};
@@ -16,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Purposes with a meaning in consent and contact policy.
 pub const PURPOSES: [&str; 6] = ["marketing", "service", "regulatory", "telesales", "location", "profiling"];
-/// Whose an offer is that is nobody else's.
+/// The owner of offers that belong to no partner.
 pub const OWN: &str = "own";
 /// No channel is called so, whether channels are declared or not.
 const EVERY_CHANNEL: [&str; 3] = ["*", "all", "every"];
@@ -84,13 +83,13 @@ impl WordList {
         Name::clone(self.find(written).unwrap_or(written))
     }
 
-    /// Whether the word names nothing.
+    /// Whether the name is unknown.
     #[inline]
     pub fn lacks(&self, written: &str) -> bool {
         self.is_closed && self.find(written).is_none()
     }
 
-    /// What to write instead of a word that names nothing.
+    /// A suggested replacement for an unknown name.
     pub fn suggestion(&self, written: &str) -> String {
         let words = || self.iter().filter(|word| !word.is_empty());
         match nearest(written, words()) {
@@ -101,7 +100,7 @@ impl WordList {
 }
 
 impl Vocabulary {
-    /// A question in the playbook's words.
+    /// Normalises the names in a decision request.
     #[inline]
     pub fn question<'a>(&self, asked: &'a DecisionRequest) -> Result<Cow<'a, DecisionRequest>, CommandError> {
         let channel = self.channel(&asked.channel)?;
@@ -127,7 +126,7 @@ impl Vocabulary {
         }
     }
 
-    /// A consent in the playbook's words, as far as it has them.
+    /// Normalises the known names in a consent record.
     pub fn consent(&self, said: &ConsentRecord) -> ConsentRecord {
         let channel = match is_same_word(&said.channel, ANY_CHANNEL) {
             true => ANY_CHANNEL.into(),
@@ -136,7 +135,7 @@ impl Vocabulary {
         ConsentRecord { purpose: self.purposes.spelt(&said.purpose), channel, ..said.clone() }
     }
 
-    /// Why a yes can't be taken: nobody knows to what.
+    /// The error for a grant with an unknown purpose or channel.
     pub fn objection_to(&self, said: &ConsentRecord) -> Option<CommandError> {
         if said.state != ConsentState::Granted {
             None
@@ -147,8 +146,8 @@ impl Vocabulary {
         }
     }
 
-    /// What a no says that names no purpose or no channel of the playbook: no to each that it could have meant. Purposes of which
-    /// `beside` it something else is said by their names are not among them.
+    /// Expands an opt-out with an unknown purpose or channel to all that it could mean, except purposes that records in `beside`
+    /// name explicitly.
     pub fn meanings(&self, said: &ConsentRecord, beside: &[ConsentRecord]) -> Vec<ConsentRecord> {
         let means_every = EVERY_CHANNEL.contains(&&*word_key(&said.channel));
         let lacks_purpose = self.purposes.lacks(&said.purpose);
@@ -173,7 +172,7 @@ impl Vocabulary {
         purposes.into_iter().map(meant).collect()
     }
 
-    /// A slip of the pen means one purpose; any other word could mean whatever messages are for.
+    /// A typo resolves to one purpose. Any other unknown name could mean every messaging purpose.
     fn purposes_meant(&self, written: &str, beside: &[ConsentRecord]) -> Vec<Name> {
         if let Some(slip) = slip_of(written, PURPOSES) {
             return vec![slip.into()];

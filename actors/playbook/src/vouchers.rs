@@ -1,7 +1,6 @@
-//! Pools of codes: cinema tickets, discounts of a partner, activation keys. Each code is given once.
+//! Pools of single-use codes, such as cinema tickets, discounts and activation keys.
 //!
-//! A code is ordered as anything else that was promised, by way of a channel that stands for the pool. Leaves out where the codes are
-//! kept and who gives them: the node.
+//! A code is requested as an order on a virtual channel for its pool. The node stores and issues the codes.
 
 use super::Adapter;
 
@@ -13,7 +12,7 @@ const CHANNEL: &str = "voucher:";
 pub struct VoucherPool {
     /// With fewer codes left than this, operators are warned.
     pub warn_below: u64,
-    /// How patiently a code is asked for.
+    /// The timeout and retry policy for requesting a code.
     pub adapter: Adapter,
 }
 

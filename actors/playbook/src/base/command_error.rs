@@ -1,8 +1,8 @@
-//! Why something was not done: a code for programs, a sentence for people.
+//! The error type of commands.
 
 use crate::base::word::Word;
 
-/// Why something was not done: a code for programs and a sentence for people.
+/// A machine-readable code with a human-readable message.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct CommandError {
     /// One of a closed list: `unknown_event_type`, `bad_event_data`, `unknown_tag`...

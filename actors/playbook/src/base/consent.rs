@@ -1,4 +1,4 @@
-//! What a customer said to a purpose in a channel.
+//! Consent records, per purpose and channel.
 
 use crate::base::timestamp::Timestamp;
 use crate::base::value::Name;
@@ -9,7 +9,7 @@ pub const ANY_CHANNEL: &str = "any";
 /// The purpose of messages that sell.
 pub const MARKETING: &str = "marketing";
 
-/// The first of January 1900: no customer has said anything before.
+/// The earliest valid consent time: 1 January 1900.
 pub const CONSENT_AT_MS_MIN: i64 = -2_208_988_800_000;
 
 /// A consent for a purpose in a channel.
@@ -19,7 +19,6 @@ pub struct ConsentRecord {
     pub purpose: Name,
     /// A channel, or `any`.
     pub channel: Name,
-    /// What the customer said.
     pub state: ConsentState,
     /// Lawful basis.
     pub basis: Option<String>,
@@ -65,21 +64,17 @@ impl ConsentRecord {
         }))
     }
 
-    /// Stands in `at` of a yes whose sender did not say when it was given. It is before all that customers have said, so that whoever
-    /// does not know this sign takes the yes for the oldest word there is: it undoes nothing.
+    /// The sentinel `at` of an undated grant. It precedes all valid times, so even code that is unaware of it never lets the
+    /// grant override another record.
     pub fn undated() -> Timestamp {
         Timestamp::from_ms(CONSENT_AT_MS_MIN)
     }
 }
 
-/// What a customer said to a purpose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum ConsentState {
-    /// Yes.
     Granted,
-    /// No.
     Denied,
-    /// Yes once, no longer.
     Withdrawn,
     /// Not asked.
     Unknown,

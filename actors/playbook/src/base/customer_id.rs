@@ -1,4 +1,4 @@
-//! Who a customer is: an id that the outside gives, and what may be said of it in logs.
+//! Externally assigned customer ids, and their pseudonyms for logs.
 
 use std::borrow::Borrow;
 use std::fmt;
@@ -43,7 +43,6 @@ impl CustomerId {
         fits.then(|| CustomerId(text.into()))
     }
 
-    /// The id as given.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -57,7 +56,6 @@ impl CustomerId {
             || PLACEHOLDERS.iter().any(|word| word.eq_ignore_ascii_case(bare))
     }
 
-    /// The id, shared.
     #[inline]
     pub fn to_arc(&self) -> Arc<str> {
         Arc::clone(&self.0)
@@ -69,18 +67,18 @@ impl CustomerId {
         CustomerId::hash_of(&self.0)
     }
 
-    /// The hash of an id that is at hand as text.
+    /// Hashes an id given as a string.
     pub fn hash_of(id: &str) -> u64 {
         xxhash_rust::xxh3::xxh3_64(id.as_bytes())
     }
 
-    /// What logs may say of a customer: eight hexadecimal digits that tell customers apart without naming them.
+    /// Eight hexadecimal digits that distinguish customers in logs without revealing the id.
     pub fn pseudonym(&self) -> String {
         format!("{:08x}", self.hash64() >> 32)
     }
 }
 
-/// So that tables of customers can be asked with text.
+/// Allows map look-ups by `&str`.
 impl Borrow<str> for CustomerId {
     fn borrow(&self) -> &str {
         &self.0

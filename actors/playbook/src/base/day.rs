@@ -1,4 +1,4 @@
-//! Days of a calendar: what reports count by. Written as `2026-01-31`, so that their order is that of their texts.
+//! Calendar days for reports. The format `2026-01-31` sorts chronologically.
 
 use crate::base::timestamp::Timestamp;
 use jiff::ToSpan;

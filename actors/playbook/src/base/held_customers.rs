@@ -2,10 +2,10 @@
 //!
 //! Two ids may share a hash, so a few more customers may be held, and never fewer.
 
-/// Hashes that are sorted together: a new part moves none that came before.
+/// Hashes per sorted run. Appending never moves earlier runs.
 const RUN_LENGTH: usize = 1 << 17;
 
-/// Customers whom alone a hold concerns.
+/// The customers to whom a hold is limited.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HeldCustomers {
     /// Each sorted, but for the last while more are coming.
@@ -13,12 +13,10 @@ pub struct HeldCustomers {
 }
 
 impl HeldCustomers {
-    /// How many hashes there are.
     pub fn len(&self) -> usize {
         self.runs.iter().map(Vec::len).sum()
     }
 
-    /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.runs.is_empty()
     }

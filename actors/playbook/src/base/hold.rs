@@ -1,8 +1,8 @@
-//! Sending that somebody has stopped: everything, a channel, a campaign, an offer or a journey, until it is released. An experiment is
-//! stopped in the same way: from then on everybody is decided for as without it.
+//! Holds: sending pauses for everything, or for a channel, campaign, offer or journey. A hold can also stop an experiment, which
+//! decisions then ignore.
 //!
-//! A hold concerns what we begin, never the answer to a customer who came to us, and no instruction for billing. Leaves out who
-//! agrees on holds (the node) and what becomes of a message that meets one (`engine::command::send_and_retry`).
+//! An ordinary hold affects outbound messages only, not inbound decisions or billing events. The node distributes holds. For held
+//! messages, see `engine::command::send_and_retry`.
 
 use crate::base::held_customers::HeldCustomers;
 use crate::base::msgpack;
@@ -13,11 +13,11 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Holds at once at most: whoever needs more has to stop everything.
+/// Maximum concurrent holds. Beyond that, use a global hold.
 pub const HOLDS_MAX: usize = 256;
-/// A message that is held looks this long later at most whether it is released, but for a quarter more that spreads them.
+/// Maximum interval at which a held message is rechecked, before up to 25 % jitter.
 const RECHECK_AFTER_MS_MAX: i64 = 5 * MINUTE_MS;
-/// And not sooner than this.
+/// Minimum recheck interval.
 const RECHECK_AFTER_MS_MIN: i64 = 1_000;
 
 /// What a hold stops.
@@ -50,24 +50,21 @@ impl HoldScope {
     }
 }
 
-/// One word that stops sending.
+/// A sending pause.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hold {
     /// What kind of thing is stopped.
     pub scope: HoldScope,
     /// Which one; empty for [`HoldScope::All`], unless it is `of_marketing`.
     pub subject: Name,
-    /// Why.
     pub reason: Name,
-    /// Who says so.
+    /// Who set it.
     pub by: Name,
-    /// Since when.
     pub at: Timestamp,
-    /// Of everything, only what needs a consent is stopped; the subject says for which import. Nodes of older versions don't
-    /// know this field, and stop all of it.
+    /// Limits a global hold to messages that need consent. The subject names the consent import.
     #[serde(default, skip_serializing_if = "is_false")]
     pub of_marketing: bool,
-    /// No sending is stopped, but the experiment that the subject names. Nodes of older versions take it for a journey of this name.
+    /// Stops the experiment named by the subject, not any sending.
     #[serde(default, skip_serializing_if = "is_false")]
     pub of_experiment: bool,
     /// Set by a restore or by `start_paused`. Unlike other holds it stops orders, vouchers and billing too.
@@ -80,7 +77,7 @@ fn is_false(flag: &bool) -> bool {
 }
 
 impl Hold {
-    /// Its name: the same thing is held once.
+    /// Identifies the target, which can have only one hold.
     pub fn id(&self) -> String {
         match self.scope {
             HoldScope::All if !self.of_marketing => self.word().to_owned(),
@@ -103,8 +100,8 @@ impl Hold {
         format!("{} is held by {}: {}", self.id(), self.by, self.reason)
     }
 
-    /// When a message that it stops looks again: after a quarter of the time that the hold has lasted. So what is released goes on
-    /// soon, and a long hold costs little. `key` spreads them.
+    /// When to recheck a held message: after a quarter of the hold's age, so that sending resumes soon after a short hold and a
+    /// long one is cheap. `key` seeds the jitter.
     pub fn looks_again_at(&self, key: &str, now: Timestamp) -> Timestamp {
         let after_ms = (now.since_ms(self.at) / 4).clamp(RECHECK_AFTER_MS_MIN, RECHECK_AFTER_MS_MAX);
         let draw = xxhash_rust::xxh3::xxh3_64_with_seed(key.as_bytes(), now.ms() as u64);
@@ -125,10 +122,9 @@ impl Hold {
     }
 }
 
-/// What holds ask of a message.
+/// The attributes of a message that holds match on.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HoldMarks {
-    /// By which channel it goes.
     pub channel: Name,
     /// About which offer; `None`: about none.
     pub offer: Option<Name>,
@@ -140,7 +136,7 @@ pub struct HoldMarks {
     pub run: Option<Name>,
     /// Its purpose needs a consent.
     pub needs_consent: bool,
-    /// By which an import of consents knows its customer ([`HeldCustomers`]); none: it may be anybody.
+    /// The customer's hashes in [`HeldCustomers`]; empty: it may be any customer.
     pub customer: Vec<u64>,
 }
 
@@ -173,12 +169,13 @@ pub struct RunDeadline {
 /// By the name of the run.
 pub type RunDeadlines = BTreeMap<Name, RunDeadline>;
 
-/// All holds in force.
+/// All active holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Holds {
     all: Vec<Hold>,
-    /// Whom alone a hold concerns, by its name, as far as this node was told. Never kept: without it a hold concerns everybody.
+    /// The customers to whom each hold is limited, by hold id, if this node has received them. Not persisted: without an entry a
+    /// hold applies to everybody.
     #[serde(skip)]
     only: BTreeMap<String, Arc<HeldCustomers>>,
     /// Distributed with the holds, and never listed or logged with them.
@@ -187,7 +184,6 @@ pub struct Holds {
 }
 
 impl Holds {
-    /// These holds.
     #[inline]
     pub fn of(holds: Vec<Hold>) -> Self {
         Holds { all: holds, only: BTreeMap::new(), deadlines: None }
@@ -239,13 +235,11 @@ impl Holds {
         self.all.iter()
     }
 
-    /// Whether nothing is held.
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.all.is_empty()
     }
 
-    /// Whether no other fits in.
     pub fn is_full(&self) -> bool {
         self.all.len() >= HOLDS_MAX
     }
@@ -268,8 +262,8 @@ impl Holds {
         Some(self.all.remove(place))
     }
 
-    /// Those that keep an offer from being chosen although the customer's outbox would send it: while consents are imported, it is
-    /// chosen and waits there.
+    /// The holds that exclude an offer from decisions that the outbox sends. Consent-import holds do not: the offer is selected
+    /// and waits in the outbox.
     pub fn against_choosing(&self) -> Holds {
         Holds::of(self.all.iter().filter(|hold| !hold.of_marketing).cloned().collect())
     }

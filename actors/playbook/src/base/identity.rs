@@ -1,8 +1,7 @@
-//! Several ids for one customer: what is asked of the entries that take part, and what they answer.
+//! The protocol messages for aliases and merges.
 //!
-//! An alias, a merge and their undoing each touch two entries that may live in different shards. Every change is a row of
-//! steps, each a turn of one entry, each harmless when repeated. Leaves out in which order they are taken
-//! (`actors::serving::identity`).
+//! Linking, merging and undoing either involve two entries, possibly in different shards. Each operation is a sequence of
+//! idempotent steps, each a turn of one entry. For the coordinator, see `actors::serving::identity`.
 
 use crate::base::customer_id::CustomerId;
 use crate::base::timestamp::Timestamp;
@@ -21,7 +20,7 @@ pub enum IdKind {
     Anonymous,
 }
 
-/// Under which id a caller named the customer, as the entry of that id said. The customer checks it against its own list.
+/// The alias through which a request was routed. The customer verifies it against its own links.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Via {
     /// The id that was named.
@@ -30,18 +29,18 @@ pub struct Via {
     pub proof: u64,
 }
 
-/// Where an id leads.
+/// The target of an alias.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Pointer {
     /// The customer it stands for.
     pub customer: CustomerId,
     /// The line of the customer it belongs to, such as a SIM or a fixed line.
     pub line: Option<Name>,
-    /// The number of the link: given by the customer, never given twice by it.
+    /// The link's number, assigned by the customer and never reused.
     pub proof: u64,
 }
 
-/// An answer of an entry that does not answer for itself.
+/// Why an entry can't handle a command itself.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub enum Elsewhere {
     /// The id is another customer's: ask there.
@@ -56,7 +55,6 @@ pub enum Elsewhere {
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Unfinished {
     pub merge: MergeRef,
-    /// Where it stands.
     pub stage: UnfinishedStage,
 }
 
@@ -65,9 +63,9 @@ pub struct Unfinished {
 pub struct MergeRef {
     /// Its name, given by the caller.
     pub merge_id: Name,
-    /// Who takes the other in.
+    /// The survivor.
     pub into: CustomerId,
-    /// Who is taken in.
+    /// The absorbed customer.
     pub from: CustomerId,
     /// The number of the link that it makes, new with each try.
     pub proof: u64,
@@ -76,20 +74,20 @@ pub struct MergeRef {
 /// Where an unfinished merge stands.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub enum UnfinishedStage {
-    /// Begun; nothing has been taken over. To be called off.
+    /// Started, with no state transferred. Must be aborted.
     Open,
-    /// The one to be taken in waits, with its state.
+    /// The customer to be absorbed is frozen, with this state.
     Frozen(#[serde(with = "super::shared_bytes")] Arc<[u8]>),
-    /// Taken over; the one taken in does not know yet.
+    /// The state is transferred, but the absorbed customer has not been notified.
     Absorbed,
-    /// Being undone: what was taken over has been given up, the other waits for it.
+    /// Being undone: the survivor has released the state, and the other customer awaits it.
     Released,
 }
 
-/// One step. Steps come from our own orders of steps only, never from outside.
+/// A protocol step. Only the coordinator sends these, never a client.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub enum IdentityStep {
-    /// To the customer: list an alias, not yet in force. Answered [`IdentityReply::Noted`].
+    /// To the customer: record a pending alias. Returns [`IdentityReply::Noted`].
     NoteAlias {
         alias: CustomerId,
         /// The line it belongs to.
@@ -97,7 +95,7 @@ pub enum IdentityStep {
     },
     /// To the alias' own entry: stand for a customer from now on.
     BecomeAlias(Pointer),
-    /// To the customer: the alias is in force.
+    /// To the customer: activate the alias.
     ConfirmAlias(Via),
     /// To the customer: the alias is about to end. Answered [`IdentityReply::Noted`], or `NotListed`.
     RetireAlias {
@@ -111,7 +109,7 @@ pub enum IdentityStep {
     EndAlias(Pointer),
     /// To the customer: the alias' entry is gone.
     ForgetAlias(Via),
-    /// To a customer: are you somebody? Answered [`IdentityReply::Done`], or `NotListed` by one never seen.
+    /// Checks that a customer exists. Returns [`IdentityReply::Done`] or `NotListed`.
     Who,
     /// To the survivor: begin a merge. Answered [`IdentityReply::Merge`].
     OpenMerge {
@@ -212,7 +210,7 @@ pub enum IdentityReply {
 /// What a survivor gives back when a merge is undone.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct ReleasedState {
-    /// The survivor's state: its refusals, denials of consent, contacts and ids heard protect the other from now on, too.
+    /// The survivor's state. Its refusals, consent denials, contacts and deduplication ids also apply to the restored customer.
     #[serde(with = "super::shared_bytes")]
     pub survivor: Arc<[u8]>,
     /// Numbers of the links that came with the other and still are.
@@ -229,18 +227,15 @@ pub struct Link {
     pub pointer: Pointer,
     /// Since when.
     pub since: Timestamp,
-    /// How far it has come.
     pub state: LinkState,
     /// Whether the id was a customer of its own, and still has rows of that time.
     pub merged: bool,
 }
 
-/// How far a link has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum LinkState {
     /// Wanted: its entry may or may not point here yet.
     Pending,
-    /// In force.
     Active,
     /// About to end: its entry may or may not point here still.
     Ending,

@@ -1,4 +1,4 @@
-//! Did you mean..? The word that was meant, when one is near enough. Upper and lower case make no distance.
+//! "Did you mean" suggestions by case-insensitive edit distance.
 
 /// A dictionary may hold 90,000 words that look alike; this many are compared letter by letter.
 const COMPARED_MAX: usize = 5000;
@@ -22,8 +22,8 @@ pub fn or_nearest<'a>(written: &str, words: impl IntoIterator<Item = &'a str>) -
     nearest(written, words).map_or_else(String::new, |near| format!("; did you mean {near}?"))
 }
 
-/// The one of these few words of which `written` is a slip of the pen: as near as leaves little else to be meant. In a short word one
-/// letter added, dropped or moved is a slip, and a changed one makes another word: `link` is not `line`.
+/// The word of which `written` is almost certainly a typo. In short words an insertion, deletion or transposition counts, but not
+/// a substitution: `link` is not `line`.
 pub fn slip_of<'a>(written: &str, words: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let length = written.chars().count();
     let far_max = if length < 7 { 1 } else { 2 };
@@ -40,7 +40,7 @@ fn letters(word: &str) -> u64 {
     word.bytes().fold(0, |set, byte| set | 1 << (byte.to_ascii_lowercase() % 64))
 }
 
-/// Letters to add, drop, change or swap on the way from one word to the other; at least `enough + 1` beyond that.
+/// Edit distance with transpositions. Returns at least `enough + 1` if it exceeds `enough`.
 fn distance(from: &str, to: &str, enough: usize) -> usize {
     let small =
         |word: &str| -> Vec<char> { word.chars().map(|letter| letter.to_ascii_lowercase()).collect() };

@@ -1,26 +1,25 @@
-//! A question for the next best action.
+//! Decision requests.
 
 use crate::base::limits::{INBOUND_RESPONSE_WINDOW_MS, ITEMS_MAX, OUTBOUND_RESPONSE_WINDOW_MS};
 use crate::base::value::{Name, Value};
 use crate::base::value_map::ValueMap;
 use serde::ser::{Serialize, SerializeStruct, Serializer};
 
-/// A question for the next best action.
+/// A request for the next best action.
 #[derive(Clone, Debug, PartialEq, serde::Deserialize)]
 pub struct DecisionRequest {
     /// Where the answer will be shown or sent.
     pub channel: Name,
     /// The place within the channel.
     pub placement: Option<Name>,
-    /// Who began.
     pub direction: Direction,
     /// Only offers of this purpose; `None`: any.
     pub purpose: Option<Name>,
-    /// What is known of the moment: place, session.
+    /// The request context, such as location and session.
     pub context: Value,
     /// How many items at most, 1 to 13.
     pub limit: usize,
-    /// The same id gets the same answer.
+    /// The idempotency key.
     pub request_id: Option<String>,
     /// The customer's line or device that the answer is for; `None`: whichever.
     #[serde(default)]
@@ -81,7 +80,7 @@ impl Serialize for DecisionRequest {
     }
 }
 
-/// The offers that a question is about, where it is not about all.
+/// Restricts a request to some offers.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum OfferChoice {
     /// These, by their ids.
@@ -91,7 +90,7 @@ pub enum OfferChoice {
 }
 
 impl DecisionRequest {
-    /// A question that says nothing but where and who began: offers of any purpose, the longest list there is.
+    /// A request for offers of any purpose, with the maximum limit.
     pub fn plain(channel: impl Into<Name>, direction: Direction) -> Self {
         DecisionRequest {
             channel: channel.into(),
@@ -124,14 +123,13 @@ impl OfferChoice {
 /// Who sends the top recommendation of an outbound decision.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Delivery {
-    /// Whoever asked.
     #[default]
     Caller,
     /// The customer's outbox, by the channel's adapter; where the playbook says so, at the customer's best hour.
     Outbox,
-    /// A system that can't ask when it shows: it is asked for ahead, and may be shown or not until the decision expires.
+    /// A system that prefetches the decision, and may or may not show it before it expires.
     Later,
-    /// As the outbox, as soon as it may: it has waited, or its moment does not come again.
+    /// The outbox, ignoring the best hour: the message has already waited, or is time-critical.
     OutboxNow,
 }
 

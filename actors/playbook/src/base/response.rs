@@ -1,6 +1,6 @@
-//! What can become of a contact or an offer, and whose word that is.
+//! Response kinds and their originators.
 
-/// What can become of a contact or an offer.
+/// A delivery status or a customer's response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub enum ResponseKind {
     /// It left for the channel.
@@ -11,9 +11,7 @@ pub enum ResponseKind {
     Seen,
     /// It was followed.
     Clicked,
-    /// Yes.
     Accepted,
-    /// No.
     Rejected,
     /// Nothing came back.
     Ignored,
@@ -52,7 +50,7 @@ impl ResponseKind {
     }
 }
 
-/// Whose word a response is.
+/// Who gave a response.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum ResponseBy {
     /// The customer's (or the channel's on the customer's behalf).

@@ -1,7 +1,7 @@
-//! A stable sort whose machine code exists once.
+//! A stable sort that avoids code bloat.
 //!
-//! The standard library's sort is generated anew for every element type and comparison, some 10 KB each time. This one sorts
-//! indices through a dynamic comparison. Use it for short or rarely sorted lists, and the standard sort in hot loops.
+//! The standard sort is monomorphised for every element type and comparator, at about 10 KB each. This one sorts indices through
+//! a `dyn` comparator. Use it for short or rarely sorted lists, and the standard sort in hot loops.
 
 use smallvec::SmallVec;
 use std::cmp::Ordering;

@@ -1,7 +1,7 @@
-//! When two words are the same: upper and lower case and blanks play no part.
+//! Compares names ignoring case and whitespace.
 //!
-//! Systems write `SMS`, `sms` and `marketing ` and mean one thing. Whether a protection holds never hangs on that. Leaves
-//! out which words there are ([`crate::vocabulary`]).
+//! Clients send `SMS`, `sms` or `marketing `, and no protection may depend on the spelling. For the declared names, see
+//! [`crate::vocabulary`].
 
 use std::borrow::Cow;
 

@@ -1,6 +1,4 @@
-//! A moment in UTC, to the millisecond.
-//!
-//! Leaves out the clock: moments come in as arguments.
+//! UTC timestamps with millisecond precision. This module never reads the clock.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -10,9 +8,7 @@ use std::fmt;
 #[serde(transparent)]
 pub struct Timestamp(i64);
 
-/// One minute in milliseconds.
 pub const MINUTE_MS: i64 = 60_000;
-/// One hour in milliseconds.
 pub const HOUR_MS: i64 = 60 * MINUTE_MS;
 /// One day of 24 hours in milliseconds.
 pub const DAY_MS: i64 = 24 * HOUR_MS;
@@ -21,18 +17,16 @@ const FIRST_MS: i64 = -62_135_596_800_000;
 const LAST_MS: i64 = 253_402_207_200_000;
 
 impl Timestamp {
-    /// The first moment there is.
     pub const MIN: Timestamp = Timestamp(FIRST_MS);
-    /// The last moment there is.
     pub const MAX: Timestamp = Timestamp(LAST_MS);
 
-    /// The moment `ms` milliseconds after 1970 began in UTC, held between the years 1 and 9999.
+    /// From Unix time in milliseconds, clamped to the years 1 to 9999.
     #[inline]
     pub fn from_ms(ms: i64) -> Self {
         Timestamp(ms.clamp(FIRST_MS, LAST_MS))
     }
 
-    /// Milliseconds since 1970 began in UTC.
+    /// Unix time in milliseconds.
     pub fn ms(self) -> i64 {
         self.0
     }
@@ -43,8 +37,8 @@ impl Timestamp {
         Some(Timestamp::from_ms(at.as_millisecond()))
     }
 
-    /// Reads the same, or a time without an offset as clocks show it in `zone`: `2027-01-01T00:00`. One that clocks skip is read as an
-    /// hour later, of one that they show twice the first counts.
+    /// Parses RFC 3339, or a local time in `zone` such as `2027-01-01T00:00`. A time in a DST gap moves an hour forward; an
+    /// ambiguous one resolves to the earlier instant.
     pub fn parse_in(text: &str, zone: &jiff::tz::TimeZone) -> Option<Self> {
         Timestamp::parse(text).or_else(|| {
             let local: jiff::civil::DateTime = text.parse().ok()?;
@@ -52,8 +46,7 @@ impl Timestamp {
         })
     }
 
-    /// The moment at which clocks in `zone` show what clocks in UTC show at this one. Skipped and repeated times count as in
-    /// [`Timestamp::parse_in`].
+    /// Reinterprets this UTC wall-clock time as local time in `zone`. DST is handled as in [`Timestamp::parse_in`].
     pub fn same_clock_time_in(self, zone: &jiff::tz::TimeZone) -> Self {
         zone.to_timestamp(jiff::tz::Offset::UTC.to_datetime(self.to_jiff())).map_or(self, Timestamp::from)
     }

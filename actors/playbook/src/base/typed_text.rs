@@ -1,7 +1,7 @@
-//! Text files that people edit: their encodings, and what word processors and chat tools do to YAML.
+//! Decodes hand-edited text files, and detects damage to YAML by word processors and chat tools.
 //!
-//! Typographic quotes and invisible characters often leave valid YAML with another meaning, so they are looked for before parsing.
-//! Typography in quoted text, block scalars and comments is left alone. Leaves out tables, whose encoding is detected.
+//! Typographic quotes and invisible characters often give valid YAML with another meaning, so they are detected before parsing.
+//! Typography in quoted text, block scalars and comments is allowed.
 
 /// The byte-order mark.
 pub const BOM: char = '\u{feff}';

@@ -1,6 +1,6 @@
-//! Why remembered bytes can't be understood.
+//! The decoding error for stored data.
 
-/// Remembered bytes that can't be understood: written by a newer version, or damaged.
+/// Stored bytes that are corrupt or were written by a newer version.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{what}: {detail}")]
 pub struct Unreadable {

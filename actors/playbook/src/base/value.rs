@@ -1,6 +1,6 @@
-//! Loose values as they come from outside: the data of an event, the context of a request, the content of an offer.
+//! Dynamically typed values: event data, request contexts and offer content.
 //!
-//! Shaped like JSON, without being JSON: only the node knows formats.
+//! The data model is JSON's, but wire formats are handled by the node.
 
 use crate::base::value_map::ValueMap;
 use serde::{Deserialize, Serialize, Serializer};
@@ -12,23 +12,18 @@ pub type Name = Arc<str>;
 /// A value of any shape.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 pub enum Value {
-    /// Nothing.
     #[default]
     Null,
-    /// Yes or no.
     Bool(bool),
-    /// A whole number.
     Int(i64),
     /// Any other number; always finite.
     Number(f64),
     Text(String),
-    /// Values in order.
     List(Vec<Value>),
-    /// Values by name.
     Map(ValueMap),
 }
 
-/// Written with its kind where programs read it back, so that a number stays the number it was; plain where people read.
+/// Tagged in binary formats, so that numbers keep their type; untagged in human-readable ones.
 impl Serialize for Value {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         #[derive(Serialize)]
@@ -75,7 +70,6 @@ impl Value {
         }
     }
 
-    /// The text inside, if it is text.
     pub fn as_text(&self) -> Option<&str> {
         match self {
             Value::Text(text) => Some(text),
@@ -110,7 +104,7 @@ impl Value {
         }
     }
 
-    /// The same value with every text replaced by what is made of its field's name and the text. `field` names this value.
+    /// Maps every string through `made_of`, which takes the field name and the string. `field` is this value's name.
     pub fn filled(&self, field: &str, made_of: &mut impl FnMut(&str, &str) -> String) -> Value {
         match self {
             Value::Text(text) => Value::Text(made_of(field, text)),

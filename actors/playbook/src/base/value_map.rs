@@ -1,17 +1,17 @@
-//! The values of a map, by name.
+//! A small map stored as a sorted vector.
 //!
-//! Every event brings a map of a few short names. Such a map is one small piece of memory here, where a tree would be a large one and
-//! one more for each name.
+//! Every event carries a map with a few short keys. This takes one small allocation, where a B-tree takes a large one plus one
+//! per key.
 
 use crate::base::value::Value;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Text that needs no memory of its own up to 24 bytes: most ids and names.
+/// A string stored inline up to 24 bytes, which covers most ids and names.
 pub type ShortText = compact_str::CompactString;
 
-/// Up to so many names are compared one by one: most differ in their length already.
+/// Maps up to this size use linear search: most keys already differ in length.
 const SCANNED_MAX: usize = 8;
 
 /// Values in the order of their names, each name once.
@@ -28,45 +28,38 @@ impl ValueMap {
         place.map(|ix| &self.0[ix].1)
     }
 
-    /// Names and values.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&str, &Value)> {
         self.0.iter().map(|(name, value)| (name.as_str(), value))
     }
 
-    /// The same, to change values.
     pub fn iter_mut(&mut self) -> impl Iterator<Item = (&str, &mut Value)> {
         self.0.iter_mut().map(|(name, value)| (name.as_str(), value))
     }
 
-    /// The same, to keep them.
     pub fn into_entries(self) -> impl Iterator<Item = (ShortText, Value)> {
         self.0.into_iter()
     }
 
-    /// The values alone.
     pub fn values(&self) -> impl Iterator<Item = &Value> {
         self.0.iter().map(|(_, value)| value)
     }
 
-    /// How many there are.
     #[inline]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether there are none.
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The same as a tree, for who adds and removes names.
     pub fn into_map(self) -> BTreeMap<String, Value> {
         self.0.into_iter().map(|(name, value)| (name.into(), value)).collect()
     }
 }
 
-/// Of a name that comes twice the later value counts.
+/// The last value of a duplicate key wins.
 impl From<Vec<(ShortText, Value)>> for ValueMap {
     fn from(mut entries: Vec<(ShortText, Value)>) -> Self {
         entries.reverse();

@@ -1,7 +1,7 @@
-//! Codes and states of closed lists, read from another node's answer.
+//! Interns the codes and states in other nodes' responses.
 //!
-//! In the program they are literals. A node of a newer version may say one that this program does not have: it is kept for
-//! as long as the process runs, and there are only so many, so that nobody can fill the memory with them.
+//! They are string literals in this program, but a newer node may send unknown ones. Interned strings are never freed, so their
+//! number is bounded.
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Deserializer};
@@ -17,7 +17,7 @@ const WORD_BYTES_MAX: usize = 128;
 
 static WORDS: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
 
-/// The same word for as long as the process runs. For `deserialize_with`.
+/// Deserialises and interns a word. For `deserialize_with`.
 pub fn known<'de, D: Deserializer<'de>>(deserializer: D) -> Result<&'static str, D::Error> {
     kept(&String::deserialize(deserializer)?)
         .ok_or_else(|| serde::de::Error::custom("not a word of a closed list"))

@@ -1,15 +1,14 @@
-//! Time zones by their names, from one database for the whole process.
+//! Looks up time zones in a process-wide database.
 //!
-//! Countries change their clocks several times a year, so a machine's database may be newer than the one that this program was
-//! built with. Whoever starts the process brings that one before anything is computed. Leaves out where it comes from, and what
-//! is computed with it (`engine::decision::windows`).
+//! Zone rules change several times a year, so the host's database may be newer than the built-in one. It must be installed at
+//! start-up, before any look-up. For calendar windows, see `engine::decision::windows`.
 
 use crate::base::windows_zones::WINDOWS_ZONES;
 use jiff::tz::{Offset, TimeZone};
 use std::collections::HashMap;
 use std::sync::OnceLock;
 
-/// The database that was brought.
+/// The database installed at start-up.
 static BROUGHT: OnceLock<ZoneDatabase> = OnceLock::new();
 
 #[derive(Debug)]
@@ -38,13 +37,13 @@ pub fn use_zones(version: String, compiled: &[(String, Vec<u8>)]) -> usize {
     let zones: HashMap<String, TimeZone> = compiled.iter().filter_map(zone).collect();
     let count = zones.len();
     if count > 0 {
-        // Whoever came first has decided.
+        // The first call wins.
         let _ = BROUGHT.set(ZoneDatabase { version, zones });
     }
     count
 }
 
-/// A zone by its IANA name or that of Windows, in whatever letters, or by its distance from UTC, such as `+09:00`.
+/// Finds a zone by its IANA or Windows name, ignoring case, or by a UTC offset such as `+09:00`.
 pub fn find_zone(name: &str) -> Option<TimeZone> {
     let name = name.trim();
     let windows_name = || WINDOWS_ZONES.iter().find(|(windows, _)| windows.eq_ignore_ascii_case(name));

@@ -1,8 +1,8 @@
-//! The affinities of all offers in two forms: what each offer looks at, and who looks at each thing.
+//! The affinities of all offers as a sparse matrix, stored by row (offer to features) and as postings (feature to offers).
 //!
-//! Offers share what they look at: a curve over a tag, or one value of a tag, is a *feature*. For one customer a feature has one
-//! number, its strength, and an offer's term is weight times strength. Rows (offer to features) and postings (feature to
-//! offers) keep the weights short, and whoever adds them up allows for that; beside the rows are the exact ones.
+//! A *feature* is a curve over a tag, or one value of a tag, and is shared between offers. It has one strength per customer, and
+//! an offer's term is weight times strength. Both forms hold quantised weights, so sums must allow for the rounding error. Exact
+//! weights are stored alongside the rows.
 
 use super::short::{Cut, Weighed};
 use super::slots::TagSlots;
@@ -12,9 +12,9 @@ use crate::{Affinity, TagNumber, TagValue};
 use std::collections::HashMap;
 use std::ops::Range;
 
-/// Rounding to 24 bits loses at most half of this part of a number; twice that covers the rounding of every step.
+/// Twice the relative error of rounding to 24 bits, which covers the rounding of every step.
 const SHORT_STEP: f64 = 1.2e-7;
-/// Beside the short sums: logarithms of factors are short as well, and are at most this far off.
+/// Error bound for the reduced-precision logarithms of factors.
 const SLACK_MIN: f64 = 3e-4;
 
 /// All affinities of a playbook.
@@ -32,14 +32,14 @@ pub struct AffinityIndex {
     row_weights: Box<[f64]>,
     /// By feature: the offers that look at it, in the order of the playbook.
     pub postings: PostingLists,
-    /// By offer: how far a sum of short terms may be from the exact log-odds, and short logarithms from exact ones.
+    /// By offer: the error bound of its quantised log-odds and logarithms.
     pub slack: Box<[f32]>,
 }
 
-/// Many lists of numbers with short weights, one after the other.
+/// Concatenated lists of indices with quantised weights.
 #[derive(Debug, Default)]
 pub struct PostingLists {
-    /// How their words are cut.
+    /// The bit layout of the entries.
     pub cut: Cut,
     starts: Box<[u32]>,
     steps: Box<[f32]>,
@@ -47,7 +47,7 @@ pub struct PostingLists {
 }
 
 impl PostingLists {
-    /// Shortens lists of numbers below a count, given as one list and where each begins.
+    /// Quantises concatenated lists, given their start offsets. Indices are below `count`.
     fn of(count: usize, starts: Vec<u32>, terms: &[(u32, f64)]) -> PostingLists {
         let cut = Cut::below(count);
         let mut words = Vec::with_capacity(terms.len());
@@ -77,7 +77,7 @@ impl PostingLists {
         self.starts[ix as usize] as usize..self.starts[ix as usize + 1] as usize
     }
 
-    /// What is left of a weight once it is short.
+    /// A weight after quantisation.
     fn short(&self, ix: u32, place: usize) -> f64 {
         f64::from(self.cut.steps(self.words[place])) * f64::from(self.steps[ix as usize])
     }
@@ -102,7 +102,7 @@ enum FeatureLookup {
     Equals(TagValue),
 }
 
-/// Tells features apart: bits of numbers, so that it can be hashed.
+/// A hashable identity of a feature, with floats as bits.
 #[derive(PartialEq, Eq, Hash)]
 enum FeatureKey<'a> {
     Curve(TagNumber, [u64; 3]),
@@ -130,8 +130,8 @@ impl Feature {
     /// The feature's strength for a value of its tag; `None`: it adds nothing.
     #[inline]
     pub fn strength(&self, value: &TagValue) -> Option<f64> {
-        // The value is at hand and the feature seldom is. What a value is tells what features of its tag look at, so whoever asks
-        // the value first need not wait for one feature before reading the next.
+        // The value is usually in the CPU cache and the feature is not. The value's type implies the kind of feature, so
+        // branching on it first lets the loads of successive features overlap.
         match (number(value), &self.look) {
             (Some(_), FeatureLookup::Curve { center, scale, mean_logit }) => {
                 strength(value, *center, *scale, *mean_logit)
@@ -171,7 +171,7 @@ impl<'a> FeatureKey<'a> {
 }
 
 impl AffinityIndex {
-    /// Indexes the affinities of each offer; tells `slots` which features each tag has.
+    /// Indexes the affinities of each offer, and registers each tag's features in `slots`.
     pub fn of(offers: &[Vec<Affinity>], slots: &mut TagSlots) -> AffinityIndex {
         let mut numbers: HashMap<FeatureKey<'_>, u32> = HashMap::new();
         let mut features: Vec<Feature> = Vec::new();
@@ -257,7 +257,7 @@ fn distinct(features: &[Feature]) -> (Box<[u32]>, Box<[Feature]>) {
     (features.iter().map(place).collect(), distinct.into())
 }
 
-/// Numbers features anew, so that those of one tag lie beside each other; terms learn their new numbers.
+/// Renumbers features so that those of one tag are contiguous, and updates `terms`.
 fn by_tag(features: &[Feature], terms: &mut [(u32, f64)]) -> Vec<Feature> {
     let mut order: Vec<u32> = (0..features.len() as u32).collect();
     order.shared_sort_by_key(|number| features[*number as usize].tag);
@@ -269,7 +269,7 @@ fn by_tag(features: &[Feature], terms: &mut [(u32, f64)]) -> Vec<Feature> {
     order.iter().map(|old| features[*old as usize].clone()).collect()
 }
 
-/// Rows turned into postings: where each feature's begin, and all of them.
+/// Transposes rows into postings. Returns each feature's start offset, and the entries.
 fn turned(row_starts: &[u32], terms: &[(u32, f64)], features: usize) -> (Vec<u32>, Vec<(u32, f64)>) {
     let mut starts = vec![0u32; features + 1];
     for (feature, _) in terms {
@@ -290,7 +290,7 @@ fn turned(row_starts: &[u32], terms: &[(u32, f64)], features: usize) -> (Vec<u32
     (starts, postings)
 }
 
-/// By offer: what rounding can make of its sum at most, whichever lists are added up and whatever the customer has.
+/// By offer: the worst-case rounding error of its sum, by rows or postings, for any customer.
 fn slack(
     features: &[Feature],
     rows: &PostingLists,
@@ -370,7 +370,7 @@ mod tests {
     }
 
     proptest! {
-        /// With words so narrow that weights keep eight bits: whoever is among the best must not be lost to rounding.
+        /// Even with 8-bit weights, rounding must not drop a top candidate.
         #[test]
         fn no_short_sum_is_further_off_than_its_slack(
             offers in prop::collection::vec(prop::collection::vec((0..3u32, -1000.0..1000.0f64), 0..6), 1..20),

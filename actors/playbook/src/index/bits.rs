@@ -1,4 +1,4 @@
-//! Sets of offers: one bit an offer, or a list where few are meant.
+//! Sets of offers: bitsets, or sorted lists when sparse.
 
 /// A set of offers, one bit each.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -36,19 +36,16 @@ impl Bits {
         }
     }
 
-    /// Puts one offer in.
     #[inline]
     pub fn insert(&mut self, offer: u32) {
         self.0[offer as usize / 64] |= 1 << (offer % 64);
     }
 
-    /// Takes one offer out.
     #[inline]
     pub fn remove(&mut self, offer: u32) {
         self.0[offer as usize / 64] &= !(1 << (offer % 64));
     }
 
-    /// Whether an offer is in.
     #[inline]
     pub fn contains(&self, offer: u32) -> bool {
         self.0[offer as usize / 64] & (1 << (offer % 64)) != 0
@@ -62,7 +59,7 @@ impl Bits {
         }
     }
 
-    /// Takes out all of another set; how many were taken.
+    /// Removes the members of `other`, and returns how many were removed.
     #[inline]
     pub fn subtract(&mut self, other: &Bits) -> usize {
         let mut taken = 0;
@@ -89,13 +86,11 @@ impl Bits {
         }
     }
 
-    /// How many offers are in.
     #[inline]
     pub fn len(&self) -> usize {
         self.0.iter().map(|word| word.count_ones() as usize).sum()
     }
 
-    /// Whether no offer is in.
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.0.iter().all(|word| *word == 0)
@@ -136,7 +131,7 @@ fn ones(words: impl Iterator<Item = u64>) -> impl Iterator<Item = u32> {
     })
 }
 
-/// A set of offers that never changes, in its smaller form.
+/// An immutable set of offers in its most compact representation.
 #[derive(Clone, Debug)]
 pub enum Members {
     /// Every offer.

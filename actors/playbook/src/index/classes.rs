@@ -1,4 +1,4 @@
-//! Offers that some stages can't tell apart: what holds for one of a class holds for all.
+//! Equivalence classes of offers, so that a stage evaluates one representative per class.
 
 use super::bits::{Bits, Members};
 use crate::Rule;
@@ -12,17 +12,16 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::hash::Hash;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// All offers, dealt into classes.
+/// A partition of the offers.
 #[derive(Debug, Default)]
 pub struct Classes(Box<[Class]>);
 
 /// Offers that are alike.
 #[derive(Debug)]
 pub struct Class {
-    /// The place in the playbook of one of them.
+    /// The index of a representative offer.
     pub example: u32,
     pub members: Members,
-    /// How many they are.
     pub size: usize,
 }
 
@@ -54,13 +53,11 @@ impl Classes {
         self.0.iter()
     }
 
-    /// How many classes there are.
     #[inline]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether there are none.
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -81,7 +78,7 @@ enum FieldUse {
     Whole,
 }
 
-/// What a set of rules can see of an offer.
+/// The offer fields and values that a set of rules depends on.
 #[derive(Debug)]
 pub struct RuleSight([(&'static str, FieldUse); 5]);
 
@@ -155,7 +152,7 @@ fn note(look: &mut FieldUse, literals: &[Literal]) {
     }
 }
 
-/// Offers that context weights can't tell apart.
+/// Classes of offers that match the same context weights.
 #[derive(Debug, Default)]
 pub struct Scopes {
     /// By offer: its class. Empty when the playbook has no context weights.
@@ -165,7 +162,7 @@ pub struct Scopes {
 }
 
 impl Scopes {
-    /// Deals the offers by the groups, families and ids that weights name.
+    /// Partitions the offers by the groups, families and ids that weights refer to.
     pub fn of(offers: &[Offer], weights: &[ContextWeight]) -> Scopes {
         if weights.is_empty() {
             return Scopes::default();
@@ -205,12 +202,11 @@ impl Scopes {
     }
 }
 
-/// The places of offers by the hashes of their ids. A search through the sorted offers would wait for memory at each of its steps.
+/// A hash table from offer id to index. Binary search would miss the cache at every step.
 #[derive(Debug, Default)]
 pub struct ById(HashTable<u32>);
 
 impl ById {
-    /// Knows these offers.
     pub fn of(offers: &[Offer]) -> ById {
         let hash = |ix: &u32| xxh3_64(offers[*ix as usize].id.as_bytes());
         let mut places = HashTable::with_capacity(offers.len());

@@ -1,17 +1,17 @@
-//! Limits on one number: the offers that are failed by it because it is too large, or too small.
+//! A range index: finds the offers whose upper or lower bound a number violates.
 //!
-//! Limits from above and from below are sorted, so that those a number breaks are the first so many of each list. The numbers are
-//! cut into stretches, and for each the offers are known that every number in it fails: one set to add, and a few single
-//! offers whose limits lie in the stretch itself.
+//! Bounds are sorted, so the violated ones are a prefix of each list. The number line is split into intervals, each with a
+//! precomputed set of the offers that fail throughout it. A look-up adds that set, then checks the few bounds inside the
+//! interval.
 
 use super::bits::Bits;
 
 /// Limits that a number must not break.
 #[derive(Debug, Default)]
 pub struct Limits {
-    /// What must not be exceeded, smallest first.
+    /// Upper bounds, ascending.
     below: LimitSide,
-    /// What must not be fallen short of, with the sign turned: what the turned number must not exceed.
+    /// Lower bounds, negated so that they are upper bounds of the negated number.
     above: LimitSide,
     /// Where stretches begin, ascending. The first one has no beginning.
     edges: Box<[f64]>,
@@ -25,7 +25,7 @@ struct LimitSide {
     offers: Box<[u32]>,
 }
 
-/// What is the same for all numbers from one edge to the next.
+/// The precomputed result for the interval between two edges.
 #[derive(Debug)]
 struct Stretch {
     /// Offers that all of them fail.
@@ -53,8 +53,8 @@ impl LimitSide {
         self.offers[..exceeded].iter().for_each(|offer| fail.insert(*offer));
     }
 
-    /// Inserts the offers whose limits the number exceeds, but for the first so many, which are known to be exceeded. Going on
-    /// from there costs less than to search all of them: few are left.
+    /// Inserts the offers whose limits the number exceeds, skipping the first `known`. Few remain, so a linear scan beats a
+    /// search.
     fn insert_from(&self, known: usize, number: f64, fail: &mut Bits) {
         let rest = self.limits[known..].iter().zip(&self.offers[known..]);
         rest.take_while(|(limit, _)| **limit < number).for_each(|(_, offer)| fail.insert(*offer));
@@ -62,8 +62,7 @@ impl LimitSide {
 }
 
 impl Limits {
-    /// Sorts limits of offers, out of so many: those a number must not exceed, and, with the sign turned, those it must not fall
-    /// short of.
+    /// Builds the index from upper bounds and negated lower bounds.
     pub fn of(below: Vec<(f64, u32)>, above: Vec<(f64, u32)>, offers: usize) -> Limits {
         let (below, above) = (LimitSide::of(below), LimitSide::of(above));
         // The set of a stretch costs as much to add as about this many single offers, and as much memory as this step allows:
@@ -90,7 +89,6 @@ impl Limits {
         Limits { below, above, edges: edges.into(), stretches: stretches.into() }
     }
 
-    /// Whether there are none.
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.below.limits.is_empty() && self.above.limits.is_empty()

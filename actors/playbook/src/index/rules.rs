@@ -1,8 +1,8 @@
-//! The rules of all offers, turned around: from what a customer is to the offers that fail because of it.
+//! An inverted index of offer rules, from customer attributes to the offers that they exclude.
 //!
-//! A rule is a conjunction; each of its parts goes where it can be asked once for many offers: by tag, by owned product, or
-//! as an expression that several rules share. An offer whose rules read the offer itself, or that declares relations, a place, a
-//! trigger or a volume to fit, is asked by itself.
+//! A rule is a conjunction. Each conjunct is indexed by tag, by owned product or as a shared expression, and evaluated once for
+//! many offers. An offer is evaluated individually if its rules read the offer itself, or if it has relations, a location, a
+//! trigger or a volume fit.
 
 use super::bits::{Bits, Members};
 use super::limits::Limits;
@@ -18,27 +18,25 @@ use crate::rules::{Facts, Predicate, Test};
 use crate::{TagNumber, TagValue};
 use std::collections::HashMap;
 
-/// What fails whom, by layer.
+/// The indexed rules of all layers.
 #[derive(Debug, Default)]
 pub struct RuleIndex {
     /// Predicates over one tag in one layer, by number.
     pub groups: Box<[Group]>,
     /// Offers that fail in a layer when the customer owns the product (`!owns('x')`).
     owned: HashMap<Name, [Members; 3]>,
-    /// Expressions, each asked once.
+    /// Expressions that are evaluated once for all offers.
     pub shared: Box<[SharedExpr]>,
     /// By layer: whether some rule is indexed here. No offer fails in the others.
     pub asked: [bool; 3],
-    /// Offers asked one by one up to their rules: these read the offer itself, or it declares what few declare.
+    /// Offers evaluated individually up to and including their rules, because these read the offer itself or it has extras.
     pub walked: Bits,
 }
 
 /// An expression that rules of one layer have as a part.
 #[derive(Debug)]
 pub struct SharedExpr {
-    /// Where the rules are.
     pub layer: Layer,
-    /// What is asked.
     pub expr: Expr,
     /// Whose rules.
     pub offers: Members,
@@ -47,7 +45,6 @@ pub struct SharedExpr {
 /// All predicates over one tag in the rules of one layer.
 #[derive(Debug)]
 pub struct Group {
-    /// Where the rules are.
     pub layer: Layer,
     /// Offers whose answer is unknown without the tag.
     pub need: Members,
@@ -60,7 +57,7 @@ pub struct Group {
 }
 
 impl Group {
-    /// Puts in `fail` the offers whose predicates say no of this value, and in `unknown` those that can't say.
+    /// Adds offers whose predicates are false for this value to `fail`, and those with an unknown result to `unknown`.
     pub fn apply(&self, value: &TagValue, fail: &mut Bits, unknown: &mut Bits, offers: usize) {
         if !self.limits.is_empty() {
             // Whole numbers beyond 2^53 are rounded, which no limit notices: limits lie below.
@@ -80,7 +77,7 @@ impl Group {
 }
 
 impl RuleIndex {
-    /// Indexes the offers; tells `slots` which groups each tag has.
+    /// Indexes the offers, and registers each tag's groups in `slots`.
     pub fn of(offers: &[Offer], slots: &mut TagSlots) -> RuleIndex {
         let mut draft = Draft::default();
         let mut walked = Bits::none(offers.len());
@@ -134,7 +131,7 @@ pub fn reads_the_offer(paths: &[Name]) -> bool {
     paths.iter().any(|path| OF_THE_OFFER.contains(&&**path))
 }
 
-/// The index while it grows.
+/// The index under construction.
 #[derive(Default)]
 struct Draft {
     groups: HashMap<(TagNumber, Layer), DraftGroup>,
@@ -250,7 +247,7 @@ fn limit(test: &Test) -> Option<Limit> {
     if limit.abs() >= (1u64 << 53) as f64 {
         return None;
     }
-    // "Fails when above the limit" says it all: to be less than x is not to be above the number just before x.
+    // `< x` is `<=` the float just below x, so one kind of bound suffices.
     Some(match comparison {
         Comparison::LessOrEqual => Limit::Below(limit),
         Comparison::Less => Limit::Below(limit.next_down()),
@@ -260,7 +257,7 @@ fn limit(test: &Test) -> Option<Limit> {
     })
 }
 
-/// Asks every shared expression once.
+/// Evaluates every shared expression once.
 pub fn apply_shared(
     shared: &[SharedExpr],
     facts: &impl Facts,

@@ -1,18 +1,17 @@
-//! A number and a weight in one word of four bytes.
+//! Packs an index and a quantised weight into 32 bits, because summing terms is memory-bound.
 //!
-//! Going through terms costs what they take in memory. The number gets as many bits as the largest one needs, the weight gets
-//! the rest: it is a count of steps, and all weights of one list share the size of the step.
+//! The index gets as many bits as the largest one needs. The rest holds the weight as a multiple of a per-list step size.
 
 /// More bits of a weight would be lost on the way to a 32-bit float.
 const WEIGHT_BITS_MAX: u32 = 24;
 
-/// How words are cut in two.
+/// The split of a word into index bits and weight bits.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Cut {
     number_bits: u32,
 }
 
-/// Numbers with weights, in one step.
+/// Packed entries that share a step size.
 #[derive(Clone, Copy, Debug)]
 pub struct Weighed<'a> {
     /// Each number with its weight.

@@ -1,6 +1,6 @@
-//! Which tags matter to offers, and what is to be done with each: one look-up a tag of the customer.
+//! Maps each tag to the predicates and features that read it, with one look-up per customer tag.
 //!
-//! A decision looks up hundreds of tags that lie far from each other, so what it reads of each is short.
+//! A decision looks up hundreds of scattered tags, so entries are kept small.
 
 use crate::{Tag, TagNumber};
 use std::collections::HashMap;

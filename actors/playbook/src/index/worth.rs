@@ -1,4 +1,4 @@
-//! V and L of every offer, as far as they are known before any customer: factors, and which formulas have to be asked.
+//! The customer-independent parts of each offer's value (V) and lever (L), and the formulas to evaluate per decision.
 
 use super::bits::Bits;
 use super::rules::reads_the_offer;
@@ -15,19 +15,19 @@ const VALUE_MIN: f64 = 1e-30;
 /// Into how many bands the offers are divided by their worth.
 const BANDS: usize = 16;
 
-/// The logarithm of a factor, sorted by what may be said of the product without computing it.
+/// A factor, classified so that the product can be bounded without computing it.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Factor {
     /// Positive and of ordinary size: its natural logarithm.
     Ordinary(f32),
     /// Zero or below: the product is too, and comes after all that are above.
     NotPositive,
-    /// So large or small that only exact arithmetic tells.
+    /// So large or small that it needs exact arithmetic.
     Odd,
 }
 
 impl Factor {
-    /// Sorts a factor.
+    /// Classifies a factor.
     #[inline]
     pub fn of(factor: f64) -> Factor {
         if (VALUE_MIN..VALUE_MAX).contains(&factor) {
@@ -55,11 +55,11 @@ impl Factor {
 pub struct OfferWorth {
     /// Upper bound of the logarithm of V x L where V is known, else of L alone: with the offer's slack.
     pub ceilings: Box<[f32]>,
-    /// Offers whose value is known and so large or small that only exact arithmetic tells what comes of it.
+    /// Offers whose constant value is so large or small that it needs exact arithmetic.
     pub odd: Bits,
     /// Offers whose value is known and not above 0.
     pub worthless: Bits,
-    /// Offers whose value has to be asked: it reads the customer or the moment.
+    /// Offers whose value depends on the customer or the context.
     pub varying: Bits,
     /// How many formulas varying offers have; those that read nothing of the offer are shared.
     pub formulas: u32,

@@ -1,9 +1,9 @@
-//! Words by which people everywhere stop messages and have them start again, whatever a playbook declares.
+//! Built-in opt-out and opt-in phrases, which apply under every playbook.
 //!
-//! `Stop. Danke`, `please stop texting me`, `STOPALL` are a stop; `don't stop`, `stop by your shop?` and `cancel my order` are none. The
-//! line: one sentence of the text says stop, and beside it nothing but politeness and what is to stop. A word that means much else as
-//! well (`cancel`, `end`) has to stand alone. What is only likely to be a stop is one: consent can be given again. An absence note means
-//! nothing. Nothing here is ever a yes.
+//! `Stop. Danke`, `please stop texting me` and `STOPALL` opt out; `don't stop`, `stop by your shop?` and `cancel my order` do
+//! not. One sentence must consist of a stop word with only politeness and what is to stop. Ambiguous words (`cancel`, `end`) must
+//! stand alone. A likely opt-out counts, since consent can be given again. Auto-replies are ignored, and nothing here accepts an
+//! offer.
 
 use std::collections::HashSet;
 use std::sync::LazyLock;
@@ -33,7 +33,7 @@ const POLITE: &str = "please pls plz thanks thank you thx now immediately hi hel
     bedankt nu prosze dziekuje teraz dzien dobry lutfen tesekkurler simdi tack na kiitos prosim dekuji koszonom multumesc пожалуйста \
     спасибо будь ласка дякую من فضلك شكرا";
 
-/// May stand beside a word that means hardly anything else: who wants it, and what is to stop. No word that says no is among them.
+/// Words allowed next to an unambiguous stop word. None is a negation.
 const BESIDE: &str = "yes ok okay ja si oui i im want wanna would like to need wish can could how do me my us your you it this these that \
     those all everything any more and from of off the a list lists mailing newsletter newsletters message messages msg msgs text texts \
     texting txt sms mms email emails mail mails call calls calling send sending sent contacting messaging marketing advertising \
@@ -48,7 +48,7 @@ const BESIDE: &str = "yes ok okay ja si oui i im want wanna would like to need w
 /// Have messages start again.
 const START: &str = "start unstop";
 
-/// Only absence notes say so.
+/// Phrases that identify auto-replies.
 const ABSENCE: &str = "out of office|out of the office|automatic reply|automated reply|auto reply|autoreply|automatische antwort|abwesenheit|\
     abwesenheitsnotiz|nicht im buro|nicht im buero|absence du bureau|absent du bureau|reponse automatique|fuera de la oficina|\
     respuesta automatica|fuori ufficio|risposta automatica|fora do escritorio|resposta automatica|afwezig|automatisch antwoord|\
@@ -92,7 +92,7 @@ pub fn asks_to_start(text: &str) -> bool {
     words.iter().any(is_start) && words.iter().all(|word| is_start(word) || is_polite(word))
 }
 
-/// Whether nobody wrote the text: a machine answers for somebody who is away.
+/// Whether the text is an out-of-office reply.
 fn is_auto_reply(text: &str) -> bool {
     let words: Vec<String> = sentences(text).into_iter().flatten().collect();
     let text = format!(" {} ", words.join(" "));

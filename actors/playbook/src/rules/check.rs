@@ -1,6 +1,6 @@
-//! From tree to typed expression: names are looked up, types are checked, every fault is named.
+//! Name resolution and type checking. Reports all errors.
 //!
-//! Fields of the context can be of any type, so what is compared with them is checked when the rule is.
+//! Context fields are dynamically typed, so comparisons with them are checked at evaluation.
 
 mod names;
 
@@ -22,7 +22,7 @@ enum ExprType {
     Text,
     Time,
     Enum(TagNumber),
-    /// Known only when the rule is checked.
+    /// Known only at evaluation.
     Any,
 }
 
@@ -351,7 +351,7 @@ impl Checker<'_> {
     }
 }
 
-/// What a part gives that reads nothing: a number, or `Some(None)` when there is none; `None` when it reads something.
+/// Constant folding. `Some(None)`: constant, but without a numeric value; `None`: not constant.
 fn constant(expr: &Expr) -> Option<Option<f64>> {
     let finite = |number: f64| number.is_finite().then_some(number);
     match expr {

@@ -16,9 +16,9 @@ pub(super) struct TagNames<'a> {
 }
 
 const A_PRIVATE_TAG: &str = "a private tag";
-/// What is said of a condition that reads one.
+/// Replaces a condition that reads a private tag.
 pub(super) const A_PRIVATE_CONDITION: &str = "a condition on a private tag";
-/// What is said to be found where more would tell one.
+/// Replaces an actual value that would reveal a private tag.
 pub const PRIVATE_IS_OTHERWISE: &str = "a private tag is otherwise";
 
 /// The verdict on a rule that does not hold.
@@ -166,7 +166,7 @@ impl<'a> TagNames<'a> {
         part.own_tag().is_some_and(|tag| self.private.contains(&tag))
     }
 
-    /// Its value is told, so that it is there need not be.
+    /// If a value is reported, its presence need not be.
     fn is_read_elsewhere(&self, asked: &Expr, whole: &Expr) -> bool {
         let mut read = false;
         whole.visit(&mut |part| {

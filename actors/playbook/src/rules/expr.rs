@@ -128,7 +128,7 @@ impl Comparison {
         }
     }
 
-    /// The same comparison with its sides changed over.
+    /// The equivalent comparison with swapped operands.
     pub fn turned(self) -> Comparison {
         match self {
             Comparison::Less => Comparison::Greater,
@@ -171,7 +171,7 @@ impl Operation {
 }
 
 impl Expr {
-    /// Shows every part of the expression, itself first.
+    /// Visits all subexpressions in preorder.
     pub fn visit<'a>(&'a self, see: &mut impl FnMut(&'a Expr)) {
         see(self);
         match self {
@@ -191,7 +191,7 @@ impl Expr {
         }
     }
 
-    /// The parts this part is made of.
+    /// The direct children.
     pub fn parts(&self) -> Vec<&Expr> {
         match self {
             Expr::Owns(part)
@@ -226,8 +226,7 @@ impl Expr {
         )
     }
 
-    /// Whether the condition can come out so only for customers who have the tag. Of others it is unknown, or comes out the other
-    /// way.
+    /// Whether the condition can evaluate to `outcome` only if the tag is present.
     pub fn demands(&self, tag: TagNumber, outcome: bool) -> bool {
         match self {
             Expr::HasTag(asked) => outcome && *asked == tag,

@@ -1,7 +1,7 @@
-//! From text to a tree: the subset of CEL that playbooks use.
+//! A recursive-descent parser for the subset of CEL that playbooks use.
 //!
-//! One pass over the words of a rule (`lex`), a function for each strength of binding. Length and depth are bounded, since
-//! rules come from the network too. That trees are those of CEL is tested against the `cel` crate.
+//! It makes one pass over the tokens from `lex`, with a function per precedence level. Input is untrusted, so length and depth
+//! are bounded. Tests compare the trees with those of the `cel` crate.
 
 mod lex;
 
@@ -82,7 +82,7 @@ struct Reader<'a> {
     nesting: usize,
 }
 
-/// A tree and how many operations stand inside each other in it.
+/// A tree with its height.
 struct SubTree {
     tree: RuleTree,
     height: usize,
@@ -372,7 +372,7 @@ fn bounded(height: usize, tree: RuleTree) -> ParseResult {
     }
 }
 
-/// A word for messages.
+/// Describes a token for error messages.
 fn told(word: &Token) -> String {
     match word {
         Token::Name(name) => format!("`{name}`"),

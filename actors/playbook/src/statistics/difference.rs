@@ -1,29 +1,27 @@
-//! What a group has more than another, how sure that is, and what may be said of it.
+//! Compares two groups: lift, confidence interval and sequential verdict.
 
 use super::means::Amounts;
 use super::sequence::{in_balance, reach};
 use super::shares::{Share, difference_interval};
 use super::{Interval, Z_95};
 
-/// The share of comparisons without any difference in which a verdict may be wrong, over all looks.
+/// The false-positive rate over all interim analyses.
 pub const ALPHA: f64 = 0.05;
 /// The 80 % quantile of the normal distribution.
 const Z_80: f64 = 0.841_621_233_572_914_3;
-/// Without a margin, two groups are called the same when a relative difference of this size would have been seen.
+/// The default relative equivalence margin.
 pub const SAME_WITHIN: f64 = 0.2;
 /// Fewer customers than this estimate their variance too badly to show equivalence.
 const SAME_CUSTOMERS_MIN: f64 = 30.0;
 
-/// What may be said of a group against another.
+/// The result of comparing a group with a baseline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GroupVerdict {
-    /// It did better.
     Better,
-    /// It did worse.
     Worse,
     /// A difference that matters would have been seen.
     Same,
-    /// Nobody can tell yet.
+    /// Not enough data yet.
     TooEarly,
 }
 
@@ -66,18 +64,18 @@ impl From<Wanted> for Comparison {
     }
 }
 
-/// What a group has more than another.
+/// A group's lift over a baseline.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Difference {
     /// As seen, absolute: 0.01 is a percentage point.
     pub lift: f64,
-    /// The same as a part of the other's; `None`: the other has nothing.
+    /// Lift relative to the baseline; `None` if that is zero.
     pub relative: Option<f64>,
-    /// Where the truth is, at 95 % for one look.
+    /// The fixed-horizon 95 % confidence interval.
     pub interval: Interval,
-    /// The smallest difference that would have been found by now in 80 of 100 cases.
+    /// The minimum detectable effect at 80 % power.
     pub visible: f64,
-    /// What may be said, however often one looks.
+    /// Valid under continuous monitoring.
     pub verdict: GroupVerdict,
     /// While it is too early: how many times today's customers give a verdict with 80 % power, if the difference stays as it is.
     pub growth_needed: Option<f64>,
@@ -89,13 +87,13 @@ pub fn of_shares(group: Share, other: Share, how: Comparison) -> Option<Differen
         return None;
     }
     let variance = |share: Share| share.rate() * (1.0 - share.rate()) / share.all as f64;
-    // One more of each kind: what has not happened yet may still happen.
+    // Laplace smoothing keeps the variance above zero.
     let together = Share { count: group.count + other.count + 1, all: group.all + other.all + 2 }.rate();
     let customers = in_balance(group.all, other.all);
     let seen = Seen {
         means: [group.rate(), other.rate()],
         interval: difference_interval(group, other),
-        // Were both alike, a group of few tells its own variance badly.
+        // The pooled variance is a floor, since a small group estimates its own poorly.
         error: (variance(group) + variance(other)).max(together * (1.0 - together) / customers).sqrt(),
         customers,
     };

@@ -1,7 +1,6 @@
-//! Whether groups have the sizes that they were dealt.
+//! Detects sample ratio mismatch, which indicates selection bias and invalidates a comparison.
 //!
-//! Where they don't, something lets customers of one group in more easily, and what the groups brought can't be compared. Looked
-//! at every day, so the same kind of sequence decides, and it is wrong once in a thousand comparisons.
+//! The check is read daily, so it uses a confidence sequence, with a false-positive rate of 0.1 %.
 
 use super::sequence::reach;
 
@@ -12,7 +11,7 @@ const ALPHA: f64 = 0.001;
 pub struct GroupSize {
     /// Customers counted.
     pub customers: u64,
-    /// For each of them one divided by the chance to be dealt to this group, added up.
+    /// The sum of their inverse assignment probabilities.
     pub inverse_chances: f64,
 }
 
@@ -21,11 +20,11 @@ pub struct GroupSize {
 pub struct SizeCheck {
     /// How many customers it should have.
     pub expected: f64,
-    /// Whether it may have come out as it did by chance.
+    /// Whether the size is consistent with random assignment.
     pub is_fair: bool,
 }
 
-/// Checks a group beside another; `None`: nobody is in one of them, or the chances are not known.
+/// Checks the ratio of two groups; `None` if one is empty or the assignment probabilities are unknown.
 pub fn check(group: GroupSize, other: GroupSize) -> Option<SizeCheck> {
     let chance = |size: GroupSize| {
         let is_known = size.customers > 0 && size.inverse_chances > 0.0;

@@ -1,7 +1,6 @@
-//! Amounts for each customer, from their sum and the sum of their squares.
+//! Mean and variance of per-customer amounts, from their sum and sum of squares.
 //!
-//! The customer is the unit: what one bought in ten purchases is one amount. So the error is right however the purchases of
-//! one customer hang together. Leaves out which amounts.
+//! A customer's purchases count as one amount, so correlation between them does not bias the standard error.
 
 /// Amounts of some customers; who had none has 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -14,7 +13,7 @@ pub struct Amounts {
 }
 
 impl Amounts {
-    /// For each customer; of nobody it is 0.
+    /// The mean per customer; 0 for an empty group.
     pub fn mean(self) -> f64 {
         if self.customers == 0 { 0.0 } else { self.sum / self.customers as f64 }
     }
@@ -28,7 +27,7 @@ impl Amounts {
         ((self.squares - self.sum * self.sum / n) / (n - 1.0)).max(0.0)
     }
 
-    /// The error of the mean.
+    /// The standard error of the mean.
     pub fn error(self) -> f64 {
         if self.customers == 0 { 0.0 } else { (self.variance() / self.customers as f64).sqrt() }
     }

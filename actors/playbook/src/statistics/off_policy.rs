@@ -1,26 +1,25 @@
-//! What another policy would have brought, from what was shown by chance and what came of it.
+//! Off-policy evaluation: estimates a target policy's reward from a randomised log.
 //!
-//! Each row of a log counts as often as the other policy would have shown the same (inverse propensity, IPS); divided by the
-//! sum of the weights (SNIPS) it bears a log that is lopsided; with a guess of each reward, corrected by what was seen (doubly
-//! robust), it is the surest. The guess alone, the direct method, is shown beside the others and never by itself: it flatters
-//! the policy that it chose. Leaves out how rows are read.
+//! Inverse propensity scoring (IPS) weights each row by how much likelier the target policy is to take its action.
+//! Self-normalised IPS (SNIPS) tolerates skewed weights. The doubly robust estimator corrects a reward model with observed
+//! rewards, and is the most reliable. The direct method is never shown alone, because a reward model favours the policy derived
+//! from it.
 
 use super::{Interval, Z_95};
 
-/// A log is enough when its rows are worth so many of the other policy's own, and so many of them were rewarded.
+/// Minimum effective sample size, and minimum rewarded rows.
 const ROWS_MIN: f64 = 100.0;
 const REWARDED_MIN: usize = 5;
 
 /// One row of a log under another policy.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct WeighedRow {
-    /// How much likelier the other policy would have shown what was shown.
+    /// The importance weight: target probability over logging probability.
     pub weight: f64,
-    /// What came of it.
     pub reward: f64,
-    /// What is guessed to come of what was shown.
+    /// The predicted reward of the logged action.
     pub guess: f64,
-    /// What is guessed to come of what the other policy would have shown, over all its choices.
+    /// The predicted reward, averaged over the target policy's actions.
     pub policy_guess: f64,
 }
 
@@ -30,17 +29,16 @@ impl WeighedRow {
     }
 }
 
-/// A reward for each decision, and how sure it is.
+/// An estimated reward per decision.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Estimate {
-    /// The reward.
     pub value: f64,
     /// Its standard error.
     pub error: f64,
 }
 
 impl Estimate {
-    /// Where the truth is, at 95 %.
+    /// The 95 % confidence interval.
     pub fn interval(self) -> Interval {
         Interval { low: self.value - Z_95 * self.error, high: self.value + Z_95 * self.error }
     }
@@ -52,30 +50,29 @@ impl Estimate {
     }
 }
 
-/// What another policy would have brought.
+/// Estimates of a target policy's reward.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct PolicyValue {
-    /// What the policy of the log brought.
+    /// The logging policy's observed reward.
     pub logged: Estimate,
     /// By inverse propensities.
     pub ips: Estimate,
     /// The same, divided by the sum of the weights.
     pub snips: Estimate,
-    /// By guesses, corrected by what was seen.
     pub doubly_robust: Estimate,
-    /// By guesses alone.
+    /// The reward model alone.
     pub direct: Estimate,
-    /// How much more than the policy of the log, or than the baseline, doubly robust.
+    /// The doubly robust gain over the logging policy or the baseline.
     pub gain: Estimate,
     /// Rows of the log.
     pub rows: usize,
-    /// So many rows of the other policy's own would tell as much.
+    /// The effective sample size.
     pub effective_rows: f64,
     /// The largest weight of a row.
     pub weight_max: f64,
     /// The mean weight: far from 1, the log's probabilities are wrong.
     pub weight_mean: f64,
-    /// Whether the log can say anything.
+    /// Whether the log has enough data for an estimate.
     pub is_enough: bool,
 }
 

@@ -1,14 +1,12 @@
-//! How far apart two groups have to be before one may say so, though people look every day.
+//! A confidence sequence: a bound that holds at all sample sizes simultaneously.
 //!
-//! A usual test at 95 % that is looked at thirty times finds a difference in every third comparison of equals. A confidence
-//! sequence holds at all looks together. This one is the normal mixture of Robbins (1970), as Howard and others (2021) write
-//! it down: errors of a difference, as a function of the customers seen.
+//! A fixed-horizon 95 % test that is checked thirty times has a false-positive rate of about a third. This is the normal mixture
+//! boundary of Robbins (1970), as given by Howard et al. (2021).
 
-/// Where the sequence is narrowest, in customers: small, as it widens slowly behind that and fast before.
+/// The sample size at which the bound is tightest. It is small because the bound widens slowly above it and fast below.
 const NARROWEST_AT: f64 = 20.0;
 
-/// So many errors the truth is away at most, at whatever look, but in a share `alpha` of all comparisons. `customers`: of both
-/// groups together, as [`in_balance`] tells.
+/// The half-width in standard errors at level `alpha`. `customers` is the effective size of both groups, from [`in_balance`].
 pub fn reach(customers: f64, alpha: f64) -> f64 {
     if customers <= 0.0 {
         return f64::INFINITY;
@@ -17,7 +15,7 @@ pub fn reach(customers: f64, alpha: f64) -> f64 {
     ((1.0 + 1.0 / seen) * ((1.0 + seen) / (alpha * alpha)).ln()).sqrt()
 }
 
-/// What two groups are worth together: the smaller one limits what can be seen.
+/// The effective sample size of two groups, dominated by the smaller.
 pub fn in_balance(one: u64, other: u64) -> f64 {
     if one == 0 || other == 0 { 0.0 } else { 1.0 / (1.0 / one as f64 + 1.0 / other as f64) }
 }

@@ -5,21 +5,21 @@
 
 use super::{Interval, Z_95};
 
-/// So many of all.
+/// A binomial proportion.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Share {
-    /// Those who did.
+    /// Successes.
     pub count: u64,
     pub all: u64,
 }
 
 impl Share {
-    /// The share as seen; of nobody it is 0.
+    /// The observed rate; 0 for an empty group.
     pub fn rate(self) -> f64 {
         if self.all == 0 { 0.0 } else { self.count as f64 / self.all as f64 }
     }
 
-    /// Wilson's interval; of nobody it is everything.
+    /// The Wilson interval; [0, 1] for an empty group.
     pub fn interval(self) -> Interval {
         if self.all == 0 {
             return Interval { low: 0.0, high: 1.0 };

@@ -1,5 +1,4 @@
-//! Simulated customers whose truth is known: whether intervals hold it, and whether verdicts are right though people look thirty
-//! times.
+//! Monte Carlo tests of interval coverage, and of error rates over thirty interim analyses.
 
 use super::difference::{GroupVerdict, Wanted, of_means, of_shares};
 use super::means::Amounts;
@@ -31,7 +30,7 @@ impl Draws {
 /// What came of many comparisons.
 #[derive(Debug, Default)]
 struct Tally {
-    /// Intervals at the end that hold the truth.
+    /// Final intervals that cover the true value.
     covered: u32,
     /// Said at some look.
     better: u32,
@@ -66,7 +65,7 @@ fn compare(lift: f64, customers: u64, seed: u64) -> Tally {
     tally
 }
 
-/// The smallest difference that would have been found with all customers of a comparison.
+/// The minimum detectable effect at the final sample size.
 fn visible(customers: u64) -> f64 {
     let all = customers * LOOKS;
     let share = Share { count: (all as f64 * RATE) as u64, all };

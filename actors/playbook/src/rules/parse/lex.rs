@@ -1,10 +1,7 @@
-//! From text to words: names, numbers, quoted text and signs, each with its place.
-//!
-//! Leaves out what may follow what ([`super`]).
+//! The lexer for rules: names, numbers, strings and operators.
 
 use super::{Fault, LANGUAGE, fault};
 
-/// A word of a rule.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Token {
     /// `t`, `age`, `in`, `true`
@@ -19,11 +16,11 @@ pub(super) enum Token {
     Sign(&'static str),
 }
 
-/// The signs of the language, the longer ones first.
+/// Operators and punctuation, longest first.
 const SIGNS: [&str; 19] =
     ["&&", "||", "==", "!=", "<=", ">=", "<", ">", "!", "+", "-", "*", "/", "(", ")", "[", "]", ",", "."];
 
-/// The words of a text, in order.
+/// Splits a text into tokens.
 pub(super) fn words(text: &str) -> Result<Vec<Token>, Fault> {
     let mut rest = text;
     let mut words = Vec::new();
