@@ -1,7 +1,7 @@
-//! From files to a playbook, checked as a whole: all mistakes are found at once, each with file, line and fix.
+//! Compiles files into a playbook. One run reports all errors, each with its file, line and fix.
 //!
-//! files -> nodes ([`crate::text`]) -> what was written ([`crate::source`]) -> the playbook. The canonical form is
-//! taken in the middle, so a playbook read back from it goes the same way as one read from files.
+//! The stages are files -> nodes ([`crate::text`]) -> source ([`crate::source`]) -> playbook. The canonical form is the
+//! serialised source, so stored playbooks and files share the last stage.
 
 mod look_up;
 mod vocabulary;
@@ -59,30 +59,30 @@ use std::cell::RefCell;
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
-/// Canonical forms beyond this are refused: twice the largest playbook, since they name what its files leave out. As
-/// files are written, both are about as long.
+/// Twice the size limit of a playbook's files, because the canonical form spells out omitted keys. Typically both are about the
+/// same size.
 const CANONICAL_BYTES_MAX: usize = 256 << 20;
-/// At most this many of one family in a decision, when the playbook does not say.
+/// Default limit on offers of one family in a decision.
 const FAMILY_MAX_DEFAULT: usize = 3;
-/// So many people can be asked to approve a playbook; more would only keep each other waiting.
+/// Upper limit on required approvals.
 const APPROVALS_MAX: usize = 5;
 
-/// A playbook and what its author should know.
+/// A compiled playbook with its warnings.
 #[derive(Debug)]
 pub struct CompiledPlaybook {
     /// The playbook; its dictionary is the extended one.
     pub playbook: Playbook,
-    /// The canonical form: bytes from which [`from_canonical`] makes the same playbook. It is as large as the playbook, and
-    /// only whoever stores it or shows it needs it.
+    /// The bytes from which [`from_canonical`] rebuilds the playbook. They are as large as the playbook, and needed only to store
+    /// or display it.
     pub canonical: Arc<[u8]>,
-    /// What works, perhaps not as meant.
+    /// Diagnostics that do not prevent publishing.
     pub warnings: Vec<Diagnostic>,
 }
 
-/// Compiles files, given as name and text, in this order.
+/// Compiles files, given as (name, text), in order.
 ///
 /// # Errors
-/// Every mistake found, warnings among them, by file and line.
+/// All diagnostics, including warnings, sorted by file and line.
 pub fn compile(
     files: &[(String, String)],
     dictionary: &Dictionary,
@@ -90,7 +90,7 @@ pub fn compile(
     compile_with(files, dictionary, Findings::default())
 }
 
-/// Compiles the files of a playbook that is stored already: words that name nothing, refused by now, are warnings.
+/// Compiles the files of a stored playbook. Unknown names, which are errors in a new playbook, are warnings here.
 pub fn compile_stored(
     files: &[(String, String)],
     dictionary: &Dictionary,
@@ -104,7 +104,7 @@ fn compile_with(
     mut findings: Findings,
 ) -> Result<CompiledPlaybook, Vec<Diagnostic>> {
     let nodes = text::read_all(files, &mut findings);
-    // Of what a file says that can't be read, others may seem to lack something.
+    // A file that fails to parse can cause follow-up errors in other files.
     let unread = findings.diagnostics.len();
     let findings = RefCell::new(findings);
     let source = source::read(&nodes, &findings);
@@ -137,8 +137,7 @@ fn name_typography(mistake: &mut Diagnostic) {
     }
 }
 
-/// The id of the playbook that these files make; `None` when they can't be read as one. Whether it is valid is not
-/// looked at, which takes most of [`compile`]'s time.
+/// Computes the playbook's id; `None` if the files can't be read. Skips validation, which takes most of [`compile`]'s time.
 pub fn id_of(files: &[(String, String)]) -> Option<Name> {
     let mut findings = Findings::of_stored();
     let nodes = text::read_all(files, &mut findings);
@@ -149,11 +148,11 @@ pub fn id_of(files: &[(String, String)]) -> Option<Name> {
     is_read.then(|| id(&canonical(&source)))
 }
 
-/// The playbook whose canonical form this is. It keeps the id of these bytes, under which it is stored and by which customers and
-/// decisions name it, although a later release may write the same playbook with more fields.
+/// Rebuilds a playbook from its canonical form. The id remains the hash of these bytes, even if this release would serialise more
+/// fields, because the store, customers and decisions refer to it.
 ///
 /// # Errors
-/// When the bytes are not the canonical form of a sound playbook, or the dictionary can't take its tags.
+/// The bytes are not a valid playbook, or its tags do not fit in the dictionary.
 pub fn from_canonical(bytes: &[u8], dictionary: &Dictionary) -> Result<Playbook, Vec<Diagnostic>> {
     let mut findings = Findings::of_stored();
     findings.file("canonical form");
@@ -180,8 +179,8 @@ pub fn from_canonical(bytes: &[u8], dictionary: &Dictionary) -> Result<Playbook,
     }
 }
 
-/// The journeys of a playbook, for customers who go by them after another has come. Reading costs little where there are none but
-/// known ones; `known` tells id and version.
+/// Loads the journeys of an earlier playbook, for customers who are still in them. Cheap if `known`, which takes an id and a
+/// version, accepts all of them.
 pub fn journeys_from_canonical(
     bytes: &[u8],
     dictionary: &Dictionary,
@@ -200,7 +199,7 @@ pub fn journeys_from_canonical(
     }
 }
 
-/// The playbook and its canonical form. Sections come in the order in which they need each other: tags before rules, channels and
+/// Builds the playbook and its canonical form. Sections are compiled in dependency order: tags before rules, channels and
 /// calendar before offers.
 fn lower(
     mut source: Source,
@@ -216,7 +215,7 @@ fn lower(
         findings.error(beginning, "the playbook has no offers", "add a section `offers:`");
     }
     let dictionary = tags::dictionary(&source, dictionary, findings)?;
-    // A large catalogue takes a while to write and to hash: meanwhile it is compiled.
+    // Serialising and hashing a large catalogue is slow, so it runs in parallel with compilation.
     let source = &source;
     std::thread::scope(|scope| {
         let written = scope.spawn(|| {

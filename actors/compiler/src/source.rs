@@ -1,8 +1,7 @@
-//! What the author of a playbook wrote, section by section, before anything is looked up.
+//! The syntax tree of a playbook, before name resolution.
 //!
-//! The canonical form of a playbook is this, in MessagePack: comments, files and the order of what has no order play
-//! no part in it, and neither do places in files, which every value carries beside itself. What is given as text
-//! (durations, rules, dates) stays text here; the compiler reads it.
+//! Its MessagePack encoding is the canonical form, which is independent of comments, file layout, source positions and the order
+//! of unordered sections. Durations, rules and dates remain strings here.
 
 mod shape;
 mod keys;
@@ -29,7 +28,7 @@ use playbook::base::value::Value;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
 
-/// A value and its place, which is not part of the canonical form.
+/// A value with its source position. The position is not part of the canonical form.
 #[derive(Clone, Debug, Default)]
 pub struct Located<T> {
     /// The value.
@@ -73,7 +72,7 @@ pub struct Source {
     pub learning: Option<Located<bool>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub learning_strength: Option<Located<f64>>,
-    /// Which rung of learning decides.
+    /// The model tier that scores offers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub learning_model: Option<Text>,
     /// What offers are ranked by.
@@ -269,7 +268,7 @@ sections! {
     SharedText { id: Text, content: BTreeMap<String, Located<Value>>, }
     /// One of `use_cases`
     UseCase { id: Text, stage: Text, share: Option<Located<f64>>,
-        /// As `provider` of a channel.
+        /// Omitted from the canonical form when empty, to keep playbook ids stable.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         tags: Vec<Text>,
     }
@@ -291,7 +290,7 @@ sections! {
     Voucher { id: Text, warn_below: Option<Located<i64>>, }
     /// One of `experiments`
     Experiment { id: Text, salt: Text, ramp: Option<Located<f64>>, enabled: Option<Located<bool>>, arms: Vec<ExperimentArm>,
-        /// As `provider` of a channel, as what follows.
+        /// This and the following fields are omitted from the canonical form when unset, to keep playbook ids stable.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         share: Option<Located<f64>>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -334,7 +333,7 @@ sections! {
     }
     /// One of an experiment's `arms`
     ExperimentArm { id: Text, share: Located<f64>, explore: Option<Located<f64>>, list: Vec<Text>,
-        /// As `provider` of a channel.
+        /// Omitted from the canonical form when empty, to keep playbook ids stable.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         levers: Vec<ArmLever>,
         #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -436,7 +435,7 @@ sections! {
     BestHour { matches: Text, looks_min: Option<Located<i64>>, within: Option<Text>, otherwise: Option<Located<i64>>, }
     /// The words of one language in `replies`
     Replies { stop: Vec<Text>, yes: Vec<Text>, no: Vec<Text>,
-        /// As `provider` of a channel.
+        /// Omitted from the canonical form when empty, to keep playbook ids stable.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         start: Vec<Text>,
     }

@@ -1,7 +1,6 @@
-//! YAML and JSON into nodes that know their place.
+//! Parses YAML and JSON into nodes with source positions.
 //!
-//! Nothing here knows playbooks. Files come from people and from the network, so size, depth and repetition are
-//! bounded: anchors with aliases are refused before the parser would copy what they stand for.
+//! Input is untrusted, so size, depth and repetition are bounded. YAML aliases are rejected before the parser can expand them.
 
 mod yaml;
 
@@ -21,7 +20,7 @@ pub const DEPTH_MAX: usize = 64;
 const LARGE_BYTES: usize = 1 << 20;
 /// Indentation opens levels that the parser keeps on its stack.
 const INDENT_MAX: usize = 256;
-/// So much of an anchor's name is looked at: a text may be full of what could begin one.
+/// Only this prefix of an anchor's name is compared, which bounds the work on text full of `&` and `*`.
 const ANCHOR_BYTES_SEEN: usize = 64;
 
 /// A place in the files of a playbook.
@@ -77,20 +76,20 @@ impl Node {
     }
 }
 
-/// Everything found so far.
+/// Collects diagnostics.
 #[derive(Clone, Debug, Default)]
 pub struct Findings {
     files: Vec<String>,
     /// Errors and warnings in the order they were found.
     pub diagnostics: Vec<Diagnostic>,
-    /// How grave a word is that names nothing.
+    /// The severity of unknown names.
     unknown_words: Severity,
-    /// What was said of such words where they are no error.
+    /// Unknown names that were reported as warnings.
     pub tolerated: Vec<Diagnostic>,
     error_count: usize,
-    /// Whether every error counts, and no advice.
+    /// Whether to keep all errors and skip advice.
     is_sifting: bool,
-    /// What would make a sound playbook better: told when there is no error.
+    /// Suggestions, reported only if there are no errors.
     pub advice: Vec<Diagnostic>,
 }
 
@@ -98,12 +97,12 @@ pub struct Findings {
 const DIAGNOSTICS_MAX: usize = 1000;
 
 impl Findings {
-    /// For a playbook that is stored already and has to open: a word that names nothing is a mistake in what is written now.
+    /// For a stored playbook, which must still load: unknown names are only warnings.
     pub fn of_stored() -> Findings {
         Findings { unknown_words: Severity::Warning, ..Findings::default() }
     }
 
-    /// For whoever leaves out what is wrong in these files: all errors are listed, and no time is spent on advice.
+    /// For callers that filter out invalid items: keeps all errors and skips advice.
     #[must_use]
     pub fn sifting(self, files: &[&str]) -> Findings {
         Findings { files: files.iter().map(|name| (*name).to_owned()).collect(), is_sifting: true, ..self }
@@ -125,7 +124,7 @@ impl Findings {
         self.push(Severity::Error, at, what.into(), fix.into());
     }
 
-    /// Adds that something stands there twice, and where else if that is in another file.
+    /// Reports a duplicate, with the other position if it is in another file.
     pub fn twice(&mut self, what: &str, at: FilePosition, other: FilePosition) {
         let elsewhere = match self.files.get(other.file as usize).filter(|_| other.file != at.file) {
             Some(file) => format!(", also in {file}:{}", other.line),
@@ -139,7 +138,7 @@ impl Findings {
         self.push(Severity::Warning, at, what.into(), fix.into());
     }
 
-    /// Adds what would make a sound playbook better.
+    /// Adds a suggestion.
     pub fn advise(&mut self, at: FilePosition, what: impl Into<String>, fix: impl Into<String>) {
         let advice = self.diagnostic(Severity::Warning, at, what.into(), fix.into());
         if !self.has_advised_enough() {
@@ -147,7 +146,7 @@ impl Findings {
         }
     }
 
-    /// Adds a word that names nothing, so that its rule or offer does not do what it says.
+    /// Reports an unknown name, which keeps its rule or offer from working as intended.
     pub fn unknown_word(&mut self, at: FilePosition, what: impl Into<String>, fix: impl Into<String>) {
         let found = self.diagnostic(self.unknown_words, at, what.into(), fix.into());
         if found.severity == Severity::Warning && self.tolerated.len() < DIAGNOSTICS_MAX {
@@ -156,13 +155,13 @@ impl Findings {
         self.keep(found);
     }
 
-    /// Nothing found yet in the same files: for somebody who looks at a part of them.
+    /// An empty collector for the same files, to check a part of them separately.
     pub fn apart(&self) -> Findings {
         let (is_sifting, unknown_words) = (self.is_sifting, self.unknown_words);
         Findings { files: self.files.clone(), is_sifting, unknown_words, ..Findings::default() }
     }
 
-    /// Adds what was found apart.
+    /// Merges separately collected diagnostics.
     pub fn join(&mut self, found: Vec<Diagnostic>) {
         found.into_iter().for_each(|mistake| self.keep(mistake));
     }
@@ -172,12 +171,12 @@ impl Findings {
         self.error_count > 0
     }
 
-    /// Whether no more errors are listed: the playbook is refused, and what costs time to find can be left.
+    /// Whether the error limit is reached, so that expensive checks can be skipped.
     pub fn is_full(&self) -> bool {
         self.error_count >= DIAGNOSTICS_MAX && !self.is_sifting
     }
 
-    /// Whether no more advice is listed, or none is told.
+    /// Whether further advice would be discarded.
     pub fn has_advised_enough(&self) -> bool {
         self.is_sifting || self.has_errors() || self.advice.len() >= DIAGNOSTICS_MAX
     }
@@ -192,7 +191,7 @@ impl Findings {
         Diagnostic { severity, file, line: at.line as usize, what, fix }
     }
 
-    /// However much is warned of, no error is lost.
+    /// Warnings never displace errors.
     fn keep(&mut self, mistake: Diagnostic) {
         let is_error = mistake.severity == Severity::Error;
         let count = if is_error { self.error_count } else { self.diagnostics.len() - self.error_count };
@@ -204,8 +203,8 @@ impl Findings {
     }
 }
 
-/// Reads all files, given as name and text. Nodes and findings come in the order of the files, whoever read them. A broken
-/// file is a finding, and the others are still read.
+/// Parses files given as (name, text). Nodes and diagnostics are in file order, even when parsed in parallel. A malformed file
+/// does not stop the others.
 pub fn read_all(files: &[(String, String)], findings: &mut Findings) -> Vec<Node> {
     let files: Vec<(u32, &str)> =
         files.iter().map(|(name, text)| (findings.file(name), text.as_str())).collect();

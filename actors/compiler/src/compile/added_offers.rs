@@ -1,7 +1,5 @@
-//! A stored playbook together with offers that another system owns. One that does not fit is left out with its reason, and stops
-//! neither the playbook nor the others.
-//!
-//! Leaves out where they come from.
+//! Adds offers from an external catalogue to a stored playbook. An invalid offer is skipped with a reason, and affects neither
+//! the playbook nor the other offers.
 
 use super::{compiled, tags};
 use crate::source::{self, Source};
@@ -11,13 +9,13 @@ use playbook::{AddedOffers, Diagnostic, Dictionary, Playbook, Severity};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashSet};
 
-/// The added offers are one file behind the playbook, a line each.
+/// Added offers form a virtual second file, with one line per offer.
 const FILES: [&str; 2] = ["canonical form", "catalogue"];
 const ADDED: u32 = 1;
-/// A mistake may show only when others are gone. After so many rounds the playbook goes without added offers.
+/// Removing offers can expose further errors. After this many rounds all added offers are dropped.
 const ROUNDS_MAX: usize = 4;
 
-/// Where everything of the added offer with this place in the list has to stand.
+/// The position that all nodes of the added offer at this index must have.
 pub fn position_of(place: usize) -> FilePosition {
     FilePosition { file: ADDED, line: u32::try_from(place).unwrap_or(u32::MAX) }
 }
@@ -31,7 +29,7 @@ pub fn compile_with_added(
     let (ids, nodes): (Vec<Name>, Vec<Node>) = offers.into_iter().unzip();
     let mut sieve = OfferSieve { ids, left_out: BTreeMap::new() };
     sieve.add(nodes, &mut source);
-    // By the playbook's own words: the store's dictionary grows, and a replay has to leave out the same offers.
+    // Uses an empty dictionary: the stored one grows, and a replay must skip the same offers.
     let (_, strictly) = sieve.compile(&mut source, &Dictionary::default(), Findings::default());
     sieve.note(&strictly.diagnostics);
     let mut mistakes = Vec::new();
@@ -42,7 +40,7 @@ pub fn compile_with_added(
         }
         mistakes = findings.diagnostics;
         sieve.note(&mistakes);
-        // Such as a circle of relations, which may be found at an offer of the playbook.
+        // For example a cycle of relations, which may be reported at one of the playbook's own offers.
         for mistake in errors(&mistakes) {
             let named: HashSet<&str> = mistake.what.split([' ', ':', ',']).collect();
             sieve.leave_out(|id| named.contains(id) || round + 1 == ROUNDS_MAX, &reason(mistake));
@@ -84,7 +82,7 @@ impl OfferSieve {
         (dictionary.map(|dictionary| compiled(source, dictionary, &mut findings)), findings)
     }
 
-    /// Leaves out the offers in which these mistakes stand.
+    /// Excludes the offers in which these errors occur.
     fn note(&mut self, mistakes: &[Diagnostic]) {
         for mistake in errors(mistakes).filter(|mistake| mistake.file == FILES[ADDED as usize]) {
             if let Some(id) = self.ids.get(mistake.line) {

@@ -26,7 +26,7 @@ pub fn audiences(source: &Source, look_up: &mut LookUp<'_>) -> Audiences {
         declared.map(|written| (written.id.value.as_str(), (written, named_by(written)))).collect();
     let mut audiences = Audiences::new();
     while let Some(mut id) = waiting.keys().next().copied() {
-        // Follows the names to an audience that waits for no other, or back to one on the way.
+        // Follows references until an audience has no pending dependency, or a cycle is found.
         let mut way = Vec::new();
         let is_circle = loop {
             way.push(id);

@@ -1,4 +1,4 @@
-//! Exclusive campaigns that meet: who is in both gets the offers of both, so neither has them to itself.
+//! Detects overlapping exclusive campaigns. A customer in both segments gets the offers of both, so neither is exclusive.
 
 use super::look_up::LookUp;
 use crate::text::FilePosition;
@@ -7,9 +7,9 @@ use playbook::contact_rules::CalendarEntry;
 use playbook::rules::{Comparison, Literal, Predicate, Test};
 use playbook::{Rule, TagValue};
 
-/// So many campaigns that begin after one are held against it.
+/// Each campaign is compared with at most this many later ones.
 const COMPARED_MAX: usize = 256;
-/// Of each segment, so many comparisons of tags are looked at.
+/// Maximum predicates examined per segment.
 const PARTS_MAX: usize = 16;
 
 /// Warns of exclusive entries over the same days that the same people may be in.
@@ -38,7 +38,7 @@ pub fn check_exclusive(entries: &[CalendarEntry], places: &[FilePosition], look_
     }
 }
 
-/// Whether nobody is in both segments, as far as a comparison of one tag in each can tell.
+/// Whether a pair of predicates on the same tag proves the segments disjoint.
 fn exclude_each_other(one: &Rule, other: &Rule) -> bool {
     let [one, other] = [one, other].map(|rule| rule.predicates().iter().take(PARTS_MAX));
     let excludes = |a: &Predicate, b: &Predicate| a.tag == b.tag && is_never_both(&a.test, &b.test);

@@ -1,4 +1,4 @@
-//! How customers are reached: channels, their adapters, and which is preferred.
+//! Compiles channels and their adapters, billing, feeds and the preferred channel.
 
 use super::look_up::LookUp;
 use super::orders::channels_for_orders;
@@ -19,25 +19,25 @@ use playbook::sources::BrokerAccess;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// One attempt takes at most this long unless a channel says otherwise: 10 s, for gateways that queue answer in less than one.
+/// Default timeout per attempt. Gateways that queue respond in under a second.
 const TIMEOUT_MS: i64 = 10_000;
-/// Nobody waits longer than this for a gateway: 60 s.
+/// Maximum timeout per attempt.
 const TIMEOUT_MS_MAX: i64 = MINUTE_MS;
-/// Attempts under way at once unless a channel says otherwise.
+/// Default number of concurrent attempts.
 const IN_FLIGHT: i64 = 8;
 /// One socket each.
 const IN_FLIGHT_MAX: i64 = 1_024;
 /// The same for files and Kafka, where an attempt occupies a thread.
 const BLOCKING_IN_FLIGHT_MAX: i64 = 64;
-/// Messages in a second at most: beyond that a limit is none.
+/// Highest configurable rate limit, in messages per second.
 const RATE_MAX: i64 = 100_000;
-/// From the first attempt to the second unless a channel says otherwise: 30 s.
+/// Default initial retry delay.
 const RETRY_FIRST_MS: i64 = 30_000;
-/// Between two attempts at most unless a channel says otherwise: 15 minutes.
+/// Default maximum retry delay.
 const RETRY_MOST_MS: i64 = 15 * MINUTE_MS;
-/// The same for a feed, where everything behind the first fact waits: 1 s.
+/// A feed's initial retry delay. It is short because a failed fact blocks all later ones.
 const FEED_RETRY_FIRST_MS: i64 = 1_000;
-/// A receiver that is back hears so soon: 1 minute.
+/// A feed's maximum retry delay, which bounds how long a recovered receiver waits.
 const FEED_RETRY_MOST_MS: i64 = MINUTE_MS;
 /// How long a fact waits for others to share its Parquet file, unless the feed says otherwise.
 const PARQUET_EVERY_MS: i64 = 30_000;
@@ -72,7 +72,7 @@ const GUARANTEES: [(&str, Guarantee); 2] =
 /// A Parquet feed has a path, as a file has.
 const FEED_KINDS: [(&str, Kind); 4] =
     [("webhook", Kind::Webhook), ("file", Kind::File), ("kafka", Kind::Kafka), ("parquet", Kind::File)];
-/// Kafka takes no longer name of a topic.
+/// Kafka's limit on topic names.
 const TOPIC_CHARS_MAX: usize = 249;
 
 /// All channels.
@@ -122,11 +122,11 @@ pub fn channels(source: &Source, look_up: &mut LookUp<'_>) -> BTreeMap<Name, Cha
     channels
 }
 
-/// How billing is told of plans.
+/// The adapter that sends billing events.
 pub fn billing(source: &Source, look_up: &mut LookUp<'_>) -> Option<Adapter> {
     let written = source.billing.as_ref()?;
     let kind = look_up.word(&written.kind, BILLING, &KINDS[1..4])?;
-    // Instructions are never given up, nor does a provider limit them.
+    // Billing events never expire, and no provider limit applies to them.
     for (key, text) in [("give_up_after", &written.give_up_after), ("provider", &written.provider)] {
         if let Some(text) = text {
             look_up.error(text.at, format!("{BILLING} has no {key}"), "remove it");
@@ -139,7 +139,7 @@ pub fn billing(source: &Source, look_up: &mut LookUp<'_>) -> Option<Adapter> {
     Some(adapter(kind, reach, written, BILLING, look_up))
 }
 
-/// Who is told what happened.
+/// Compiles the section `feeds`.
 pub fn feeds(source: &Source, look_up: &mut LookUp<'_>) -> Vec<Feed> {
     look_up.unique(source.feeds.iter().map(|one| &one.id), "feed");
     if let Some(one) = source.feeds.get(FEEDS_MAX) {
@@ -252,7 +252,7 @@ fn path(written: &Written, about: &str, look_up: &mut LookUp<'_>) -> Option<Name
     }
 }
 
-/// The brokers of whatever `about` names, which stands `at`.
+/// Validates a broker list. `about` and `at` are the subject and position for diagnostics.
 pub fn brokers(
     written: Option<&Text>,
     at: FilePosition,
@@ -274,7 +274,7 @@ pub fn brokers(
     Some(brokers.value.as_str().into())
 }
 
-/// The topic of whatever `about` names, which stands `at`.
+/// Validates a topic name. `about` and `at` are the subject and position for diagnostics.
 pub fn topic(
     written: Option<&Text>,
     at: FilePosition,
@@ -371,7 +371,7 @@ fn adapter(
     }
 }
 
-/// What keeps other campaigns and ours apart.
+/// Compiles `off_limits`, which spaces our contacts and those of external campaigns.
 pub fn off_limits(source: &Source, look_up: &mut LookUp<'_>) -> Option<OffLimits> {
     let written = source.off_limits.as_ref()?;
     let about = "off_limits";

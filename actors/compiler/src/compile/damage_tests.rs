@@ -1,4 +1,4 @@
-//! Whatever arrives, the compiler answers: it never panics.
+//! Property tests: no input makes the compiler panic.
 
 use super::tests::{EVENTS, OFFERS, TAGS, sound};
 use super::*;

@@ -12,16 +12,16 @@ use playbook::{
 };
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-/// How a tag comes about.
+/// How events produce a tag's value.
 #[derive(Debug, Default)]
 pub struct TagOrigin {
     /// The way it is derived, if its value is made of more than its last change.
     pub derived: Option<Derived>,
-    /// Events count on to it and none sets it.
+    /// Events accumulate into it and none sets it.
     pub counted_on: bool,
 }
 
-/// The declared events, and how the tags come about that they change.
+/// Compiles the event types. Also returns the origin of each tag that they update.
 pub fn events(
     source: &Source,
     look_up: &mut LookUp<'_>,
@@ -53,7 +53,7 @@ pub fn events(
     (events, ways.settled())
 }
 
-/// What the updates make of each tag.
+/// The kinds of update applied to each tag.
 #[derive(Default)]
 struct Ways {
     derived: HashMap<TagNumber, Option<Derived>>,
@@ -68,7 +68,7 @@ enum PlainChange {
 }
 
 impl Ways {
-    /// What is changed in one way only needs no order, apart from taking, which stops at zero.
+    /// Updates of a single kind commute, except for `take`, which saturates at zero.
     fn settled(self) -> HashMap<TagNumber, TagOrigin> {
         let mut all: HashMap<TagNumber, TagOrigin> = HashMap::new();
         for (tag, changes) in self.plain {
@@ -182,8 +182,7 @@ impl<'a> UpdateSource<'a> {
         Some(change)
     }
 
-    /// A tag over a window holds its parts by time: another kind of change would not know where to put a value.
-    /// Only to unset it is always clear.
+    /// A windowed tag stores time buckets, so it can't be mixed with other kinds of update, except `unset`.
     fn agrees(
         &self,
         tag: &Tag,

@@ -1,4 +1,4 @@
-//! The experiment section: arms whose shares make a whole, and offers that exist.
+//! Compiles `experiments`. Arm shares must sum to 1, and referenced offers must exist.
 
 use super::look_up::LookUp;
 use super::offers::{contents, names_of, templates};
@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Offers in a marketer's own list at most: each is taken through all stages until one may be shown.
 const LIST_MAX: usize = 100;
-/// Levers of an arm at most: each is held against every offer that is scored.
+/// Maximum levers per arm: each is matched against every scored offer.
 const LEVERS_MAX: usize = 32;
 
 pub fn experiments(
@@ -45,7 +45,7 @@ pub fn experiments(
 /// What may decide an experiment beside outcomes.
 const DECIDES: [&str; 2] = ["accepted", "clicked"];
 
-/// Warns of experiments that nobody is left for: a customer takes part in the first that has a place.
+/// Warns of experiments that can get no participants because an earlier one enrols everybody.
 fn advise_starved(source: &Source, experiments: &[Experiment], look_up: &mut LookUp<'_>) {
     let takes_all = |one: &&Experiment| {
         one.enabled && one.ramp_buckets >= BUCKETS && one.segment.is_none() && one.until.is_none()
@@ -194,7 +194,7 @@ fn budget(
         look_up.error(budget.at, what, "give channels a cost, or write contacts_max");
         return None;
     }
-    // A hair's breadth of rounding is neither a part more nor one less.
+    // Tolerance for floating-point error when rounding to budget parts.
     const HAIR: f64 = 1e-6;
     let parts = (money / part + HAIR).min(f64::from(u32::MAX)) as u32;
     let of_contact = costs.iter().map(|(name, cost)| (Name::clone(name), (cost / part - HAIR).ceil() as u32));

@@ -1,6 +1,6 @@
-//! The optional parts of an offer: volume, place, hours, trigger, partner's pay, variants.
+//! Compiles the optional parts of an offer: volume, location, hours, trigger, partner payment and variants.
 //!
-//! Leaves out relations, which need all offers ([`super::relations`]), and what partners may read ([`super::partners`]).
+//! For relations, see [`super::relations`]. For partners' access to tags, see [`super::partners`].
 
 use super::accepted_by::accepted_by;
 use super::look_up::LookUp;
@@ -20,7 +20,7 @@ use playbook::extras::{AnswerTimes, Fit, OfferPlace, OpenHours, Relations, Trigg
 use playbook::{Extras, Formula, TagKind, UseCase};
 use std::collections::BTreeSet;
 
-/// What is sold may be this many times what is used, when a fit rule does not say.
+/// Default upper limit on the ratio of offered volume to usage.
 const FIT_MAX_DEFAULT: f64 = 1.5;
 /// Half the way around the earth.
 const WITHIN_M_MAX: f64 = 20_040_000.0;
@@ -87,7 +87,7 @@ fn family(offer: &WrittenOffer) -> &str {
     offer.family.as_ref().unwrap_or(&offer.id).value.as_str()
 }
 
-/// The use case that an offer is rolled out with. One that lets everybody in is nothing to ask about.
+/// The offer's use case. One that admits everybody needs no check and is omitted.
 pub(super) fn use_case(
     named: &Text,
     known: &[UseCase],

@@ -1,4 +1,4 @@
-//! Mistakes in what few offers declare: each is found with its file, its line and a fix.
+//! Diagnostics for the optional parts of an offer.
 
 use super::*;
 

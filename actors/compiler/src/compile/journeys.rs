@@ -1,4 +1,4 @@
-//! The journey section: every name is looked up, and ways that lead nowhere, or round without an end, are found.
+//! Compiles `journeys`: resolves names and validates the step graph.
 
 mod ways;
 
@@ -31,20 +31,20 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 /// Journeys of a playbook at most, and steps of a journey.
 const JOURNEYS_MAX: usize = 256;
 const STEPS_MAX: usize = 64;
-/// An offer that does not say how long it is held out: 90 days.
+/// Default time for which an offer step waits for a response.
 const HELD_OUT_MS: i64 = 90 * DAY_MS;
-/// Events older than this are history to a journey that does not say: 1 day, so that last year's, imported today, welcome nobody.
+/// Default maximum age of an event, so that importing old events starts no journeys.
 const WITHIN_MS: i64 = DAY_MS;
 /// Text of a message at most, bytes of its longest part.
 const CONTENT_BYTES_MAX: usize = 4_096;
 
-/// What journeys are read against.
+/// The compiled sections that journeys depend on.
 pub struct JourneySurroundings<'a> {
     /// The declared events.
     pub events: &'a HashMap<Name, EventType>,
     /// The tenant's zone.
     pub zone: &'a TimeZone,
-    /// What is rolled out together.
+    /// The declared use cases.
     pub use_cases: &'a [UseCase],
     /// Texts that messages may name.
     pub texts: &'a SharedTexts<'a>,
@@ -52,7 +52,7 @@ pub struct JourneySurroundings<'a> {
     pub channels: &'a Channels,
     /// Which channel `preferred` stands for.
     pub preferred_channel: &'a PreferredChannel,
-    /// What other systems are told to do.
+    /// The declared orders.
     pub orders: &'a OrderCatalogue,
 }
 
@@ -83,7 +83,7 @@ pub fn journeys(
     JourneyCatalogue::of(list)
 }
 
-/// An offer for journeys alone that no journey offers is offered to nobody.
+/// Reports journey-only offers that no journey uses.
 fn lonely_offers(source: &Source, list: &[Journey], look_up: &mut LookUp<'_>) {
     let offered = |id: &str| {
         list.iter().flat_map(|journey| &journey.steps).any(|step| match &step.action {
@@ -203,7 +203,7 @@ fn told_fields(steps: &[JourneyStep], orders: &OrderCatalogue) -> Vec<Name> {
     named.into_iter().collect()
 }
 
-/// Names what is written of a journey.
+/// A hash of the journey's source.
 pub(super) fn version(journey: &written::Journey) -> Name {
     let canonical = msgpack::to_vec_named(journey);
     format!("{:016x}", xxhash_rust::xxh3::xxh3_64(&canonical)).into()
@@ -650,7 +650,7 @@ fn longest(value: &Value) -> usize {
     }
 }
 
-/// Where a step is, for findings about ways.
+/// A step's source position, for diagnostics about the step graph.
 fn place_of(journey: &written::Journey, ix: usize) -> FilePosition {
     journey.path[ix].id.at
 }

@@ -1,4 +1,4 @@
-//! Mistakes in the lawful basis of tags, and in what reads them.
+//! Diagnostics for the lawful basis of tags and for purpose limitation.
 #![allow(clippy::unwrap_used, reason = "a test stops at the first surprise")]
 
 use super::compile;

@@ -1,4 +1,4 @@
-//! What the sections ask while they are compiled: tags, rules, words, names and durations, with findings for what is not there.
+//! Name resolution and rule compilation, shared by all sections. Failed look-ups are recorded as diagnostics.
 
 use super::rule_words::{RuleWords, Whose};
 use super::times::duration;
@@ -14,12 +14,12 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fmt::Display;
 use std::sync::Arc;
 
-/// Tags, rules already compiled, and the findings.
+/// The symbol tables, a cache of compiled rules, and the diagnostics.
 pub struct LookUp<'a> {
     scope: Scope<'a>,
     dictionary: &'a Dictionary,
     tags: HashMap<&'a str, &'a Tag>,
-    /// Tags that some purposes alone may read.
+    /// Tags restricted to certain purposes.
     bound: HashMap<TagNumber, &'a LawfulBasis>,
     rules: HashMap<String, Result<Rule, Vec<Fault>>>,
     formulas: HashMap<String, Result<Formula, Vec<Fault>>>,
@@ -103,7 +103,7 @@ impl<'a> LookUp<'a> {
         self.tags.get(id).copied()
     }
 
-    /// Whether no more advice is listed, or none is told.
+    /// Whether further advice would be discarded.
     pub fn has_advised_enough(&self) -> bool {
         self.findings.has_advised_enough()
     }
@@ -152,7 +152,7 @@ impl<'a> LookUp<'a> {
         Some(rule)
     }
 
-    /// Reports words of a rule that name nothing.
+    /// Reports unknown names in a rule.
     fn check_words(&mut self, rule: &Rule, whose: Whose, at: FilePosition, about: impl Display) {
         let Some(expr) = rule.rest().filter(|_| !rule.reads_context().is_empty()) else { return };
         for fault in self.rule_words.faults(expr, whose) {
@@ -160,7 +160,7 @@ impl<'a> LookUp<'a> {
         }
     }
 
-    /// Reports a word that names nothing.
+    /// Reports an unknown name.
     pub fn unknown_word(&mut self, at: FilePosition, what: impl Into<String>, fix: impl Into<String>) {
         self.findings.unknown_word(at, what, fix);
     }
@@ -188,7 +188,7 @@ impl<'a> LookUp<'a> {
         Some(rule)
     }
 
-    /// Reports tags of a rule that some purposes alone may read.
+    /// Reports purpose-restricted tags that the rule reads.
     pub fn serves_all_purposes(&mut self, rule: &Rule, at: FilePosition, about: &str) {
         self.serve_all_purposes(rule.reads_tags(), at, about);
     }
@@ -203,7 +203,7 @@ impl<'a> LookUp<'a> {
         }
     }
 
-    /// The basis of a tag that some purposes alone may read, where this is none of them.
+    /// The tag's lawful basis, if it excludes this purpose.
     pub fn forbidden(&self, tag: TagNumber, purpose: &str) -> Option<&'a LawfulBasis> {
         self.bound.get(&tag).copied().filter(|basis| !basis.serves(purpose))
     }
@@ -213,8 +213,8 @@ impl<'a> LookUp<'a> {
         self.bound.is_empty()
     }
 
-    /// Compiles the rules and formulas that a catalogue will ask for, those of a large one by two threads. What is found wrong is told
-    /// by whoever asks for it.
+    /// Precompiles a catalogue's rules and formulas, on two threads if there are many. Errors are reported when a rule is looked
+    /// up.
     pub fn compile_ahead<'b>(
         &mut self,
         rules: impl Iterator<Item = &'b Text>,
@@ -255,7 +255,7 @@ impl<'a> LookUp<'a> {
         Some(formula)
     }
 
-    /// A formula that gives anything, of what is known of a customer and of events.
+    /// Compiles a formula of any type over customer and event data.
     pub fn thing(&mut self, text: &Text, data: &BTreeMap<Name, DataField>, about: &str) -> Option<Formula> {
         let compiled = Formula::thing(&text.value, &self.scope.with_data(data));
         let formula = self.sound(compiled, text.at, about)?;
@@ -339,7 +339,7 @@ impl<'a> LookUp<'a> {
         None
     }
 
-    /// A name that many offers share: one copy serves them all.
+    /// Interns a name.
     pub fn name(&mut self, text: &str) -> Name {
         if let Some(name) = self.names.get(text) {
             return Name::clone(name);
@@ -349,7 +349,7 @@ impl<'a> LookUp<'a> {
         name
     }
 
-    /// Names in order that many offers share: one copy serves them all.
+    /// Interns a list of names.
     pub fn list(&mut self, names: &[Name]) -> Arc<[Name]> {
         if let Some(list) = self.lists.get(names) {
             return Arc::clone(list);
@@ -369,7 +369,7 @@ impl<'a> LookUp<'a> {
         None
     }
 
-    /// Reports ids that stand there twice, and ids that are no ids.
+    /// Reports duplicate and malformed ids.
     pub fn unique<'b>(&mut self, ids: impl IntoIterator<Item = &'b Text>, about: &str) {
         let mut seen: HashMap<&str, FilePosition> = HashMap::new();
         for id in ids {

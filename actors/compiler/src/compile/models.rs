@@ -1,4 +1,4 @@
-//! The section `models`: what each reads and answers, and that it tells nothing that its inputs may not.
+//! Compiles `models`. A model's output tag must be at least as restricted as its inputs.
 
 use super::look_up::LookUp;
 use crate::source::{Model, Source, Text};
@@ -21,7 +21,7 @@ pub fn models(source: &Source, look_up: &mut LookUp<'_>) -> Vec<ImportedModel> {
     models
 }
 
-/// A model's answer stands in the place of its offer's priors and affinities. Where it has none, the default prior counts.
+/// A model's score replaces its offer's priors and affinities. Without a score, the default prior applies.
 pub fn give_to_offers(models: &[ImportedModel], offers: &mut [Offer], affinities: &mut [Vec<Affinity>]) {
     for model in models {
         let Some(ix) = offers.iter().position(|offer| model.offer.as_ref() == Some(&offer.id)) else {

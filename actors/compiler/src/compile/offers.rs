@@ -26,9 +26,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::sync::Arc;
 
-/// Probabilities stay this far from 0 and 1, where log-odds end.
+/// Minimum distance of a probability from 0 and 1, where log-odds are infinite.
 const PROBABILITY_MIN: f64 = 1e-6;
-/// What an offer without priors is taken for.
+/// The prior of an offer that declares none.
 const PRIOR_DEFAULT: f64 = 0.01;
 
 /// How many offers have a value in each KPI.
@@ -64,7 +64,7 @@ pub fn kpi(source: &Source, kpis: &BTreeMap<&str, usize>, look_up: &mut LookUp<'
     active.into()
 }
 
-/// What offers are read against.
+/// The compiled sections that offers depend on.
 pub struct OfferSurroundings<'a> {
     /// The active KPI.
     pub kpi: &'a str,
@@ -76,13 +76,13 @@ pub struct OfferSurroundings<'a> {
     pub plans: &'a PlanCatalogue<'a>,
     /// The declared partners.
     pub partners: &'a [Partner],
-    /// What is rolled out together.
+    /// The declared use cases.
     pub use_cases: &'a [UseCase],
     /// Texts that offers may name.
     pub texts: &'a SharedTexts<'a>,
     /// How customers are reached.
     pub channels: &'a Channels,
-    /// What other systems are told to do.
+    /// The declared orders.
     pub orders: &'a OrderCatalogue,
     /// The declared event types.
     pub events: &'a HashMap<Name, EventType>,
@@ -212,7 +212,7 @@ fn kind(text: Option<&Text>, about: &str, look_up: &mut LookUp<'_>) -> OfferKind
     text.and_then(|text| look_up.word(text, about, &words)).unwrap_or(OfferKind::Offer)
 }
 
-/// A misspelt purpose would slip past consent and caps, so what is near a known one is a mistake.
+/// A misspelt purpose would bypass consent and caps, so a near match of a known one is an error.
 fn purpose(text: Option<&Text>, about: &str, look_up: &mut LookUp<'_>) -> Name {
     let Some(text) = text else { return look_up.name("marketing") };
     if !PURPOSES.iter().any(|known| is_same_word(known, &text.value)) {

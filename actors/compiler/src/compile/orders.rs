@@ -1,4 +1,4 @@
-//! The section `orders`, the orders that offers and journeys name, and offers whose acceptance leads nowhere.
+//! Compiles `orders` and resolves references to them from offers and journeys.
 
 use super::look_up::LookUp;
 use super::text_advice::Channels;
@@ -18,9 +18,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 /// Orders of a playbook at most, and fields of an order.
 const ORDERS_MAX: usize = 1_000;
 const FIELDS_MAX: usize = 32;
-/// How long a system may take to report what became of an order, where the order does not say: 7 days.
+/// Default timeout for an order's result.
 const REPORT_WITHIN_MS: i64 = 7 * DAY_MS;
-/// Nobody waits longer for a report: 90 days.
+/// Maximum timeout for an order's result.
 const REPORT_WITHIN_MS_MAX: i64 = 90 * DAY_MS;
 
 /// Orders by id.
@@ -156,7 +156,7 @@ pub fn named(text: &Text, orders: &OrderCatalogue, about: &str, look_up: &mut Lo
     None
 }
 
-/// Channels that orders go to, and that nothing said to customers names.
+/// Channels used only for orders, never for customer messages.
 pub fn channels_for_orders(source: &Source) -> BTreeSet<&str> {
     let systems = source.orders.iter().filter_map(|order| order.to.as_ref());
     let mut channels: BTreeSet<&str> = systems.map(|to| to.value.as_str()).collect();
@@ -177,7 +177,7 @@ pub fn channels_for_orders(source: &Source) -> BTreeSet<&str> {
     channels
 }
 
-/// Warns of offers to accept after which nothing happens: whoever says yes is promised something.
+/// Warns of offers whose acceptance triggers no fulfilment.
 pub fn advise_dead_ends(
     source: &Source,
     offers: &[Offer],

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, HashMap};
 
 /// Outcomes of a playbook at most: each may be remembered for everything that a customer was decided for.
 const OUTCOMES_MAX: usize = 32;
-/// Nobody waits longer for a result: a year.
+/// The longest outcome window.
 const WITHIN_MS_MAX: i64 = 366 * DAY_MS;
 
 /// What the playbook says of results.

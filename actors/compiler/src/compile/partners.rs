@@ -1,5 +1,5 @@
-//! Partners: their offers may read the tags they are allowed to, and no others. They never see a customer; this keeps
-//! them from aiming at what is none of their business.
+//! Restricts each partner's offers to its permitted tags. Partners never see customer data; this also keeps them from targeting
+//! by it.
 
 use super::extras::audience_min;
 use super::look_up::LookUp;

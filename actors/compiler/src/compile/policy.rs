@@ -31,9 +31,9 @@ use std::collections::BTreeSet;
 
 /// Fences of a playbook at most: a few megabytes of grid.
 const FENCES_MAX: usize = 100_000;
-/// More contacts than anybody remembers: a cap beyond this is a slip.
+/// A higher cap is assumed to be a typo.
 const CAP_LIMIT_MAX: i64 = 100_000;
-/// A total counts all customers: more than anybody has of them.
+/// Upper limit of a global cap, above any customer base.
 const TOTAL_LIMIT_MAX: i64 = 4_000_000_000;
 
 pub fn tenant(source: &Source, look_up: &mut LookUp<'_>) -> Tenant {
@@ -80,7 +80,7 @@ pub fn tenant(source: &Source, look_up: &mut LookUp<'_>) -> Tenant {
     tenant
 }
 
-/// Places that customers come to.
+/// Compiles the geofences.
 pub fn fences(source: &Source, look_up: &mut LookUp<'_>) -> Fences {
     look_up.unique(source.fences.iter().map(|fence| &fence.id), "fence");
     if let Some(over) = source.fences.get(FENCES_MAX) {
@@ -283,7 +283,7 @@ fn suppression(written: &WrittenSuppress, look_up: &mut LookUp<'_>) -> Option<Su
         let fix = format!("give a number from 1 to {RESPONSES_MAX}");
         look_up.error(count.at, format!("{about}: count is {}", count.value), fix);
     } else if count.value > RESPONSES_MAX as i64 {
-        // Not refused: a playbook in force may have it, and does no harm.
+        // Not an error: it is harmless, and an active playbook may contain it.
         let what =
             format!("{about}: {} responses are never reached; {RESPONSES_MAX} are stored", count.value);
         look_up.warning(count.at, what, format!("count {RESPONSES_MAX} at most"));
@@ -399,7 +399,7 @@ fn offers_of(
     Some(Text { value: format!("c.offer in [{}]", offers.join(", ")), at: use_case.at })
 }
 
-/// What is rolled out together, by id.
+/// The use cases, sorted by id.
 pub fn use_cases(source: &Source, look_up: &mut LookUp<'_>) -> Vec<UseCase> {
     look_up.unique(source.use_cases.iter().map(|one| &one.id), "use case");
     let words = RolloutStage::ALL.map(|wave| (wave.word(), wave));
@@ -424,7 +424,7 @@ pub fn use_cases(source: &Source, look_up: &mut LookUp<'_>) -> Vec<UseCase> {
     use_cases
 }
 
-/// A control group is drawn by salt and customer alone, so its rule says which offers and nothing else.
+/// Holdout membership depends only on salt and customer, so the rule may only select offers.
 fn of_the_offer(text: &Text, written: &WrittenHoldout, look_up: &mut LookUp<'_>) -> Option<Rule> {
     let about = format!("match of holdout {}", written.id.value);
     let rule = look_up.rule(text, &about)?;

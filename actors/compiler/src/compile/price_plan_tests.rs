@@ -1,4 +1,4 @@
-//! Mistakes in price plans: each is found with its file, its line and a fix.
+//! Diagnostics for price plans.
 
 use super::extras_tests::findings;
 

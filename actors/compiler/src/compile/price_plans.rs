@@ -1,4 +1,4 @@
-//! The section of price plans: formulas that read the customer alone, steps and bounds that are whole parts of a unit.
+//! Compiles `price_plans`. Formulas may read only the customer; steps and bounds are fixed-point numbers.
 
 use super::look_up::LookUp;
 use crate::source::{Located, Measure as WrittenMeasure, Offer, PricePlan as Written, Source};
@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 /// Kinds of plans at most: a tariff department has dozens.
 const PLANS_MAX: usize = 1_000;
-/// Finer than a millionth of a unit nobody counts.
+/// The finest precision is a millionth of a unit.
 const DECIMALS_MAX: u8 = 6;
 /// An offer of a plan can be accepted this long, when the playbook does not say.
 const ACCEPT_WITHIN_DEFAULT_MS: i64 = 7 * DAY_MS;
@@ -85,7 +85,7 @@ fn price_plan(written: &Written, currency: &Name, look_up: &mut LookUp<'_>) -> O
     })
 }
 
-/// Nobody is offered nothing: the least is one step, unless something else is written.
+/// The minimum volume defaults to one step, so that no plan is empty.
 fn volume(written: &WrittenMeasure, about: &str, look_up: &mut LookUp<'_>) -> Option<BoundedNumber> {
     let Some(step) = &written.step else {
         look_up.error(
@@ -195,7 +195,7 @@ fn parts(
     found
 }
 
-/// A plan is the customer's, the same in every channel: of the moment its formulas read nothing.
+/// A plan must be the same in every channel, so its formulas may not read the request context.
 fn reads_only(
     measure: &BoundedNumber,
     allowed: Option<&str>,

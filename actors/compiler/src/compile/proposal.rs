@@ -1,6 +1,4 @@
-//! A partner's own offers, tried in the playbook in force in place of those it has there.
-//!
-//! Leaves out who proposes what to whom, and who puts it in force.
+//! Validates a partner's proposed offers by substituting them for its current ones in the active playbook.
 
 use super::{compiled, tags};
 use crate::source::{self, Offer, Source};
@@ -11,19 +9,19 @@ use playbook::diagnostic::{Diagnostic, Severity};
 use playbook::dictionary::Dictionary;
 use std::cell::RefCell;
 
-/// Stands for the files of the playbook in force in what is told of a proposal.
+/// The file name under which diagnostics refer to the active playbook.
 const ACTIVE_PLAYBOOK: &str = "the active playbook";
 
-/// A proposal that could be put in force.
+/// A proposal that passed validation.
 #[derive(Debug)]
 pub struct SoundProposal {
     /// Its offers.
     pub offers: Vec<Name>,
-    /// What its author may not have meant.
+    /// Warnings about the proposal.
     pub warnings: Vec<Diagnostic>,
 }
 
-/// Compiles the playbook in force with the offers of these files for those that the partner has there.
+/// Compiles the active playbook with the partner's offers replaced by those in `files`.
 pub fn propose(
     partner: &str,
     mut in_force: Source,

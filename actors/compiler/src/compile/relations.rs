@@ -1,5 +1,4 @@
-//! Relations between offers: they must not go in a circle nor contradict each other, and every offer learns what
-//! others say of it.
+//! Checks relations between offers for cycles and contradictions, and adds the inverse relations.
 
 use super::look_up::LookUp;
 use crate::source::extras::Extras as Written;
@@ -29,7 +28,7 @@ pub fn link(source: &Source, offers: &mut [Offer], look_up: &mut LookUp<'_>) {
     }
 }
 
-/// Products need not be offers, so only a name that looks like a slip is told.
+/// Products need not be offers, so only likely typos are reported.
 fn names(offer: &WrittenOffer, written: &Written, known: &BTreeSet<&str>, look_up: &mut LookUp<'_>) {
     let lists = [&written.requires, &written.excludes, &written.follows, &written.components];
     for name in lists.into_iter().flatten().filter(|name| !known.contains(name.value.as_str())) {
@@ -54,8 +53,7 @@ fn contradictions(offer: &WrittenOffer, written: &Written, look_up: &mut LookUp<
     }
 }
 
-/// What has to come first goes first: whoever requires, follows or holds another comes after it, so these relations
-/// must not lead back to where they began.
+/// Reports cycles: requiring, following and containing another offer must form a DAG.
 fn circles(related: &[(&WrittenOffer, &Written)], look_up: &mut LookUp<'_>) -> bool {
     let edges: BTreeMap<&str, Vec<&Text>> = related
         .iter()
@@ -67,8 +65,7 @@ fn circles(related: &[(&WrittenOffer, &Written)], look_up: &mut LookUp<'_>) -> b
     let mut found = false;
     let mut done: BTreeSet<&str> = BTreeSet::new();
     for start in edges.keys() {
-        // The path walked from the start, each with its next edge to follow. A catalogue may chain thousands of
-        // offers, so the path is kept here and not on the stack.
+        // Depth-first search with an explicit stack of (offer, next edge), since a chain may have thousands of offers.
         let mut path: Vec<(&str, usize)> = vec![(start, 0)];
         while let Some((at, next)) = path.last_mut() {
             let edge = edges.get(at).and_then(|edges| edges.get(*next));
@@ -93,7 +90,7 @@ fn circles(related: &[(&WrittenOffer, &Written)], look_up: &mut LookUp<'_>) -> b
     found
 }
 
-/// Tells every offer what others say of it. Relations go in no circle here.
+/// Adds inverse and transitive relations. The graph must be acyclic.
 fn complete(offers: &mut [Offer]) {
     let place = |offers: &[Offer], id: &str| offers.binary_search_by(|offer| (*offer.id).cmp(id)).ok();
     let mut holds: BTreeMap<usize, Vec<Name>> = BTreeMap::new();
@@ -129,7 +126,7 @@ fn complete(offers: &mut [Offer]) {
     }
 }
 
-/// Components and what they hold in turn, each once, in the order in which they are met.
+/// The transitive components, without duplicates, in discovery order.
 fn all_components(offers: &[Offer], direct: &[Name]) -> Vec<Name> {
     let mut found: Vec<Name> = Vec::new();
     let mut open: Vec<&Name> = direct.iter().rev().collect();

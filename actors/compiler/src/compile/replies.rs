@@ -1,4 +1,4 @@
-//! The section `replies`: words that mean something are not empty, and none means two things.
+//! Compiles `replies`. Keywords must be non-empty and unambiguous.
 
 use super::look_up::LookUp;
 use crate::source::Source;

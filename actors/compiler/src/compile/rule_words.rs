@@ -1,7 +1,7 @@
-//! Words in rules that name nothing: a field of `c.` that is nearly a known one, and a text that its field never has.
+//! Detects unknown names in rules: a misspelt field of `c.`, or a value that its field never has.
 //!
-//! Such a rule can be asked, and protects nobody. Spelling is no mistake: `'SMS'` is `sms`. All other fields of `c.` are the question's
-//! own context, whose names nobody declares.
+//! Such a rule evaluates without error but protects nobody. Case is ignored: `'SMS'` is `sms`. All other fields of `c.` come from
+//! the request context and are not declared.
 
 use crate::source::{Source, Text};
 use crate::text::slip_of;
@@ -21,7 +21,7 @@ pub struct RuleWords<'a> {
     directions: WordList,
     kinds: WordList,
     providers: WordList,
-    /// Made when the first rule asks: there may be a hundred thousand.
+    /// Built lazily, since there may be 100,000 offers.
     offers: OnceCell<WordList>,
     families: OnceCell<WordList>,
     groups: OnceCell<WordList>,
@@ -113,7 +113,7 @@ impl<'a> RuleWords<'a> {
     }
 }
 
-/// These words, and none at all: what no offer was made for has neither family nor group.
+/// These values and the empty string: a contact without an offer has no family or group.
 fn words<'a>(texts: impl Iterator<Item = &'a Text>) -> WordList {
     WordList::of(texts.map(|text| text.value.as_str()).chain([""]))
 }

@@ -1,7 +1,7 @@
-//! Texts that are declared once and named by several offers and journeys: `content: {sms: {text: ID}}`.
+//! Expands references to shared texts: `content: {sms: {text: ID}}`.
 //!
-//! A content that names one becomes its words for the same channel, before anything else is looked at; fields that stand beside the
-//! name stay. Leaves out what the words may say ([`super::texts`]).
+//! Before validation, a reference is replaced by the text for the same channel. Sibling fields are kept. For placeholder checks,
+//! see [`super::texts`].
 
 use super::look_up::LookUp;
 use super::texts::content_key;
@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 /// The field of a content that names a text, and that holds one of which only the words are written.
 const TEXT: &str = "text";
 
-/// A text for more channels and placements than this is a mistake.
+/// Maximum channels and placements per text.
 const KEYS_MAX: usize = 200;
 
 /// The section `texts`, by id.
@@ -43,7 +43,7 @@ impl<'a> SharedTexts<'a> {
         )
     }
 
-    /// The offer with the words that it names in their places.
+    /// The offer with its references expanded.
     pub fn put_into_offer<'b>(&self, offer: &'b Offer, look_up: &mut LookUp<'_>) -> Cow<'b, Offer> {
         if self.0.is_empty() {
             return Cow::Borrowed(offer);
@@ -57,7 +57,7 @@ impl<'a> SharedTexts<'a> {
         Cow::Owned(offer)
     }
 
-    /// A text named under `default` speaks in every channel that it has words for, and the offer has not.
+    /// A reference under `default` applies to every channel that the text covers and the offer does not.
     pub fn put_into_contents(
         &self,
         written: &BTreeMap<String, Located<Value>>,
@@ -199,7 +199,7 @@ mod tests {
                 "p.yaml:7: offer a, content of app: text welcome has no content for app; add default to the text, which applies to every channel",
             ],
         );
-        // What is wrong with a text is told where it is written.
+        // An error in a shared text is reported at its declaration.
         check(
             "{sms: {text: bye}}",
             &["p.yaml:6: offer a, content of sms: unknown tag mbb; did you mean mb?"],

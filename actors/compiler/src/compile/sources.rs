@@ -1,4 +1,4 @@
-//! Where events are read from.
+//! Compiles Kafka event sources.
 
 use super::channels::{brokers, topic};
 use super::look_up::LookUp;

@@ -1,4 +1,4 @@
-//! Mistakes in fences, life cycle and pauses, each named with its place and fix.
+//! Diagnostics for geofences, the life cycle and pauses.
 
 use super::tests::{EVENTS, OFFERS, TAGS};
 use super::*;

@@ -11,7 +11,7 @@ use playbook::life_cycle::{LifeCycle, LifeStage, Move, Pause};
 use playbook::{EventType, Tag, TagKind};
 use std::collections::{BTreeMap, HashMap};
 
-/// Stages of a life at most, and moves between them: more is not a life but a process.
+/// Maximum life-cycle stages and transitions.
 const STAGES_MAX: usize = 64;
 const ABOUT: &str = "lifecycle";
 
@@ -140,7 +140,7 @@ pub fn pauses(source: &Source, look_up: &mut LookUp<'_>) -> Vec<Pause> {
     pauses
 }
 
-/// A purpose that rests. One that nothing has would rest alone.
+/// Resolves a paused purpose. An unknown one would pause nothing.
 fn rested(text: &Text, pause: &str, look_up: &mut LookUp<'_>) -> Name {
     let vocabulary = look_up.vocabulary;
     if vocabulary.purposes.lacks(&text.value) {

@@ -1,6 +1,5 @@
-//! Tags that the offers of a use case read, and that the use case does not name: nobody would see that they are missing.
-//!
-//! Warnings alone. A use case that names no tags is not looked at.
+//! Warns of tags that a use case's offers read but that it does not list, since missing data would go unnoticed. Use cases that
+//! list no tags are skipped.
 
 use super::add_tags_of;
 use crate::source::Source;

@@ -123,7 +123,7 @@ fn governance(written: &WrittenTag, kind: TagKind, findings: &mut Findings) -> O
     (governance != TagGovernance::default()).then_some(governance)
 }
 
-/// On what ground a tag is kept. Consent has to say to what; no other ground needs any.
+/// A tag's lawful basis. Only the ground `consent` names a consent, and it must.
 fn lawful_basis(written: &WrittenTag, findings: &mut Findings) -> Option<LawfulBasis> {
     let about = format!("tag {}", written.id.value);
     let Some(word) = &written.basis else {
@@ -177,7 +177,7 @@ fn lawful_basis(written: &WrittenTag, findings: &mut Findings) -> Option<LawfulB
     })
 }
 
-/// How a tag is told as a reason: a sentence with `{{ value }}` in it and no other placeholder.
+/// Validates a tag's reason template: it must contain `{{ value }}` and no other placeholder.
 fn reason_template(text: Option<&Text>, id: &str, findings: &mut Findings) -> Option<Name> {
     let text = text?;
     let rest = text.value.replace("{{ value }}", "");

@@ -1,4 +1,4 @@
-//! A small sound playbook, the same with every kind of mistake, and what must come out of each.
+//! Compiles a small valid playbook, and variants of it with each kind of error.
 
 use super::*;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
@@ -66,7 +66,7 @@ pub(super) fn sound() -> CompiledPlaybook {
     compile(&files, &Dictionary::default()).unwrap_or_else(|mistakes| panic!("{mistakes:#?}"))
 }
 
-/// Mistakes as `file:line what; fix`.
+/// Diagnostics as `file:line what; fix`.
 fn mistakes(texts: &[(&str, &str)]) -> Vec<String> {
     match compile(&files(texts), &Dictionary::default()) {
         Ok(compiled) => compiled.warnings.iter().map(ToString::to_string).collect(),

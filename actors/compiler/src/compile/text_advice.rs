@@ -1,7 +1,6 @@
-//! What the author of a text should know before customers do: where nothing can be told, to whom, and how many text messages it
-//! takes.
+//! Warnings about content: channels without a text, placeholders that some customers have no value for, and multi-part SMS.
 //!
-//! Warnings alone: what a text may name is checked in [`super::texts`]. Only where channels are declared is it known what is sent.
+//! They need declared channels. For placeholder errors, see [`super::texts`].
 
 use super::journeys::JourneySurroundings;
 use super::look_up::LookUp;
@@ -21,11 +20,11 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Channels by name.
 pub type Channels = BTreeMap<Name, Channel>;
 
-/// Where there are more, each offer would be held against all of them.
+/// Bounds the cost of checking each offer against every channel.
 const CHANNELS_MAX: usize = 100;
 /// Letters of a name, or of another word that is not known in advance: `Maximilian-Alexander`.
 const NAME_LETTERS: usize = 20;
-/// Characters of the longest numbers, as they are told: `999,999.99`, and of money `9,999.99`.
+/// Assumed length of a formatted number (`999,999.99`) and of an amount (`9,999.99`).
 const NUMBER_LETTERS: usize = 10;
 const MONEY_LETTERS: usize = 8;
 const WHOLE_LETTERS: usize = 7;
@@ -35,7 +34,7 @@ const CODE_LETTERS: usize = 14;
 /// `yes`, `nein`
 const ANSWER_LETTERS: usize = 4;
 
-/// Warns of channels in which an offer can't be told, of customers to whom it can't, and of texts that cost more than one message.
+/// Warns if an offer can't be presented in some channel or to some customers, or needs more than one SMS part.
 pub fn advise_offer(written: &WrittenOffer, offer: &Offer, channels: &Channels, look_up: &mut LookUp<'_>) {
     let can_advise = (1..=CHANNELS_MAX).contains(&channels.len()) && !look_up.has_advised_enough();
     if !can_advise || offer.kind == OfferKind::Nothing {
@@ -97,7 +96,7 @@ pub fn advise_journey(
     }
 }
 
-/// Whether messages leave by the channel that are told whole or not at all.
+/// Whether the channel sends messages, which need every placeholder filled.
 fn sends(name: &str, channel: &Channel) -> bool {
     channel.adapter.is_some() && !channel.orders_only && !matches!(name, "desk" | "ivr")
 }
@@ -117,7 +116,7 @@ fn is_demanded(offer: &Offer, tag: TagNumber) -> bool {
         || matches!(trigger, Some(TriggerTime::Tag(read)) if *read == tag)
 }
 
-/// What is known of whoever is told a text.
+/// The values known to exist for every recipient of a text.
 struct KnownWords<'a> {
     /// Whether everybody has the tag.
     knows: &'a dyn Fn(TagNumber) -> bool,
@@ -181,7 +180,7 @@ impl KnownWords<'_> {
         look_up.advise(content.at, what, fix);
     }
 
-    /// The text with as many letters as it may have.
+    /// The text with placeholders expanded to their maximum length.
     fn longest(&self, text: &str, look_up: &LookUp<'_>) -> String {
         let filled = pieces(text).map(|piece| match piece {
             Piece::Words(words) => words.to_owned(),

@@ -1,4 +1,4 @@
-//! Texts of offers and journeys: every placeholder has to name something that it may.
+//! Validates the placeholders in the texts of offers and journeys.
 
 use super::look_up::LookUp;
 use crate::source::Text;
@@ -55,7 +55,7 @@ pub fn content_key(written: &str, look_up: &mut LookUp<'_>) -> Option<Name> {
     }
 }
 
-/// Warns of a title that is no name. Customers hear it filled.
+/// Warns of placeholders in a title. They are filled in only for customers.
 pub fn check_title(title: &Text, about: &str, look_up: &mut LookUp<'_>) {
     if title.value.contains("{{") {
         let what =
@@ -103,7 +103,7 @@ fn check_text(
         };
         let Some((what, fix)) = found else { continue };
         match names {
-            // Stored playbooks may say so: for long nobody looked at the texts of journeys.
+            // Tolerated in stored playbooks: earlier releases did not validate journey texts.
             Names::Journey(..) => look_up.unknown_word(at, format!("{about}: {what}"), fix),
             Names::Offer(_) => look_up.error(at, format!("{about}: {what}"), fix),
         }

@@ -111,9 +111,9 @@ pub fn quiet_hours(source: &Source, look_up: &mut LookUp<'_>) -> Vec<QuietHours>
     compiled
 }
 
-/// Looks that have to be known of a customer unless the playbook says otherwise.
+/// Default number of observations needed to choose a customer's best hour.
 const LOOKS_MIN: i64 = 5;
-/// More looks than a customer's counts hold can't be asked for.
+/// Limited by the capacity of a customer's counters.
 const LOOKS_MIN_MAX: i64 = 200;
 
 /// Which messages wait for a better hour.

@@ -11,9 +11,9 @@ use std::collections::BTreeMap;
 
 /// Pools of a playbook at most: each node looks at every one of them once a minute.
 const POOLS_MAX: usize = 1_000;
-/// Enough for an hour or two of a campaign; who has less time says so.
+/// Default low-stock threshold: enough for an hour or two of a campaign.
 const WARN_BELOW: i64 = 100;
-/// A pool is asked one code at a time, in the order of the promises.
+/// Codes are requested one at a time, in order.
 const PATIENCE: Adapter = Adapter {
     reach: None,
     timeout_ms: 5_000,

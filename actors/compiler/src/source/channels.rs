@@ -1,4 +1,4 @@
-//! Reading `channels` and what else says how customers are reached, and `sources`, from which we hear of them.
+//! Reads `channels`, the other delivery sections, and `sources`.
 
 use super::fields::Fields;
 use super::keys;
@@ -94,7 +94,7 @@ pub(super) fn feed(fields: &mut Fields<'_>) -> Option<Feed> {
     Some(Feed { id: id?, types, way: way?, parallel, every })
 }
 
-/// Where something goes and how patiently, without what only messages have.
+/// Reads the destination, timeout and retry keys that channels and feeds share.
 fn way(fields: &mut Fields<'_>) -> Option<Channel> {
     let kind = fields.text("kind");
     let (url, path) = (fields.text("url"), fields.text("path"));

@@ -17,7 +17,7 @@ macro_rules! sections {
 }
 
 sections! {
-    /// What few offers declare
+    /// The rarely used keys of an offer
     Extras {
         requires: Vec<Text>, excludes: Vec<Text>, follows: Vec<Text>, components: Vec<Text>,
         volume: Option<Located<f64>>, place: Option<Place>, hours: Vec<OpenHours>, trigger: Option<Trigger>,

@@ -1,4 +1,4 @@
-//! Reading a map key by key: what is missing, of a wrong type or not declared becomes a finding, and reading goes on.
+//! Reads a map key by key. Missing, mistyped and undeclared keys produce diagnostics, and reading continues.
 
 use super::keys::PLAYBOOK;
 use super::shape::{Keys, Presence, Shape};

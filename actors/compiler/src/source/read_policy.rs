@@ -1,4 +1,4 @@
-//! From nodes to the sections that say when and how often we speak: weights, caps, suppressions, times.
+//! Reads the contact policy sections: weights, caps, suppressions and times.
 
 use super::fields::Fields;
 use super::{
@@ -28,7 +28,7 @@ pub(super) fn cap(fields: &mut Fields<'_>) -> Option<Cap> {
             (calendar, rolling) = (window.text("calendar"), window.text("rolling"));
             window.close();
         }
-        // A total may have no window; the compiler tells whose window is missing.
+        // A global cap needs no window; the compiler reports the caps that do.
         None if subject.is_some() => {}
         None => fields.missing("window"),
     }

@@ -1,6 +1,4 @@
-//! The events of the YAML parser into nodes: one pass, nothing kept but the nodes.
-//!
-//! Leaves out which texts may reach the parser at all ([`super::read`]).
+//! Builds nodes from YAML parser events in one pass. For input limits, see [`super::read`].
 
 use super::{DEPTH_MAX, FilePosition, Findings, Node, NodeKind};
 use saphyr_parser::{Event, Parser, ScalarStyle, Span};
@@ -52,7 +50,7 @@ enum MapKey {
     Awaited,
     /// The value of this key.
     Of(String, FilePosition),
-    /// The value of a key that is none.
+    /// The value of an invalid key.
     Unusable,
 }
 
@@ -139,7 +137,7 @@ impl YamlTree<'_> {
         Some(())
     }
 
-    /// Every key once: those that come again are findings, and the first one counts.
+    /// Reports duplicate keys and keeps the first of each.
     fn without_repeats(&mut self, entries: Vec<(String, Node)>) -> Vec<(String, Node)> {
         let repeats = repeats(&entries);
         if repeats.is_empty() {
@@ -153,7 +151,7 @@ impl YamlTree<'_> {
     }
 }
 
-/// Places of keys that stood before.
+/// Indices of duplicate keys.
 fn repeats(entries: &[(String, Node)]) -> BTreeSet<usize> {
     let names = || entries.iter().map(|(name, _)| name.as_str());
     if entries.len() <= FEW_KEYS {

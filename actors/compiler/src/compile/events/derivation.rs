@@ -1,4 +1,4 @@
-//! Which way of deriving an update's words ask for: what goes with each change, and what must.
+//! Determines how an update derives its tag, and validates the update's parameters.
 
 use super::UpdateSource;
 use crate::compile::look_up::LookUp;
@@ -11,7 +11,7 @@ const MONTHS_MAX: u8 = 24;
 /// Thresholds of one tag at most.
 const THRESHOLDS_MAX: usize = 32;
 
-/// What may go with a change; the first of a group that must be there stands before the bar.
+/// The required and the optional parameters of an operation.
 fn terms_of(verb: &str) -> (&'static [&'static str], &'static [&'static str]) {
     match verb {
         "sum" | "count" => (&[], &["window", "month", "months"]),
@@ -51,7 +51,7 @@ fn changes_with(term: &str) -> &'static str {
 }
 
 impl UpdateSource<'_> {
-    /// What the update derives; `None`: what goes with it is missing, too much or faulty.
+    /// The update's derivation; `None` if a parameter is missing, unexpected or invalid.
     pub(super) fn derivation(&self, verb: &str, look_up: &mut LookUp<'_>) -> Option<Option<Derived>> {
         self.terms(verb, look_up)?;
         let term = |name: &str| self.written.terms.get(name);
@@ -87,7 +87,7 @@ impl UpdateSource<'_> {
         Some(Some(derived))
     }
 
-    /// Nothing goes with a change that does not belong to it, nothing needed is missing, and no two tell its time.
+    /// Checks for unexpected and missing parameters, and that at most one sets the time range.
     pub(super) fn terms(&self, verb: &str, look_up: &mut LookUp<'_>) -> Option<()> {
         let (needed, more) = terms_of(verb);
         let mut sound = true;

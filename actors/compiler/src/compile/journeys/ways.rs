@@ -1,4 +1,4 @@
-//! Where the steps of a journey lead: steps that nobody comes to, and rounds in which nobody ever waits.
+//! Checks a journey's step graph.
 
 use super::place_of;
 use crate::compile::look_up::LookUp;
@@ -6,7 +6,7 @@ use crate::source::journeys as written;
 use playbook::journeys::{Action, Awaits, Journey, JourneyStep, StepTarget};
 use std::collections::BTreeSet;
 
-/// Tells of both.
+/// Reports unreachable steps, and cycles without a wait.
 pub fn check(journey: &Journey, written: &written::Journey, look_up: &mut LookUp<'_>) {
     let reached = reached_from(0, journey, every_way);
     for (ix, step) in journey.steps.iter().enumerate().filter(|(ix, _)| !reached.contains(ix)) {
@@ -59,8 +59,8 @@ fn every_way(step: &JourneyStep) -> Vec<StepTarget> {
     }
 }
 
-/// The ways that a step may take in the turn that comes to it: a moment may be past, a condition may hold, an offer may have
-/// been refused before, an order may be done or fail.
+/// The transitions that a step can take in the turn that enters it: a time may have passed, a condition may hold, an offer may
+/// already be refused, an order may complete or fail.
 fn ways_without_waiting(step: &JourneyStep) -> Vec<StepTarget> {
     match &step.action {
         Action::Wait(wait) => match wait.awaits {
