@@ -1,4 +1,4 @@
-//! The playbook a node decides with, since when, and what it sends no more.
+//! A node's active playbook, with its activation time and the current holds.
 
 use crate::priors::LearnedRungs;
 use crate::rungs::{RungFault, Scorer};
@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A playbook in force.
+/// An active playbook.
 #[derive(Clone, Debug)]
 pub struct Active {
     pub playbook: Arc<Playbook>,
@@ -101,7 +101,7 @@ impl Active {
         Active { fault: Some(fault), ..self }.climbed()
     }
 
-    /// On the highest rung that is well.
+    /// Selects the highest healthy model tier.
     fn climbed(self) -> Self {
         let table = self.interactions.as_ref().filter(|_| self.fault.is_none());
         let choice = self.playbook.learning.model();
@@ -120,23 +120,22 @@ impl Active {
     }
 }
 
-/// Where shards find the playbook in force; swapped as a whole, for all of a node at once.
+/// The active playbook, shared by a node's shards and swapped atomically.
 #[derive(Clone, Debug)]
 pub struct ActivePlaybook(Arc<RwLock<Active>>);
 
 impl ActivePlaybook {
-    /// Begins with `active` in force.
     pub fn new(active: Active) -> Self {
         ActivePlaybook(Arc::new(RwLock::new(active)))
     }
 
-    /// The playbook in force. A turn asks once and keeps it to its end.
+    /// The active playbook. A turn reads it once and uses it throughout.
     #[inline]
     pub fn current(&self) -> Active {
         self.0.read().clone()
     }
 
-    /// Puts another playbook in force, from the next turn on. What was learned so far moves its priors too; what is held stays held.
+    /// Activates another playbook from the next turn on. Learned state and holds carry over.
     pub fn switch(&self, next: Active) {
         let before = self.current();
         let next = next.with_former(before.playbook.journeys.iter().chain(before.former.values()));
@@ -161,7 +160,7 @@ impl ActivePlaybook {
         self.write().holds = holds;
     }
 
-    /// Moves the priors of the playbook in force, from the next turn on. Takes a few milliseconds with a large catalogue.
+    /// Updates the active playbook's priors from the next turn on. Takes a few milliseconds with a large catalogue.
     pub fn learn(&self, evidence: &Arc<EvidenceTable>) {
         self.change(|active| active.learned(Arc::clone(evidence)));
     }
@@ -179,7 +178,7 @@ impl ActivePlaybook {
         });
     }
 
-    /// Has the first rung decide, from the next turn on, until there is a table again.
+    /// Falls back to the base tier from the next turn on, until a table is available again.
     pub fn fail(&self, fault: RungFault) {
         self.change(|active| active.failing(fault));
     }

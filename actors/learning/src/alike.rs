@@ -1,13 +1,13 @@
-//! People like these: what sets some customers apart from everybody, as a rule that a marketer can read and a campaign can use.
+//! Lookalike audiences: describes what distinguishes a set of customers, as a readable rule that a campaign can use.
 //!
-//! The question that parts them best begins a group, and others narrow it while that is no chance. Whom it holds is set aside, and the next
-//! group is looked for among the rest. Leaves out where customers come from.
+//! Uses sequential covering. The most discriminating feature starts a group, and further features narrow it while the gain is
+//! significant. The covered customers are removed, and the search repeats on the rest.
 
 use crate::boosting::{Answers, QUESTIONS_MAX};
 use crate::traits::{Known, TagTest, Trait, held_of, traits_of};
 use playbook::{Dictionary, TagNumber, TagValue};
 
-/// Of fewer people nothing can be said, and what was said would tell of single ones.
+/// A smaller seed set supports no conclusion and could reveal individuals.
 pub const THESE_MIN: usize = 20;
 const GROUPS_MAX: usize = 3;
 const CONDITIONS_MAX: usize = 3;

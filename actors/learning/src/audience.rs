@@ -1,9 +1,8 @@
-//! To whom an offer was shown, and which of them may still answer.
+//! Impression statistics that correct two biases of plain counts.
 //!
-//! Two things that plain counts hide. Offers go to customers whose affinities speak for them, so the share that accepts is not
-//! the prior's: how far affinities moved those who were shown the offer is kept as three sums. And silence is no answer before
-//! the time to answer is over: showings whose time runs are kept apart, by the hour at which it ends. Everything adds up in any
-//! order, as the counts do.
+//! Selection bias: offers go to customers with high affinities, so the acceptance rate differs from the prior. The affinities'
+//! shift of the log-odds is kept as three power sums. Delayed feedback: a missing response is not a rejection until the response
+//! window closes, so pending impressions are bucketed by closing time. Like the counts, all sums are order-independent.
 
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -11,14 +10,14 @@ use std::collections::BTreeMap;
 
 /// Log-odds are summed up in thousandths: whole numbers add up alike in any order.
 const STEPS: f64 = 1_000.0;
-/// Affinities beyond this change no probability that anybody could tell apart.
+/// Larger shifts of the log-odds have no measurable effect on a probability.
 const LEAN_MAX: f64 = 12.0;
 /// A time to answer is rounded up by an eighth at most, so that a pair has few times at once.
 const TIME_PARTS: i64 = 8;
 /// The shortest step between two times, in milliseconds: 250 ms.
 const TIME_STEP_MS_MIN: i64 = 250;
 
-/// What is known of one showing beyond that it happened.
+/// The attributes of one impression.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Showing {
     /// What the customer's affinities add to the log-odds of a yes.
@@ -32,25 +31,25 @@ pub struct Showing {
 }
 
 impl Showing {
-    /// When silence counts for an offer shown at `at` that can be answered for `within_ms`: the same for the showing and for
-    /// what is said of it later.
+    /// When a missing response starts to count, for an offer shown at `at` with a response window of `within_ms`. An impression
+    /// and its later responses get the same value.
     pub fn silent_at(at: Timestamp, within_ms: i64) -> Timestamp {
         let step = (within_ms / TIME_PARTS).max(TIME_STEP_MS_MIN);
         Timestamp::from_ms((at.ms() + within_ms).div_euclid(step).saturating_add(1).saturating_mul(step))
     }
 }
 
-/// All showings of an offer in a channel.
+/// All impressions of an offer in a channel.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Audience {
     /// Sums of the leans, of their squares and of their cubes.
     leans: [i64; 3],
-    /// By the end of their time to answer, in milliseconds: showings and acceptances.
+    /// Impressions and acceptances, by the end of their response window in milliseconds.
     awaited: BTreeMap<i64, (i64, i64)>,
 }
 
 impl Audience {
-    /// Adds showings and acceptances that are alike; negative ones are taken back.
+    /// Adds impressions and acceptances with the same attributes. Negative counts subtract.
     pub fn add(&mut self, showing: Showing, shown: i64, accepted: i64) {
         let lean = if showing.lean.is_finite() { showing.lean.clamp(-LEAN_MAX, LEAN_MAX) } else { 0.0 };
         for (power, sum) in (1..).zip(&mut self.leans) {
@@ -81,7 +80,7 @@ impl Audience {
         self.awaited.keys().next().map(|at| Timestamp::from_ms(*at))
     }
 
-    /// Showings that may still be answered, and how many of them were accepted already.
+    /// Impressions whose response window is open, and how many of them are already accepted.
     pub fn awaited(&self) -> (u64, u64) {
         let sum = self.awaited.values().fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
         (sum.0.max(0) as u64, sum.1.clamp(0, sum.0.max(0)) as u64)

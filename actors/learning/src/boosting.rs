@@ -1,8 +1,7 @@
-//! Boosted trees over yes-or-no questions: how they grow, and what they say.
+//! Gradient-boosted trees over binary features ([`crate::traits`]).
 //!
-//! Each tree corrects what those before it left unexplained (Friedman 2001), by second-order steps (Chen and Guestrin 2016). A row is the
-//! set of questions that are answered with yes, so a split is one bit, and a histogram holds one sum a question. The same rows give the
-//! same trees. Leaves out what is asked ([`crate::traits`]) and what is told.
+//! Each tree fits the residuals of the previous ones (Friedman 2001), with second-order steps (Chen and Guestrin 2016). A row is
+//! a bit set, so a split tests one bit and a histogram holds one sum per feature. Training is deterministic.
 
 use serde::{Deserialize, Serialize};
 
@@ -85,7 +84,7 @@ struct TreeNode {
     question: u16,
     /// Where a no leads; a yes leads to the point behind it. 0: this is a leaf.
     no: u16,
-    /// What a row is told that has come here.
+    /// The prediction for rows that reach this node.
     value: f32,
 }
 
@@ -138,7 +137,7 @@ impl Tree {
         f64::from(node.value)
     }
 
-    /// The same in parts: calls `each` with every question on the way and what its answer changed. Gives what all rows are told.
+    /// Calls `each` with every feature on the row's path and its contribution to the prediction. Returns the root's value.
     pub fn parts(&self, row: &Answers, mut each: impl FnMut(u16, f64)) -> f64 {
         let mut node = self.0[0];
         while node.no > 0 {

@@ -1,4 +1,4 @@
-//! Whether what decisions told came true: outcomes in bands of the probability that was told before them.
+//! Calibration: observed outcomes, binned by predicted probability.
 
 use crate::Lesson;
 use serde::{Deserialize, Serialize};
@@ -10,12 +10,12 @@ const EDGES: [f64; 11] = [0.0, 0.01, 0.02, 0.05, 0.1, 0.2, 0.3, 0.4, 0.6, 0.8, 1
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Calibration(pub Vec<CalibrationBand>);
 
-/// Outcomes of which about the same was told.
+/// One calibration bin.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct CalibrationBand {
     /// How many, by their sampling weights: acceptances are sampled more often than rejections.
     pub outcomes: u64,
-    /// The mean probability that was told.
+    /// The mean predicted probability.
     pub told: f64,
     /// The share that was accepted.
     pub seen: f64,

@@ -1,8 +1,8 @@
-//! The fourth rung: one policy over all channels for what to say now, and when to say nothing.
+//! The fourth model tier: one cross-channel policy that chooses an offer or silence.
 //!
-//! The rungs below tell what an offer brings now. This one adds what follows from it: tired customers, lost consents, better chances
-//! later. It is learned from the earlier part of customers' histories and judged on the later. Leaves out which decisions it
-//! is asked for (`engine::decision::central`).
+//! Lower tiers predict an offer's immediate value. This one adds long-term effects: fatigue, opt-outs and better opportunities
+//! later. It is trained on the earlier part of customers' histories and evaluated on the later part. For the decisions it applies
+//! to, see `engine::decision::central`.
 
 use crate::boosting::Answers;
 use crate::fitted_q::{ActionValues, Experience, Transition, best};
@@ -39,7 +39,7 @@ const WEIGHT_MAX: f64 = 100.0;
 pub struct Sendable {
     pub offer: Name,
     pub family: Name,
-    /// What it brings now, by the rungs below.
+    /// The immediate value predicted by the lower tiers.
     pub expected: f64,
     /// The same with levers and context weights.
     pub priority: f64,
@@ -73,7 +73,7 @@ pub struct CentralPolicy {
     /// What it asks.
     pub traits: Vec<Trait>,
     families: ActionFamilies,
-    /// What an action is worth beyond what the rungs below expect of it.
+    /// An action's value beyond what the lower tiers predict.
     later: ActionValues,
     /// When it was learned.
     pub learned_at: Timestamp,
@@ -81,7 +81,7 @@ pub struct CentralPolicy {
     pub learned_from: u64,
     /// On how many later ones it was judged.
     pub judged: u64,
-    /// What it gained at each of them over the rung below, in units of the active KPI.
+    /// The mean gain on those over the tier below, in units of the active KPI.
     pub gain: f64,
     /// Whether that is no chance, and no family for everybody is better.
     pub leads: bool,

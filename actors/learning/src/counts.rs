@@ -1,6 +1,6 @@
-//! What became of top recommendations, counted by offer and channel.
+//! Outcomes of top recommendations, counted by offer and channel.
 //!
-//! Counts add up in any order: they are a commutative group. Leaves out which response counts as what (the customer).
+//! Counts form a commutative group, so they can be added in any order.
 
 use crate::audience::{Audience, Showing};
 use playbook::base::msgpack;
@@ -100,7 +100,7 @@ pub struct OutcomeCounts {
     /// Only grows.
     changes: u64,
     pairs: BTreeMap<(Name, Name), Outcomes>,
-    /// Of pairs whose showings tell more than their number.
+    /// Only for pairs with impression statistics beyond a count.
     audiences: BTreeMap<(Name, Name), Audience>,
 }
 
@@ -184,7 +184,7 @@ impl OutcomeCounts {
         self.pairs.iter().map(|((offer, channel), outcomes)| (offer, channel, *outcomes))
     }
 
-    /// All pairs with what is known of their showings.
+    /// All pairs with their impression statistics.
     pub fn pairs(&self) -> impl Iterator<Item = (&Name, &Name, PairCounts<'_>)> {
         self.pairs.iter().map(|(key, outcomes)| {
             (&key.0, &key.1, PairCounts { outcomes: *outcomes, audience: self.audiences.get(key) })

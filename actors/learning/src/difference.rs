@@ -1,7 +1,7 @@
-//! A table as what it differs in from an earlier one: most of it stays the same from hour to hour.
+//! Delta encoding of a table against an earlier one. Most of a table is unchanged from hour to hour.
 //!
-//! Knows bytes alone. Both are walked side by side: what is equal is told by its length, what is not is written down. Leaves out
-//! which table is the base of which (`actors::serving::tables`).
+//! Works on raw bytes: an equal run is stored as its length, the rest as literals. For the choice of the base table, see
+//! `actors::serving::tables`.
 
 use playbook::base::unreadable::Unreadable;
 

@@ -1,17 +1,16 @@
-//! What each action is worth in the long run, from steps that were taken: fitted-Q iteration (Ernst, Geurts and Wehenkel 2005).
+//! Fitted-Q iteration (Ernst, Geurts and Wehenkel 2005): estimates each action's long-term value from logged transitions.
 //!
-//! Each round fits boosted trees to "the reward, and the best that the round before promises for the next state". Some trees tell what a
-//! state is worth whatever is done, so an action that was rarely taken has to explain only its difference. Leaves out what states and
-//! actions are.
+//! Each round fits boosted trees to the reward plus the previous round's best value for the next state. Shared trees model the
+//! state value, so the trees of a rare action only have to fit its advantage.
 
 use crate::boosting::{Answers, Growth, Rest, Tree};
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Actions that can be told apart.
+/// The maximum number of distinct actions.
 pub const ACTIONS_MAX: usize = u64::BITS as usize;
-/// Trees for all actions together, and for each: the more often states repeat, the finer they can be told apart.
+/// Bounds the number of shared trees and of trees per action. States that repeat more often support more trees.
 const TREES_MIN: usize = 10;
 const TREES_MAX: usize = 50;
 const GROWTH: Growth = Growth { depth: 4, rate: 0.6, ridge: 10.0, side_min: 20.0, gain_min: 0.0 };
@@ -120,7 +119,7 @@ impl<'a> Experience<'a> {
         values
     }
 
-    /// Trees that tell these numbers, one for each step.
+    /// Fits trees to `targets`, one per step.
     pub fn fit(&self, targets: impl Iterator<Item = f64>) -> ActionValues {
         self.fit_by(targets, GROWTH)
     }
@@ -207,7 +206,7 @@ mod tests {
         assert!(cross_fitted.abs() < 1.5, "{in_sample} and {cross_fitted}");
     }
 
-    /// To pick brings 1 while the fruit is green and 5 when it is ripe; to wait lets it ripen.
+    /// Picking yields 1 while the fruit is green and 5 once it has matured; waiting lets it mature.
     #[test]
     fn values_are_those_of_bellmans_equation() {
         let (green, ripe) = (Answers::default(), Answers::from_iter([0]));

@@ -1,8 +1,8 @@
-//! The backup of the second rung: boosted trees that tell which customers like which offers.
+//! The fallback for the second model tier: boosted trees that predict acceptance.
 //!
-//! They begin from what the playbook foretells and ask about customers and about the offer: which it is, of which family and
-//! group. So an offer that nobody has seen is told by its relatives, and what only two answers together tell is found as well. They share no
-//! weight with the second rung: what spoils that one leaves them well.
+//! They start from the playbook's prediction and split on customer features and on the offer's id, family and group. So they
+//! generalise to new offers and capture feature interactions. They share no weights with the second tier, and fail independently
+//! of it.
 
 use crate::Lesson;
 use crate::boosting::{Answers, Growth, QUESTIONS_MAX, Rest, Tree};
@@ -146,7 +146,7 @@ mod tests {
     use crate::traits::held;
     use playbook::{TagNumber, TagValue};
 
-    /// Who is young and pays before takes offer `a`, the others `b`: neither tag alone tells.
+    /// Young prepaid customers accept offer `a`, the others `b`: neither tag alone predicts that.
     #[test]
     fn trees_tell_who_likes_what_where_two_tags_tell_only_together() {
         let lesson = |n: usize| {

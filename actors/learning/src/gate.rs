@@ -1,9 +1,8 @@
-//! Whether the second rung may lead: held against the first one and against always showing one offer, on outcomes that came after it
-//! had been learned.
+//! The champion/challenger check: compares the second model tier with the base tier and with the best constant offer, on outcomes
+//! that arrived after training.
 //!
-//! It begins as the first rung's equal, since it is that without any weight, and leads until outcomes speak against it. Then the first
-//! rung decides, until the second tells outcomes as well again. Old outcomes fade, so that a model that was good and drifts is
-//! noticed.
+//! Without weights the model equals the base tier, so it starts in the lead. If it performs worse, the base tier takes over until
+//! the model predicts as well again. Old outcomes decay, so that drift is detected.
 
 use crate::Lesson;
 use playbook::affinity::logit;
@@ -19,9 +18,9 @@ const JUDGED_MIN: f64 = 1_500.0;
 const ERRORS_MIN: f64 = 3.0;
 /// Offers that are held against the model at most.
 const OFFERS_MAX: usize = 1_024;
-/// No showing stands for more others than this.
+/// Clips the importance weight of an impression.
 const WEIGHT_MAX: f64 = 1_000.0;
-/// A constant offer is judged by at least so many showings, as even ones would be.
+/// The minimum effective sample size for evaluating a constant offer.
 const CONSTANT_MIN: f64 = 50.0;
 /// Sums are brought back to their size when the unit of the latest outcome has grown to this.
 const UNIT_MAX: f64 = 1e12;
@@ -30,18 +29,18 @@ const BANDS_PER_LOGIT: f64 = 20.0;
 /// An AUC needs so many acceptances and rejections, and an interval three times as many outcomes.
 const REPORTED_MIN: f64 = 10.0;
 
-/// How the second rung stands.
+/// The result of the champion/challenger check.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Standing {
     /// Whether it leads.
     pub leads: bool,
     /// Outcomes that it was judged on, as far as they are remembered.
     pub judged: f64,
-    /// By how much better it tells them than the first rung: log-likelihood an outcome.
+    /// The log-likelihood gain per outcome over the base tier.
     pub gain: f64,
     /// What an offer that was shown first brought, on average.
     pub reward: f64,
-    /// The best offer to show always, and what that would have brought; `None`: too few were shown to tell.
+    /// The best constant offer and its estimated reward; `None`: too few impressions.
     pub constant: Option<(Name, f64)>,
 }
 
@@ -113,7 +112,7 @@ impl Sums {
         spread.max(0.0) * unit / (self.weights * self.weights).max(f64::MIN_POSITIVE)
     }
 
-    /// As many even ones would tell as much.
+    /// The effective sample size.
     fn count(&self, unit: f64) -> f64 {
         self.weights * self.weights / (self.squared_weights * unit).max(f64::MIN_POSITIVE)
     }
@@ -124,7 +123,7 @@ impl Sums {
     }
 }
 
-/// Judges the second rung by outcomes, each told before it was learned from.
+/// Evaluates a model by progressive validation: each outcome is predicted before it is trained on.
 #[derive(Clone, Debug)]
 pub struct Gate {
     /// What the latest outcome weighs beside those in the sums.
@@ -144,7 +143,7 @@ impl Gate {
         Gate { unit: 1.0, gains, rewards, constants: BTreeMap::new(), rankings: Default::default(), leads }
     }
 
-    /// Hears an outcome, and with which probability of a yes the two rungs had told it.
+    /// Records an outcome, with the acceptance probabilities that the two tiers predicted.
     pub fn judge(&mut self, lesson: &Lesson, first: f64, second: f64) {
         self.unit *= 1.0 + 1.0 / REMEMBERED;
         if self.unit > UNIT_MAX {
@@ -182,7 +181,7 @@ impl Gate {
             let error = (constant.variance(self.unit) + self.rewards.variance(self.unit)).sqrt();
             constant.mean() - self.rewards.mean() > ERRORS_MIN * error
         });
-        // While the first rung decides, rewards are not the model's: how well it tells outcomes alone brings it back.
+        // While the base tier decides, rewards are not the model's, so it recovers by predictive accuracy.
         self.leads = if self.leads { !is_worse && !is_beaten } else { is_well && !is_beaten };
     }
 
@@ -198,7 +197,6 @@ impl Gate {
         Accuracy { gain_error: is_enough.then(|| self.gains.variance(self.unit).sqrt()), auc, auc_below }
     }
 
-    /// How the second rung stands now.
     pub fn standing(&self) -> Standing {
         Standing {
             leads: self.leads,

@@ -1,7 +1,7 @@
-//! The second rung, frozen: what customers with which tags think of which offer, named by its content.
+//! The second model tier as an immutable, content-addressed table of interactions between tags and offers.
 //!
-//! Learned anew from the latest outcomes each time. Decisions name the table that they were taken with, so they replay. Leaves out where
-//! tables are kept, and how a decision uses one ([`crate::offer_model`]).
+//! Each table is trained from scratch on the latest outcomes. Decisions log its id so that they can be replayed. For scoring, see
+//! [`crate::offer_model`].
 
 use crate::Lesson;
 use crate::gate::Standing;
@@ -30,7 +30,7 @@ pub struct InteractionTable {
     id: Name,
     /// What it holds.
     pub body: InteractionBody,
-    /// The rungs above. They stand behind the weights, where programs that don't know of them never look.
+    /// The higher tiers, encoded after the weights.
     pub upper: UpperRungs,
     bytes: Vec<u8>,
 }
@@ -46,13 +46,13 @@ pub struct InteractionBody {
     pub shared: Vec<i16>,
     /// By offer: what is added for every customer, and by question.
     pub offers: BTreeMap<Name, (i32, Vec<i16>)>,
-    /// Outcomes that were ever ripe.
+    /// The total number of matured outcomes so far.
     pub outcomes: u64,
     /// Outcomes that it was learned from: the latest.
     pub learned_from: u64,
     /// When it was learned.
     pub learned_at: Timestamp,
-    /// How it stands against the first rung.
+    /// The result of its check against the base tier.
     pub standing: Standing,
 }
 
@@ -69,7 +69,7 @@ impl InteractionTable {
         InteractionTable::freeze(InteractionBody { standing, ..body }, upper)
     }
 
-    /// Freezes weights, and the rungs above.
+    /// Encodes the weights and the higher tiers as an immutable table.
     pub fn freeze(body: InteractionBody, upper: UpperRungs) -> InteractionTable {
         let mut bytes = msgpack::to_vec(&body);
         if upper != UpperRungs::default() {
@@ -95,7 +95,7 @@ impl InteractionTable {
         if !of_all(&body.shared) || !body.offers.values().all(|(_, own)| of_all(own)) {
             return Err(Unreadable::new("table of interactions", "it lacks weights"));
         }
-        // Upper rungs of a newer release are none: the weights below them are enough to decide.
+        // Higher tiers written by a newer release are ignored: the weights suffice to decide.
         let upper = UpperRungs::deserialize(&mut input).unwrap_or_default();
         if !upper.is_sound(body.traits.len()) {
             return Err(Unreadable::new("table of interactions", "its upper model tiers are damaged"));

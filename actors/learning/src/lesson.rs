@@ -1,12 +1,10 @@
-//! One outcome to learn from: an offer that a customer was shown, the tags as they were then, and whether the customer took it.
-//!
-//! Leaves out when an outcome is ripe and where it is read.
+//! A training example: an impression, the customer's tags at the time, and whether the offer was accepted.
 
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::{TagNumber, TagValue};
 
-/// One ripe outcome.
+/// One matured outcome.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Lesson {
     /// What was shown first.
@@ -19,7 +17,7 @@ pub struct Lesson {
     pub foretold: f64,
     /// What may be learned from, sorted by number.
     pub tags: Vec<(TagNumber, TagValue)>,
-    /// The probability of a yes that the decision told.
+    /// The acceptance probability that the decision predicted.
     pub told: f64,
     /// With which probability it was shown first.
     pub shown_probability: f64,

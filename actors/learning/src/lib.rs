@@ -1,14 +1,14 @@
-//! Learning, in rungs: outcomes of offers move their priors, and teach models who likes what.
+//! Learning from outcomes, as a fallback chain of model tiers.
 //!
-//! Outcomes are counted by offer and channel (`counts`), with what is known of those who were asked ([`audience`]), frozen into tables that
-//! decisions name (`table`), and a table moves the playbook's priors (`smoothing`, [`priors`]). [`active`] is a playbook in force with
-//! its priors; [`lift`] tells what an arm of an experiment gained.
+//! In the base tier, outcomes are counted by offer and channel (`counts`, [`audience`]) and frozen into tables (`table`), which
+//! update the playbook's priors (`smoothing`, [`priors`]). [`active`] holds the active playbook with its priors; [`lift`]
+//! measures an experiment arm's gain.
 //!
-//! The rungs above learn from single outcomes (`lesson`). Which customers ([`traits`]) like which offers is told by weights ([`regression`], [`drift`],
-//! [`interactions`]) and by boosted trees ([`boosting`], [`forest`]), and scores the best of the first rung ([`offer_model`]). [`rungs`]
-//! says which of them decides, as long as it is no worse ([`gate`]) and quick enough ([`pace`]). What a message leads to later is weighed
-//! by one policy ([`fitted_q`], [`central`]). For people: whether what is told comes true ([`calibration`]), and who is like whom
-//! ([`alike`]). Leaves out where counts are kept and when a table is published (`actors::serving::evidence`).
+//! Higher tiers train on individual examples (`lesson`). Regression ([`regression`], [`drift`], [`interactions`]) and boosted
+//! trees ([`boosting`], [`forest`]) predict acceptance from customer features ([`traits`]) and rescore the base tier's best
+//! offers ([`offer_model`]). [`rungs`] selects the highest tier that is accurate ([`gate`]) and fast ([`pace`]) enough. One
+//! policy weighs long-term effects ([`fitted_q`], [`central`]). [`calibration`] and [`alike`] serve reports. For storage and
+//! publication, see `actors::serving::evidence`.
 
 pub mod audience;
 mod counts;

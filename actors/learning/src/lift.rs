@@ -1,8 +1,7 @@
-//! What an arm of an experiment gained against another: by shares of customers, with an interval.
+//! The lift of one experiment arm over another, with a 95 % confidence interval.
 //!
-//! Everybody who was dealt to an arm counts, whether the experiment reached them or not: who is reached may depend on the arm. The
-//! gain is the ratio of two shares. Its interval is the one of the logarithm of the ratio of two independent binomial shares
-//! (Katz and others, 1978), at 95 %. Leaves out where the counts come from.
+//! The analysis is intention-to-treat: every assigned customer counts, because who is reached may depend on the arm. Lift is the
+//! ratio of two independent binomial proportions, and its interval uses the log method (Katz and others, 1978).
 
 use serde::{Deserialize, Serialize};
 
@@ -60,7 +59,7 @@ pub struct Lift {
 }
 
 impl Lift {
-    /// What `arm` gained over `control` in acceptances; `None`: too few have accepted to tell.
+    /// The lift of `arm` over `control` in acceptances; `None`: too few acceptances.
     pub fn of(arm: &ArmCounts, control: &ArmCounts) -> Option<Lift> {
         let enough = |counts: &ArmCounts| counts.accepted >= SUCCESSES_MIN && counts.accepted <= counts.dealt;
         if !enough(arm) || !enough(control) {

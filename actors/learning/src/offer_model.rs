@@ -1,7 +1,7 @@
-//! A learned rung, ready to score the offers of one playbook.
+//! A learned model, laid out to score the offers of one playbook.
 //!
-//! Weights stand in rows by the offer's place in the playbook, so that a decision adds up a few dozen numbers an offer. An offer without
-//! outcomes starts from its family, else its group: it gets the mean of their weights.
+//! Weights are stored in rows by offer index, so a score takes a few dozen additions. An offer without outcomes gets the mean
+//! weights of its family, or else of its group.
 
 use crate::boosting::Answers;
 use crate::forest::{Forest, OfferAnswers};
@@ -23,7 +23,7 @@ struct WeightRow {
     weights: Box<[f32]>,
 }
 
-/// A learned rung for one playbook.
+/// A learned model for one playbook.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OfferModel {
     table: Arc<InteractionTable>,
@@ -73,7 +73,7 @@ impl OfferModel {
         &self.table
     }
 
-    /// Which rung it is.
+    /// The model's tier.
     pub fn scorer(&self) -> Scorer {
         self.scorer
     }
@@ -133,7 +133,7 @@ impl OfferModel {
         logit
     }
 
-    /// The log-odds that an offer starts from in a channel: what the playbook says, and what was learned whoever the customer is.
+    /// An offer's baseline log-odds in a channel: the playbook's prior plus the learned customer-independent terms.
     pub fn start(&self, offer: &Offer, offer_ix: usize, channel: &str, held: &HeldAnswers) -> f64 {
         let written = logit(offer.prior_in(channel));
         if let Some(forest) = self.forest() {

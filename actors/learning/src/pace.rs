@@ -1,7 +1,7 @@
-//! Whether a learned model is quick enough to decide.
+//! Checks that a learned model scores fast enough for decisions.
 //!
-//! Asked when a table is laid out, of a customer who answers every question with yes: none costs more. Of several tries the best counts, for
-//! a busy machine is no slow model.
+//! Measured when a table is loaded, on the worst case: a customer with every feature set. The fastest of several runs counts, so
+//! that a busy machine does not disqualify a model.
 
 use crate::OfferModel;
 use playbook::Playbook;
@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 /// Longer than this no model may take to score the best offers of a decision. A hundred times as long as they do.
 pub const SCORING_MAX: Duration = Duration::from_millis(10);
-/// Offers that the learned model puts in order: the best of the first rung's. Each is scored exactly by both rungs.
+/// How many of the base tier's best offers the learned model reranks. Both tiers score each exactly.
 pub const RESCORED_MAX: usize = 80;
 const TRIES: usize = 3;
 

@@ -1,7 +1,7 @@
-//! Every offer's prior in every channel, as log-odds, ready to be looked up by place, and the learned rungs that go beyond them.
+//! The prior log-odds of every offer in every channel, and the learned tiers that refine them.
 //!
-//! Made once for a playbook and a table of evidence, shared by all decisions taken with the two. A column holds one
-//! channel, by the offer's place in the playbook, so that a decision picks its column once.
+//! Built once per playbook and evidence table, and shared by their decisions. Each channel is a column indexed by offer, so a
+//! decision selects its column once.
 
 use crate::central::CentralPolicy;
 use crate::rungs::{Fallback, RungFault, Scorer};
@@ -24,10 +24,10 @@ pub struct PriorTable {
     learned: LearnedRungs,
 }
 
-/// The learned rungs that decide.
+/// The learned tiers in use.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct LearnedRungs {
-    /// Scores the best again; `None`: the first rung decides.
+    /// Rescores the best offers; `None`: the base tier decides.
     model: Option<Arc<OfferModel>>,
     /// The table whose central policy has a say.
     central: Option<Arc<InteractionTable>>,
@@ -37,7 +37,7 @@ pub struct LearnedRungs {
     effects_fault: Option<RungFault>,
     /// How decisions name them.
     name: Option<Name>,
-    /// The first rung that would decide, were it well.
+    /// The first tier that was skipped as unhealthy.
     fallback: Option<Fallback>,
 }
 
@@ -59,7 +59,7 @@ impl LearnedRungs {
         }
     }
 
-    /// The same, in place of a rung that is not well, and of an incremental model with this fault.
+    /// Records the tier that was skipped as unhealthy, and the incremental model's fault.
     #[must_use]
     pub fn instead_of(self, fallback: Option<Fallback>, effects_fault: Option<RungFault>) -> LearnedRungs {
         LearnedRungs { fallback, effects_fault, ..self }
@@ -96,7 +96,6 @@ impl PriorTable {
         priors
     }
 
-    /// The same with learned rungs.
     #[must_use]
     pub fn with_learned(self, learned: LearnedRungs) -> PriorTable {
         PriorTable { learned, ..self }
@@ -106,13 +105,13 @@ impl PriorTable {
         &self.learned
     }
 
-    /// The model that scores the best again; `None`: the first rung decides.
+    /// The model that rescores the best offers; `None`: the base tier decides.
     #[inline]
     pub fn model(&self) -> Option<&Arc<OfferModel>> {
         self.learned.model.as_ref()
     }
 
-    /// Whether a rung decides: one of them scores, and the central policy may stand above it.
+    /// Whether a tier is in use. One tier scores, and the central policy may apply on top.
     pub fn decides_by(&self, rung: ModelChoice) -> bool {
         match rung {
             ModelChoice::Central => self.central().is_some(),
@@ -145,13 +144,13 @@ impl PriorTable {
         both.reduce(|one, other| format!("{one}, {other}").into())
     }
 
-    /// How decisions name the learned rungs; `None`: the first rung alone decides.
+    /// The name under which decisions log the learned tiers; `None`: only the base tier is used.
     #[inline]
     pub fn learned_name(&self) -> Option<&Name> {
         self.learned.name.as_ref()
     }
 
-    /// The first rung that would decide, were it well.
+    /// The first tier that was skipped as unhealthy.
     pub fn fallback(&self) -> Option<Fallback> {
         self.learned.fallback
     }

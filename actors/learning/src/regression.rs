@@ -1,10 +1,11 @@
 //! Sparse Bayesian regression on all tags: which of them matter, for which offers, and by how much.
 //!
-//! A prediction is a sum over the pools that a row belongs to, such as all rows, its family and its offer. Each pool has a mean and an
-//! effect for each tag. Most effects are zero: they have a spike-and-slab prior (`effect`), whose parameters are estimated from all tags
-//! together (empirical Bayes). Effects are updated one tag at a time (Carbonetto and Stephens 2012). The same rows give the same model.
+//! A prediction is a sum over the pools that a row belongs to, such as all rows, its family and its offer. Each pool has a mean
+//! and an effect for each tag. Most effects are zero: they have a spike-and-slab prior (`effect`), whose parameters are estimated
+//! from all tags together (empirical Bayes). Effects are updated one tag at a time (Carbonetto and Stephens 2012). Training is
+//! deterministic.
 //!
-//! Leaves out effects that only two tags together have ([`crate::boosting`]), and the age of rows ([`crate::drift`]).
+//! For interactions between tags, see [`crate::boosting`]; for weighting by age, [`crate::drift`].
 
 mod effect;
 mod features;

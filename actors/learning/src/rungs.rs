@@ -1,13 +1,13 @@
-//! Which rung of learning decides, and why not a higher one.
+//! Selects the model tier that scores offers, and records why a higher one was skipped.
 //!
-//! `bayes` is always there. Above it stand `interactions` and `touchpoint`, and `trees` beside them for the day on which they fail. Decisions
-//! name what they were taken by, so that they replay.
+//! `bayes` is always available. Above it are `interactions` and `touchpoint`, with `trees` as their fallback. Decisions log their
+//! tier so that they can be replayed.
 
 use crate::InteractionTable;
 use playbook::ModelChoice;
 use playbook::base::value::Name;
 
-/// What gives the probabilities that are told.
+/// The model that produces propensities.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Scorer {
     /// Priors and affinities.
@@ -21,7 +21,7 @@ pub enum Scorer {
     Trees,
 }
 
-/// What is wrong with a rung.
+/// Why a tier is unhealthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RungFault {
     /// There is no such model.
@@ -30,7 +30,7 @@ pub enum RungFault {
     Broken,
     /// It takes too long.
     Slow,
-    /// It foretells later outcomes worse than the rung below, or one offer for everybody would bring more.
+    /// It predicts new outcomes worse than the tier below, or a constant offer would earn more.
     Drifting,
 }
 
@@ -49,7 +49,7 @@ impl RungFault {
     }
 }
 
-/// A rung that would decide, were it well.
+/// A tier that was skipped as unhealthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fallback {
     pub rung: ModelChoice,
@@ -76,8 +76,7 @@ impl Scorer {
         }
     }
 
-    /// What decides by a choice and a table: the highest rung that is well; and the first that is not. `fault` is that of the table as a
-    /// whole.
+    /// Returns the highest healthy tier for `choice`, and the first unhealthy one. `fault` applies to the whole table.
     pub fn choose(
         choice: ModelChoice,
         table: Option<&InteractionTable>,
@@ -119,7 +118,7 @@ impl Scorer {
         }
     }
 
-    /// How decisions name a table and the rung of it that they were scored by. The table's id alone stands for `interactions`.
+    /// The name under which decisions log a table and its scoring tier. A bare table id means `interactions`.
     pub fn name(self, table: &str) -> Name {
         match self {
             Scorer::Interactions => table.into(),
@@ -127,7 +126,7 @@ impl Scorer {
         }
     }
 
-    /// Reads such a name: the table's id, and which rung of it.
+    /// Parses such a name into the table id and the tier.
     #[inline]
     pub fn read(name: &str) -> (&str, Scorer) {
         let (id, word) = name.split_once('/').unwrap_or((name, ""));

@@ -1,6 +1,6 @@
-//! When the priors move: soon while little is known, more rarely once a few outcomes more change nothing.
+//! When priors are updated: often while there is little data, less often as it accumulates.
 //!
-//! Every table is stored as long as decisions name it, so tables are made only as often as they teach something.
+//! A table is stored for as long as decisions refer to it, so one is published only when it adds information.
 
 use std::time::Duration;
 

@@ -1,14 +1,10 @@
-//! How far evidence moves a prior.
+//! Beta-binomial smoothing of priors.
 //!
-//! The prior stands for `strength` earlier showings; what was counted is added to them (a Beta distribution):
+//! The prior counts as `strength` earlier impressions: `rate = (expected x strength + accepted) / (strength + shown)`.
 //!
-//! ```text
-//! rate = (expected x strength + accepted) / (strength + shown)
-//! ```
-//!
-//! `expected` is the rate that the written prior and the affinities foretell for the customers who were shown the offer. The learned
-//! prior is the one that, together with their affinities, foretells `rate`: what affinities explain is not counted a second
-//! time. Without evidence it is the written prior.
+//! `expected` is the rate that the configured prior and the affinities predict for the customers who saw the offer. The learned
+//! prior is the one that predicts `rate` together with their affinities, so their effect is not counted twice. Without evidence
+//! it equals the configured prior.
 
 use crate::audience::Audience;
 use crate::{Outcomes, PairCounts};
@@ -19,7 +15,7 @@ const HALVINGS: usize = 26;
 /// No learned prior lies further from even odds.
 const LOGIT_MAX: f64 = 30.0;
 
-/// The rate that is told after what was seen. `expected` within (0, 1) and `strength` above 0 give a probability.
+/// The posterior mean rate. It is a probability if `expected` is in (0, 1) and `strength` is positive.
 pub fn smoothed(expected: f64, strength: f64, seen: Outcomes) -> f64 {
     (expected * strength + seen.accepted() as f64) / (strength + seen.shown() as f64)
 }
@@ -43,8 +39,8 @@ pub fn learned_logit(prior: f64, strength: f64, counts: PairCounts<'_>) -> f64 {
     f64::midpoint(low, high)
 }
 
-/// Showings that may still be answered count as soon as their acceptances alone prove a higher rate than the others: a yes need not
-/// wait, and silence does.
+/// Pending impressions count once their acceptances alone prove a higher rate than the settled ones. An acceptance is final at
+/// once; a missing response is not.
 fn seen_rate(expected: f64, strength: f64, all: Outcomes, audience: &Audience) -> f64 {
     let (shown, accepted) = audience.awaited();
     let settled = all.since(Outcomes::new(shown as i64, 0, accepted as i64));
@@ -82,8 +78,8 @@ mod tests {
         1.0 / (1.0 + (-prior - lean).exp())
     }
 
-    /// A prior of 0.1 and an affinity of 1.5 foretell 0.3324 for a customer who fits. When half of 200 such customers accept, they are told
-    /// (0.3324 x 200 + 100) / 400 = 0.4162, and after 200,000 a half.
+    /// A prior of 0.1 and an affinity of 1.5 predict 0.3324 for a matching customer. If half of 200 such customers accept, the
+    /// prediction is (0.3324 x 200 + 100) / 400 = 0.4162; after 200,000 it is 0.5.
     #[test]
     fn affinities_are_not_counted_twice() {
         let learned = |shown: i64, accepted: i64| {

@@ -1,7 +1,6 @@
-//! A frozen table of evidence: what decisions are taken with, named by its content.
+//! An immutable, content-addressed snapshot of the outcome counts.
 //!
-//! Counts move with every response; decisions must replay. So decisions look at a table that never changes and write its
-//! id into their log row. Leaves out where tables are kept.
+//! Counts change with every response, but decisions must be replayable. So a decision reads a snapshot and logs its id.
 
 use crate::OutcomeCounts;
 use playbook::base::unreadable::Unreadable;

@@ -1,6 +1,6 @@
-//! One round of training: judges each model tier on examples that it has not seen, then learns the next table.
+//! One round of training: evaluates each model tier on unseen examples, then trains the next table.
 //!
-//! Leaves out where the examples come from, and when a round is due ([`crate::schedule`]).
+//! For when a round is due, see [`crate::schedule`].
 
 use crate::calibration::Calibration;
 use crate::forest::Forest;
@@ -17,7 +17,7 @@ use std::sync::Arc;
 pub const TAGS_MAX: usize = 4_000_000;
 /// Fewer examples grow no trees.
 const TREES_MIN: u64 = 500;
-/// Trees are learned anew when there are more examples by this part.
+/// Trees are retrained once the number of examples has grown by this fraction.
 const NEWS_PART: f64 = 0.25;
 /// The tiers that are judged, in the order of their predictions.
 const JUDGED: [Scorer; 3] = [Scorer::Interactions, Scorer::Touchpoint, Scorer::Trees];

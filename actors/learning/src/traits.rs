@@ -1,7 +1,7 @@
-//! What a model looks at in a customer: yes-or-no questions, made from the tags as they are declared and as customers have them.
+//! Binary features, derived from the tags' declarations and observed values.
 //!
-//! A choice gives a question for each common value, a number one for each step of its spread. Nothing is made by hand, and the
-//! same customers give the same questions. [`crate::regression`] selects among them by their relevance to an outcome.
+//! A categorical tag yields a feature per common value, a numeric tag one per quantile. The derivation is automatic and
+//! deterministic. [`crate::regression`] selects the features that are relevant to an outcome.
 
 use playbook::affinity::number;
 use playbook::base::sort::SharedSort;
@@ -166,7 +166,7 @@ pub(crate) fn steps(mut numbers: Vec<f64>) -> Vec<(usize, f64)> {
     numbers.sort_unstable_by(f64::total_cmp);
     let mut starts: Vec<usize> = (1..numbers.len()).filter(|at| numbers[at - 1] < numbers[*at]).collect();
     if starts.len() >= STEPS {
-        // What lies above a very common number, such as 0, is divided anew.
+        // Quantiles are recomputed above a very common value, such as 0.
         let mut last = 0;
         let next = |left: usize| {
             let after = starts.partition_point(|start| *start <= last + (numbers.len() - last) / left);

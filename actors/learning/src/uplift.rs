@@ -1,9 +1,9 @@
-//! The incremental model: by how much a contact changes what a customer is worth.
+//! The incremental (uplift) model: how much a contact changes a customer's value.
 //!
-//! A doubly robust learner (Kennedy 2023). Two outcome models and the logged probability of treatment turn each trial into an unbiased,
-//! noisy estimate of its own effect. These are regressed on customer and offer, weighted by the overlap p (1 - p), so that an unlikely
-//! treatment adds little noise. All three regressions are sums of rules (`rules`, `search`). Leaves out how trials are drawn
-//! (`engine::decision::incremental`) and read.
+//! A doubly robust learner (Kennedy 2023). Two outcome models and the logged probability of treatment turn each trial into an
+//! unbiased, noisy estimate of its own effect. These are regressed on customer and offer, weighted by the overlap p (1 - p), so
+//! that an unlikely treatment adds little noise. All three regressions are sums of rules (`rules`, `search`). For how trials are
+//! randomised, see `engine::decision::incremental`.
 
 mod rules;
 mod search;

@@ -1,4 +1,4 @@
-//! The rungs above the table of interactions, as they are stored with it.
+//! The higher model tiers, as stored with the interaction table.
 
 use crate::calibration::Calibration;
 use crate::central::CentralPolicy;
@@ -22,7 +22,7 @@ pub struct UpperRungs {
     pub standings: UpperStandings,
     /// What messages lead to later.
     pub central: Option<CentralPolicy>,
-    /// Whether what decisions told came true.
+    /// Predicted against observed acceptance rates.
     pub calibration: Calibration,
     /// The same for each offer that has an imported model.
     pub calibration_of: BTreeMap<Name, Calibration>,
@@ -62,7 +62,7 @@ pub struct Touchpoint {
     pub outcomes: u64,
 }
 
-/// Which rungs foretell outcomes no worse than the one below.
+/// Which tiers predict at least as well as the tier below.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct UpperStandings {
     /// Touchpoints, beside the weights that all share.

@@ -105,7 +105,7 @@ pub(super) fn fit(rows: &[Row<'_>], loss: Loss) -> Regression {
     }
     (0..SWEEPS).for_each(|_| solver.sweep(&mut terms));
     let examined = terms.iter().filter_map(|term| term.feature.tag).collect();
-    // A model that knows the channel can always tell channels apart.
+    // The channel feature is always kept.
     terms.retain(|term| term.is_in_model || term.feature.tag.is_none());
     let mut model = Regression { examined, ..solver.finish(&terms, unit) };
     if loss == Loss::Squared {
