@@ -1,8 +1,7 @@
-//! Serves customers: finds the shard of a call, gives each customer one turn at a time, and saves what it did.
+//! Routes each call to its shard, runs one turn at a time per customer, and saves the result.
 //!
-//! The only layer that knows actix, tokio, the cluster and the store. Reading order of one call: [`identity`] finds the
-//! customer that an id stands for, [`region`] the shard, [`shard`] its place in the queue, and `shard::turn` takes the turn.
-//! Leaves out what a turn does ([`engine::command`]).
+//! A call passes through [`identity`] (id resolution), [`region`] (shard lookup), [`shard`] (queueing) and `shard::turn`
+//! (execution). For the business logic of a turn, see [`engine::command`].
 
 pub mod call;
 pub mod error;

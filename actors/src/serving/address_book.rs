@@ -1,4 +1,4 @@
-//! What shards need to know of addresses. The node implements it over the store.
+//! Address lookups for shards. The node implements them over the store.
 
 use async_trait::async_trait;
 use engine::decision::blocklists::Listing;
@@ -24,7 +24,7 @@ pub trait AddressBook: Debug + Send + Sync {
     /// Looks an address up, in one read of the store.
     async fn look_up(&self, address: &str, playbook: &Playbook) -> Result<AddressRecord, StoreError>;
 
-    /// Notes the customer last sent to. `known_version` is that of the address's record.
+    /// Records the address's latest recipient. `known_version` is the version of its record.
     async fn set_recipient(
         &self,
         address: &str,

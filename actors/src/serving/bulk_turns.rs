@@ -1,16 +1,15 @@
-//! How many turns of bulk loads are under way while somebody waits for an answer.
+//! Limits concurrent bulk turns while there is interactive traffic.
 //!
-//! A thread goes on with its turns in the order in which they are ready, so each turn of a load delays the calls that come
-//! after it. Few are enough to keep the store's commits full; what is beyond them waits here. Leaves out what a load may
-//! have in hand as a whole: whoever admits calls bounds that.
+//! A thread runs ready turns in FIFO order, so each bulk turn delays the calls behind it. A few are enough to fill the store's
+//! commits; the rest wait here. Admission control bounds a load's total calls in flight.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::Notify;
 
-/// Turns of loads beside awaited calls: at 10 ms a commit, about two thousand a second.
+/// About 2,000 turns per second at 10 ms per commit.
 const TURNS_MAX: u64 = 32;
-/// A load is alone when nobody has waited for an answer for so long, milliseconds. Then it takes all the turns it can.
+/// The limit is lifted after this long without an interactive call.
 const ALONE_AFTER_MS: u64 = 1_000;
 
 /// The turns of bulk loads of one node.
@@ -18,15 +17,15 @@ const ALONE_AFTER_MS: u64 = 1_000;
 pub(crate) struct BulkTurns {
     count: AtomicU64,
     ended: Notify,
-    /// Until when loads hold back, on the node's monotonic clock.
+    /// When the limit is lifted, on the node's monotonic clock.
     awaited_until_ms: AtomicU64,
 }
 
-/// One turn of a load, until dropped.
+/// A permit for one bulk turn, released on drop.
 pub(crate) struct BulkTurn(Arc<BulkTurns>);
 
 impl BulkTurns {
-    /// Somebody waits for an answer.
+    /// Records an interactive call.
     pub fn record_awaited(&self, now_ms: u64) {
         self.awaited_until_ms.store(now_ms + ALONE_AFTER_MS, Ordering::Relaxed);
     }
@@ -34,7 +33,7 @@ impl BulkTurns {
     /// Waits until another turn of a load may begin.
     pub async fn enter(self: &Arc<Self>, now_ms: impl Fn() -> u64) -> BulkTurn {
         loop {
-            // Listens before it looks: a turn that ends in between is not missed.
+            // Subscribe before checking, so that no notification is lost.
             let ended = self.ended.notified();
             let is_alone = now_ms() >= self.awaited_until_ms.load(Ordering::Relaxed);
             let more = |count| (is_alone || count < TURNS_MAX).then_some(count + 1);

@@ -1,18 +1,17 @@
-//! The calls that a shard has in hand: it has left when nobody is counted any more.
+//! Counts a shard's calls in flight. A handover can complete once the count is zero.
 
 use crate::serving::error::TurnError;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::Notify;
 
-/// The calls that a shard has in hand.
 #[derive(Default)]
 pub(crate) struct Calls {
     count: AtomicU64,
     ended: Notify,
 }
 
-/// A call in hand of its shard, until its turn is over.
+/// Counts one call as in flight until its turn ends.
 pub(crate) struct Ticket(Arc<Calls>);
 
 impl Calls {
@@ -22,7 +21,7 @@ impl Calls {
         if before >= max as u64 { Err(crate::serving::error::overloaded("the shard")) } else { Ok(ticket) }
     }
 
-    /// Waits until no call is in hand.
+    /// Waits until no call is in flight.
     pub async fn over(&self) {
         loop {
             let ended = self.ended.notified();

@@ -1,17 +1,16 @@
-//! Why a call got no answer, sorted by what the caller may do.
+//! Turn errors, classified by how the caller can recover.
 
 use playbook::base::word::Word;
 
 /// Why a turn did not happen, or may not have.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
 pub enum TurnError {
-    /// Certainly not applied: too much waits already. Try again after the given time.
+    /// Not applied: a queue is full. Retry after the given time.
     #[error("overloaded: {what}; try again in {retry_after_ms} ms")]
     Overloaded {
         /// Which queue is full.
         #[serde(deserialize_with = "playbook::base::word::known")]
         what: Word,
-        /// When to come back.
         retry_after_ms: u64,
     },
     /// Certainly not applied: the deadline passed before the turn began. Try again with more time.
@@ -20,7 +19,6 @@ pub enum TurnError {
     /// Certainly not applied here: this node does not own the shard. Ask the owner.
     #[error("not the owner of shard {shard}")]
     NotOwner {
-        /// The customer's shard.
         shard: u32,
     },
     /// May or may not be applied. The caller repeats the call with the same ids, or reads before it writes again.

@@ -1,6 +1,6 @@
-//! Reads the frozen tables of outcome counts that decisions go by.
+//! Reads the immutable tables of outcome counts that decisions use.
 //!
-//! A turn saves its changes of the counts with its facts. Leaves out who adds those up and publishes tables (the node's analytics).
+//! A turn saves its count deltas with its facts. The node's analytics aggregates them and publishes the tables.
 
 use crate::serving::tables::{self, Chain};
 use learning::{EvidenceTable, OutcomeCounts};

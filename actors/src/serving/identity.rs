@@ -1,10 +1,10 @@
-//! Several ids for one customer: in which order the entries are asked.
+//! Identity resolution, and the protocols that change identities.
 //!
-//! An id leads to a customer in a few hops, each checked by the entry that is asked, so nothing has to be remembered in
-//! between. A change of who is who is a row of steps, each a turn of one entry and harmless when repeated. Whoever dies between two
-//! steps leaves a state that answers truly, and the same call again completes it.
+//! An id resolves to a customer in a few hops. Each entry validates its own hop, so the resolver is stateless. An identity change
+//! is a sequence of idempotent steps, each a turn of one entry. A crash between steps leaves a consistent state, and retrying the
+//! call completes the change.
 //!
-//! Knows no shard and no node: entries are reached through [`Entries`]. Leaves out what each step does ([`engine::customer`]).
+//! Entries are reached through [`Entries`], whatever their shard or node. For the steps, see [`engine::customer`].
 
 mod alias;
 mod merge;
@@ -27,13 +27,12 @@ use playbook::base::value::Name;
 use std::future::Future;
 use std::sync::Arc;
 
-/// Hops from an id to its customer at most. More are met only while who is who is changing.
+/// Maximum hops from an id to its customer. Exceeded only during concurrent identity changes.
 const HOPS_MAX: usize = 16;
 
 /// One turn of one entry.
 #[derive(Clone, Debug)]
 pub struct Ask {
-    /// Whose.
     pub customer: CustomerId,
     /// The alias that led here.
     pub via: Option<Via>,
@@ -45,11 +44,11 @@ pub trait Entries {
     /// Why an entry could not be asked.
     type Error: From<TurnError>;
 
-    /// Has one turn taken.
+    /// Runs one turn.
     fn ask(&self, ask: Ask) -> impl Future<Output = Result<Answer, Self::Error>>;
 }
 
-/// Has a command followed by the customer that an id stands for. [`Command::Erase`] goes through [`erase()`].
+/// Resolves an id and runs a command on its customer. [`Command::Erase`] goes through [`erase()`].
 pub async fn call<E: Entries>(
     entries: &E,
     customer: &CustomerId,
@@ -67,14 +66,14 @@ pub async fn call<E: Entries>(
                 }
             }
             Reply::Elsewhere(Elsewhere::NotMine) => {
-                // An alias whose customer was erased, or dropped it, in the middle of its making: it is nobody's.
+                // A dangling alias: its customer was erased, or dropped it, while it was being added.
                 let Some(via) = ask.via.take() else { break };
                 let ended = Pointer { customer: ask.customer, line: None, proof: via.proof };
                 step(entries, &via.alias, IdentityStep::EndAlias(ended)).await?;
                 ask.customer = via.alias;
             }
             Reply::Elsewhere(Elsewhere::Unfinished(unfinished)) => {
-                // Boxed: every call would carry room for it.
+                // Boxed to keep every call's future small.
                 Box::pin(merge::settle(entries, unfinished.clone())).await?;
                 (ask.customer, ask.via) = (customer.clone(), None);
             }
@@ -84,7 +83,7 @@ pub async fn call<E: Entries>(
     Err(TurnError::Unavailable("the customer's identity is being changed concurrently".to_owned()).into())
 }
 
-/// A question that names no line is about the one whose id was named.
+/// Defaults a decision request's line to the line of the alias used.
 fn for_line(command: Arc<Command>, line: &Name) -> Arc<Command> {
     match &*command {
         Command::Decide(request) if request.line.is_none() => {
@@ -101,7 +100,7 @@ fn about_line(request: &DecisionRequest, line: &Name) -> DecisionRequest {
     DecisionRequest { line: Some(Name::clone(line)), ..request.clone() }
 }
 
-/// One step of the entry itself, wherever it may lead.
+/// Runs a step on the entry itself, without following aliases.
 async fn step<E: Entries>(
     entries: &E,
     customer: &CustomerId,
@@ -120,7 +119,7 @@ async fn step_of_customer<E: Entries>(
     call(entries, customer, Arc::new(Command::Identity(Box::new(step)))).await
 }
 
-/// What came of a change of who is who.
+/// The result of an identity change. The inner error is a refusal, the outer one a failed turn.
 pub type IdentityChange<T, E> = Result<Result<T, CommandError>, E>;
 
 /// Refuses to join ids of which one is a placeholder: strangers share it.
@@ -131,7 +130,7 @@ fn check_joinable(ids: [&CustomerId; 2]) -> Result<(), CommandError> {
     Err(CommandError { code: "placeholder_id", detail })
 }
 
-/// A mistake of ours. The answer is not told: it may be all that is known of a customer.
+/// An internal error. Omits the reply, which may contain a whole customer profile.
 fn out_of_place() -> TurnError {
     TurnError::Corrupt("an identity entry returned an unexpected reply".to_owned())
 }

@@ -1,8 +1,8 @@
 //! The units of totals (stocks, budgets, shared caps) that this node has leased from the store and not yet used.
 //!
-//! A node has one lease request per total in flight. It asks for what its waiting turns need, plus spare units for a few seconds of
-//! recent demand, and returns the spare units when demand ends. Leases live in memory, so a crash loses them: a total may be
-//! undersold and is never oversold. Leaves out how a turn uses units ([`super::shard`]).
+//! A node has one lease request per total in flight. It requests what its waiting turns need, plus spare units for a few seconds
+//! of recent demand, and returns the spares when demand ends. A crash loses the leases, so a total may be undersold but never
+//! oversold. For how a turn uses units, see [`super::shard`].
 
 use crate::serving::options::Uptime;
 use engine::customer::contact_history::Unit;

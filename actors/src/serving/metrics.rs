@@ -1,7 +1,7 @@
-//! What the actors count. Labels are closed lists; never a customer.
+//! This crate's metrics. Label values come from fixed sets and never identify a customer.
 //!
-//! What is counted with every turn is looked up in the installed recorder once and kept: a look-up makes texts and hashes them,
-//! which costs more than to count. The recorder has to be there before the first turn.
+//! Per-turn handles are cached, because a lookup builds and hashes strings and costs more than the update. Install the recorder
+//! before the first turn.
 
 use crate::serving::error::TurnError;
 use engine::command::Command;
@@ -70,19 +70,19 @@ pub fn describe() {
     );
 }
 
-/// A shard's calls wait no longer: it is another node's, or stays after all.
+/// Records how long a completed or cancelled handover paused a shard.
 pub(crate) fn handover(outcome: &'static str, took: Duration) {
     metrics::histogram!("actors_handover_pause_seconds", "outcome" => outcome).record(took.as_secs_f64());
 }
 
-/// Journeys found no room.
+/// Counts journey entries refused for lack of capacity.
 pub(crate) fn journeys_turned_away(count: usize) {
     if count > 0 {
         metrics::counter!("actors_journeys_turned_away_total").increment(count as u64);
     }
 }
 
-/// What became of wakes.
+/// Counts fired and failed timers.
 pub(crate) fn wakes(woken: usize, failed: usize) {
     for (outcome, count) in [("done", woken), ("failed", failed)].into_iter().filter(|(_, count)| *count > 0)
     {
@@ -106,12 +106,12 @@ pub fn evidence_published() {
     metrics::counter!("actors_evidence_tables_total").increment(1);
 }
 
-/// Counts outcomes for whose pair of offer and channel there is no room.
+/// Counts outcomes dropped because the table is full of other offer and channel pairs.
 pub fn evidence_without_room(outcomes: u64) {
     metrics::counter!("actors_evidence_dropped_total").increment(outcomes);
 }
 
-/// What is counted of the turns of one command.
+/// The turn metrics of one command type.
 pub(crate) struct TurnMeters {
     command: &'static str,
     outcomes: [OnceLock<Counter>; OUTCOMES.len()],
@@ -131,7 +131,6 @@ impl TurnMeters {
         }
     }
 
-    /// One turn ended.
     pub(crate) fn ended(&self, error: Option<&TurnError>, took: Duration) {
         let outcome = match error {
             None => 0,
@@ -160,7 +159,6 @@ macro_rules! turns {
     }};
 }
 
-/// What is counted of the turns of a command of this kind.
 pub(crate) fn turns_of(command: &Command) -> &'static TurnMeters {
     match command {
         Command::Events(_) => turns!("events"),
@@ -193,8 +191,7 @@ pub(crate) fn turns_of(command: &Command) -> &'static TurnMeters {
     }
 }
 
-/// Counts what a decision says of the playbook's formulas (one that divides by zero drops its offer, which nobody asks for) and
-/// of overrides.
+/// Counts a decision's overrides and formula errors. A division by zero would otherwise drop an offer unnoticed.
 pub(crate) fn decided(decision: &Decision) {
     let dropped = decision
         .withheld
@@ -212,14 +209,14 @@ pub(crate) fn decided(decision: &Decision) {
     }
 }
 
-/// Counts how far orders to other systems have come.
+/// Counts order state transitions.
 pub(crate) fn orders_moved(orders: &[Order]) {
     for order in orders {
         metrics::counter!("actors_orders_total", "state" => order.state.word()).increment(1);
     }
 }
 
-/// Counts what was entered in ledgers of plans.
+/// Counts new ledger entries.
 pub(crate) fn plans_entered(entries: &[LedgerEntry]) {
     for entry in entries {
         let kind = match entry {

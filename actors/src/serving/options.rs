@@ -1,4 +1,4 @@
-//! How the actors of a node are set up.
+//! Configuration of a node's region.
 
 use crate::serving::address_book::AddressBook;
 use engine::command::send_and_retry::OutboundMessage;
@@ -7,7 +7,7 @@ use std::fmt;
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// Tells the time. The node brings the real one; tests bring their own.
+/// The wall clock, injectable for tests.
 pub type Clock = Arc<dyn Fn() -> Timestamp + Send + Sync>;
 
 /// Options of a region.
@@ -22,18 +22,18 @@ pub struct RegionOptions {
     pub waiting_per_customer_max: usize,
     /// Calls that may wait in one shard; 4,096 by default.
     pub waiting_per_shard_max: usize,
-    /// Calls that the node may have in hand; 65,536 by default.
+    /// Maximum calls in flight on the node; 65,536 by default.
     pub in_hand_max: usize,
-    /// Customers woken in a second at most; 2,000 by default: after a day of standing still its timers must leave room for callers.
+    /// Maximum timers fired per second; 2,000 by default, so that a day's backlog does not starve callers.
     pub wakes_per_second_max: u32,
-    /// Wakes in hand at most; 64 by default: enough to share the store's commits, few beside the callers.
+    /// Maximum timers in flight; 64 by default: enough to share commits without crowding out callers.
     pub wakes_in_hand_max: usize,
     /// Customers read from the store in a second at most, for a while after shards of a dead node were taken over; 5,000
     /// by default, so that a failover leaves the store to those who are served already.
     pub activations_per_second_max: u64,
     /// The node's monotonic clock, on which its lease counts; begins now by default.
     pub uptime: Uptime,
-    /// Where messages leave; nowhere by default: they wait in their outboxes.
+    /// Receives outbound messages. By default they stay in their outboxes.
     pub way_out: MessageSink,
     /// The blocklists and the address index; none by default: no address is listed.
     pub addresses: Option<Arc<dyn AddressBook>>,
@@ -44,17 +44,15 @@ pub struct RegionOptions {
 pub struct Uptime(Arc<dyn Fn() -> u64 + Send + Sync>);
 
 impl Uptime {
-    /// Told by this.
     pub fn new(ms: impl Fn() -> u64 + Send + Sync + 'static) -> Self {
         Uptime(Arc::new(ms))
     }
 
-    /// The system's, from a moment on.
+    /// The system's monotonic clock, counted from `began`.
     pub fn since(began: Instant) -> Self {
         Uptime::new(move || began.elapsed().as_millis() as u64)
     }
 
-    /// What it says now.
     pub fn ms(&self) -> u64 {
         (self.0)()
     }
@@ -66,18 +64,15 @@ impl fmt::Debug for Uptime {
     }
 }
 
-/// Takes messages that leave, each with the epoch of the owner that hands it out. Must not block; one that it can't take it
-/// drops: the message asks again.
+/// Receives outbound messages with the sending owner's epoch. Must not block. It may drop a message, which is then retried.
 #[derive(Clone)]
 pub struct MessageSink(Arc<dyn Fn(OutboundMessage, u64) + Send + Sync>);
 
 impl MessageSink {
-    /// Messages leave by this.
     pub fn new(take: impl Fn(OutboundMessage, u64) + Send + Sync + 'static) -> Self {
         MessageSink(Arc::new(take))
     }
 
-    /// Lets a message leave.
     pub fn hand_out(&self, dispatch: OutboundMessage, epoch: u64) {
         (self.0)(dispatch, epoch);
     }

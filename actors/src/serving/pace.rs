@@ -25,12 +25,12 @@ impl Pace {
         Pace { limiter: RateLimiter::new(BURST), per_second, until_ms: AtomicU64::new(0) }
     }
 
-    /// Shards of a dead node were taken over now.
+    /// Starts the limit after taking over a dead node's shards.
     pub fn took_over(&self, uptime_ms: u64) {
         self.until_ms.fetch_max(uptime_ms + PACED_FOR_MS, Ordering::AcqRel);
     }
 
-    /// How long the next reading waits, in microseconds. Its moment is taken, even if nobody waits for it.
+    /// Reserves a slot for one load and returns the delay. The slot is spent even if the caller does not wait.
     pub fn wait_us(&self, uptime_ms: u64) -> u64 {
         if uptime_ms >= self.until_ms.load(Ordering::Acquire) {
             return 0;

@@ -1,6 +1,6 @@
-//! Values that tags refused since the node started.
+//! Counts the tag values rejected since the node started, to reveal bad data sources.
 //!
-//! They are stored nowhere: whoever sent them was told, and mends them. The count shows whose data are bad.
+//! The values are not stored: the sender gets an error and has to fix them.
 
 use parking_lot::Mutex;
 use playbook::TagNumber;
@@ -11,7 +11,6 @@ use std::collections::HashMap;
 pub struct RefusedValues(Mutex<HashMap<TagNumber, u64>>);
 
 impl RefusedValues {
-    /// Counts more of them.
     pub fn note(&self, tag: TagNumber, count: u64) {
         *self.0.lock().entry(tag).or_default() += count;
     }

@@ -1,6 +1,4 @@
-//! The shards of one node: starts them on first use, hands calls to them, hands them off, drains them.
-//!
-//! Leaves out which node a shard belongs to (cluster), and what a call does (the customer).
+//! The shards of one node: lazy start, call dispatch, handover and draining.
 
 mod place;
 mod placement_changes;
@@ -33,17 +31,17 @@ use storage::Store;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
-/// After its deadline a call in hand is waited for this much longer, to learn rather than guess what became of it: 1 s.
+/// How long past its deadline a call in flight is awaited, to learn its actual outcome.
 const LAST_WORD_MS: u64 = 1_000;
-/// How often draining looks whether the last call was answered: 5 ms.
+/// How often draining checks for calls in flight.
 const DRAIN_POLL_MS: u64 = 5;
 
 thread_local! {
     static TAKES_TURNS: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Has the turns of calls that are made on this thread from now on taken on it, so that no other thread has to be woken for them. For
-/// threads with an actix system that share the callers among themselves; calls of others go to the region's own threads.
+/// Makes calls from this thread run their turns on it, which avoids a context switch. For worker threads with an actix system;
+/// calls from other threads go to the region's own.
 pub fn take_turns_here() {
     TAKES_TURNS.set(true);
 }
@@ -51,7 +49,7 @@ pub fn take_turns_here() {
 /// The shards of one node.
 pub struct Region {
     pub(crate) shared: Arc<SharedState>,
-    /// Threads of the region's own; none where it lives on its starter's.
+    /// Empty if the region runs on the thread that started it.
     arbiters: Vec<Arbiter>,
     threads: Vec<ArbiterHandle>,
     places: Arc<[ShardPlace]>,
@@ -66,7 +64,7 @@ pub struct Residency {
     pub customers: u64,
     /// Bytes of their encoded states and what is kept beside each.
     pub bytes: u64,
-    /// Calls in hand.
+    /// Calls in flight.
     pub calls: u64,
 }
 
@@ -130,8 +128,7 @@ impl Region {
         self.call_with_epoch(call, Epoch(0)).await
     }
 
-    /// Serves one call that was sent here because this node is said to own its shard under `routed`. Waits when this node
-    /// has not heard of that epoch yet, or while the shard is on its way to another.
+    /// Serves a call routed here under the epoch `routed`. Waits if this node has not seen that epoch yet, or during a handover.
     pub async fn call_with_epoch(&self, call: CustomerCall, routed: Epoch) -> Result<Answer, TurnError> {
         let options = &self.shared.options;
         let _in_node = InFlight::within(&self.shared.in_hand, options.in_hand_max, "the node")?;
@@ -164,7 +161,7 @@ impl Region {
         }
         let _parked = self.place(shard).park(self.shared.options.waiting_per_shard_max)?;
         loop {
-            // Wakes at every change of the placement from here on.
+            // Subscribe before checking, so that no placement change is missed.
             let mut next_change = pin!(self.shared.placement_changed.notified());
             next_change.as_mut().enable();
             if let ShardAccess::Served(hosted, ticket) = self.find_shard(shard, routed)? {
@@ -175,7 +172,7 @@ impl Region {
         }
     }
 
-    /// Lets a call wait for its customer, on this thread if it takes turns.
+    /// Enqueues a call, on this thread if it runs turns.
     fn begin(
         &self,
         hosted: &RunningShard,
@@ -193,7 +190,7 @@ impl Region {
         answered
     }
 
-    /// The shard, served from its first call on, or that the call has to wait.
+    /// Looks up the shard, starting it on first use.
     fn find_shard(&self, shard: ShardId, routed: Epoch) -> Result<ShardAccess, TurnError> {
         if self.is_stopping() {
             return Err(overloaded("the node, which is stopping,"));
@@ -219,7 +216,7 @@ impl Region {
         &self.places[shard.0 as usize]
     }
 
-    /// Who takes a shard's turns for threads that take none.
+    /// The actor that runs a shard's turns for threads that run none.
     fn actor_of<'a>(&self, hosted: &'a RunningShard) -> &'a Addr<ShardActor> {
         hosted.actor.get_or_init(|| {
             let shard = Arc::clone(&hosted.shard);
@@ -242,8 +239,8 @@ impl Region {
         &self.shared.refused_values
     }
 
-    /// Takes no more calls and waits until those in hand are answered, at most `patience_ms`. Returns how many were
-    /// still in hand then. Afterwards the region's threads are gone.
+    /// Stops accepting calls, waits up to `patience_ms` for those in flight, and stops the region's threads. Returns the number
+    /// of unfinished calls.
     pub async fn drain(&self, patience_ms: u64) -> u64 {
         self.stopping.store(true, Ordering::Release);
         let until = Instant::now() + Duration::from_millis(patience_ms);
@@ -261,7 +258,7 @@ impl Region {
     }
 }
 
-/// Counts a call while it is in hand, however it ends.
+/// Counts a call as in flight until dropped.
 struct InFlight<'a>(&'a AtomicU64);
 
 impl<'a> InFlight<'a> {

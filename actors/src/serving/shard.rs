@@ -1,7 +1,7 @@
-//! A shard: a fixed slice of the customers, and the actor that takes calls for them from other threads.
+//! A shard (a fixed partition of the customers), and the actor that receives its calls from other threads.
 //!
-//! A turn is taken on the thread whose call finds its customer idle: nobody has to be woken for it. What comes meanwhile waits in the
-//! activation table, for that thread to go on with. Leaves out the turn itself (`turn`).
+//! A call that finds its customer idle runs on the calling thread, without a context switch. Later calls queue in the activation
+//! table and run on that same thread. For the turn itself, see `turn`.
 
 mod activation;
 mod due;
@@ -31,7 +31,7 @@ use std::sync::{Arc, mpsc};
 use storage::{DueRow, OwnerCheck};
 use tokio::sync::oneshot;
 
-/// A call and who waits for its answer.
+/// A call and its reply channel.
 pub(crate) struct QueuedCall {
     pub call: CustomerCall,
     pub reply: ReplyTo,
@@ -41,16 +41,16 @@ pub(crate) struct QueuedCall {
     pub _bulk_turn: Option<BulkTurn>,
 }
 
-/// Where an answer goes. Dropped unanswered, it tells that nobody knows.
+/// A reply channel. Dropping it unanswered signals an unknown outcome.
 pub(crate) struct ReplyTo(ReplyChannel);
 
 enum ReplyChannel {
     One(oneshot::Sender<Result<Answer, TurnError>>),
-    /// To one of many who wait together, at its place among them.
+    /// A call of a batch, with its index.
     InLot(usize, Arc<BatchReplies>),
 }
 
-/// Where the answers to the calls of a lot go. Who waits for them is woken once, when the last call has let go of this.
+/// Collects a batch's answers. The caller is notified once, when the last reference is dropped.
 pub(crate) struct BatchReplies {
     /// Holds as many as there are calls.
     pub answers: mpsc::SyncSender<(usize, Result<Answer, TurnError>)>,
@@ -58,18 +58,16 @@ pub(crate) struct BatchReplies {
 }
 
 impl ReplyTo {
-    /// A reply, and where it arrives.
     pub fn to_one() -> (ReplyTo, oneshot::Receiver<Result<Answer, TurnError>>) {
         let (reply, answered) = oneshot::channel();
         (ReplyTo(ReplyChannel::One(reply)), answered)
     }
 
-    /// The reply of a lot's call.
     pub fn in_batch(ix: usize, replies: Arc<BatchReplies>) -> ReplyTo {
         ReplyTo(ReplyChannel::InLot(ix, replies))
     }
 
-    /// Answers. Who waits no longer misses it.
+    /// Sends the result, or discards it if the caller has gone.
     pub fn send(self, result: Result<Answer, TurnError>) {
         match self.0 {
             ReplyChannel::One(reply) => drop(reply.send(result)),
@@ -122,7 +120,7 @@ impl Shard {
         Some(idle.snapshot)
     }
 
-    /// Lets a call wait for its customer, and serves the customer on this thread if nobody does yet.
+    /// Queues a call. If its customer is idle, serves it on this thread.
     pub fn enqueue(self: &Arc<Self>, waiting: QueuedCall) {
         if let engine::command::Command::Relay(message) = &*waiting.call.command {
             let queued = self.relay(&waiting.call, message);
@@ -154,10 +152,10 @@ impl Shard {
             self.end_turn(&customer, done, urgency, failed).await;
             next = self.activations().next(&customer);
             if let Some(waiting) = next.take_if(|waiting| shared_turn::may_share(&waiting.call)) {
-                // Boxed: every call would carry room for a second turn.
+                // Boxed to keep every call's future small.
                 next = Box::pin(self.share_turns(waiting)).await;
             }
-            // After it has become idle: of thousands of shards each would keep one customer too many.
+            // Evict only once this customer is idle, or each of thousands of shards would keep one too many.
             self.passivate();
         }
     }
@@ -170,15 +168,14 @@ impl Shard {
         urgency: Urgency,
         failed: Option<TurnError>,
     ) {
-        // Before the next turn of the customer, which may note the same row again.
+        // Must precede the customer's next turn, which may write the same row again.
         self.remove_due(done, urgency).await;
         if let Some(error) = failed {
             self.fail_waiting(customer, &error);
         }
     }
 
-    /// The store did not take a turn: what waits behind it is told so at once, rather than one time-out after the other.
-    /// None of it was begun.
+    /// After a store failure, fails the queued calls at once instead of letting each time out. None of them has started.
     fn fail_waiting(&self, customer: &CustomerId, error: &TurnError) {
         let told = match error {
             TurnError::MaybeApplied(detail) | TurnError::Unavailable(detail) => {

@@ -1,4 +1,4 @@
-//! What all shards of a node share.
+//! State shared by all shards of a node.
 
 use crate::serving::bulk_turns::BulkTurns;
 use crate::serving::call::Urgency;
@@ -13,11 +13,10 @@ use std::sync::atomic::AtomicU64;
 use storage::Store;
 use tokio::sync::Notify;
 
-/// What all shards of a node share.
 pub(crate) struct SharedState {
     pub options: RegionOptions,
     pub store: Arc<dyn Store>,
-    /// The same store, for calls that come after others.
+    /// A low-priority handle to the same store.
     pub bulk_store: Arc<dyn Store>,
     pub playbook: ActivePlaybook,
     pub clock: Clock,
@@ -30,7 +29,7 @@ pub(crate) struct SharedState {
     pub timers: Timers,
     pub leases: Arc<Leases>,
     pub pace: Pace,
-    /// The region has followed the placement: who waits for a shard's fate looks again, in the order of arrival.
+    /// Notifies parked calls, in arrival order, after a placement change is applied.
     pub placement_changed: Notify,
 }
 

@@ -1,7 +1,7 @@
-//! Frozen tables of what was learned, as the store keeps them: as differences, and no longer than a decision may name them.
+//! Stores immutable learned tables as delta chains, for as long as a decision may reference them.
 //!
-//! Every day has a note of the tables that decisions of that day may name. When the rows of such a day have expired, those of its tables go
-//! that no later day names. Tables that earlier releases stored are in no note, and stay.
+//! A record per day lists the tables that its decisions may reference. When those decisions expire, the tables that no later day
+//! lists are deleted. Tables from earlier releases are unlisted and are kept.
 
 use learning::difference::{base_of, difference, whole};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
@@ -10,16 +10,16 @@ use std::collections::BTreeSet;
 use storage::key_value::{Change, all_keys, update};
 use storage::{Store, StoreError};
 
-/// Begins the name of a day's note.
+/// The key prefix of the daily records.
 const NOTE: &str = "tables-";
 /// The day before which all tables are gone.
 const PURGED: &str = "tables-purged";
-/// Differences one upon the other at most: an explanation reads all of them.
+/// Maximum length of a delta chain. An explanation reads all of it.
 const DEEP_MAX: usize = 24;
 /// Days purged at once: the rest comes with the next round.
 const DAYS_AT_ONCE: i64 = 40;
 
-/// The latest table that a writer stored: the next one is told by what differs.
+/// A writer's latest table, the base of its next delta.
 #[derive(Debug, Default)]
 pub struct Chain {
     latest: Option<Latest>,
@@ -27,14 +27,14 @@ pub struct Chain {
 
 #[derive(Debug)]
 struct Latest {
-    /// Its id, and those of the tables that it differs from.
+    /// Its id, then those of its bases.
     names: Vec<Name>,
     bytes: Vec<u8>,
     at: Timestamp,
 }
 
 impl Chain {
-    /// Stores a table before anybody decides by it: a replay has to find it.
+    /// Stores a table. Call this before any decision uses it, so that a replay can find it.
     pub async fn put(
         &mut self,
         store: &dyn Store,
@@ -62,12 +62,12 @@ impl Chain {
     }
 }
 
-/// Keeps a table that is in use, and those that it differs from, for another day.
+/// Retains a table and its bases for another day.
 pub async fn keep(store: &dyn Store, id: &Name, now: Timestamp) -> Result<(), StoreError> {
     record_used(store, &with_bases(store, id).await?, now).await
 }
 
-/// A stored table and those that it differs from, one after the other; none: it is not there.
+/// The ids of a table and its bases; empty if it is missing.
 async fn with_bases(store: &dyn Store, id: &Name) -> Result<Vec<Name>, StoreError> {
     let (mut names, mut next) = (Vec::new(), Some(Name::clone(id)));
     while let Some(name) = next.take().filter(|_| names.len() <= DEEP_MAX) {
@@ -113,7 +113,7 @@ pub async fn read_after(
     Ok(Some(table))
 }
 
-/// Notes that decisions of today may name these tables.
+/// Records that today's decisions may reference these tables.
 async fn record_used(store: &dyn Store, tables: &[Name], now: Timestamp) -> Result<(), StoreError> {
     let mut add = |noted: Option<&str>| {
         let mut all = named(noted);
@@ -123,7 +123,7 @@ async fn record_used(store: &dyn Store, tables: &[Name], now: Timestamp) -> Resu
     update(store, &note_of(day(now)), None, &mut add).await
 }
 
-/// Deletes tables that no decision after `before` can name. How many.
+/// Deletes the tables that no decision after `before` can reference, and returns their number.
 pub async fn purge(store: &dyn Store, before: Timestamp, now: Timestamp) -> Result<usize, StoreError> {
     let purged = match store.value(PURGED).await? {
         Some(purged) => purged,

@@ -1,6 +1,6 @@
-//! What the shards of a node know of their next timers: an hour ahead, from the due index and from the turns that note rows.
+//! The node's timers for the next hour, fed by the due index and by turns.
 //!
-//! Leaves out who reads the index and wakes customers ([`crate::serving::region::wakes`]).
+//! For reading the index and firing timers, see [`crate::serving::region::wakes`].
 
 pub(crate) mod queue;
 
@@ -9,7 +9,6 @@ use parking_lot::{Mutex, MutexGuard};
 use queue::{Row, TimerQueue};
 use std::sync::Arc;
 
-/// What the shards of a node know of their next rows.
 pub(crate) struct Timers {
     queue: Mutex<TimerQueue>,
 }
@@ -19,12 +18,12 @@ impl Timers {
         Timers { queue: Mutex::new(TimerQueue::new(shard_count)) }
     }
 
-    /// Hears of a row that was just stored.
+    /// Schedules a row that was just stored.
     pub fn note(&self, shard: ShardId, epoch: Epoch, customer: Arc<str>, at_ms: i64) {
         self.queue().note(epoch, &Row { shard: shard.0, at_ms, customer });
     }
 
-    /// A panic elsewhere can lose what is in memory of a row, never the row.
+    /// Ignores poisoning: a panic can lose only the cached copy of a row.
     pub(crate) fn queue(&self) -> MutexGuard<'_, TimerQueue> {
         self.queue.lock()
     }

@@ -1,7 +1,7 @@
-//! Making and ending an alias.
+//! Adds and removes aliases.
 //!
-//! Making: list it with the customer, point its entry there, confirm it with the customer. Ending: mark it with the customer,
-//! empty its entry, drop it from the list. At every moment the list names every entry that points to the customer.
+//! To add: list the alias on the customer, point its entry at the customer, confirm it. To remove: mark it on the customer, clear
+//! its entry, unlist it. Invariant: the list includes every entry that points to the customer.
 
 use super::{Entries, IdentityChange, check_joinable, noted, out_of_place, step, step_of_customer};
 use crate::serving::call::Answer;
@@ -15,7 +15,7 @@ use playbook::base::value::Name;
 /// What a change of an alias did.
 #[derive(Debug)]
 pub struct Aliased {
-    /// The customer's last answer: who it is, and at which revision.
+    /// The last answer, with the customer's id and revision.
     pub answer: Answer,
     /// False when there was nothing to do.
     pub applied: bool,

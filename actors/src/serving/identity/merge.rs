@@ -1,8 +1,8 @@
-//! Making one customer of two, and two of one again.
+//! Merges and unmerges customers.
 //!
-//! Merging: begin with the survivor, freeze the other, take its state over, let it join, seal. Unmerging: release, restore,
-//! close. The frozen one answers nobody; whoever asks it first brings the merge to its end, or calls it off where that is
-//! still possible ([`settle`]). So nothing is ever served from two states, and nothing waits for somebody who died.
+//! A merge opens on the survivor, freezes the other customer, absorbs its state, redirects its id, and seals. An unmerge
+//! releases, restores and closes. A frozen customer serves no calls: the first caller completes the merge, or aborts it if that
+//! is still possible ([`settle`]). So two states are never served at once, and a crashed coordinator blocks nothing.
 
 use super::{Entries, IdentityChange, check_joinable, noted, out_of_place, step, step_of_customer};
 use crate::serving::call::Answer;
@@ -16,15 +16,15 @@ use playbook::base::identity::{
 use playbook::base::value::Name;
 use std::sync::Arc;
 
-/// Other merges that stand in the way and are settled at most.
+/// Maximum number of conflicting merges to settle first.
 const SETTLED_MAX: usize = 4;
 
 /// What a merge, or its undoing, did.
 #[derive(Debug)]
 pub struct MergeOutcome {
-    /// The survivor's last answer: who it is, and at which revision.
+    /// The last answer, with the survivor's id and revision.
     pub answer: Answer,
-    /// Who was taken in, or goes on alone.
+    /// The customer that was absorbed or split off.
     pub from: CustomerId,
     /// False when it had been done before.
     pub applied: bool,
@@ -123,7 +123,7 @@ pub async fn unmerge<E: Entries>(
     }
 }
 
-/// Brings an unfinished merge to an end: on where the state was or can be taken over, back where it can't.
+/// Rolls an unfinished merge forward if the state was or can be absorbed, and back otherwise.
 pub(super) async fn settle<E: Entries>(entries: &E, unfinished: Unfinished) -> Result<(), E::Error> {
     let Unfinished { merge, stage } = unfinished;
     match stage {
@@ -141,7 +141,7 @@ pub(super) async fn settle<E: Entries>(entries: &E, unfinished: Unfinished) -> R
     Ok(())
 }
 
-/// Freezes the one to be taken in, once what it is in the middle of is settled.
+/// Freezes the customer to be absorbed, after settling its unfinished merges.
 async fn freeze<E: Entries>(entries: &E, merge: &MergeRef) -> IdentityChange<Arc<[u8]>, E::Error> {
     for _ in 0..SETTLED_MAX {
         let answer = step(entries, &merge.from, IdentityStep::Freeze(merge.clone())).await?;
@@ -155,7 +155,7 @@ async fn freeze<E: Entries>(entries: &E, merge: &MergeRef) -> IdentityChange<Arc
     Ok(Err(interrupted()))
 }
 
-/// Has a frozen state taken over; where the survivor does not, the frozen one goes on as before.
+/// Has the survivor absorb a frozen state. If it refuses, the frozen customer is thawed.
 async fn join<E: Entries>(
     entries: &E,
     merge: &MergeRef,
@@ -178,11 +178,11 @@ async fn seal<E: Entries>(entries: &E, merge: &MergeRef) -> Result<Answer, E::Er
     step(entries, &merge.into, IdentityStep::SealMerge { proof: merge.proof }).await
 }
 
-/// The frozen one goes on only when the survivor certainly never takes its state over.
+/// Aborts a merge. Thaws the frozen customer only once the survivor can no longer absorb it.
 async fn call_off<E: Entries>(entries: &E, merge: &MergeRef) -> Result<(), E::Error> {
     let called_off = step(entries, &merge.into, IdentityStep::CallOff { proof: merge.proof }).await?;
     match called_off.reply {
-        // A survivor that is one no more had nothing unfinished on its record when that happened.
+        // A survivor that was since merged or erased had no unfinished merge at that time.
         Reply::Identity(IdentityReply::Done) | Reply::Elsewhere(_) => {
             step(entries, &merge.from, IdentityStep::Thaw { proof: merge.proof }).await?;
         }

@@ -1,8 +1,7 @@
-//! Many calls at once, each of another customer: they cross to the threads that serve them together, and their answers come
-//! back the same way.
+//! Sends calls for different customers to the serving threads in batches, and collects their answers together.
 //!
-//! A call by itself wakes a thread for its mailbox and another one for its answer; of a bulk load, most of the time would
-//! go there. Turns are the same as for single calls, and so is what each answer promises.
+//! A single call costs two context switches, which would dominate a bulk load. Turns and their guarantees are the same as for
+//! single calls.
 
 use super::place::{RunningShard, ShardAccess};
 use super::{InFlight, LAST_WORD_MS, Region};
@@ -17,17 +16,17 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-/// Calls of a lot, each with the epoch by which it was routed.
+/// Calls, each with the epoch by which it was routed.
 pub type CallBatch = Vec<(CustomerCall, Epoch)>;
 
-/// What became of each call of a lot, in its order.
+/// The results, in the order of the calls.
 type BatchAnswers = Vec<Option<Result<Answer, TurnError>>>;
 
 /// Calls for the shards of one thread.
 type Lane = Vec<(Arc<RunningShard>, QueuedCall)>;
 
-/// Hands calls to their shards, as fast as turns of loads may begin. One that has waited for half of its time waits no
-/// longer: a load gets on, however many others call.
+/// Enqueues calls as bulk permits become free. After half of its remaining time a call proceeds without one, so loads cannot
+/// starve.
 async fn send_lane(shared: Arc<SharedState>, lane: Lane) {
     let began = Instant::now();
     for (hosted, waiting) in lane {
@@ -59,7 +58,7 @@ impl Region {
                     let lane = shard.0 as usize % lanes.len();
                     lanes[lane].push((hosted, waiting));
                 }
-                // Its shard is on its way: it waits by itself, and keeps nobody waiting.
+                // Its shard is moving. Wait separately, so as not to block the batch.
                 Ok(ShardAccess::Wait) => {
                     apart.push(async move { (ix, self.call_with_epoch(call, routed).await) });
                 }

@@ -1,7 +1,7 @@
-//! A decision without a turn, for a caller whom the customer's owner or the store does not answer in time.
+//! Fallback decisions, for when the customer's owner or the store does not respond in time.
 //!
-//! The customer is read as it was saved last: from memory where its shard is served here, else from the store. Nothing is
-//! queued, taken, kept or saved. Leaves out what may be shown then ([`engine::decision::fallback`]).
+//! They use the last saved state: from memory if the shard is local, otherwise from the store. Nothing is queued, reserved,
+//! cached or saved. For the offers allowed, see [`engine::decision::fallback`].
 
 use super::Region;
 use crate::serving::shard::turn;
@@ -19,12 +19,11 @@ use storage::CustomerKey;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
-/// Customers read for such decisions at once: 64. A store that is slow is not asked thousands of times more.
+/// Maximum concurrent reads for fallbacks, so that a slow store is not flooded.
 const READINGS_MAX: usize = 64;
 /// Hops from an id to its customer at most: an alias of a customer that was merged takes two.
 const HOPS_MAX: usize = 4;
 
-/// What such decisions of a region share.
 pub(super) struct Fallbacks {
     readings: Semaphore,
     count: AtomicU64,
@@ -37,7 +36,7 @@ impl Default for Fallbacks {
 }
 
 impl Region {
-    /// Decides without a turn, by what can be read until a moment. Names the customer, whose alias may have been asked about.
+    /// Decides without a turn, from what can be read by the deadline. Also returns the resolved customer id.
     pub async fn decide_without_turn(
         &self,
         asked: &CustomerId,
@@ -71,7 +70,7 @@ impl Region {
         Ok((customer.customer_id().clone(), decision))
     }
 
-    /// The customer that an id stands for, as it was saved last, and the line that the id names. `None`: nobody can say now.
+    /// Resolves an id to its customer's last saved state and its line. `None` if they are unavailable.
     async fn read_last_saved(&self, asked: &CustomerId) -> Option<(Customer, Option<Name>)> {
         let _reading = self.fallbacks.readings.try_acquire().ok()?;
         let (mut id, mut line) = (asked.clone(), None);

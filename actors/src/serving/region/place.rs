@@ -1,7 +1,7 @@
-//! Where a shard stands on this node: served here, leaving, or not here at all.
+//! A shard's local state: idle, serving or leaving.
 //!
-//! Whoever hands a call to a shard is counted before the shard can leave, and until the turn is over: a shard has left when
-//! nobody is counted any more. Leaves out who decides that it leaves ([`super::placement_changes`]).
+//! A call is counted before the shard can start leaving and until its turn ends, so a zero count means that the shard is drained.
+//! For what triggers the transitions, see [`super::placement_changes`].
 
 use crate::serving::calls_in_hand::{Calls, Ticket};
 use crate::serving::error::TurnError;
@@ -13,32 +13,29 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use tokio::time::Instant;
 
-/// A shard's place on this node.
 #[derive(Default)]
 pub(super) struct ShardPlace {
     held: Mutex<HeldEpoch>,
     parked: AtomicU64,
 }
 
-/// How a shard stands, and by which epoch.
+/// A shard's state and the epoch it belongs to.
 ///
-/// The epoch never goes back: who comes with an older one looked at a placement that is over, and must not replace what a
-/// newer one has begun. Else two actors would serve the shard under one epoch.
+/// The epoch never decreases. A caller with a stale placement must not replace newer state, or two actors could serve the shard
+/// under one epoch.
 #[derive(Default)]
 pub(super) struct HeldEpoch {
     pub epoch: Epoch,
     pub standing: ShardState,
 }
 
-/// How a shard stands.
 #[derive(Default)]
 pub(super) enum ShardState {
-    /// Nobody has asked for it yet, or it is another node's.
+    /// Not used yet, or owned by another node.
     #[default]
     Idle,
-    /// Served.
     Serving(Arc<RunningShard>),
-    /// On its way to another node: calls wait until it has gone, or stays after all.
+    /// Calls wait until the handover completes or is cancelled.
     Leaving {
         /// Since when calls wait.
         since: Instant,
@@ -53,11 +50,11 @@ pub(super) struct RunningShard {
     pub calls: Arc<Calls>,
 }
 
-/// What a call meets at its shard's place.
+/// The result of a shard lookup.
 pub(super) enum ShardAccess {
     /// The shard, which counts the call until the ticket is dropped.
     Served(Arc<RunningShard>, Ticket),
-    /// Whether the shard is this node's is about to be known: look again, then wait for news.
+    /// Ownership is changing: check again, then wait for the next placement.
     Wait,
 }
 
@@ -87,16 +84,15 @@ impl ShardPlace {
         Ok(ShardAccess::Served(hosted, ticket))
     }
 
-    /// The shard has a new epoch, here or elsewhere: what is left of the one before. `None` when this or a newer one has
-    /// begun already: a call was quicker.
+    /// Advances to a new epoch, whichever node owns it, and returns the previous state. `None` if a call has already advanced
+    /// that far.
     pub fn begin(&self, epoch: Epoch) -> Option<ShardState> {
         let mut held = self.held();
         let next = HeldEpoch { epoch, standing: ShardState::Idle };
         (held.epoch < epoch).then(|| std::mem::replace(&mut *held, next).standing)
     }
 
-    /// Calls wait from now on, for the shard is to leave: how it stood. `None` when it is leaving already, or a newer epoch has
-    /// begun.
+    /// Starts parking calls for a handover and returns the previous state. `None` if already leaving or at a newer epoch.
     pub fn leave(&self, epoch: Epoch) -> Option<HeldEpoch> {
         let mut held = self.held();
         let is_leaving = held.epoch == epoch && matches!(held.standing, ShardState::Leaving { .. });
@@ -112,7 +108,7 @@ impl ShardPlace {
         }
     }
 
-    /// Counts a call that waits for the shard's fate, until dropped.
+    /// Counts a parked call until the guard is dropped.
     pub fn park(&self, waiting_max: usize) -> Result<ParkedCall<'_>, TurnError> {
         let before = self.parked.fetch_add(1, Ordering::AcqRel);
         let parked = ParkedCall(&self.parked);
@@ -129,7 +125,7 @@ impl ShardPlace {
     }
 }
 
-/// A call that waits for the fate of its shard.
+/// A call that waits for an ownership change to finish.
 pub(super) struct ParkedCall<'a>(&'a AtomicU64);
 
 impl Drop for ParkedCall<'_> {

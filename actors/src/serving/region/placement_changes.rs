@@ -1,8 +1,7 @@
-//! The region follows the placement: it takes shards over, hands them off, and lets go of those it has lost.
+//! Applies placement changes: takes shards over, hands them off, and drops lost ones.
 //!
-//! Handing off: new calls wait, turns in flight are finished, the customers in
-//! memory are forgotten, and only then is the handover confirmed. Only the moving shard waits. When it has gone, who waited
-//! hears that this node is not the owner, and asks the next one. Leaves out what is agreed (cluster).
+//! A handover parks the shard's new calls, finishes its turns in flight, evicts its customers, and only then confirms. Other
+//! shards are unaffected. The parked calls then fail as not owned and are retried at the new owner.
 
 use super::place::{HeldEpoch, ShardPlace, ShardState};
 use crate::serving::metrics;
@@ -14,8 +13,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
-/// Handovers of one plan follow each other within moments. After so much quiet the next one belongs to another change of the
-/// cluster.
+/// Handovers further apart than this are logged as separate rebalances.
 const QUIET: Duration = Duration::from_secs(5);
 
 /// Follows the placement until the task is dropped.
@@ -38,14 +36,14 @@ pub(super) async fn follow_placement(shared: Arc<SharedState>, places: Arc<[Shar
             arrivals = Arrivals::default();
         }
         match arrivals.last_at {
-            // Time may run out: then the next round tells of them.
+            // On a timeout, the next iteration logs them.
             Some(last_at) => drop(timeout_at(last_at + QUIET, changed.notified()).await),
             None => changed.notified().await,
         }
     }
 }
 
-/// Shards taken over that the log has not told of yet: a change of the cluster is one line, however many steps it takes.
+/// Takeovers not logged yet. A rebalance is logged as one line, however many steps it takes.
 #[derive(Default)]
 struct Arrivals {
     count: usize,
@@ -93,8 +91,7 @@ impl Follower {
         tracing::debug!(%shard, %epoch, "acquired a shard");
     }
 
-    /// Whether another node lost its shards by failing, all at once. One that runs hands over a few at a time, which keeps
-    /// the store's pace by itself.
+    /// Whether a node failed and lost all its shards at once. A live node hands over a few at a time, which needs no rate limit.
     fn has_gone(&self, node: &NodeId) -> bool {
         let ownership = &self.shared.ownership;
         let is_up =
@@ -102,8 +99,8 @@ impl Follower {
         node != ownership.node() && !is_up(node)
     }
 
-    /// Whether nothing more belongs to these changes: they are the node's first shards, or the end of a failover, when no shard is
-    /// left without an owner that runs. Told at once, for the time of a failover counts.
+    /// Whether these changes are the node's first shards or complete a failover, leaving no shard without a live owner. These are
+    /// logged immediately, because failover time matters.
     fn are_whole(&self, changes: &[OwnershipChange]) -> bool {
         let is_first =
             |change: &OwnershipChange| matches!(change, OwnershipChange::TakeOver { from: None, .. });
@@ -123,7 +120,7 @@ impl Follower {
     fn hand_off(&self, shard: ShardId, epoch: Epoch) {
         let shared = Arc::clone(&self.shared);
         match self.places[shard.0 as usize].leave(epoch) {
-            // A second word about the same handover: the first is being followed.
+            // This handover is already in progress.
             None => {}
             Some(HeldEpoch { epoch: served, standing: ShardState::Serving(hosted) }) if served == epoch => {
                 tokio::task::spawn_local(async move {

@@ -1,11 +1,8 @@
-//! Wakes customers when something of theirs is due: reads the due index of the shards this node owns, and asks.
+//! Reads the due index of this node's shards and fires the customers' timers.
 //!
-//! A shard is read once when it becomes ours and then about once an hour, an hour ahead; what its turns note meanwhile is heard
-//! from them. So ten million timers cost their own wakes and little more. Rows are removed by the customer's turn, so a wake
-//! that fails, or is lost with the process, comes again: at least once, and harmless when repeated. After a standstill all
-//! that is overdue is woken, the oldest first, so many a second. A wake that is stuck takes one place and holds up no other.
-//!
-//! Leaves out what a wake does (the customer).
+//! A shard is read on takeover and then about hourly, one hour ahead; turns report new timers directly. Pending timers thus cost
+//! almost nothing. Only the customer's turn removes a row, so timers fire at least once, and repeats are harmless. After
+//! downtime, overdue timers fire oldest first under a rate limit. A stuck timer occupies one slot and blocks no other.
 
 use crate::serving::call::{Answer, CustomerCall, Urgency};
 use crate::serving::error::TurnError;
@@ -22,7 +19,7 @@ use std::time::Duration;
 use storage::StoreError;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval, timeout};
 
-/// How often is looked what is due: 250 ms. A timer is late by about as much.
+/// The polling interval. A timer can be late by about this much.
 pub(crate) const ROUND: Duration = Duration::from_millis(250);
 
 /// Shards read in one round at most: after a start, 16,384 shards are read within some seconds.
@@ -31,21 +28,20 @@ pub(crate) const READS_PER_ROUND: usize = 1_024;
 /// Shards read at once.
 pub(crate) const READS_IN_FLIGHT: usize = 16;
 
-/// A wake waits this long for its turn.
+/// How long a fired timer waits for its turn.
 pub const WAKE_PATIENCE: Duration = Duration::from_secs(10);
 
-/// A read that takes longer failed.
 pub(crate) const READ_PATIENCE: Duration = Duration::from_secs(5);
 
 /// What one round did.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TimerRound {
     pub shards_read: usize,
-    /// Customers woken.
+    /// Timers fired successfully.
     pub woken: usize,
-    /// Reads and wakes that failed; they come again.
+    /// Failed reads and timers, which will be retried.
     pub failed: usize,
-    /// Whether more was due than the round may wake.
+    /// Whether more timers were due than one round may fire.
     pub is_full: bool,
 }
 
@@ -57,8 +53,8 @@ impl TimerRound {
 }
 
 impl Region {
-    /// Wakes whoever is due, until the region stops. A row may stand under an alias, and its customer be another node's: each
-    /// wake begins with a way of its own to all entries. What is read and what is woken do not wait for each other.
+    /// Reads and fires timers concurrently until the region stops. Each timer gets its own `entries`, since its row may name an
+    /// alias of another node's customer.
     pub async fn keep_waking<E: Entries>(&self, entries: impl Fn() -> E) {
         tokio::join!(self.keep_reading(), self.keep_waking_rows(entries));
     }
@@ -89,14 +85,13 @@ impl Region {
         }
     }
 
-    /// One round to its end, for those who count: reads shards whose turn it is, and wakes what is due, within the bounds of the
-    /// options. Finds customers of this node alone.
+    /// Runs one complete round within the configured limits and returns its counts. Reaches only this node's customers.
     pub async fn wake_due(&self) -> TimerRound {
         self.wake_due_through(|| LocalEntries { region: self, deadline: Instant::now() + WAKE_PATIENCE })
             .await
     }
 
-    /// The same for a node that is not alone.
+    /// Runs one round, reaching other nodes' customers through `entries`.
     pub async fn wake_due_through<E: Entries>(&self, entries: impl Fn() -> E) -> TimerRound {
         let mut round = TimerRound::default();
         self.read_due(&mut round).await;
@@ -175,7 +170,7 @@ impl Region {
         }
     }
 
-    /// Whether the row is done with. Rows of shards that went to another node meanwhile are forgotten with the next round.
+    /// Fires a timer and returns whether its row is finished. The next round drops the rows of shards that have moved.
     async fn wake<E: Entries>(&self, row: Row, entries: E) -> bool {
         let woken = match CustomerId::new(&row.customer) {
             Some(customer) => {
@@ -208,7 +203,7 @@ pub(crate) fn rounds() -> Interval {
     rounds
 }
 
-/// The entries of this node, asked without admission: wakes have bounds of their own.
+/// This node's entries. Bypasses admission control, because timers have their own limits.
 pub(crate) struct LocalEntries<'a> {
     region: &'a Region,
     deadline: Instant,

@@ -1,6 +1,6 @@
-//! Who waits for whom: the queue of each customer that is being served.
+//! The call queues of the customers being served.
 //!
-//! An idle customer has no queue. Leaves out idle customers ([`super::passivation`]).
+//! Idle customers have no queue; see [`super::passivation`].
 
 use crate::serving::call::CustomerCall;
 use crate::serving::shard::QueuedCall;
@@ -15,11 +15,11 @@ pub(crate) struct Activations {
 
 /// What became of a call that arrived.
 pub(crate) enum ArrivalOutcome {
-    /// The customer was idle: somebody has to serve it, beginning with this call.
+    /// The customer was idle: the caller must serve it, starting with this call.
     First(QueuedCall),
     /// The customer is being served; the call waits.
     Queued,
-    /// Too many wait already.
+    /// The queue is full.
     Refused(QueuedCall),
 }
 
@@ -57,12 +57,12 @@ impl Activations {
         self.queues.get(customer).into_iter().flatten().map(|waiting| &waiting.call)
     }
 
-    /// So many of the calls that wait for a customer; the customer stays in service.
+    /// Dequeues `count` calls. The customer stays active.
     pub fn take_first(&mut self, customer: &CustomerId, count: usize) -> Vec<QueuedCall> {
         self.queues.get_mut(customer).map(|queue| queue.drain(..count).collect()).unwrap_or_default()
     }
 
-    /// Everything that waits for a customer; the customer stays in service.
+    /// Dequeues all calls. The customer stays active.
     pub fn take_all(&mut self, customer: &CustomerId) -> VecDeque<QueuedCall> {
         self.queues.get_mut(customer).map(std::mem::take).unwrap_or_default()
     }

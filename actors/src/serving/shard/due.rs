@@ -1,6 +1,6 @@
-//! A turn's rows in the due index: noted before the save that needs them, removed after it.
+//! A turn's timer rows in the due index: inserted before the save, removed after it.
 //!
-//! Whatever fails in between leaves a row too many, never one too few, and a row too many wakes its customer for nothing.
+//! A failure can leave an extra row but never loses one. An extra row only fires a spurious timer.
 
 use crate::serving::call::{CustomerCall, Urgency};
 use crate::serving::error::TurnError;
@@ -36,7 +36,7 @@ fn row(shard: u32, customer: &CustomerId, at: Timestamp) -> DueRow {
 }
 
 impl Shard {
-    /// Has the customer woken at a moment, whatever becomes of the turn.
+    /// Stores a timer, which fires even if the turn fails.
     pub(super) async fn record_due(
         &self,
         call: &CustomerCall,
@@ -55,7 +55,7 @@ impl Shard {
         Ok(())
     }
 
-    /// Removes rows that are done with. One that stays wakes its customer for nothing, which removes it.
+    /// Removes finished rows. A row left behind fires a spurious timer, which removes it.
     pub(super) async fn remove_due(&self, rows: Vec<DueRow>, urgency: Urgency) {
         if rows.is_empty() {
             return;

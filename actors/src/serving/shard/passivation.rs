@@ -1,8 +1,7 @@
-//! Customers in memory between their turns, and which of them go first when memory is short.
+//! The cache of idle customers, held as encoded snapshots, with S3-FIFO-style eviction.
 //!
-//! An idle customer is its encoded state and little more. Those seen once are kept apart from those used again, and go
-//! first: however many a mass import brings, they push out each other and not the customers in use, whose number it
-//! does not even look at while the newcomers hold their share of the memory.
+//! New entries go to a probationary queue and are promoted to the main queue if reused. While the probationary queue holds its
+//! share of the memory, only it is evicted from, so a bulk import cannot displace the working set.
 
 mod kept_id;
 mod slots;
@@ -18,27 +17,26 @@ use slots::{IdleQueue, IdleSlots};
 use std::collections::VecDeque;
 use std::sync::atomic::Ordering;
 
-/// What an idle customer takes beside its encoded state, bytes: 66 for its slot with the id in it and its part of slots that
-/// are free, 14 in the table of ids, 16 for the counts of its state's allocation and as much for what the allocator adds, 4
-/// for its part of the shard's own. `benches/residency` measures it.
+/// Memory per entry beyond its snapshot: 66 for the slot (including the id and a share of free slots), 14 in the id table, 16
+/// each for reference counts and allocator overhead, and 4 of per-shard overhead. `benches/residency` measures it.
 const OVERHEAD_BYTES: usize = 116;
-/// Further uses that count at most.
+/// The use counter saturates here.
 const USES_MAX: u8 = 3;
-/// Newcomers go first while they hold at least one part in so many of a shard's bytes.
+/// The probationary queue is evicted first while it holds at least 1/N of a shard's bytes.
 const NEWCOMERS_SHARE: u64 = 10;
-/// Newcomers that were let go lately and are known again when they come back: they are used again after all. As many as
-/// half the customers of the shard, and at most this many: a list of 4 KiB is soon looked through.
+/// Maximum length of the ghost queue: recently evicted probationary entries, which count as reused if they return. Also limited
+/// to half the shard's customers. At 4 KiB, a linear search is fast.
 const GONE_MAX: usize = 1_024;
 
 /// A shard's idle customers.
 #[derive(Default)]
 pub struct Resident {
     slots: IdleSlots,
-    /// Slots by their customer. The id stands in the slot alone: a number a customer is all that is kept here.
+    /// Slot indexes by customer. The id is stored only in the slot.
     by_id: HashTable<u32>,
-    /// Slots without a customer. One that still stands in a queue gives its place there to its next customer.
+    /// Free slots. One that is still queued passes its position to its next customer.
     empty: Vec<u32>,
-    /// Newcomers that were let go, as halves of their hashes.
+    /// The ghost queue, as 32-bit hashes.
     gone: VecDeque<u32>,
     newcomer_bytes: u64,
     bytes: u64,
@@ -46,7 +44,6 @@ pub struct Resident {
 
 #[derive(Clone)]
 pub struct IdleCustomer {
-    /// Its state.
     pub snapshot: Snapshot,
     /// How many turns of it were saved.
     pub revision: u64,
@@ -92,7 +89,7 @@ impl Resident {
         (self.by_id.len() as u64, self.bytes)
     }
 
-    /// Makes room for `bytes`, passing over customers in service.
+    /// Frees `bytes`, skipping customers that are being served.
     fn make_room(&mut self, bytes: u64, is_served: impl Fn(&str) -> bool) {
         let target = self.bytes.saturating_sub(bytes);
         let looks_max = self.slots.len() * (usize::from(USES_MAX) + 2);
@@ -117,7 +114,7 @@ impl Resident {
         }
     }
 
-    /// Newcomers go first, unless hardly any are left.
+    /// The queue to evict from: the probationary one, unless it is below its share.
     fn next_queue(&self) -> IdleQueue {
         let many = self.newcomer_bytes.saturating_mul(NEWCOMERS_SHARE) >= self.bytes;
         if self.slots.is_nobody_in(IdleQueue::Proven)
@@ -129,7 +126,7 @@ impl Resident {
         }
     }
 
-    /// A newcomer that was used again has proven itself; each further use of a proven one is worth one more round.
+    /// Promotes a reused probationary entry, or reinserts a main entry at the cost of one use.
     fn stay(&mut self, ix: u32, from: IdleQueue) {
         let slot = &mut self.slots[ix];
         slot.uses -= 1;
@@ -203,7 +200,7 @@ impl Resident {
         }
     }
 
-    /// What a slot's customer takes; nothing for an empty one.
+    /// A slot's size in bytes; zero if it is empty.
     fn weight(&self, ix: u32) -> u64 {
         let idle = self.slots[ix].idle.as_ref();
         idle.map_or(0, |(customer, idle)| {
@@ -218,7 +215,7 @@ fn hash_in(slots: &IdleSlots, ix: u32) -> u64 {
 }
 
 impl Shard {
-    /// Keeps the node within its budget: whoever brought it over makes room in its own shard.
+    /// Enforces the node's memory budget. The shard that exceeded it evicts its own customers.
     pub(super) fn passivate(&self) {
         let over = self
             .shared
@@ -231,7 +228,7 @@ impl Shard {
         }
     }
 
-    /// Changes what is resident and keeps the node's counts true.
+    /// Modifies the cache and updates the node's totals.
     pub(super) fn counted<T>(&self, change: impl FnOnce(&mut Resident) -> T) -> T {
         let mut resident = self.resident();
         let (customers, bytes) = resident.size();

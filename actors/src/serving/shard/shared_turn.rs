@@ -1,7 +1,7 @@
-//! Events of several bodies that wait for one customer share a turn, as those of one body do.
+//! Coalesces a customer's queued bulk events from several requests into one turn.
 //!
-//! A busy customer is in every body, and would be written once for each. An event that comes by itself keeps a turn of its own: its
-//! sender may count revisions. Leaves out the queue ([`super::activation`]).
+//! Otherwise a busy customer would be written once per request. An event sent singly keeps its own turn, because its sender may
+//! count revisions. For the queue, see [`super::activation`].
 
 use crate::serving::call::{Answer, CustomerCall, Urgency};
 use crate::serving::error::TurnError;
@@ -55,7 +55,7 @@ impl SharedCall {
     }
 }
 
-/// One call for as many as fit into a turn, and how many events each has brought. It is not begun when one of their callers has gone.
+/// Combines as many calls as fit into a turn, under their earliest deadline. Also returns each call's event count.
 fn join_calls(first: &CustomerCall, behind: Vec<SharedCall>) -> Option<(CustomerCall, Vec<usize>)> {
     let mut room = EVENTS_PER_TURN_MAX;
     let fits = |call: SharedCall| {
@@ -77,7 +77,7 @@ fn join_calls(first: &CustomerCall, behind: Vec<SharedCall>) -> Option<(Customer
     Some((call, calls.iter().map(|call| call.events().len()).collect()))
 }
 
-/// What each caller hears of its own events; `None`: each has to be asked by itself.
+/// Splits the result among the callers. `None`: each call must be retried separately.
 fn split_answer(
     result: Result<Answer, TurnError>,
     counts: &[usize],

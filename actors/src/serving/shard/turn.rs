@@ -1,6 +1,6 @@
-//! One turn: one command of one customer, from start to saved.
+//! Runs one command for one customer, from activation to save.
 //!
-//! Start reading here. The reply leaves only after the save: it never speaks of a state that a crash could take back.
+//! Start reading here. The reply is sent only after the save, so it never reflects state that a crash could lose.
 
 use crate::serving::call::{Answer, CustomerCall};
 use crate::serving::error::TurnError;
@@ -32,14 +32,14 @@ use storage::{
 };
 use tokio::time::{Instant, timeout_at};
 
-/// The store gets at least this long, however short the deadline: a save begun is better heard of than guessed at.
+/// The minimum store timeout, however short the deadline. Waiting is better than an unknown outcome.
 const STORE_PATIENCE_MS: u64 = 500;
 
 /// A customer between activation and save.
 pub(super) struct ActiveCustomer {
     /// As stored; `None` for one never seen.
     stored: Option<StoredCustomer>,
-    /// As checked, for who wants to look inside; to erase a customer nobody has to.
+    /// The validated snapshot. Erasure works even if validation failed.
     snapshot: Result<Snapshot, TurnError>,
 }
 
@@ -51,7 +51,7 @@ impl ActiveCustomer {
 }
 
 impl Shard {
-    /// Takes the turn and tells the truth about it. Beside it, the rows of the due index that are done with.
+    /// Runs the turn and records its metrics. Also returns the timer rows that can be deleted.
     pub(super) async fn run_turn(&self, call: CustomerCall) -> (Result<Answer, TurnError>, Vec<DueRow>) {
         let began = Instant::now();
         let turns = metrics::turns_of(&call.command);
@@ -83,7 +83,7 @@ impl Shard {
         let revision = match after {
             EntryAfter::Kept(snapshot) => self.save_with_units(call, customer, snapshot, &outcome).await?,
             EntryAfter::Same => {
-                // A look has asked for units of totals and wants none.
+                // A dry run checks totals but consumes no units.
                 self.settle(&outcome.units, call.deadline).await;
                 if matches!(*call.command, Command::Wake(_)) {
                     self.make_certain(call, &customer).await?;
@@ -93,7 +93,7 @@ impl Shard {
             EntryAfter::Nothing => return self.erase(call, &customer).await,
         };
         self.still_owner().map_err(|()| lost_lease(&outcome))?;
-        // What leaves the system leaves only now: it is remembered, and we may speak for the customer.
+        // Dispatch only now that the turn is durable and ownership is confirmed.
         for mut dispatch in outcome.dispatches.drain(..) {
             dispatch.traceparent.clone_from(&call.traceparent);
             self.shared.options.way_out.hand_out(dispatch, self.epoch.0);
@@ -113,8 +113,7 @@ impl Shard {
         Ok(self.answer(call, Reply::Dispatched { noted: true }, 0))
     }
 
-    /// The customer from memory, or read from the store. One that a former owner wrote is kept in memory only after it was
-    /// taken over: what is in memory is ours.
+    /// Gets the customer from the cache or the store. State written by a former owner is cached only after its takeover.
     async fn activate(&self, call: &CustomerCall) -> Result<ActiveCustomer, TurnError> {
         if let Some(idle) = self.resident().touch(&call.customer) {
             let snapshot = Arc::clone(idle.snapshot.bytes());
@@ -142,7 +141,7 @@ impl Shard {
         Ok(active)
     }
 
-    /// After a take-over each reading has a moment of its own; a call that could not wait for it is refused at once.
+    /// Rate-limits loads after a failover. Fails at once if the wait would exceed the deadline.
     async fn wait_for_rate_limit(&self, deadline: Instant) -> Result<(), TurnError> {
         let wait_us = self.shared.pace.wait_us(self.shared.uptime_ms());
         if wait_us == 0 {
@@ -156,7 +155,7 @@ impl Shard {
         Ok(())
     }
 
-    /// What the store gave, if it is whole: looked through once, here, so that a turn can decode as little as it needs.
+    /// Validates stored bytes once, so that turns can decode them lazily.
     fn checked(&self, call: &CustomerCall, bytes: &Arc<[u8]>) -> Result<Snapshot, TurnError> {
         let why = match check_stored(bytes) {
             Ok(snapshot) => return Ok(snapshot),
@@ -177,7 +176,7 @@ impl Shard {
         }
     }
 
-    /// The command's outcome, and what to keep afterwards. A bug in here costs the turn, never the shard.
+    /// Applies the command and returns its outcome and the new state. A panic fails only this turn.
     pub(super) fn apply(
         &self,
         call: &CustomerCall,
@@ -211,7 +210,7 @@ impl Shard {
         }
     }
 
-    /// Saves, after noting what is due, and settles what the turn moved of totals. What may have been saved has taken its units.
+    /// Stores the timer, saves, and settles units of totals. A save with an unknown outcome consumes its units.
     async fn save_with_units(
         &self,
         call: &CustomerCall,
@@ -234,7 +233,7 @@ impl Shard {
         saved
     }
 
-    /// Makes the turn durable. If that fails, or nobody knows, the customer is forgotten: the next call reads again.
+    /// Makes the turn durable. On failure or an unknown outcome, evicts the customer so that the next call reloads it.
     async fn save(
         &self,
         call: &CustomerCall,
@@ -267,7 +266,7 @@ impl Shard {
         Err(error)
     }
 
-    /// Nothing is to be saved: a customer that a former owner wrote is made ours before anything of it is shown.
+    /// For a read-only turn: takes over state written by a former owner before exposing it.
     async fn claim_row(&self, call: &CustomerCall, active: &ActiveCustomer) -> Result<u64, TurnError> {
         let Some(stored) = &active.stored else { return Ok(0) };
         if stored.fence < self.fence() {
@@ -284,7 +283,7 @@ impl Shard {
         Ok(stored.revision)
     }
 
-    /// Whoever wakes a customer may want to know what became of an earlier turn: nothing of it is on its way afterwards.
+    /// Settles earlier writes with unknown outcomes. The sender of a timer command may rely on this.
     async fn make_certain(&self, call: &CustomerCall, active: &ActiveCustomer) -> Result<(), TurnError> {
         let key = key_of(&call.customer);
         let store = self.shared.store_for(call.urgency);
@@ -346,7 +345,7 @@ impl Shard {
     }
 }
 
-/// Looks stored bytes through; an error says why they can't be read.
+/// Validates stored bytes.
 pub(crate) fn check_stored(bytes: &Arc<[u8]>) -> Result<Snapshot, String> {
     match catch_unwind(|| Snapshot::check_entry(Arc::clone(bytes))) {
         Ok(checked) => checked.map_err(|error| error.to_string()),
@@ -354,7 +353,7 @@ pub(crate) fn check_stored(bytes: &Arc<[u8]>) -> Result<Snapshot, String> {
     }
 }
 
-/// Waits until the deadline, but long enough for the store to speak; `None` when it did not.
+/// Awaits a store request until the deadline, but at least for the minimum store timeout. `None` on timeout.
 pub(super) async fn patiently<T>(deadline: Instant, answer: impl Future<Output = T>) -> Option<T> {
     let until = deadline.max(Instant::now() + Duration::from_millis(STORE_PATIENCE_MS));
     timeout_at(until, answer).await.ok()
@@ -376,7 +375,7 @@ pub(super) fn not_applied(error: StoreError, shard: u32) -> TurnError {
     }
 }
 
-/// Whether a take-over was stored changes nothing for the caller: it asked for no change.
+/// Maps an unknown outcome to "not applied", for writes that hold none of the caller's changes.
 pub(super) fn nothing_asked(error: TurnError) -> TurnError {
     match error {
         TurnError::MaybeApplied(detail) => TurnError::Unavailable(detail),
@@ -384,8 +383,8 @@ pub(super) fn nothing_asked(error: TurnError) -> TurnError {
     }
 }
 
-/// Consents have a reserve of their own: a customer full of other things can still say no. A change of who is who uses it, too: one
-/// that keeps a customer's state is a little larger than that.
+/// The snapshot size limit. Consent changes get a reserve, so that a full customer can still opt out. So do identity changes,
+/// whose entries wrap a customer's state.
 fn bytes_max(command: &Command) -> usize {
     match command {
         Command::PutConsents(_) | Command::HearText(_) | Command::Identity(_) => {
@@ -439,7 +438,7 @@ fn plan_rows(outcome: &Outcome) -> Vec<PlanRow> {
     outcome.plans.iter().map(row).collect()
 }
 
-/// Says nothing of the customer.
+/// Contains no personal data.
 fn receipt_id(shard: u32, revision: u64, at_ms: i64) -> String {
     let text = format!("{shard}\n{revision}\n{at_ms}");
     format!("e-{:016x}", xxhash_rust::xxh3::xxh3_64(text.as_bytes()))

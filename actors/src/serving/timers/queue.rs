@@ -1,8 +1,7 @@
-//! The rows that will be due next, as far as they were read, and when each shard is to be read again.
+//! A priority queue of upcoming timers, and the schedule for rereading each shard. Does no I/O.
 //!
-//! Plain functions of rows and times. The store is right and this is a copy: a row that is missing here is met when its shard
-//! is read again, one too many wakes a customer for nothing. When far more is due than has room here, the shards are merged: one
-//! is read again when what it has left in the store would be next.
+//! The store is the source of truth: a missing row is found by the next read, and an extra one fires spuriously. A backlog too
+//! large for memory is processed as a k-way merge: a shard is reread when its oldest unread row would be next.
 
 use cluster::{Epoch, ShardId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,14 +13,13 @@ const AHEAD_MS: i64 = 3_600_000;
 const ROWS_PER_READ: usize = 512;
 /// Rows in memory at most, some 100 bytes each; of more, those due last are left to a later read.
 const ROWS_MAX: usize = 100_000;
-/// A wake or read that failed comes again after 5 s, then after twice as long each time, up to 10 minutes.
+/// The initial delay of the exponential backoff after a failed timer or read.
 const RETRY_MS: i64 = 5_000;
-/// Ditto.
 const RETRY_MS_MAX: i64 = 600_000;
 /// Read as soon as possible.
 const AT_ONCE: i64 = i64::MIN;
 
-/// A row of the due index; a customer has one for a moment.
+/// A row of the due index, unique per customer and time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Row {
     pub shard: u32,
@@ -40,7 +38,7 @@ impl Row {
 pub struct ShardRead {
     pub shard: u32,
     pub epoch: Epoch,
-    /// Rows due before were here.
+    /// Rows due before this time were already loaded.
     pub from_ms: i64,
     pub until_ms: i64,
     pub rows_max: usize,
@@ -57,14 +55,14 @@ pub struct TimerQueue {
 
 #[derive(Clone, Copy)]
 struct TimerTry {
-    /// `None`: in hand.
+    /// `None` while in flight.
     at_ms: Option<i64>,
     failed_count: u32,
 }
 
 #[derive(Clone)]
 struct ShardTimers {
-    /// `None`: another's.
+    /// `None` if another node owns the shard.
     epoch: Option<Epoch>,
     /// When it is read again; rows due before are here.
     read_at_ms: i64,
@@ -96,7 +94,7 @@ impl TimerQueue {
         }
     }
 
-    /// Follows who owns what: a shard under a new owner's number is read anew, another's rows are forgotten.
+    /// Applies ownership changes: rereads shards with a new epoch, and drops the rows of lost shards.
     pub fn own(&mut self, owned: impl Fn(ShardId) -> Option<Epoch>) {
         for ix in 0..self.shards.len() as u32 {
             let epoch = owned(ShardId(ix));
@@ -119,8 +117,7 @@ impl TimerQueue {
         }
     }
 
-    /// The shards whose turn it is to be read, those with the oldest rows first. What is noted from now on is kept beside what the
-    /// read will find.
+    /// The shards due for a read, those with the oldest rows first. Rows added from now on are merged with the result.
     pub fn take_reads(&mut self, now_ms: i64, shards_max: usize) -> Vec<ShardRead> {
         // As long as so many older rows are here, no other can be next.
         let next_ms = self.waiting.iter().nth(ROWS_PER_READ).map_or(i64::MAX, |(at_ms, _)| *at_ms);
@@ -170,7 +167,7 @@ impl TimerQueue {
         }
     }
 
-    /// The rows due by now, the oldest first; they are in hand until [`TimerQueue::was_woken`].
+    /// Takes the due rows, oldest first. They are in flight until [`TimerQueue::was_woken`].
     pub fn take_due(&mut self, now_ms: i64, rows_max: usize) -> Vec<Row> {
         let mut due = Vec::new();
         while due.len() < rows_max {
@@ -187,7 +184,7 @@ impl TimerQueue {
         due
     }
 
-    /// A row in hand is done with, or is to be tried again.
+    /// Finishes a row in flight, or schedules its retry.
     pub fn was_woken(&mut self, row: Row, is_done: bool, now_ms: i64) {
         if is_done {
             return self.forget(&row);
@@ -225,7 +222,7 @@ impl TimerQueue {
         self.rows.insert(row.clone(), TimerTry { at_ms: Some(row.at_ms), failed_count: 0 });
     }
 
-    /// A row that has no room here is met when its shard is read again.
+    /// Brings the shard's next read forward, for a row that does not fit in memory.
     fn read_again(&mut self, row: &Row, at_ms: i64) {
         let shard = &mut self.shards[row.shard as usize];
         shard.read_at_ms = shard.read_at_ms.min(at_ms);
@@ -264,7 +261,7 @@ mod tests {
         queue
     }
 
-    /// Reads what is to be read, wakes what is due; returns what was woken.
+    /// Runs one round and returns the timers fired.
     fn round(queue: &mut TimerQueue, stored: &mut Stored, now_ms: i64, wakes_max: usize) -> Vec<Row> {
         for read in queue.take_reads(now_ms, 9) {
             let rows = stored.read(&read);
@@ -384,7 +381,7 @@ mod tests {
         assert_eq!(queue.take_reads(9, 9).iter().map(|read| read.shard).collect::<Vec<_>>(), [0]);
     }
 
-    /// After a long standstill: more is due than has room here, in all shards alike.
+    /// After long downtime, the backlog is spread over all shards and exceeds the queue's capacity.
     #[test]
     fn what_a_standstill_left_is_woken_oldest_first_whatever_its_shard() {
         const SHARDS: u32 = 512;

@@ -1,13 +1,12 @@
-//! The id of an idle customer, kept in place when it is short: most are, and an allocation costs more than they do.
+//! A customer id with small-string optimisation. Most ids are smaller than the cost of an allocation.
 
 use playbook::base::customer_id::CustomerId;
 
-/// Bytes of an id kept in place: telephone numbers, account numbers, e-mail addresses that are not long.
+/// The longest inline id, in bytes. Fits phone numbers, account numbers and short e-mail addresses.
 const SHORT_MAX: usize = 22;
-/// What the allocator adds to an id of its own, bytes: its header, and what it rounds up.
+/// Allocator header and padding for an id on the heap.
 const ALLOCATION_BYTES: usize = 16;
 
-/// A customer's id.
 pub(super) struct KeptId(Kept);
 
 enum Kept {
@@ -42,7 +41,7 @@ impl KeptId {
         CustomerId::hash_of(self.as_str())
     }
 
-    /// Bytes that it takes beside the id itself.
+    /// Heap bytes used.
     pub fn bytes_elsewhere(&self) -> usize {
         match &self.0 {
             Kept::Short { .. } => 0,

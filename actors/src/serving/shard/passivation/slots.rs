@@ -1,29 +1,27 @@
-//! The places of a shard's idle customers, by number.
+//! A slab of cache slots, with intrusive FIFO queues.
 //!
-//! They lie in pieces of a few places. A single array that grows would be copied each time, and leave a hole in memory that
-//! the arrays of other shards, growing alike, don't fit into: measured, that was more than the places themselves.
+//! Slots are allocated in small chunks. With one growing array per shard, reallocation left holes that no other shard could
+//! reuse; measured, they exceeded the slots themselves.
 
 use super::IdleCustomer;
 use super::kept_id::KeptId;
 use std::ops::{Index, IndexMut};
 
-/// Places of a piece: half a kilobyte.
+/// Slots per chunk: half a kilobyte.
 const PIECE: usize = 8;
 
-/// The number of no slot.
+/// The null index.
 const NOBODY: u32 = u32::MAX;
 
-/// A place for one idle customer.
 pub(super) struct IdleSlot {
     pub idle: Option<(KeptId, IdleCustomer)>,
-    /// Who comes after it in its queue.
+    /// The next slot in its queue.
     next: u32,
     pub uses: u8,
-    /// In which queue it stands.
     pub queue: Option<IdleQueue>,
 }
 
-/// Where a customer waits to be let go.
+/// The eviction queues.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum IdleQueue {
     Newcomers,
@@ -50,7 +48,7 @@ impl IdleSlots {
         self.count
     }
 
-    /// One more slot, without a customer. Its number.
+    /// Adds an empty slot and returns its index.
     pub fn add(&mut self) -> u32 {
         if self.count == self.pieces.len() * PIECE {
             self.pieces.push(Box::default());

@@ -1,4 +1,4 @@
-//! Who stays in memory and who goes, and that bytes are counted.
+//! Eviction order and memory accounting.
 
 use super::*;
 
@@ -53,7 +53,7 @@ fn what_was_in_use_once_goes_when_others_are_in_use() {
     assert!(left(&resident, 1_000..2_000) >= 95);
 }
 
-/// A newcomer that is let go and comes back soon is not let go again at once.
+/// A hit in the ghost queue protects an entry from immediate eviction.
 #[test]
 fn who_comes_back_soon_has_proven_itself() {
     let mut resident = Resident::default();
@@ -87,7 +87,7 @@ fn bytes_are_counted_and_given_back() {
     assert!(resident.slots.len() <= 5, "a forgotten customer's slot is used again");
 }
 
-/// What is counted for a customer covers its slot; a slot that grows unseen would make the budget a lie.
+/// If a slot outgrew its accounted size, the memory budget would be exceeded unnoticed.
 #[test]
 fn a_slot_is_no_larger_than_it_is_counted() {
     assert_eq!(size_of::<slots::IdleSlot>(), 56);
