@@ -1,4 +1,4 @@
-//! What a decision takes of the heap, asked of the allocator itself. Alone in its program: others would be counted as well.
+//! Heap usage of a decision, measured in the allocator. A separate binary, so that other tests are not counted.
 
 use compiler::compile::compile;
 use engine::command::Command;
@@ -115,7 +115,7 @@ fn a_decision_takes_no_more_memory_where_there_are_more_offers() {
     let _alone = alone();
     let [few, many] = [200, 4_000].map(|offers| taken(offers, Kernel::in_this_thread));
     assert!(many.abs_diff(few) <= SLACK_BYTES, "{few} bytes of 200 offers, {many} of 4,000");
-    // The plain walk does, and the allocator sees it.
+    // The reference scan does grow with the number of offers, and the allocator detects it.
     let [few, many] = [200, 4_000].map(|offers| taken(offers, || Walk));
     assert!(many > few + SLACK_BYTES, "{few} bytes of 200 offers, {many} of 4,000");
 }

@@ -1,4 +1,4 @@
-//! Which answers count, when silence is one, and that an answer may come before its message's receipt.
+//! Which responses count, when a message counts as ignored, and responses that arrive before the receipt.
 
 use crate::delivery::{CHANNELS, to_deliver};
 use crate::fixture::{PLAYBOOK, Subject, playbook_of, request, response};
@@ -162,7 +162,7 @@ fn what_was_decided_ahead_can_be_answered_until_it_expires() {
     let mut question = request("app", Direction::Inbound);
     question.delivery = Delivery::Later;
     let decision = ann.ask(question);
-    // It is remembered no more: the log tells when it ended.
+    // The customer no longer holds the decision, so its expiry comes from the log.
     ann.tag("age", Value::Int(35));
     ann.now = decision.expires_at;
     let yes = Response { decision_id: Some(decision.decision_id), ..response(ResponseKind::Accepted) };
@@ -236,7 +236,7 @@ fn an_offer_that_the_playbook_has_no_longer_can_still_be_refused_for_good() {
     assert!(!is_offered(&mut ann, "coupon"), "it came back, and the refusal was kept");
 }
 
-/// Wakes the customer for all that is due until then.
+/// Advances the clock, firing all due timers.
 fn pass(ann: &mut Subject, ms: i64) {
     crate::journeys::pass(ann, ms);
 }

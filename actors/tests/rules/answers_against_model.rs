@@ -1,8 +1,8 @@
-//! Random lives of offers, watched from the customer's side: messages, receipts, replies, consents and playbooks come in any
-//! order, gateways are slow, fail or answer late, and the process dies before and after its saves.
+//! Model-based test of responses. Messages, receipts, replies, consents and playbooks arrive in any order, gateways are slow,
+//! fail or answer late, and the process crashes before and after saves.
 //!
-//! The model knows what the customer has in hand and what it said. Whatever happens: a refusal that was sent is kept, nobody
-//! gets an offer again after a yes or a no, nor anything after a stop, and no cap is exceeded.
+//! The model tracks what the customer received and replied. Invariants: no refusal is lost, no offer is repeated after an
+//! acceptance or rejection, nothing follows a STOP, and no cap is exceeded.
 
 use crate::answers::playbook_with;
 use crate::delivery::to_deliver;
@@ -33,7 +33,7 @@ const ANSWERED_MS: i64 = 3 * DAY_MS;
 /// Messages older than this may be forgotten.
 const REMEMBERED_MS: i64 = 90 * DAY_MS;
 const CHANNELS: [&str; 3] = ["sms", "push", "email"];
-/// Whoever said yes or no does not get the offer again.
+/// Suppresses an offer permanently once it is accepted or rejected.
 const FOR_EVER: &str = "suppress:\n  - {on: accepted, scope: offer, then: forever}\n  - {on: rejected, scope: offer, then: forever}";
 const JOURNEY: &str = "journeys:\n  - {id: hello, entry: {on: usage, reentry: 1d}, \
     steps: [{id: s1, message: {channel: sms, purpose: marketing, content: {text: hi}}, then: end}]}\n";
@@ -67,7 +67,7 @@ enum Step {
     Use,
     /// A gateway looks at a message: which, and what becomes of it.
     Gateway(usize, usize),
-    /// What a gateway said is heard, perhaps for the second time.
+    /// A gateway's report arrives, possibly as a duplicate.
     Report(usize),
     /// A receipt of a message that the customer has.
     Receipt(usize, ResponseKind),
@@ -80,7 +80,7 @@ enum Step {
     Consent(bool),
     Playbook(usize),
     Wait(i64),
-    /// The process dies after a save: what was handed out or told is gone.
+    /// A crash after a save, which loses in-flight messages and reports.
     Crash,
 }
 
@@ -202,7 +202,7 @@ impl World<'_> {
         Ok(())
     }
 
-    /// Whoever got no answer says the same again.
+    /// A caller that gets no reply retries.
     fn apply(&mut self, command: &Command, dies: bool) -> Result<Reply, TestCaseError> {
         if dies {
             let before = self.ann.snapshot.clone();

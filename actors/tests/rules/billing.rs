@@ -1,4 +1,4 @@
-//! Billing is told of every plan: at least once, under one key, a customer's entries in the order of the ledger.
+//! Billing receives every ledger entry at least once, under a stable key, and in order per customer.
 
 use crate::fixture::{Subject, at, playbook_of, request, response};
 use engine::command::dispatch_report::{DispatchReport, DispatchResult};
@@ -41,7 +41,7 @@ fn ann() -> Subject {
     ann
 }
 
-/// Tells a plan that differs from those before, and accepts it.
+/// Presents a plan that differs from earlier ones, and accepts it.
 fn accept(ann: &mut Subject) -> Outcome {
     ann.now = ann.now.plus_ms(2 * DAY_MS);
     let gb = 1.0 + (ann.now.ms() / DAY_MS % 40) as f64;
@@ -160,7 +160,7 @@ fn without_billing_nothing_waits_and_what_waited_is_told_when_it_comes_back() {
     assert_eq!(only(&wake(&mut ann)).contact_id, told.contact_id);
 }
 
-/// What billing was told, as it hears it: an entry under a key that it knows changes nothing.
+/// A model of the billing system, which deduplicates entries by key.
 #[derive(Default)]
 struct Heard {
     keys: BTreeMap<String, LedgerEntry>,

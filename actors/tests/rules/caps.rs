@@ -189,7 +189,7 @@ struct Truth {
     given_back: bool,
 }
 
-/// Slow and obvious: by month, the contacts that left in it, or may have, for all we heard.
+/// Reference count by month of the contacts that, judging by their receipts, were or may have been sent in it.
 fn busiest_month(contacts: &[Truth]) -> usize {
     let mut months: BTreeMap<(i16, i8), usize> = BTreeMap::new();
     for contact in contacts.iter().filter(|contact| !contact.given_back) {

@@ -51,7 +51,7 @@ enum Step {
     Wait(i64),
     /// From now on the clock is off by this much.
     ClockOff(i64),
-    /// Which contact, what, and how far between reservation and now it happened, in percent; told so many times.
+    /// A receipt: its contact, kind, time (as a percentage from reservation to now) and number of deliveries.
     Receipt {
         contact: usize,
         kind: ResponseKind,
@@ -298,7 +298,7 @@ impl Both {
         }
         let end = if kind == ResponseKind::Sent { now.min(sent.expires_at.plus_ms(-1)) } else { now };
         let happened = sent.reserved_at.plus_ms(end.since_ms(sent.reserved_at).max(0) * percent / 100);
-        // A clock that went back: what is heard now happened after our future.
+        // After the clock steps back, the receipt's time may lie in the future.
         let happened = happened.min(now.plus_ms(60_000));
         self.contradicted |= !gives_back(kind)
             && sent.receipts.iter().any(|(kind, at)| *kind == ResponseKind::Sent && happened < *at);

@@ -1,8 +1,7 @@
-//! A reference model of caps: slow, obvious, written apart from the code it checks.
+//! A simple, slow reference model of caps, independent of the implementation.
 //!
-//! It keeps every contact and every receipt for ever and counts anew each time. Calendar windows are compared by the name of
-//! the day, week, month or quarter that a moment falls into, not by their first and last moments. Its playbook is
-//! `caps_model.yaml`, written a second time below as plain functions.
+//! It keeps all contacts and receipts and recounts on every query. Calendar windows are compared by the name of the day, week,
+//! month or quarter, not by their bounds. The functions below restate its playbook, `caps_model.yaml`.
 
 use jiff::tz::TimeZone;
 use playbook::Timestamp;
@@ -204,7 +203,7 @@ impl Model {
         lines.into_iter().map(on_line).max().unwrap_or(0)
     }
 
-    /// When the cap has room again, if nothing more is heard; `None` when it has room now.
+    /// When the cap has room again, assuming no further receipts; `None` if it has room now.
     pub fn next_free(&self, cap: &ModelCap, asked: Asked<'_>) -> Option<Timestamp> {
         let full = |now: Timestamp| self.used(cap, Asked { now, ..asked }) >= self.limit(cap);
         if !full(asked.now) {

@@ -1,4 +1,4 @@
-//! What a cap counts together: a customer's contacts over all lines or those of each line, and what one provider carries.
+//! The scope of a cap: per customer, per line or per provider.
 
 use crate::fixture::{Subject, playbook_with, request};
 use playbook::base::question::Direction;

@@ -1,4 +1,4 @@
-//! Random playbooks, customers and questions, drawn from a seed: small, and full of what two ways of deciding could disagree on.
+//! Seeded generators of small playbooks, customers and decision requests, rich in edge cases for differential tests.
 
 use crate::fixture::{Subject, request, response};
 use compiler::compile::compile_stored;
@@ -412,7 +412,7 @@ fn treatments(draw: &mut Draw, offers: u64, text: &mut String) {
     .expect("text");
 }
 
-/// What a turn is told of the total `total`: that so few are left, or nothing.
+/// The remaining units of the global cap `total` passed to a turn: a few, or no entry.
 pub fn left(draw: &mut Draw) -> Vec<UnitsLeft> {
     match draw.chance(40) {
         true => vec![UnitsLeft { name: "total@".into(), units: draw.below(3) as u32 }],

@@ -1,4 +1,4 @@
-//! The central policy over customers who are asked every four days.
+//! The central policy, with customers evaluated every four days.
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of};

@@ -1,4 +1,4 @@
-//! What waits is cleared against the playbook of the moment at which it leaves.
+//! Queued messages are cleared against the playbook that is active at send time.
 
 use crate::answers::playbook_with;
 use crate::delivery::to_deliver;
@@ -122,7 +122,7 @@ fn a_journey_that_is_gone_or_back_in_draft_stops_sending() {
     );
 }
 
-/// The customer keeps the steps of the version it entered; the playbook in force says whether they send.
+/// The customer keeps the steps of the version it entered; the active playbook decides whether they send.
 #[test]
 fn an_offer_of_a_journey_is_sent_again_once_the_journey_is_back() {
     let journey = "journeys:\n  - {id: ask, use_case: plans, entry: {on: usage}, steps: [{id: s1, offer: coupon, send: email}]}\n";

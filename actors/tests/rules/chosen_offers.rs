@@ -1,4 +1,4 @@
-//! A question about some offers: others are as if they were not there, also when the answer has to wait.
+//! A request restricted to some offers ignores all others, even when it is deferred.
 
 use crate::delivery::to_deliver;
 use crate::fixture::ExplainExactly;

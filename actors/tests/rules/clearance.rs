@@ -1,4 +1,4 @@
-//! Before a contact leaves, everything that may have changed since its decision is asked again (I5).
+//! Before a contact is sent, everything that may have changed since its decision is rechecked (I5).
 
 use crate::fixture::{Subject, at, is_seen, playbook, playbook_with, response};
 use ::playbook::Timestamp;

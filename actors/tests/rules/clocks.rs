@@ -1,5 +1,5 @@
-//! Calendars and nights as the customer's clock shows them: zones off the hour, summer times of half an hour, days that begin
-//! before everybody else's, month ends and the 29th of February.
+//! Calendar windows and quiet hours in local time: fractional offsets, half-hour daylight saving, zones at the date line, month
+//! ends and leap days.
 
 use crate::clearance::objections;
 use crate::fixture::{Subject, at, playbook_with, request};
@@ -21,7 +21,7 @@ fn living_in(zone: &str, changes: &[(&str, &str)]) -> Subject {
 
 const NO_NIGHT: (&str, &str) = ("c.purpose == 'marketing'\", local", "c.purpose == 'telesales'\", local");
 
-/// Sends one contact, or hears when the next is possible.
+/// Sends one contact, or returns when the next is possible.
 fn send(subject: &mut Subject) -> Result<(), Option<Timestamp>> {
     let mut question = request("sms", Direction::Outbound);
     question.purpose = Some("marketing".into());

@@ -1,4 +1,4 @@
-//! Consent: nothing without it, and without profiling nothing personal.
+//! Consent gates contacts, and consent to profiling gates the use of personal data.
 
 use crate::fixture::{Subject, at, map, playbook, request};
 use ::playbook::base::consent::{ConsentRecord, ConsentState};

@@ -1,4 +1,4 @@
-//! Decisions: exact by hand, the same in every channel, replayed to the byte, and explained.
+//! Decisions match manual calculation, agree across channels, replay byte for byte and are explained.
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, map, playbook, playbook_with, request};

@@ -1,4 +1,4 @@
-//! From a decision into the outbox, past the clearance, out, and back: what is sent, what is not, and what counts.
+//! Delivery from decision through outbox, clearance and dispatch to receipts.
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, map, playbook_with, request, response};
@@ -65,7 +65,7 @@ fn not_sent() -> DispatchResult {
     DispatchResult::NotSent { why: "connection refused".into(), not_before: None }
 }
 
-/// Goes to the moment at which the customer wants its next turn, and wakes it.
+/// Advances to the customer's next timer and fires it.
 fn wake(subject: &mut Subject) -> Outcome {
     let due = subject.customer().next_due().expect("something is due");
     subject.now = subject.now.max(due);

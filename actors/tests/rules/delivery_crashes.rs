@@ -1,6 +1,6 @@
-//! Random lives of messages: decisions, wakes, gateways that are slow, fail, answer late or twice, crashes at every point,
-//! consents that come and go. Whatever happens: a message is sent at least once under one key or ends with a reason, it is
-//! counted once, no cap is exceeded, and nothing leaves without consent.
+//! Randomised delivery with decisions, timers, consent changes, crashes at every point, and gateways that are slow, fail, or
+//! answer late or twice. Invariants: a message is sent at least once under one key or ends with a reason, it is counted once, no
+//! cap is exceeded, and nothing is sent without consent.
 
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::Subject;
@@ -26,7 +26,7 @@ struct World {
     consented: bool,
     /// Handed out and not yet looked at by the gateway.
     on_the_way: Vec<OutboundMessage>,
-    /// Told by the gateway and not yet heard.
+    /// Gateway reports in flight.
     reports: Vec<DispatchReport>,
     /// What the gateway has taken: the moments, by key.
     taken: BTreeMap<String, Vec<Timestamp>>,
@@ -77,7 +77,7 @@ impl World {
             1 => self.wake(),
             2 | 3 => self.gateway(draw),
             4 if !self.reports.is_empty() => {
-                // Heard, and perhaps once more later.
+                // The report stays in the list, so it may arrive again.
                 let report = self.reports[draw % self.reports.len()].clone();
                 self.apply(&Command::Dispatched(report));
             }
@@ -88,7 +88,7 @@ impl World {
                 let state = if self.consented { ConsentState::Granted } else { ConsentState::Withdrawn };
                 self.ann.consent("marketing", "any", state);
             }
-            // The process dies after a save: what was handed out or told is gone.
+            // A crash after a save loses in-flight messages and reports.
             7 => {
                 self.on_the_way.clear();
                 self.reports.clear();

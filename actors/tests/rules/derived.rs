@@ -1,4 +1,4 @@
-//! Derived tags as a playbook declares them: late events leave the customer that events in time would have left.
+//! Derived tags declared in a playbook: late events give the same state as timely ones.
 
 use crate::fixture::{Subject, at, map};
 use compiler::compile::compile;
@@ -136,7 +136,7 @@ fn event(n: usize, happening: &Happening, at: Timestamp) -> Event {
     }
 }
 
-/// What is known after the events were heard in this order, all of them within the bound of lateness.
+/// The state after the events arrive in this order, all within the lateness bound.
 fn known(events: &[Event], now: Timestamp) -> (BTreeMap<String, Value>, Vec<String>) {
     let mut ann = Subject::new(playbook());
     ann.now = now.plus_ms(-HOUR_MS);
@@ -192,7 +192,7 @@ proptest! {
     }
 }
 
-/// A customer with the bill day of all here, who hears these events in this order.
+/// A customer with the common billing day who receives these events in order.
 fn who_heard(name: &str, events: &[Event], now: Timestamp) -> Subject {
     let mut subject = Subject::named(name, playbook());
     subject.now = now.plus_ms(-HOUR_MS);
@@ -221,8 +221,8 @@ fn differences(found: &BTreeMap<String, Value>, expected: &BTreeMap<String, Valu
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
-    /// Whoever of two heard which event: merged they know what one customer would who heard all of them, and parted the
-    /// survivor knows again what it knew before.
+    /// However the events are split between two customers, merging equals one customer receiving them all, and unmerging restores
+    /// the survivor.
     #[test]
     fn what_is_made_of_events_adds_up_in_a_merge(
         happenings in proptest::collection::vec((happening_that_adds_up(), any::<bool>()), 2..40)
@@ -268,7 +268,7 @@ fn a_merge_that_does_not_add_up_is_seen() {
     }
 }
 
-/// What one removed does not come back with what the other heard before.
+/// One customer's removal is not undone by the other's earlier events.
 #[test]
 fn a_removal_counts_for_what_is_merged() {
     let now = at("2026-11-20T12:00:00Z");

@@ -1,4 +1,4 @@
-//! Events and tags: what is heard is seen by the very next decision, once, and all or nothing.
+//! Events and tags apply once, atomically, and are visible to the next decision.
 
 use crate::fixture::{Subject, at, map, playbook};
 use ::playbook::base::command_error::CommandError;

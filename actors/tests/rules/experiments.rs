@@ -214,7 +214,7 @@ fn what_came_of_an_arm_is_counted_with_its_customers() {
     for n in 0..30 {
         let mut subject = subject(&format!("customer {n}"), &playbook);
         let decision = subject.decide("app", Direction::Inbound);
-        // Again within the day, in another channel: one showing in each.
+        // Again within the day, in another channel: one impression in each.
         subject.decide("app", Direction::Inbound);
         for offer in decision.items.iter().take(2).map(|item| item.offer.to_string()) {
             let accepted = Response {

@@ -1,4 +1,4 @@
-//! What a turn tells others: each change once, in words that stay, and nothing when nothing happened.
+//! A turn emits one fact per change, with stable names, and none if nothing changed.
 
 use crate::fixture::{Subject, playbook_with};
 use engine::command::Command;

@@ -1,4 +1,4 @@
-//! Answers without the customer's turn: what was told last or service only, and nothing that would have to be remembered.
+//! Fallback responses without a turn: the last recommendation or service offers only, and nothing that would have to be stored.
 
 use crate::fixture::{Subject, at, id, playbook_with, request};
 use crate::turns::{Bench, bench, usage};

@@ -1,6 +1,6 @@
-//! The customer of the golden files: something in every section of a snapshot.
+//! The customer of the golden files, with data in every snapshot section.
 //!
-//! Whoever adds a section lets this customer do what fills it. The tests in `snapshots.rs` fail until that is done.
+//! Populate each new section here; the tests in `snapshots.rs` fail until then.
 
 use crate::fixture::{PLAYBOOK, Subject, id, map, playbook, playbook_after, request, response};
 use ::playbook::Playbook;
@@ -126,7 +126,8 @@ pub fn with_a_past() -> Subject {
     ann
 }
 
-/// Told, accepted and cancelled, and another one told: without an offer for it, which would change all that came before.
+/// Presents, accepts and cancels one plan, then presents another. No offer is declared for it, since that would change the
+/// earlier decisions.
 fn hold_a_plan(ann: &mut Subject) {
     let terms = |instance: &str| PlanTerms {
         instance: instance.into(),

@@ -1,4 +1,4 @@
-//! Two regions over one store, and a placement moved by hand: what a shard's move means for who calls its customers.
+//! Shard handover as callers see it, with two regions over one store and manual placement.
 
 use crate::fixture::{id, map, playbook};
 use ::playbook::Playbook;

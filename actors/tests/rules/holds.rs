@@ -1,4 +1,4 @@
-//! Sending that is stopped by hand: nothing leaves, everything waits in its slot, and what is released is cleared anew and sent once.
+//! Holds (sending pauses): messages queue and keep their slots, and on release are cleared again and sent once.
 
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::ExplainExactly;

@@ -1,4 +1,4 @@
-//! Several ids for one customer: what callers record, whoever dies in between.
+//! Several ids for one customer, with crashes between any two steps.
 
 use crate::fixture::{at, id, map, playbook};
 use ::playbook::base::customer_id::CustomerId;
@@ -58,7 +58,7 @@ impl World {
         self.dies_in.set(death);
     }
 
-    /// One new event; who heard it.
+    /// Records a new event and returns the customer that received it.
     pub async fn record(&self, customer: &str) -> Result<CustomerId, TurnError> {
         self.events.set(self.events.get() + 1);
         self.hear_again(customer, self.events.get()).await.map(|(heard_by, outcome)| {
@@ -285,7 +285,7 @@ impl World {
     }
 }
 
-/// Follows a history. After each change that was acknowledged, at the first try or when repeated, what was told is true.
+/// Runs a history, checking that every acknowledged change holds, whether or not it needed a retry.
 async fn follow(history: Vec<(Op, Option<(u32, Dies)>)>) {
     let world = World::new();
     let mut heard: BTreeMap<CustomerId, i64> = BTreeMap::new();
@@ -297,7 +297,7 @@ async fn follow(history: Vec<(Op, Option<(u32, Dies)>)>) {
         world.die_in(death);
         let tried = match op {
             Op::Hear(name) => {
-                // Heard for certain: repeated with the same id when the caller died.
+                // The event is always recorded: after a crash it is retried with the same id.
                 world.events.set(world.events.get() + 1);
                 let event = world.events.get();
                 let first = world.hear_again(NAMES[name], event).await;

@@ -19,7 +19,7 @@ pub fn consenting(text: &str) -> Subject {
     ann
 }
 
-/// Wakes the customer for everything that is due until then, at the moments at which it is due.
+/// Advances the clock, firing each timer at its due time.
 pub fn pass(ann: &mut Subject, ms: i64) {
     let until = ann.now.plus_ms(ms);
     let mut wakes = 0;

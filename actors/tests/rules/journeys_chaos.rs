@@ -359,12 +359,12 @@ fn run(steps: &[Step]) -> Result<(), TestCaseError> {
                 before = way.step_count;
                 let trail: Vec<(String, i64)> =
                     way.trail.iter().map(|(step, at)| (step.to_string(), at.ms())).collect();
-                // Clocks that step back make no time; their trails are told apart by order alone.
+                // After a backward clock step, times are unreliable and only the order distinguishes trails.
                 let steady = steps.iter().all(|step| !matches!(step, Step::ClockBack(_)));
                 if steady {
                     check_trail(&trail, way.step_count).map_err(TestCaseError::fail)?;
                 }
-                // Nothing that waits is without a row that wakes it.
+                // All scheduled work has a timer row.
                 if let Some(due) = customer.next_due() {
                     let rows = world.bench.rows().await;
                     let woken = rows.iter().any(|row| &*row.customer == "ann" && row.at_ms <= due.ms());

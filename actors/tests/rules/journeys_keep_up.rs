@@ -1,4 +1,4 @@
-//! Journeys keep up with what changes while their customers wait: dates, words, versions, and what the customer has decided.
+//! Waiting journeys pick up changes to dates, texts, versions and the customer's choices.
 
 use crate::fixture::{Subject, at, playbook_of};
 use crate::journeys::{JOURNEYS, at_step, consenting, ended, pass, stands, tag};

@@ -1,4 +1,4 @@
-//! What is kept with the customer, when the rows beside it have been let go.
+//! The customer state that outlives expired history rows.
 
 use crate::fixture::{at, request, response};
 use crate::turns::{Bench, bench, bench_over};
@@ -80,7 +80,7 @@ async fn what_rules_need_outlives_the_rows() {
     let key = CustomerKey { hash: ann.hash64(), id: ann.to_arc() };
     let page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 10 };
     assert_eq!(first.store.contacts(&key, page).await, Ok(vec![]));
-    // Read anew by another owner, from what is stored.
+    // Another owner loads the customer from the store.
     let second = bench_over(RegionOptions::default(), first.store.clone(), Epoch(2));
     assert_eq!(protected(&second).await, before);
 }

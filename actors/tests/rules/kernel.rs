@@ -1,4 +1,4 @@
-//! The fast kernel decides exactly what the plain walk decides: the same bytes for every random playbook, customer and question.
+//! Differential test: the kernel and the reference scan produce identical bytes for random playbooks, customers and requests.
 
 use crate::catalogue::{Draw, compiled, customer, live_on, playbook_text, question};
 use crate::fixture::{Subject, playbook_of, request};
@@ -43,7 +43,7 @@ fn decided(
     (bytes, format!("{:?} {:?} {:?}", decided.contacts, decided.taken, decided.standing), decided)
 }
 
-/// The first difference between the plain walk and any form of the kernel.
+/// The first difference between the reference scan and any form of the kernel.
 fn difference(subject: &Subject, request: &DecisionRequest) -> Result<DecisionEffects, String> {
     let (bytes, rest, walked) = decided(&mut Walk, subject, request);
     for form in [SumForm::Rows, SumForm::Postings, SumForm::Cheaper] {
@@ -294,7 +294,7 @@ fn a_broken_kernel_is_seen() {
     check(", price_plan: own", "");
 }
 
-/// Texts are asked about once for all offers that are alike in them: whatever tells two apart is here.
+/// Texts are checked once per class of equivalent offers. This covers everything that distinguishes two classes.
 #[test]
 fn both_ways_know_which_offers_have_a_text_to_send() {
     let contents =

@@ -1,4 +1,4 @@
-//! Tags on a lawful basis of their own: without it they are refused, not noted, not used and forgotten.
+//! Tags with their own lawful basis are rejected, not recorded, ignored and deleted without it.
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_with, request};
@@ -13,7 +13,7 @@ use playbook::base::value::Value;
 use proptest::prelude::*;
 use std::sync::Arc;
 
-/// What a social network tells of a customer rests on consent to `enrichment`; what a contract needs, on the contract.
+/// Social network data requires consent to `enrichment`; contract data rests on the contract.
 fn playbook() -> Arc<Playbook> {
     playbook_with(&[
         (

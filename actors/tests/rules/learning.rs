@@ -88,7 +88,7 @@ fn a_number_one_shown_counts_once_a_day_and_its_acceptance_once() {
         ann.respond(&again, Some("data-xl"), ResponseKind::Accepted);
         ann.respond(&first, Some("data-xl"), ResponseKind::Accepted);
     }
-    // `again` repeated what `first` had shown, so `first` could mean either showing by now, and none is taken.
+    // `again` repeated the offer of `first`, so `first` now matches either impression and neither is credited.
     ann.check("data-xl", "app", (1, 1, 1));
     ann.check("data-xl", "web", (1, 0, 0));
     ann.subject.wait(DAY_MS);
@@ -156,8 +156,8 @@ fn table(pairs: &[(&str, &str, i64, i64)]) -> Arc<EvidenceTable> {
 #[test]
 fn evidence_changes_the_order_and_only_in_its_channel() {
     let mut ann = Counted::new(learning());
-    // data-xl is worth 240 x 0.03 = 7.2 and data-s 60 x 0.05 = 3. After 90 silent showings of data-xl its prior is
-    // 0.3 / 100: 0.72.
+    // data-xl is worth 240 x 0.03 = 7.2 and data-s 60 x 0.05 = 3. After 90 unanswered impressions of data-xl its prior is 0.3 /
+    // 100: 0.72.
     let evidence = table(&[("data-xl", "app", 90, 0)]);
     ann.subject.active = ann.subject.active.clone().learned(evidence);
     assert_eq!(&*ann.decide("app", Direction::Inbound).items[0].offer, "data-s");

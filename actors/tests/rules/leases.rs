@@ -1,4 +1,4 @@
-//! A node's leases of totals: what a failing store means for callers, and which units return.
+//! A node's leases of global cap units: store failures, and which units are returned.
 
 use crate::fixture::{at, id, playbook_of, request};
 use actors::serving::call::{CustomerCall, Urgency};

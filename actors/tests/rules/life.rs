@@ -1,4 +1,4 @@
-//! Where customers are: in which fence, in which stage of their life, and what rests while something is wrong.
+//! Geofences, life-cycle stages, and offers that pause while the customer has a problem.
 
 use crate::fixture::{Subject, at, map, playbook_with, request};
 use engine::command::event::{Event, EventOutcome};

@@ -1,4 +1,4 @@
-//! A look shows what the next decision will be, and nothing of it remains.
+//! A dry run previews the next decision and stores nothing.
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_with, request, response};

@@ -1,4 +1,4 @@
-//! Many calls at once: each is answered as it would be by itself, and none stands for another.
+//! Batched calls: each gets the same result as it would alone.
 
 use crate::fixture::id;
 use crate::turns::{Bench, bench, bench_with, unavailable, usage};
@@ -15,7 +15,7 @@ use std::time::Duration;
 use storage::faulty::{Fault, Operation};
 use tokio::time::Instant;
 
-/// Has one event heard by each of these customers, together.
+/// Sends one event to each of these customers, in one batch.
 async fn record_all(
     bench: &Bench,
     events: &[(String, String)],

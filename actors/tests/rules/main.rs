@@ -1,13 +1,13 @@
-//! What RULES and the invariants demand of customers, decisions and turns, tested from outside with a small playbook.
+//! Black-box tests of RULES and the invariants for customers, decisions and turns, using a small playbook.
 //!
-//! Where each rule of the contact policy is looked at:
+//! Coverage of the contact policy:
 //!
 //! | rule | tests |
 //! |---|---|
 //! | consent: a record each with its proof, only ever added to | `consents::the_history_of_consent_is_only_ever_added_to_with_its_proof` |
 //! | words: every spelling decides as the right one; what names nothing is refused, or counts for all that it could mean | `spelling` |
-//! | consent: unknown is a no to everything but service and notices | `consents::what_is_unknown_is_a_no_to_everything_but_service_and_notices`, `consents::without_consent_only_service_remains` |
-//! | consent: the latest word by its own time, at decision and at dispatch | `clearance::the_latest_word_counts_in_whatever_order_words_arrive_and_of_two_at_once_the_no`, `clearance::no_contact_leaves_without_a_consent_in_force`, `clearance::a_consent_withdrawn_between_decision_and_dispatch_stops_the_contact`, `consents::a_withdrawal_counts_at_the_very_next_decision` |
+//! | consent: unknown denies everything but service and notices | `consents::what_is_unknown_is_a_no_to_everything_but_service_and_notices`, `consents::without_consent_only_service_remains` |
+//! | consent: the latest record by event time, at decision and at dispatch | `clearance::the_latest_word_counts_in_whatever_order_words_arrive_and_of_two_at_once_the_no`, `clearance::no_contact_leaves_without_a_consent_in_force`, `clearance::a_consent_withdrawn_between_decision_and_dispatch_stops_the_contact`, `consents::a_withdrawal_counts_at_the_very_next_decision` |
 //! | profiling denied: channel, place, time and owned products alone | `consents::without_profiling_no_personal_tag_changes_the_answer`, `consents::without_profiling_the_moment_and_what_is_owned_still_count` |
 //! | telesales: opted in, so many a week, at hours at which one may call | `telesales` |
 //! | tags with a lawful basis of their own: refused, not noted, not used, forgotten without it | `lawful` |
@@ -19,10 +19,10 @@
 //! | caps: any history of retries, late and lost receipts, clock steps and zones | `caps_against_model` (with nine rules broken on purpose), `caps::no_history_leads_to_a_fifth_contact_in_a_month`, `delivery_crashes` |
 //! | caps: customer, line, provider, tags as they were; shown or reserved | `caps_subjects`, `caps::what_is_shown_counts_only_for_caps_that_say_so`, `caps_against_model` |
 //! | classes: service has its own caps, notices none, ghosts never count | `caps::a_service_message_goes_out_when_the_marketing_cap_is_full`, `caps_against_model`, `caps::a_contact_that_expired_gives_its_slot_back_and_the_group_without_contacts_takes_none` |
-//! | a contact that a cap may count is never dropped; there is room for so many | `many_contacts`, `caps_against_model::with_room_for_few_contacts_none_that_counts_is_forgotten` |
-//! | totals are never overshot | `totals`, `totals_shards` (with a unit given back and used on purpose) |
+//! | a contact that a cap may count is never dropped; their number is bounded | `many_contacts`, `caps_against_model::with_room_for_few_contacts_none_that_counts_is_forgotten` |
+//! | global caps are never exceeded | `totals`, `totals_shards` (with a unit given back and used on purpose) |
 //! | suppression: each answer at its count, within its time, its scope, its channels, for its time | `responses::each_answer_suppresses_at_its_count_its_scope_and_for_its_time`, `responses::what_was_said_longer_ago_than_the_rule_counts_back_does_not_add_up` |
-//! | refusals for ever: no time, channel, merge or export loses them, a journey goes another way | `refusals_for_ever`, `merges`, `responses::a_refusal_is_in_what_is_exported_of_a_customer`, `journeys::refused_it_is_never_offered_again_and_the_path_changes` |
+//! | permanent refusals: no time, channel, merge or export loses them, a journey goes another way | `refusals_for_ever`, `merges`, `responses::a_refusal_is_in_what_is_exported_of_a_customer`, `journeys::refused_it_is_never_offered_again_and_the_path_changes` |
 //! | a response is about what was shown to this customer | `responses::a_decision_is_believed_when_it_is_remembered_or_found` |
 //! | calendar: one campaign has a segment to itself, at decision and at dispatch | `calendar`, `clearance::another_campaign_that_has_the_customer_to_itself_stops_a_contact_until_it_ends` |
 //! | off limits after another tool's contact, late files with their own time, the reverse as a feed | `off_limits` |
@@ -30,15 +30,15 @@
 //! | quiet hours: clocks go back, an hour comes twice; clocks go forward, an hour is missing | `clocks::the_night_in_which_clocks_go_back_is_quiet_to_its_end_at_decision_and_at_dispatch`, `clocks::the_night_in_which_clocks_go_forward_ends_where_its_last_hour_is_missing`, unit tests of `decision/windows` |
 //! | quiet hours: defer, drop, switch the channel; a deferred contact is decided again, never sent blind | `delivery::a_deferred_contact_is_decided_again_on_waking`, `delivery::quiet_hours_of_one_channel_switch_to_the_next_that_may`, `delivery::quiet_hours_that_outlast_what_a_deferred_contact_may_wait_end_it` |
 //! | messages of a customer leave in order in each channel, service first, and what is pointless is dropped | `sending_order` |
-//! | journeys follow dates, words and versions, and end a stage of life | `journeys_keep_up` |
-//! | the time that is told is one at which something may be sent | `caps::at_the_time_that_is_told_something_may_really_be_sent`, `best_hour` |
-//! | identities: merged and parted without loss, showings known to both | `identities`, `merges`, unit tests of `customer/exposure.rs` |
-//! | rows let go by age take nothing with them that a rule needs | `kept::what_rules_need_outlives_the_rows` |
+//! | journeys follow dates, texts and versions, and end a stage of life | `journeys_keep_up` |
+//! | sending is possible at the reported time | `caps::at_the_time_that_is_told_something_may_really_be_sent`, `best_hour` |
+//! | identities: merged and unmerged without loss, impressions known to both | `identities`, `merges`, unit tests of `customer/exposure.rs` |
+//! | expiring rows loses nothing that a rule needs | `kept::what_rules_need_outlives_the_rows` |
 //! | eligible, applicable, suitable; missing and stale tags | `decisions::every_drop_has_its_code_and_words`, `decisions::a_stale_tag_is_a_missing_tag`, `stages` |
 //! | P x C x V x L, KPIs, contributions | `decisions::priority_is_p_times_c_times_v_times_l_as_computed_by_hand`, `decisions::another_kpi_gives_another_order_and_no_offer_was_edited`, `decisions::contributions_add_up_to_the_log_odds` |
 //! | holdouts, arms, exploring | `experiments`, `decisions::a_control_group_gets_service_only_and_its_ghost_is_logged`, `decisions::exploring_decisions_are_the_stated_share_and_log_their_probability` |
-//! | no time for a decision: what was told last or service only, nothing reserved | `fallback` |
-//! | a look shows the next decision and takes nothing | `looks`, `totals_shards::a_look_sees_what_is_left_of_a_total_and_takes_no_unit` |
+//! | missed deadline: the last recommendation or service only, nothing reserved | `fallback` |
+//! | a dry run previews the next decision and reserves nothing | `looks`, `totals_shards::a_look_sees_what_is_left_of_a_total_and_takes_no_unit` |
 //! | one top recommendation everywhere | `same_everywhere`, `decisions::every_channel_gets_the_same_number_one_until_something_that_matters_changes` |
 
 mod fixture;

@@ -1,5 +1,4 @@
-//! Customers with many contacts: their decisions take no more of the disk than others', none that is needed is forgotten, and there
-//! is an end to them.
+//! Customers with many contacts: decision rows do not grow, no needed contact is dropped, and their number is bounded.
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, playbook_of};

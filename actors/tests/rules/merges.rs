@@ -1,4 +1,4 @@
-//! Two customers made one, and two of one again: nothing that protects is lost, whoever dies in between.
+//! Merging and unmerging lose no protective state, even with crashes between steps.
 
 use crate::fixture::{id, request, response};
 use crate::identities::{Dies, World, word};

@@ -1,4 +1,4 @@
-//! Models that were trained elsewhere: their tag follows what they read, and tells nothing that it may not.
+//! Imported models: their tag follows their inputs and leaks no restricted data.
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of};

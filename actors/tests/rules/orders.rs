@@ -1,4 +1,4 @@
-//! What is promised is ordered: once, from the system that does it, until it says what became of it.
+//! Fulfilment orders are placed once and tracked until the external system reports a result.
 
 use crate::fixture::{Subject, id, playbook_of, request, response};
 use compiler::compile::compile;

@@ -1,4 +1,4 @@
-//! What people decide by hand for a customer: it leads or keeps away, skips nothing that protects, and ends by itself.
+//! Overrides pin or block an offer, bypass no protection, and expire.
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_with, response};

@@ -146,7 +146,7 @@ fn rated(plans: &[Issued], when: Timestamp) -> Option<Result<String, NoPlan>> {
     Some(gb.plan.map(|plan| plan.terms.instance.to_string()))
 }
 
-/// A month in which nothing was heard is no month of no usage.
+/// A month without events is not a month of zero usage.
 #[test]
 fn without_the_usage_of_one_month_there_is_no_plan() {
     let heard = |months: &[(i64, f64)]| {
@@ -259,7 +259,7 @@ fn a_price_below_the_floor_is_the_floor_where_the_plan_says_so() {
     assert_eq!(told(&mut subject, "app").1.price_minor, 499);
 }
 
-/// The terms of the top recommendation are told once: neither the channel nor what time alone moves changes them.
+/// The terms of the top recommendation are fixed: neither the channel nor time-dependent tags change them.
 #[test]
 fn every_channel_tells_the_same_terms_while_the_decision_stands() {
     let mut subject = light_user();
@@ -282,7 +282,7 @@ fn every_channel_tells_the_same_terms_while_the_decision_stands() {
     assert!(fresh.instance != terms.instance && fresh.price_minor == 1080, "{fresh:?}");
 }
 
-/// The month turns while the decision stands: fresh formulas would give something else, the terms that were told stay.
+/// A new month begins while the decision stands. The formulas would now give other terms, but the presented ones stay.
 #[test]
 fn a_new_month_does_not_change_what_was_told() {
     let mut subject = light_user();
@@ -315,7 +315,7 @@ fn an_accepted_plan_is_issued_once_as_it_was_told() {
     assert_eq!(shown(&mut subject).issued, issued_by(ledger.0.clone()));
 }
 
-/// Every decision tells 13 plans, 12 of them new ones.
+/// Every decision presents 13 plans, 12 of them new.
 fn with_many_plans() -> Subject {
     let more = (1..=12).map(|n| format!("  - {{id: plan-{n}, value: {{clv: 50}}, price_plan: own-size}}\n"));
     let offers = more.collect::<String>() + "  - {id: plain, value: {clv: 1}}";
@@ -382,7 +382,7 @@ fn nothing_is_issued_for_what_was_not_told_or_told_too_long_ago() {
     let outcome = subject.apply(&Command::Respond(plain));
     assert!(outcome.plans.is_empty());
     assert!(matches!(outcome.reply, Reply::Response(told) if told.plan.is_none()), "no plan, no word of one");
-    // The word counts by its own time: one said in time may be heard late, one said late is late.
+    // An acceptance is judged by when it happened, not by when it arrives.
     subject.now = terms.accept_until.plus_ms(2 * DAY_MS);
     let late = terms.accept_until;
     assert_eq!(ledger.accept_at(&mut subject, &decision_id, late), Some((false, Some("too_late"))));
@@ -532,7 +532,7 @@ fn account(plans: &[Issued], until_day: i64) -> Vec<Option<String>> {
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
-    /// Overlapping, replaced, cancelled, heard in any order and twice: each day is rated as the plainest account has it.
+    /// With overlapping, replaced and cancelled plans, reordered and duplicated, each day is rated as in the reference model.
     #[test]
     fn every_day_is_rated_by_the_plan_that_began_last(
         drawn in prop::collection::vec((0..30i64, 1..15i64, prop::option::of(0..40i64)), 1..8),
@@ -570,7 +570,7 @@ const SAME_PLAN: &str = "  - {id: plain, value: {clv: 1}}
   - {id: bigger-bundle, family: bundles, value: {clv: 95}, price_plan: own-size}
 suppress: [{on: rejected, count: 1, scope: offer, then: forever}]";
 
-/// A customer to whom a text told a plan that two offers make, and the contact and the terms.
+/// A customer who was sent an SMS with a plan that two offers share. Also returns the contact and the terms.
 fn told_by_text() -> (Subject, String, PlanTerms) {
     let two = playbook_with("  - {id: plain, value: {clv: 1}}", SAME_PLAN);
     let mut subject = with_months(two, &[2.2, 2.3, 2.4]);

@@ -1,4 +1,4 @@
-//! What a preflight makes of what it counted: failures only where they are certain.
+//! A preflight reports failures only where its counts make them certain.
 
 use crate::fixture::{Subject, playbook_of};
 use engine::decision::coverage::{Group, TagGroups};

@@ -1,4 +1,4 @@
-//! Refusals for ever: no time, no channel, no other answer and no new offer of the same kind brings back what was refused.
+//! Permanent refusals survive time, other channels, later responses and new offers of the same kind.
 
 use crate::fixture::{Subject, is_seen, playbook_with, request, response};
 use engine::command::respond::Response;

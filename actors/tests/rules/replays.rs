@@ -1,5 +1,4 @@
-//! Ten thousand decisions of random playbooks and customers: each is taken again from its log row, to the byte, and tells
-//! the fate of every offer.
+//! Ten thousand random decisions replay byte for byte from their log rows and explain every offer.
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of, request};

@@ -1,4 +1,4 @@
-//! Responses: heard once, in any order; what was refused never returns.
+//! Responses apply once, in any order, and a refused offer never returns.
 
 use crate::fixture::{Subject, is_seen, playbook, playbook_with, response};
 use ::playbook::base::question::Direction;
@@ -230,7 +230,7 @@ fn an_agents_word_is_kept_apart_and_suppresses_by_its_own_rules() {
     assert!(back.contains(&"coupon".to_owned()) && !back.contains(&"phone".to_owned()), "{back:?}");
 }
 
-/// A customer under one rule of suppression, who is told nothing else.
+/// A customer whose playbook has only this suppression rule.
 fn under(rule: &str) -> Subject {
     let mut ann = Subject::consenting(playbook_with(&[
         ("\n  - {on: rejected, count: 1, scope: offer, then: forever}", ""),

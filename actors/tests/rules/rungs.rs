@@ -1,4 +1,4 @@
-//! The rungs of learning: what they tell is true, every offer has its chance, and whoever fails is replaced.
+//! Model tiers: predictions are calibrated, every offer is explored, and a failing tier is replaced.
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, request};
@@ -124,8 +124,7 @@ fn what_is_told_is_true_after_twenty_thousand_outcomes() {
     }
 }
 
-/// Each showing stands for as many decisions as its probability says: for every offer, whether it is among the best or not, they add up
-/// to all.
+/// Inverse propensity weights of impressions sum to the number of decisions, for every offer regardless of its rank.
 #[test]
 fn every_offer_is_shown_as_often_as_is_told() {
     const DECISIONS: usize = 6_000;

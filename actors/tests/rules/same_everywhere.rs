@@ -1,4 +1,4 @@
-//! The same offer everywhere: what was told until it ends, what was only shown until something that matters changes.
+//! Consistency across channels: a presented offer stands until it ends, and a shown one until a relevant input changes.
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook, playbook_with, request, response};
@@ -58,7 +58,7 @@ fn a_click_that_suppresses_ends_what_stands() {
     assert!(next.lineage.is_none() && next.items[0].offer != first.items[0].offer);
 }
 
-/// The phone is not for messages. Everybody explores, so that each draw anew would show another offer.
+/// The phone offer is not for messages. Every decision explores, so resampling would show another offer.
 #[test]
 fn a_channel_that_may_not_have_the_number_one_keeps_one_of_its_own() {
     let playbook = playbook_with(&[("explore: {start: 0, steady: 0", "explore: {start: 1, steady: 1")]);
@@ -82,7 +82,7 @@ fn a_channel_that_may_not_have_the_number_one_keeps_one_of_its_own() {
     assert!(stood >= 5 && seen.len() >= 2, "{seen:?} of {stood}: each customer draws its own");
 }
 
-/// The draw is made among all candidates, whoever asks for how many.
+/// Exploration samples from all candidates, however many offers are requested.
 #[test]
 fn who_asks_for_one_gets_the_first_of_all() {
     let playbook = playbook_with(&[("explore: {start: 0, steady: 0", "explore: {start: 0.5, steady: 0.5")]);
@@ -140,7 +140,7 @@ proptest! {
     }
 }
 
-/// A customer to whom a message told Data XL, and the decision.
+/// A customer who was sent Data XL in a message, and the decision.
 fn told_by_sms(playbook: std::sync::Arc<Playbook>) -> (Subject, Decision) {
     let mut ann = adult(playbook, "ann");
     let told = ann.decide("sms", Direction::Outbound);
@@ -153,13 +153,13 @@ fn activate(subject: &mut Subject, changes: &[(&str, &str)]) {
     subject.active = Active::new(playbook_with(changes), subject.active.learning_since);
 }
 
-/// Whether the decision leads with what was told.
+/// Whether the decision ranks the presented offer first.
 fn repeats(decision: &Decision, told: &Decision) -> bool {
     decision.lineage.as_ref().is_some_and(|lineage| lineage.decision_id == told.decision_id)
         && decision.items.first().is_some_and(|first| first.offer == told.items[0].offer)
 }
 
-/// How what was told comes to its end.
+/// How a presented offer ends.
 #[derive(Clone, Copy, Debug)]
 enum End {
     Answer(ResponseKind),

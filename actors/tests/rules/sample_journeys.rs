@@ -22,7 +22,7 @@ use playbook::base::value::Value;
 struct Play {
     who: Subject,
     sent: Vec<OutboundMessage>,
-    /// What other systems were told to do, and have taken.
+    /// Orders that other systems have taken.
     ordered: Vec<OutboundMessage>,
     events: u32,
 }

@@ -273,7 +273,7 @@ proptest! {
                     } else {
                         let decided_at = ann.customer().contacts.get(&sent.contact_id).map(|one| one.reserved_at);
                         taken.take(&sent, decided_at.expect("a contact of ours"));
-                        // Now and then nobody hears that it was taken.
+                        // Sometimes the gateway's acknowledgement is lost.
                         (action == 2).then(|| report(&mut ann, &sent, DispatchResult::Sent))
                     }
                 }

@@ -1,4 +1,4 @@
-//! Events of several bodies share a turn, and each sender hears what became of its own.
+//! Events from several requests share a turn, and each sender gets its own results.
 
 use crate::fixture::id;
 use crate::turns::{Bench, bench_with, unavailable, usage};
@@ -15,7 +15,7 @@ use std::time::Duration;
 use storage::faulty::{Fault, Operation};
 use tokio::time::Instant;
 
-/// The revision that a sender is told, and the outcomes of its events.
+/// The revision and event outcomes returned to a sender.
 type Heard = Result<(u64, Vec<EventOutcome>), TurnError>;
 
 /// On the test's own thread, all calls stand in line before the first is served.

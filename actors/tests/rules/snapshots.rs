@@ -1,9 +1,9 @@
-//! Snapshots of every version ever written stay readable, with all that was in them.
+//! Snapshots of every version ever written stay fully readable.
 //!
-//! A golden file is made when its version is the one written. From the release of that version on it stays as it is: it
-//! stands for the customers that are in stores out there. Version 2 is not released yet, so whoever adds a section to it
-//! gives the customer of `golden_sample.rs` something in it, checks it in `check_what_is_new`, and writes the file anew:
-//! `cargo test -p actors --test rules -- --ignored write_the_golden`. The file of version 1 stays as it is.
+//! A golden file is frozen when its version is released, because it represents deployed data; that of version 1 is. Version 2 is
+//! not released yet. When adding a section to it, populate it in `golden_sample.rs`, check it in `check_what_is_new`, and
+//! regenerate the file:
+//! `cargo test -p actors --test rules -- --ignored write_the_golden`.
 
 use crate::fixture::{Subject, at, id, map};
 use crate::golden_sample::{golden_playbook, with_a_past};
@@ -19,7 +19,7 @@ use playbook::base::value::Value;
 use proptest::prelude::*;
 use std::path::PathBuf;
 
-/// The version whose golden file may still be written anew.
+/// The version whose golden file may still be regenerated.
 const UNRELEASED: u8 = 2;
 
 fn golden(version: u8) -> PathBuf {
@@ -33,7 +33,7 @@ fn view(subject: &mut Subject) -> CustomerView {
     }
 }
 
-/// Everything of the customer with a past, told apart from how it is encoded.
+/// Checks the golden customer's state, independently of its encoding.
 fn check_past(snapshot: Vec<u8>) {
     let mut ann = Subject::new(golden_playbook());
     ann.wait(DAY_MS);
@@ -150,7 +150,7 @@ fn what_is_written_today_is_read_the_same() {
     check_past(with_a_past().snapshot);
 }
 
-/// What a turn changed and what it left alone make the same customer as encoding everything anew.
+/// Re-encoding only the modified sections gives the same customer as re-encoding all of them.
 #[test]
 fn sections_left_alone_are_copied_as_they_were() {
     let ann = with_a_past();

@@ -1,4 +1,4 @@
-//! Spelling never decides whether a protection holds, and a word that names nothing is refused or counts for all that it could mean.
+//! Protections hold in any spelling. An unknown name is rejected, or applies to everything it could mean.
 
 use crate::delivery::with_channels;
 use crate::fixture::{Subject, playbook_with, request};
@@ -217,7 +217,7 @@ fn a_contact_counts_in_every_cap_that_could_mean_it() {
 
 #[test]
 fn a_contact_that_was_stored_in_another_spelling_counts() {
-    // Nothing is declared when it is told, so that it is stored as it is.
+    // No vocabulary is declared yet, so the spelling is stored as given.
     let mut ann = Subject::consenting(playbook_with(&[]));
     ann.tag("age", Value::Int(34));
     ann.apply(&contact("k", "marketing", "SMS", &ann));
@@ -278,7 +278,7 @@ fn a_yes_without_a_time_undoes_no_withdrawal() {
     ann.wait(HOUR_MS);
     let again = undated("marketing", "sms", "crm", &ann);
     assert_eq!(outweighed(&mut ann, again), 0, "nothing stands against it any more");
-    // Who was told no may be told yes; who repeats an old yes has not asked.
+    // A source may override its own denial, but resending an old grant is not fresh consent.
     ann.wait(HOUR_MS);
     let denied = consent("marketing", "push", ConsentState::Denied, &ann);
     ann.apply(&Command::PutConsents(vec![denied]));

@@ -1,4 +1,4 @@
-//! What few offers declare: each by a table of customer, moment and what becomes of the offer.
+//! Rarely used offer settings, each tested with a table of customer, context and expected result.
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, map, playbook_of, request};

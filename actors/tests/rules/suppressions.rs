@@ -1,5 +1,5 @@
-//! Suppressions against a plain count: all responses are laid out by their time, and from each of them is counted back.
-//! Responses come in any order, late ones included; what is suppressed then, and how long, is the same.
+//! Checks suppression against a reference that sorts responses by time and counts back from each. Arrival order affects neither
+//! what is suppressed nor for how long.
 
 use crate::fixture::is_seen;
 use engine::customer::suppression::{Refusals, Subject, SuppressionInput};

@@ -1,4 +1,4 @@
-//! Texts of offers and journeys: filled for the customer, or not told.
+//! Texts of offers and journeys are rendered completely or not presented.
 
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::{Subject, map, playbook_of, request};

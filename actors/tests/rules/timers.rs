@@ -1,4 +1,4 @@
-//! The due index is read and customers are woken: over a store that fails on demand, with a clock of the test's own.
+//! Timers fire from the due index, with a fault-injecting store and a test clock.
 
 use crate::fixture::{at, id, playbook};
 use ::playbook::Playbook;
@@ -94,7 +94,7 @@ impl Bench {
         rows
     }
 
-    /// Waits until exactly these rows are left: they are removed after the reply to the wake.
+    /// Waits until exactly these rows are left. Rows are removed after the timer's turn has replied.
     pub async fn leaves(&self, expected: &[DueRow]) {
         let deadline = Instant::now() + Duration::from_secs(10);
         while self.rows().await != expected {
@@ -164,7 +164,7 @@ async fn a_wake_that_fails_comes_again() {
     assert!(rounds > 2, "{rounds}: each fault was met");
 }
 
-/// So many a second, the oldest first, with at most so many in hand; callers have the rest.
+/// Timers fire oldest first, under a rate limit and an in-flight limit that leave capacity for callers.
 #[actix::test]
 async fn a_storm_is_worked_off_at_the_pace_of_the_options() {
     let options = RegionOptions {

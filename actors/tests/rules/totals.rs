@@ -1,4 +1,4 @@
-//! Totals as one customer sees them: a contact takes a unit, and gives it back when it is not sent.
+//! Global caps within one customer: a contact reserves a unit, and releases it if it is not sent.
 
 use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, at, playbook_with, request, response};

@@ -1,4 +1,4 @@
-//! Totals over many shards, with crashes, takeovers, lost answers and retries: never more contacts than units.
+//! Global caps across shards, with crashes, takeovers, lost replies and retries: never more contacts than units.
 
 use crate::fixture::{id, playbook_with, request, response};
 use actors::serving::call::{Answer, CustomerCall, Urgency};

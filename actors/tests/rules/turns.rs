@@ -1,4 +1,4 @@
-//! Turns over a store that fails on demand: what the caller hears, and whether it was true afterwards.
+//! Turns over a fault-injecting store: replies must agree with what was stored.
 
 use crate::fixture::{id, map, playbook};
 use ::playbook::Timestamp;

@@ -1,4 +1,4 @@
-//! What a person reads of a customer: what was told and answered, where it goes on, and why an offer is right.
+//! The customer view: presented offers and responses, next steps, and the reasons for an offer.
 
 use crate::fixture::{Subject, playbook_of, playbook_with, response};
 use crate::journeys::pass;

@@ -1,4 +1,4 @@
-//! What waits to leave is listed with the reason, whoever decided it.
+//! Queued messages are listed with the reason for waiting, regardless of their origin.
 
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::{Subject, at};
