@@ -1,56 +1,51 @@
-//! What members agree on, one after another: the commands that Raft carries, and what an operator may ask for.
+//! The commands replicated through Raft, including operator requests. They hold no customer data.
 //!
-//! Little, and never a customer. Encoded as MessagePack with names behind a version, so that fields can be added. What is said
-//! ([`PROTOCOL`]) and what is kept ([`FORMAT`]) have versions of their own: a directory outlives a change of words.
+//! Encoded as a version followed by MessagePack with field names, so that fields can be added. The wire protocol ([`PROTOCOL`])
+//! and the disk format ([`FORMAT`]) are versioned separately, so a data directory survives a protocol change.
 
 use crate::id::{ClusterId, DiskId, Epoch, Incarnation, NodeId, ShardId};
 use serde::{Deserialize, Serialize};
 
-/// The version of all that nodes say to each other, calls included. Nodes of another one are refused at the greeting, so it is
-/// raised only for what an older node could not bear.
+/// The version of all traffic between nodes, including calls. The handshake refuses other versions, so raise it only for
+/// incompatible changes.
 pub const PROTOCOL: u16 = 2;
-/// The version of what members agree on and keep on their disks. Who raises it reads the older ones as well.
+/// The version of the replicated state on disk. Older versions must remain readable.
 pub const FORMAT: u16 = 1;
 
-/// One step of the agreed state.
+/// A transition of the replicated state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
     /// Lets a node in: new, started again, or back after it was declared lost.
     Admit(Admission),
-    /// A joining member knows what was agreed and takes shards from now on.
+    /// A joining member has caught up and can take shards.
     Ready {
-        /// The member.
         node: NodeId,
-        /// The start it is about.
         incarnation: Incarnation,
     },
     /// A member's lease has run out.
     Lost {
-        /// The member.
         node: NodeId,
-        /// The start it is about.
         incarnation: Incarnation,
     },
     /// Shards whose owners are not up get new ones. Those that have changed since are passed over.
     Reassign(Vec<Move>),
-    /// Handovers begin. Those that do not fit any more are passed over.
+    /// Starts handovers, skipping those that are no longer valid.
     Begin(Vec<Move>),
     /// Owners confirmed that nothing is in flight: the targets own the shards from now on.
     Moved(Vec<(ShardId, Epoch)>),
-    /// Handovers are called off: the owners own the shards anew.
+    /// Cancels handovers. The owners keep the shards under new epochs.
     CallOff(Vec<(ShardId, Epoch)>),
-    /// An operator's wish.
+    /// An operator request.
     Operator {
-        /// The wish.
         ask: Ask,
-        /// The version of the state the operator saw; refused when a member's standing or another wish has changed
-        /// something since. `None`: whatever it is.
+        /// The state version that the operator saw. The request is refused after any later membership or operator change. `None`
+        /// skips the check.
         seen: Option<u64>,
     },
 }
 
 impl Command {
-    /// Whether what it changes is news to an operator, and not a shard on its way to where the plan wants it.
+    /// Whether it invalidates an operator's view. Automatic shard moves do not.
     pub fn shapes(&self) -> bool {
         match self {
             Command::Admit(_) | Command::Ready { .. } | Command::Lost { .. } | Command::Operator { .. } => {
@@ -67,14 +62,12 @@ pub struct Move {
     pub shard: ShardId,
     /// The epoch of the owner who is to lose it.
     pub epoch: Epoch,
-    /// Who is to own it.
     pub to: NodeId,
 }
 
-/// A node that wants in.
+/// A request to join the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Admission {
-    /// Its name.
     pub node: NodeId,
     /// Its data directory.
     pub disk: DiskId,
@@ -82,9 +75,9 @@ pub struct Admission {
     pub incarnation: Incarnation,
     /// Where it is reached, `HOST:PORT`.
     pub address: String,
-    /// What fails together with it; may be empty.
+    /// Its failure domain; may be empty.
     pub zone: String,
-    /// The protocol it speaks, for the record: who spoke another one was not heard.
+    /// Informational: messages in another protocol version are never decoded.
     pub protocol: u16,
     /// The cluster its directory belongs to; `None` when it was never in one.
     pub cluster: Option<ClusterId>,
@@ -108,23 +101,22 @@ pub enum Ask {
     /// Begins a handover.
     Move {
         shard: ShardId,
-        /// Who is to own it.
         to: NodeId,
     },
     /// The shard stays where it is while its owner is up.
     Pause { shard: ShardId },
     /// Ends [`Ask::Pause`].
     Unpause { shard: ShardId },
-    /// Nothing moves that need not.
+    /// Suspends all non-essential moves.
     Freeze,
     /// Ends [`Ask::Freeze`].
     Thaw,
-    /// Names the playbook that all nodes should have in force.
+    /// Sets the active playbook for all nodes.
     SetPlaybook {
         /// Its id; 1 to 128 bytes.
         id: String,
     },
-    /// Nothing changes; answered when the asking node has seen all that was agreed before.
+    /// A read barrier: returns once the calling node has applied everything committed before.
     Confirm,
 }
 
@@ -140,12 +132,12 @@ pub struct DecodeError {
     pub is_of_other_version: bool,
 }
 
-/// Anything that is kept, as bytes.
+/// Encodes a value in the disk format.
 pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     encode_as(FORMAT, value)
 }
 
-/// What [`encode`] made.
+/// The inverse of [`encode`].
 pub fn decode<'a, T: Deserialize<'a>>(what: &'static str, bytes: &'a [u8]) -> Result<T, DecodeError> {
     decode_as(FORMAT, what, bytes)
 }
@@ -157,7 +149,7 @@ pub(crate) fn encode_as<T: Serialize>(version: u16, value: &T) -> Vec<u8> {
     bytes
 }
 
-/// What [`encode_as`] made.
+/// The inverse of [`encode_as`].
 pub(crate) fn decode_as<'a, T: Deserialize<'a>>(
     version: u16,
     what: &'static str,

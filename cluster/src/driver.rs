@@ -1,9 +1,9 @@
-//! One member of the cluster, without clock, network or thread: inputs are told with the moment they happen at, and what
-//! has to happen comes out of [`Driver::pump`].
+//! A cluster member as a state machine without clock, network or threads. Inputs carry the current time, and [`Driver::pump`]
+//! returns the effects.
 //!
-//! The same code runs in a node ([`crate::member`]) and in the simulator. This file holds what every member does: it
-//! keeps the agreed state, hears messages, and tells what changed. What the leader does besides is in `leader`, what it
-//! takes to belong and to hold a lease in `follower`, what operators ask in `asks`, and who is down in `reach`.
+//! The same code runs in a node ([`crate::member`]) and in the simulator. This file applies committed entries, handles messages
+//! and publishes views. See `leader` for leader duties, `follower` for joining and lease renewal, `asks` for operator requests,
+//! and `reach` for failure detection.
 
 mod asks;
 mod follower;
@@ -31,12 +31,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use tracing::{info, warn};
 
-/// Rounds of one pump, at most: each makes what the one before set off happen, and a handful is usual.
+/// Maximum iterations per pump. Each processes the output of the last; a handful is usual.
 const ROUNDS_MAX: usize = 100;
-/// How often the leader's view is shown again for its count of silences, milliseconds.
+/// How often the leader republishes its view to refresh the members' silence times.
 const SHOW_EVERY_MS: u64 = 500;
 
-/// One member.
 pub struct Driver {
     options: MemberOptions,
     disk: Box<dyn Disk + Send>,
@@ -47,7 +46,7 @@ pub struct Driver {
     replica: Option<Replica>,
     state: Arc<State>,
     standing: Standing,
-    /// Where members wrote from since they were let in.
+    /// The latest sender address of each member since its admission.
     heard_at: BTreeMap<PeerId, String>,
     following: FollowerState,
     leading: Option<LeaderState>,
@@ -58,21 +57,21 @@ pub struct Driver {
     shown: Option<ShownView>,
 }
 
-/// What has to happen outside.
+/// Side effects for the caller to perform.
 #[derive(Debug, Default)]
 pub struct Effects {
     /// Messages, with the addresses they go to. May be lost.
     pub messages: Vec<(String, Vec<u8>)>,
-    /// What became of things asked for, by their tickets.
+    /// Request results, by ticket.
     pub answers: Vec<(u64, Result<Done, Refusal>)>,
     /// The view, when it changed.
     pub view: Option<View>,
-    /// Until when the lease was renewed, on this node's clock. Told to others *after* the view: nobody may hold a renewed
-    /// lease over a placement that is older than its grant.
+    /// The new lease expiry, on this node's clock. Publish it *after* the view: a renewed lease must never cover a placement
+    /// older than its grant.
     pub lease_until_ms: Option<u64>,
 }
 
-/// What the last view that was shown was made of.
+/// The inputs of the last published view.
 #[derive(PartialEq)]
 struct ShownView {
     state: Arc<State>,
@@ -118,12 +117,11 @@ impl Driver {
         Ok(driver)
     }
 
-    /// This node's lease. Ended here; renewed by who carries out [`Effects::lease_until_ms`].
+    /// This node's lease. The driver revokes it; the caller renews it from [`Effects::lease_until_ms`].
     pub fn lease(&self) -> Arc<Lease> {
         Arc::clone(&self.lease)
     }
 
-    /// This start.
     pub fn incarnation(&self) -> Incarnation {
         self.own.incarnation
     }
@@ -133,7 +131,6 @@ impl Driver {
         self.leading.is_some()
     }
 
-    /// What this node knows.
     pub fn view(&self) -> View {
         let leader = self.replica.as_ref().and_then(Replica::leader);
         View {
@@ -151,7 +148,7 @@ impl Driver {
         }
     }
 
-    /// Time goes on. Called at least once a tick.
+    /// Advances time. Call at least once per tick.
     pub fn tick(&mut self, now_ms: u64) {
         self.now_ms = now_ms;
         let since_ms = now_ms.saturating_sub(self.ticked_at_ms);
@@ -164,7 +161,7 @@ impl Driver {
             // Time for each member to have asked once more, even if one message of it was lost.
             leading.book.on_standstill(now_ms, 2 * renew_ms);
         }
-        // One tick, however long it was: messages that arrived meanwhile have to be heard before an election.
+        // One tick however long the pause, so that queued messages are processed before an election.
         self.ticked_at_ms = if since_ms < 2 * tick_ms { self.ticked_at_ms + tick_ms } else { now_ms };
         if let Some(replica) = &mut self.replica {
             replica.tick();
@@ -180,7 +177,7 @@ impl Driver {
         }
     }
 
-    /// Something asked for; answered in [`Effects::answers`] under its ticket.
+    /// Submits a request. Its result appears in [`Effects::answers`] under `ticket`.
     pub fn ask(&mut self, now_ms: u64, ticket: u64, ask: Ask, seen: Option<u64>) {
         self.now_ms = now_ms;
         self.asks.add(ticket, ask, seen, now_ms + self.options.timings.ask_ms);
@@ -192,17 +189,17 @@ impl Driver {
         self.following.release_at_ms = 0;
     }
 
-    /// Hands the lead over, when there is somebody to take it: before a planned stop.
+    /// Transfers leadership before a planned stop, if there is a candidate.
     pub fn hand_over_lead(&mut self) {
         if let (Some(replica), Some(leading)) = (&mut self.replica, &self.leading) {
             leading.hand_over(replica, &self.state, self.own.peer());
         }
     }
 
-    /// Makes everything happen that is due, writes what must not be forgotten, and gives what has to happen outside.
+    /// Runs pending work, persists state, and returns the side effects.
     ///
     /// # Errors
-    /// [`DiskError`]: the member has to stop, for it can't keep its promises.
+    /// [`DiskError`]: durability is lost, and the member must stop.
     pub fn pump(&mut self, now_ms: u64) -> Result<Effects, DiskError> {
         self.now_ms = now_ms;
         for _ in 0..ROUNDS_MAX {
@@ -280,7 +277,7 @@ impl Driver {
                 CommittedEntry::Voters(voters) => Arc::make_mut(&mut self.state).set_voters(voters),
                 CommittedEntry::Command { context, bytes } => {
                     let command = decode::<Command>("a committed command", &bytes);
-                    // Passed over, it would leave this member with another state than all others have.
+                    // Skipping it would make this member's state diverge.
                     let command = command.map_err(|error| DiskError::Newer(error.to_string()))?;
                     self.apply(&command, &context);
                 }
@@ -308,7 +305,7 @@ impl Driver {
                     leading.book.on_admission(&new.node, new.incarnation, self.now_ms);
                 }
             }
-            // A member that has just been started hears of what was long ago.
+            // Not logged while a starting member replays old entries.
             Command::Lost { node, .. } if self.standing == Standing::Member => info!(%node, "declared lost"),
             _ => {}
         }
@@ -384,14 +381,13 @@ impl Driver {
         }
     }
 
-    /// Where a member is reached: where it wrote from since it was let in, so that members find each other when all have
-    /// moved; else what was agreed.
+    /// A member's latest sender address, or else its committed one. Members thus find each other even if all addresses change.
     fn address_of(&self, peer: PeerId) -> Option<String> {
         let agreed = || self.state.members.by_peer(peer).map(|(_, member)| &member.address);
         self.heard_at.get(&peer).or_else(agreed).cloned()
     }
 
-    /// Addresses are noted of members, and of a few that are not known yet.
+    /// Addresses are recorded for all members and a bounded number of unknown peers.
     fn may_note(&self, peer: PeerId) -> bool {
         self.heard_at.len() < Membership::MAX
             || self.heard_at.contains_key(&peer)
@@ -407,7 +403,7 @@ impl Driver {
         }
     }
 
-    /// This node among the members, when this start of it is known.
+    /// This node's member entry, if this incarnation has been admitted.
     fn own_member(&self) -> Option<&Member> {
         let member = self.state.members.get(&self.options.node)?;
         (member.incarnation == self.own.incarnation && member.disk == self.own.disk).then_some(member)
@@ -458,7 +454,6 @@ impl Driver {
         }
     }
 
-    /// This node's name.
     pub fn node(&self) -> &NodeId {
         &self.options.node
     }

@@ -1,4 +1,4 @@
-//! What can go wrong with ownership.
+//! Errors from claiming shards or starting a member.
 
 use crate::id::NodeId;
 use std::path::PathBuf;
@@ -19,18 +19,15 @@ pub enum ClusterError {
     /// Another process has the directory.
     #[error("{} is already open in another process; stop that one, or use another --data-dir", path.display())]
     InUse {
-        /// The directory.
         path: PathBuf,
     },
     /// The file can't be understood: restore it from a backup.
     #[error("{} is damaged ({detail}); restore it from a backup", path.display())]
     Unreadable {
-        /// The file.
         path: PathBuf,
-        /// What was wrong.
         detail: String,
     },
-    /// What a member has promised to others is lost, and a backup would have forgotten the latest of it: let it in anew.
+    /// The member's Raft state is damaged. A backup would lack its latest votes and entries, so it must rejoin as a new member.
     #[error(
         "{} is damaged ({detail}). Do not restore an older copy: run `rapport node remove {node}` on \
          another node, then start this one with an empty --data-dir and --join",
@@ -39,9 +36,7 @@ pub enum ClusterError {
     Forgotten {
         /// The member's directory.
         path: PathBuf,
-        /// What was wrong.
         detail: String,
-        /// The member.
         node: NodeId,
     },
     /// A newer program has written it: install that one.
@@ -55,9 +50,7 @@ pub enum ClusterError {
     /// The file can't be read or written.
     #[error("{}: {detail}", path.display())]
     Io {
-        /// The file.
         path: PathBuf,
-        /// What the system said.
         detail: String,
     },
 }

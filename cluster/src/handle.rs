@@ -1,6 +1,6 @@
-//! What the rest of a node asks the cluster: where a key belongs, whether we still own it, and what changed.
+//! The node's interface to the cluster: routing, ownership checks and change notifications.
 //!
-//! Reads are local and cheap. What has to be agreed is passed on to the driver ([`Handle::ask`]).
+//! Reads are local and cheap. Requests that need consensus go to the driver ([`Handle::ask`]).
 
 use crate::command::Ask;
 use crate::handoff::{OwnershipChange, changes};
@@ -16,14 +16,14 @@ use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// What was asked for is done.
+/// A completed request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Done {
     /// The version of the state in which it is done.
     pub version: u64,
 }
 
-/// Who hears what became of something that was asked for.
+/// A callback for a request's result.
 pub type Answer = Box<dyn FnOnce(Result<Done, Refusal>) + Send>;
 
 /// Called after every change of the view, on the cluster's thread: must only notify.
@@ -31,7 +31,6 @@ pub type Waker = Box<dyn Fn() + Send + Sync>;
 
 /// Takes what a node asks of the cluster to the driver. Never blocks.
 pub trait Intake: Send + Sync {
-    /// Something asked for.
     fn ask(&self, ask: Ask, seen: Option<u64>, answer: Answer);
     /// A shard's owner has nothing in flight any more.
     fn released(&self, shard: ShardId, epoch: Epoch);
@@ -54,7 +53,7 @@ pub struct Shared {
 }
 
 impl Shared {
-    /// Shows a view to everybody who asks from now on, and wakes who wants to know.
+    /// Publishes a view and notifies the listeners.
     pub fn publish(&self, view: View) {
         *self.view.write() = Arc::new(view);
         for waker in &*self.wakers.lock() {
@@ -62,7 +61,7 @@ impl Shared {
         }
     }
 
-    /// The last thing that is shown: this node takes no part in the cluster any more.
+    /// Publishes the final view, in which this node has stopped participating.
     pub fn end(&self, why: String) {
         let view = View::clone(&self.view.read());
         self.publish(View { standing: Standing::Over(why), ..view });
@@ -70,7 +69,7 @@ impl Shared {
 }
 
 impl Handle {
-    /// A view for `node` with what was agreed elsewhere and never changes.
+    /// A handle with a fixed placement.
     pub fn new(node: NodeId, placement: Placement, lease: Lease) -> Self {
         let view = View::alone(node, placement);
         Handle::with(view, Arc::new(lease), Policy::default(), None)
@@ -92,13 +91,12 @@ impl Handle {
         &self.node
     }
 
-    /// Into how many shards the keys are cut. What the options say until the node is a member, then what was agreed at
-    /// the cluster's birth.
+    /// The configured shard count until the node is a member, then the cluster's.
     pub fn shard_count(&self) -> ShardCount {
         self.latest().state.placement.shard_count()
     }
 
-    /// Whether there is no cluster: nothing has to be agreed, and nothing can be.
+    /// Whether the node is standalone.
     pub fn decides_alone(&self) -> bool {
         self.shared.intake.is_none()
     }
@@ -108,7 +106,7 @@ impl Handle {
         Arc::clone(&self.latest())
     }
 
-    /// The same for one short look.
+    /// Borrows the view. Hold the guard only briefly.
     fn latest(&self) -> RwLockReadGuard<'_, Arc<View>> {
         self.shared.view.read()
     }
@@ -136,16 +134,14 @@ impl Handle {
     /// Whether this node owns the shard under exactly this epoch and its lease has not run out: what is checked between a
     /// save and its reply.
     pub fn holds(&self, shard: ShardId, epoch: Epoch, now_ms: u64) -> bool {
-        // The lease first: a renewed one is told only after the view it was granted with, so whoever sees it sees that view.
+        // Check the lease first: a renewal is published after its view, so seeing it implies seeing that view.
         self.lease.held_at(now_ms) && self.owned(shard) == Some(epoch)
     }
 
-    /// This node's lease.
     pub fn lease(&self) -> &Lease {
         &self.lease
     }
 
-    /// What was agreed about owners.
     pub fn placement(&self) -> Arc<Placement> {
         Arc::clone(&self.latest().state.placement)
     }
@@ -160,7 +156,7 @@ impl Handle {
         self.shared.wakers.lock().push(waker);
     }
 
-    /// Tells from now on what this node has to do about its shards.
+    /// Starts watching this node's ownership changes.
     pub fn watch(&self) -> Watch {
         Watch { handle: self.clone(), seen: None }
     }
@@ -208,7 +204,7 @@ impl std::fmt::Debug for Handle {
     }
 }
 
-/// Compares what is with what it told last. Cannot miss anything, however seldom it is asked.
+/// Diffs the placement against the last one seen, so infrequent polling misses nothing.
 #[derive(Debug)]
 pub struct Watch {
     handle: Handle,

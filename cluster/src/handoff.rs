@@ -1,12 +1,10 @@
-//! How a shard goes from one running node to another: begin, park and finish, confirm, commit, forward.
+//! The shard handover protocol: begin, drain, confirm, commit, forward.
 //!
-//! The placement says that a shard is on its way; its owner parks new calls, finishes those in flight and confirms;
-//! the confirmation is agreed as the next owner under the next epoch. So nobody owns a shard twice and nothing is
-//! dropped. A handover that is not confirmed in time, or whose target went away, is called off by giving the shard to its
-//! owner anew, under the next epoch: a late confirmation then speaks of an epoch that is over.
+//! When the placement marks a shard as moving, its owner parks new calls, finishes those in flight and confirms. The commit
+//! assigns the new owner under the next epoch, so ownership never overlaps and no call is dropped. On a timeout or a failed
+//! target, the old owner keeps the shard under the next epoch, which invalidates a late confirmation.
 //!
-//! Here: what a node has to do when the placement it sees changes ([`changes`]), and the leader's patience
-//! ([`HandoverTimeouts`]). Leaves out the calls.
+//! [`changes`] derives a node's actions from two placements. [`HandoverTimeouts`] tracks the leader's timeouts.
 
 use crate::id::{Epoch, NodeId, ShardId};
 use crate::membership::Membership;

@@ -1,4 +1,4 @@
-//! The words of ownership: nodes, shards, epochs.
+//! Identifiers of nodes, shards and epochs.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -18,7 +18,6 @@ impl NodeId {
         fits.then(|| NodeId(name.into()))
     }
 
-    /// The name.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -59,13 +58,13 @@ impl Epoch {
     }
 }
 
-/// A cluster's name for itself, given at its birth: nodes of another cluster are refused by it.
+/// Assigned at bootstrap, and used to reject nodes of other clusters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct ClusterId(pub u64);
 
 impl ClusterId {
-    /// The number of a cluster that is known by a text; never 0, which is nobody's.
+    /// Hashes a name to an id; never 0, which means no cluster.
     pub fn named(text: &str) -> ClusterId {
         ClusterId(xxh3_64(text.as_bytes()).max(1))
     }
@@ -77,13 +76,12 @@ impl fmt::Display for ClusterId {
     }
 }
 
-/// A data directory's name for itself, drawn when it was made. A node that comes back with another one has lost what it
-/// promised to remember.
+/// A data directory's random id. A node that returns with a different one has lost its Raft state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct DiskId(pub u64);
 
-/// Raft's number of a member, never used twice: 1 is the node the cluster was born on.
+/// A member's Raft id, never reused. The bootstrap node has 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct PeerId(pub u64);
@@ -99,13 +97,12 @@ impl fmt::Display for ShardId {
     }
 }
 
-/// Into how many shards the keys are cut: a power of two up to 65,536, fixed at the cluster's birth.
+/// A power of two up to 65,536, fixed at bootstrap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "u32", into = "u32")]
 pub struct ShardCount(u32);
 
 impl ShardCount {
-    /// The most shards there can be.
     pub const MAX: u32 = 65_536;
 
     /// `None` unless a power of two within 1 and [`ShardCount::MAX`].
@@ -113,7 +110,6 @@ impl ShardCount {
         (count.is_power_of_two() && count <= Self::MAX).then_some(ShardCount(count))
     }
 
-    /// The number of shards.
     pub fn get(self) -> u32 {
         self.0
     }

@@ -1,18 +1,14 @@
-//! For how long a node may act as an owner, on the monotonic clock.
+//! Ownership leases on the monotonic clock.
 //!
-//! Two sides: the node's own [`Lease`], counted from the moment at which it asked, and the leader's [`LeaseBook`],
-//! counted from the moment at which it heard. So the leader's count always ends later, and each side adds a margin for
-//! clocks that run at different speeds. Leaves out the clocks: `now_ms` comes in as an argument, counted from the start
-//! of the process.
+//! A node's [`Lease`] runs from when it sent the request, and the entry in the leader's [`LeaseBook`] from when the request
+//! arrived, so the leader's always expires later. Both sides allow a margin for clock drift. `now_ms` counts from process start.
 
 use crate::id::{Incarnation, NodeId};
 use crate::membership::Membership;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// A node's leave to own shards until a moment.
-///
-/// The owner stops a drift margin before the moment that others wait for: clocks run at different speeds.
+/// A node's time-limited right to own shards. The owner stops early by a margin for clock drift.
 #[derive(Debug)]
 pub struct Lease {
     until_ms: AtomicU64,
@@ -46,7 +42,7 @@ impl Lease {
     }
 }
 
-/// How long leases last, and how sure one has to be that they are over.
+/// The lease duration and drift margin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaseTerms {
     /// From asking to the end, milliseconds.
@@ -55,10 +51,9 @@ pub struct LeaseTerms {
     pub margin_ms: u64,
 }
 
-/// What a leader knows of the leases of others.
+/// The leader's record of lease renewals.
 ///
-/// A leader that is new knows nothing: it counts everybody as heard at its election, so it waits a full lease before it
-/// declares anybody lost.
+/// A new leader treats every lease as renewed at its election, so it waits a full lease before declaring a member lost.
 #[derive(Clone, Debug)]
 pub struct LeaseBook {
     terms: LeaseTerms,
@@ -75,12 +70,12 @@ struct LastRenewal {
 }
 
 impl LeaseBook {
-    /// The book of a leader elected at `now_ms`.
+    /// The state of a leader elected at `now_ms`.
     pub fn begin(terms: LeaseTerms, now_ms: u64) -> LeaseBook {
         LeaseBook { terms, heard: BTreeMap::new(), leads_since_ms: now_ms }
     }
 
-    /// Notes that a node asked for its lease. `false` when it must not get one.
+    /// Records a renewal request. Returns `false` if it must be denied.
     pub fn on_renewal(&mut self, node: &NodeId, incarnation: Incarnation, now_ms: u64) -> bool {
         let heard = self.heard.entry(node.clone()).or_insert(LastRenewal {
             incarnation,
@@ -94,13 +89,13 @@ impl LeaseBook {
         true
     }
 
-    /// Begins anew with a member that has just been let in again, so that it has time to ask.
+    /// Resets a readmitted member's entry, so that it has time to renew.
     pub fn on_admission(&mut self, node: &NodeId, incarnation: Incarnation, now_ms: u64) {
         self.heard.insert(node.clone(), LastRenewal { incarnation, at_ms: now_ms, condemned: false });
     }
 
-    /// Condemns and tells the members that are up and whose leases have certainly run out. They are told again until
-    /// their loss is agreed.
+    /// Condemns and returns the live members whose leases have certainly expired. They are returned again until their loss is
+    /// committed.
     pub fn run_out(&mut self, members: &Membership, now_ms: u64) -> Vec<(NodeId, Incarnation)> {
         let (since, wait_ms) = (self.leads_since_ms, self.terms.lease_ms + self.terms.margin_ms);
         let mut lost = Vec::new();
@@ -124,8 +119,8 @@ impl LeaseBook {
         self.heard.get(node).is_some_and(|heard| heard.condemned && heard.incarnation == incarnation)
     }
 
-    /// The leader's own process stood still: what others said meanwhile lies unread. Nobody is declared lost within
-    /// `grace_ms` from now, in which it is read. This extends no lease: a lease counts from the moment it was asked for.
+    /// Handles a pause of the leader's process: no member is declared lost for `grace_ms`, while queued renewals are read. This
+    /// extends no lease, since leases run from their request time.
     pub fn on_standstill(&mut self, now_ms: u64, grace_ms: u64) {
         let wait_ms = self.terms.lease_ms + self.terms.margin_ms;
         let earliest_ms = (now_ms + grace_ms).saturating_sub(wait_ms);
@@ -135,7 +130,7 @@ impl LeaseBook {
         }
     }
 
-    /// How long ago a member was heard, milliseconds; since the election when never.
+    /// The time since a member's last renewal, or since the election if there was none.
     pub fn silent_ms(&self, node: &NodeId, now_ms: u64) -> u64 {
         let at_ms = self.heard.get(node).map_or(self.leads_since_ms, |heard| heard.at_ms);
         now_ms.saturating_sub(at_ms)

@@ -1,12 +1,8 @@
-//! Who owns which shard.
+//! Shard ownership: nodes, shards, epochs and leases. Keys are opaque numbers.
 //!
-//! Knows nodes, shards, epochs and leases. Knows nothing of customers: a key comes in as a number.
-//!
-//! Reading order: the words ([`id`], [`membership`]), who should own what ([`ring`] proposes, [`placement`] holds what is
-//! agreed and plans), for how long ([`lease`]), how a shard changes hands ([`handoff`]), what is agreed and how it changes
-//! ([`command`], [`state`], by [`raft`]), what each member does about it ([`driver`], in a running node [`member`]), what
-//! one node sees of it ([`view`], [`router`], [`handle`]), and how one machine claims all shards without a cluster
-//! ([`solo`]).
+//! Reading order: basic types ([`id`], [`membership`]), shard assignment ([`ring`], [`placement`]), [`lease`], [`handoff`], the
+//! replicated state machine ([`command`], [`state`], [`raft`]), member logic and its thread ([`driver`], [`member`]), the local
+//! view ([`view`], [`router`], [`handle`]), and standalone mode ([`solo`]).
 
 pub mod id;
 pub mod membership;

@@ -1,8 +1,7 @@
-//! A member of a cluster in a running node: the driver on a thread of its own, with files, a clock and a transport.
+//! Runs the driver on a dedicated thread, with files, a clock and a transport.
 //!
-//! A thread, because each step of an agreement is written through to the disk before it counts. What comes in waits in a
-//! bounded queue; a peer's message that finds it full is dropped, which Raft bears. Leaves out the network: the node
-//! gives a [`Transport`] and hands in what arrives.
+//! The thread is needed because each Raft step blocks on a disk flush. The input queue is bounded; when it is full, peer messages
+//! are dropped, which Raft tolerates. The node supplies a [`Transport`] and delivers incoming messages.
 
 mod files;
 
@@ -24,14 +23,14 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 use tracing::{error, warn};
 
-/// Inputs that wait, at most: a second of a busy leader's.
+/// Input queue capacity: about one second of a busy leader's traffic.
 const QUEUE_MAX: usize = 8_192;
-/// Inputs taken before the driver makes what follows from them happen: they share its writes.
+/// Maximum inputs per pump. They share its disk writes.
 const BATCH_MAX: usize = 512;
 
 /// Carries bytes to other nodes.
 pub trait Transport: Send {
-    /// Sends a message to the node at `address`, or drops it: never blocks, and nobody is told.
+    /// Sends a message to `address`, or drops it silently. Never blocks.
     fn send(&mut self, address: &str, message: Vec<u8>);
 }
 
@@ -72,7 +71,7 @@ impl Running {
 
     fn end(&mut self) {
         if let Some(thread) = self.thread.take() {
-            // When the thread is gone already there is nobody to tell.
+            // Fails only if the thread has already exited.
             let _ = self.queue.send(MemberInput::Stop);
             if thread.join().is_err() {
                 error!("the cluster's thread had panicked");
@@ -94,10 +93,10 @@ enum MemberInput {
     Stop,
 }
 
-/// Starts the member whose files are in `dir`. Returns at once; whether it is let in is told by [`Handle::standing`].
+/// Starts the member stored in `dir` without waiting for admission; see [`Handle::standing`].
 ///
 /// # Errors
-/// [`ClusterError`]: the directory is another node's, in use, damaged or can't be written.
+/// [`ClusterError`]: the directory is another node's, in use, damaged or not writable.
 pub fn start(
     dir: &Path,
     options: MemberOptions,
@@ -155,7 +154,7 @@ impl Intake for InputQueue {
     }
 
     fn released(&self, shard: ShardId, epoch: Epoch) {
-        // Said once, so it must not be lost: waits for room. The thread never waits for its askers.
+        // Sent only once, so block rather than drop it. The thread never waits for its callers.
         let _ = self.0.send(MemberInput::Released { shard, epoch });
     }
 }
@@ -207,7 +206,7 @@ impl MemberThread {
             }
         }
         drop(end);
-        // Some were passed on, and whoever leads may still do what they ask for.
+        // Some were forwarded, and the leader may still apply them.
         for (_, answer) in std::mem::take(&mut self.answers) {
             answer(Err(Refusal::Unconfirmed));
         }
@@ -262,7 +261,7 @@ impl MemberThread {
     }
 }
 
-/// However the thread ends, the node stops being an owner first, and then says so: nobody else would notice.
+/// However the thread exits, revokes the lease and then publishes the exit, which would otherwise go unnoticed.
 struct GiveUpAtEnd {
     lease: Arc<Lease>,
     shared: Arc<Shared>,

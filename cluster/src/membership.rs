@@ -1,15 +1,15 @@
-//! The members of a cluster and how far each is in its life there.
+//! Cluster members and their lifecycle phases.
 //!
-//! Leaves out who decides that ([`crate::state`]) and how a member's silence is noticed ([`crate::lease`]).
+//! For transitions, see [`crate::state`]; for failure detection, [`crate::lease`].
 
 use crate::id::{DiskId, Incarnation, NodeId, PeerId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Where a member is in its life.
+/// A member's lifecycle phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Phase {
-    /// Let in, and does not know yet what was agreed before.
+    /// Admitted, but not caught up yet.
     Joining,
     /// Owns shards and takes more.
     Active,
@@ -22,7 +22,6 @@ pub enum Phase {
 }
 
 impl Phase {
-    /// The word for it.
     pub fn as_str(self) -> &'static str {
         match self {
             Phase::Joining => "joining",
@@ -41,19 +40,16 @@ impl Phase {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// Raft's number of it.
     pub peer: PeerId,
     /// The data directory it was let in with.
     pub disk: DiskId,
-    /// Its latest start that is known.
     pub incarnation: Incarnation,
-    /// Where it is in its life.
     pub phase: Phase,
     /// Whether an operator wants it to take no more shards; it keeps those it has.
     pub cordoned: bool,
     /// Where other members reach it, `HOST:PORT`.
     pub address: String,
-    /// What fails together with it: a rack, a data centre. Empty when not told.
+    /// Its failure domain, such as a rack or data centre; may be empty.
     pub zone: String,
 }
 
@@ -76,7 +72,6 @@ impl Membership {
     /// ones.
     pub const MAX: usize = 1_024;
 
-    /// A member by its name.
     pub fn get(&self, node: &NodeId) -> Option<&Member> {
         self.members.get(node)
     }
@@ -86,12 +81,11 @@ impl Membership {
         self.members.iter()
     }
 
-    /// A member by raft's number.
     pub fn by_peer(&self, peer: PeerId) -> Option<(&NodeId, &Member)> {
         self.members.iter().find(|(_, member)| member.peer == peer)
     }
 
-    /// Of those that left, the one that was let in first and that nobody counts on as a voter any more.
+    /// The earliest admitted member that has left and no longer votes.
     pub(crate) fn first_that_left(&self, voters: &BTreeSet<PeerId>) -> Option<&NodeId> {
         let left =
             self.iter().filter(|(_, member)| member.phase == Phase::Left && !voters.contains(&member.peer));
@@ -122,11 +116,10 @@ impl Membership {
     }
 }
 
-/// Who should vote: five, three or one of the members, all others learn.
+/// Chooses five, three or one voters; the other members are learners.
 ///
-/// An even number would not survive more failures than the odd one below it. Those that vote already go on, the leader
-/// before others; a lost one is replaced as soon as another member runs; among the rest, zones that have no voter
-/// come first, then the oldest members.
+/// An even count would add no fault tolerance. Current voters are kept, the leader first. A lost voter is replaced as soon as
+/// another member is up. New voters come from zones without one, then by seniority.
 pub fn voters_wanted(
     members: &Membership,
     voting: &BTreeSet<PeerId>,

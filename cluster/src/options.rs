@@ -1,16 +1,15 @@
-//! How a node takes part in the cluster.
+//! Cluster configuration.
 
 use crate::id::{ClusterId, Epoch, NodeId, ShardCount};
 use crate::lease::LeaseTerms;
 use crate::placement::policy::Policy;
 
-/// Options of a node that shares its shards with nobody.
+/// Options of a standalone node.
 #[derive(Clone, Debug)]
 pub struct ClusterOptions {
     /// This node's name.
     pub node: NodeId,
-    /// Into how many shards the keys are cut, when the cluster is born: 16,384 by default. Later it is what it was at
-    /// birth.
+    /// The number of shards; 16,384 by default. Used only at bootstrap.
     pub shard_count: ShardCount,
 }
 
@@ -19,26 +18,25 @@ pub struct ClusterOptions {
 pub struct MemberOptions {
     /// This node's name.
     pub node: NodeId,
-    /// Into how many shards the keys are cut, when the cluster is born here.
+    /// The number of shards, if this node bootstraps the cluster.
     pub shard_count: ShardCount,
-    /// The cluster whose customers this node's store has: it lets itself in by no other, and when it is born here it is called
-    /// so.
+    /// The cluster that owns this node's store. The node joins or bootstraps no other.
     pub cluster: ClusterId,
-    /// The epoch of every shard when the cluster is born here: above all epochs under which its keyspace was ever served.
+    /// The epoch of every shard at bootstrap. Must exceed all epochs ever used in the keyspace.
     pub first_epoch: Epoch,
     /// Where other members reach this node, `HOST:PORT`.
     pub address: String,
-    /// What fails together with this node: a rack, a data centre. May be empty.
+    /// The failure domain, such as a rack or data centre. May be empty.
     pub zone: String,
-    /// Whom to ask to be let in. Without any, a node with an empty directory is the first of a new cluster.
+    /// Seed nodes. Without any, a node with an empty directory bootstraps a new cluster.
     pub join: Vec<String>,
-    /// Sixty-four bits that nobody else has: the name of a new directory.
+    /// A unique random number, used as the id of a new directory.
     pub random: u64,
-    /// How long things take.
+    /// Intervals and timeouts.
     pub timings: Timings,
     /// How shards are spread and moved.
     pub policy: Policy,
-    /// Rules left out on purpose. None, outside of tests that show what each is for.
+    /// Safety rules to disable, for tests only.
     pub flaws: Flaws,
 }
 
@@ -48,7 +46,7 @@ pub struct MemberOptions {
 /// election of 1 to 2 times [`Timings::election_ticks`] comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timings {
-    /// How often the clock is looked at, milliseconds: 50.
+    /// The tick interval: 50 ms.
     pub tick_ms: u64,
     /// Ticks without a leader before an election: 14 to 28, so 0.7 to 1.4 s. Shorter than a lease, so that owners outlive
     /// a change of leader.
@@ -59,9 +57,9 @@ pub struct Timings {
     pub margin_ms: u64,
     /// How often leases are renewed, milliseconds: 500, so that three in a row may fail.
     pub renew_ms: u64,
-    /// How often an unanswered request to be let in and an unheard confirmation are repeated, milliseconds: 300.
+    /// The retry interval for join requests and confirmations: 300 ms.
     pub retry_ms: u64,
-    /// How long something asked for may take, milliseconds: 5,000.
+    /// The request timeout: 5,000 ms.
     pub ask_ms: u64,
 }
 
@@ -80,18 +78,17 @@ impl Default for Timings {
 }
 
 impl Timings {
-    /// The terms of leases.
     pub fn lease_terms(&self) -> LeaseTerms {
         LeaseTerms { lease_ms: self.lease_ms, margin_ms: self.margin_ms }
     }
 }
 
-/// Rules of fencing that can be left out, so that a simulator can show that it notices.
+/// Fencing rules that can be disabled, to prove that the simulator detects the violation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Flaws {
     /// The leader declares members lost as soon as they miss a renewal.
     pub no_wait_for_leases: bool,
-    /// A new leader counts nobody as heard at its election.
+    /// A new leader does not treat leases as renewed at its election.
     pub no_wait_of_new_leaders: bool,
     /// The leader grants leases without asking a majority whether it still leads.
     pub grants_without_majority: bool,

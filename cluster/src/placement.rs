@@ -1,6 +1,6 @@
-//! Which node owns each shard, under which epoch: what was agreed, not what would be best.
+//! The committed owner and epoch of each shard.
 //!
-//! Leaves out who may change it and why ([`crate::state`]), and what would be better ([`planner`]).
+//! For changes, see [`crate::state`]; for rebalancing, [`planner`].
 
 pub mod planner;
 pub mod policy;
@@ -45,7 +45,6 @@ impl Placement {
         }
     }
 
-    /// Into how many shards the keys are cut.
     pub fn shard_count(&self) -> ShardCount {
         self.shard_count
     }
@@ -99,7 +98,7 @@ impl Placement {
         true
     }
 
-    /// Notes that a shard is on its way.
+    /// Marks a handover as started.
     pub(crate) fn begin(&mut self, shard: ShardId, to: &NodeId) {
         self.handovers.insert(shard, to.clone());
     }
@@ -116,7 +115,7 @@ impl Placement {
         &self.nodes[usize::from(slot.0)]
     }
 
-    /// The place of a node in the list, where it is put when it is new; names that no shard needs make room first.
+    /// Interns a node name. If the table is full, drops unused names first.
     fn place_of(&mut self, node: &NodeId) -> Option<u16> {
         if let Some(at) = self.nodes.iter().position(|known| known == node) {
             return u16::try_from(at).ok();

@@ -1,9 +1,7 @@
-//! Agreement: one member's part in Raft, around the raft-rs core.
+//! A Raft replica: the only module that uses raft-rs. Commands are opaque bytes.
 //!
-//! Everything comes in as arguments and everything that has to happen comes out of [`Replica::drain`] as values, in the
-//! order in which it has to happen; the disk is written there, before a message that speaks of it is handed out. The only
-//! module that knows raft-rs. Chance is taken from the core: election time-outs follow from seed, member and term, so a
-//! simulation repeats. Leaves out what is agreed on: commands are bytes here.
+//! [`Replica::drain`] returns all effects in order, and persists state before returning messages that depend on it. Election
+//! timeouts are derived from seed, member and term, so simulations are deterministic.
 
 pub mod disk;
 mod log;
@@ -39,11 +37,10 @@ pub struct ReplicaOptions {
     pub peer: PeerId,
     /// Ticks without a leader before an election, at least; at most twice as many.
     pub election_ticks: usize,
-    /// What election time-outs are drawn from.
+    /// The seed for election timeouts.
     pub seed: u64,
 }
 
-/// One member's log and its part in the agreement.
 pub struct Replica {
     node: RawNode<Log>,
     options: ReplicaOptions,
@@ -51,14 +48,14 @@ pub struct Replica {
     snapshots_sent: BTreeMap<u64, u64>,
 }
 
-/// What has to happen now, in this order.
+/// Effects to perform, in field order.
 #[derive(Debug, Default)]
 pub struct ReplicaOutput {
     /// Replaces the whole state, before anything below is applied.
     pub restored: Option<Snapshot>,
     /// What was agreed, in order.
     pub agreed: Vec<CommittedEntry>,
-    /// Reads that were confirmed: whatever was agreed before they were asked for is up to the index.
+    /// Confirmed ReadIndex requests. Each index covers everything committed before its request.
     pub reads: Vec<ConfirmedRead>,
     /// For other members.
     pub messages: Vec<(PeerId, Vec<u8>)>,
@@ -73,29 +70,27 @@ pub struct Snapshot {
     pub voters: BTreeSet<PeerId>,
 }
 
-/// One agreed step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CommittedEntry {
     Command {
-        /// What the proposer knows it by.
+        /// The proposer's correlation id.
         context: Vec<u8>,
-        /// The command.
         bytes: Vec<u8>,
     },
-    /// Others vote from now on.
+    /// A new voter set.
     Voters(BTreeSet<PeerId>),
 }
 
 /// A read that was confirmed by a majority.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfirmedRead {
-    /// What the asker knows it by.
+    /// The requester's correlation id.
     pub context: Vec<u8>,
     /// What has to be applied before the answer is given.
     pub index: u64,
 }
 
-/// Who has which part.
+/// The Raft configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Roles {
     /// Voters, those on their way in or out included.
@@ -108,7 +103,7 @@ pub struct Roles {
 pub struct ProposalRefused;
 
 impl Replica {
-    /// Begins the log of a cluster's first member with the state it is born with.
+    /// Creates the first member's log from the initial state.
     pub fn birth(disk: &mut dyn Disk, peer: PeerId, state: Vec<u8>) -> Result<(), DiskError> {
         let log = Log::born(peer, state);
         disk.replace_log(&disk::encode(&log.all_items()))
@@ -146,7 +141,6 @@ impl Replica {
         Ok((replica, restored))
     }
 
-    /// Time goes on by one tick.
     pub fn tick(&mut self) {
         self.ticks += 1;
         self.node.tick();
@@ -230,7 +224,7 @@ impl Replica {
         self.node.raft.state == StateRole::Leader
     }
 
-    /// Whether this member leads and has seen everything that was agreed before it did.
+    /// Whether this member leads and has applied all entries of earlier terms.
     pub fn leads_and_knows(&self) -> bool {
         self.leads() && self.node.raft.apply_to_current_term()
     }
@@ -240,7 +234,6 @@ impl Replica {
         Some(self.node.raft.leader_id).filter(|leader| *leader != 0).map(PeerId)
     }
 
-    /// The current term.
     pub fn term(&self) -> u64 {
         self.node.raft.term
     }
@@ -250,12 +243,11 @@ impl Replica {
         self.node.raft.raft_log.last_index()
     }
 
-    /// Up to where what was agreed has been handed out.
+    /// The applied index.
     pub fn applied(&self) -> u64 {
         self.node.raft.raft_log.applied()
     }
 
-    /// Who votes and who learns.
     pub fn roles(&self) -> Roles {
         let state = self.node.raft.prs().conf().to_conf_state();
         let peers = |ids: &[u64]| ids.iter().copied().map(PeerId).collect::<BTreeSet<_>>();
@@ -267,16 +259,16 @@ impl Replica {
         Roles { voters, learners }
     }
 
-    /// Members that the leader has heard of recently enough.
+    /// Whether a peer is recently active and has replicated all applied entries.
     pub fn caught_up(&self, peer: PeerId) -> bool {
         let progress = self.node.raft.prs().get(peer.0);
         progress.is_some_and(|progress| progress.recent_active && progress.matched >= self.applied())
     }
 
-    /// Writes what has to be remembered and gives everything that has to happen.
+    /// Persists pending state and returns the effects.
     ///
     /// # Errors
-    /// [`DiskError`]: the member has to stop, for it can't keep its promises.
+    /// [`DiskError`]: durability is lost, and the member must stop.
     pub fn drain(&mut self, disk: &mut dyn Disk) -> Result<ReplicaOutput, DiskError> {
         let mut output = ReplicaOutput::default();
         while self.node.has_ready() {
@@ -389,7 +381,7 @@ impl Replica {
     }
 }
 
-/// Those a member says to itself only.
+/// Whether a message type is internal to a replica.
 fn is_local(kind: MessageType) -> bool {
     raft::raw_node::is_local_msg(kind)
 }

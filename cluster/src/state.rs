@@ -1,8 +1,7 @@
-//! What all nodes agree on, and how one command after another changes it.
+//! The replicated state machine.
 //!
-//! A plain function of state and command: every node that applies the same commands holds the same state. A command
-//! that does not fit changes nothing and says why ([`Refusal`]). Leaves out who proposes what when (the driver) and how
-//! agreement is reached ([`crate::raft`]).
+//! Applying a command is deterministic. An invalid command changes nothing and returns a [`Refusal`]. The driver proposes
+//! commands, and [`crate::raft`] replicates them.
 
 mod operator;
 mod refusal;
@@ -17,29 +16,28 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// What was agreed.
+/// The replicated state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct State {
     pub cluster: ClusterId,
-    /// Grows with every change: who plans by an older one plans by what is over.
+    /// Incremented on every change, to detect stale plans.
     pub version: u64,
-    /// The version by which a member's standing or an operator's wish last changed something. What an operator saw then
-    /// or later still holds: handovers that go on by themselves do not count.
+    /// The version of the last membership or operator change. An operator's view from then on is still valid, despite automatic
+    /// handovers.
     #[serde(default)]
     pub shaped_at: u64,
     pub members: Arc<Membership>,
-    /// Who owns what.
     pub placement: Arc<Placement>,
     /// Who votes, by raft's own configuration.
     pub voters: BTreeSet<PeerId>,
-    /// Whether nothing moves that need not.
+    /// Whether non-essential moves are suspended.
     pub frozen: bool,
-    /// The playbook that all nodes should have in force, once one was named.
+    /// The id of the active playbook, if set.
     pub playbook: Option<String>,
 }
 
 impl State {
-    /// The state of a cluster that is born on one node, which owns every shard.
+    /// The initial state, in which one node owns every shard.
     pub fn born(cluster: ClusterId, shard_count: ShardCount, first: &Admission) -> State {
         let mut members = Membership::default();
         let peer = members.next_peer();
@@ -56,7 +54,7 @@ impl State {
         }
     }
 
-    /// What a node holds before it has heard anything: nobody it knows owns anything.
+    /// A placeholder until the node receives the real state. No member owns a shard.
     pub fn unknown(shard_count: ShardCount) -> State {
         let nobody = NodeId::new("nobody").expect("a name");
         State {
@@ -97,7 +95,6 @@ impl State {
         Ok(())
     }
 
-    /// Notes raft's configuration.
     pub fn set_voters(&mut self, voters: BTreeSet<PeerId>) {
         if self.voters != voters {
             self.voters = voters;
@@ -149,9 +146,8 @@ impl State {
         Ok(true)
     }
 
-    /// A member is back: the process that served before is over, or its lease is. What it still owns it owns under new
-    /// epochs, so that nothing an older process left on its way to the store can count. One that owns nothing is given
-    /// nothing before it knows what was agreed meanwhile.
+    /// Readmits a member after a restart or lease expiry. Its shards get new epochs, which fences the old process's writes. A
+    /// member without shards gets none until it has caught up.
     fn admit_again(&mut self, new: &Admission) -> Result<bool, Refusal> {
         let placement = Arc::make_mut(&mut self.placement);
         let own: Vec<ShardId> =
@@ -203,7 +199,7 @@ impl State {
         })
     }
 
-    /// Lets `change` at the moves whose shard is still under the epoch they name; tells whether any changed something.
+    /// Applies `change` to each move whose epoch is current. Returns whether anything changed.
     fn for_each(
         &mut self,
         moves: &[Move],

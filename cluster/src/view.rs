@@ -1,4 +1,4 @@
-//! What a node knows of the cluster at a moment: always one node's view, and it says whose.
+//! One node's view of the cluster at a point in time.
 
 use crate::command::{Ask, Command};
 use crate::id::{ClusterId, DiskId, Epoch, Incarnation, NodeId, PeerId, ShardCount, ShardId};
@@ -19,7 +19,7 @@ pub enum Standing {
     Member,
     /// It was not let in: an operator has to do something.
     Refused(Refusal),
-    /// It takes no part any more and owns nothing: its process has to end. Why.
+    /// It has stopped for the given reason and owns nothing. The process must exit.
     Over(String),
 }
 
@@ -30,21 +30,20 @@ pub struct View {
     pub of: NodeId,
     /// Whether that node belongs to the cluster.
     pub standing: Standing,
-    /// What was agreed, as far as the node has heard.
+    /// The replicated state, as applied locally.
     pub state: Arc<State>,
-    /// How many steps of it the node has heard.
+    /// The applied index.
     pub applied: u64,
     /// Raft's term.
     pub term: u64,
     /// Who leads; `None` when the node knows of nobody.
     pub leader: Option<NodeId>,
-    /// How long the leader has not heard from each member, milliseconds; empty in the view of others.
+    /// The time since each member's last renewal; empty except on the leader.
     pub silent_ms: BTreeMap<NodeId, u64>,
-    /// Who is down, as far as the node can tell.
     pub reach: Reach,
 }
 
-/// Who is down in a node's view, and whether those that are not can agree on anything.
+/// The members that a node considers down, and whether a quorum remains.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reach {
     /// Members that are lost or do not answer.
@@ -65,7 +64,7 @@ pub struct Down {
 }
 
 impl View {
-    /// The view of a node that was told everything from outside and agrees with nobody.
+    /// The view of a standalone node with a fixed placement.
     pub fn alone(node: NodeId, placement: Placement) -> View {
         let mut members = Membership::default();
         let peer = members.next_peer();
@@ -101,7 +100,7 @@ impl View {
         }
     }
 
-    /// The view told to an operator.
+    /// Summarises the view for operators.
     pub fn status(&self) -> Status {
         let State { members, placement, voters, .. } = &*self.state;
         let mut counts: BTreeMap<&NodeId, usize> = BTreeMap::new();
@@ -152,7 +151,7 @@ impl View {
         (*version, plan(Situation { members, placement, frozen: *frozen, policy }))
     }
 
-    /// The same, if this were agreed: for who wants to see it before.
+    /// Previews the plan that would follow a request.
     pub fn plan_after(&self, ask: &Ask, policy: &Policy) -> Result<(u64, Plan), Refusal> {
         let mut state = State::clone(&self.state);
         state.apply(&Command::Operator { ask: ask.clone(), seen: None })?;
@@ -170,7 +169,7 @@ impl View {
     }
 }
 
-/// What an operator is told of the cluster, in the view of one node.
+/// The cluster status for operators, as seen by one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
     /// Whose view this is.
@@ -181,16 +180,15 @@ pub struct Status {
     pub leader: Option<NodeId>,
     /// Raft's term.
     pub term: u64,
-    /// How many agreed steps the node has heard.
+    /// The applied index.
     pub applied: u64,
     /// The version of the state: what a later request may be bound to.
     pub version: u64,
     pub cluster: ClusterId,
-    /// Into how many shards the keys are cut.
     pub shard_count: ShardCount,
-    /// Whether nothing moves that need not.
+    /// Whether non-essential moves are suspended.
     pub frozen: bool,
-    /// The playbook that all nodes should have in force.
+    /// The id of the active playbook.
     pub playbook: Option<String>,
     /// The members, those that left included, by name.
     pub members: Vec<MemberStatus>,
@@ -202,18 +200,15 @@ pub struct Status {
     pub voters_count: usize,
     /// How many of them are not down, in this view.
     pub voters_answering: usize,
-    /// Whether anything can be agreed on, in this view.
+    /// Whether a quorum is available, in this view.
     pub has_majority: bool,
 }
 
-/// One member, as an operator is told.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberStatus {
-    /// Its name.
     pub node: NodeId,
     /// What was agreed about it.
     pub member: Member,
-    /// Whether it votes.
     pub votes: bool,
     /// How many shards it owns.
     pub owned_count: usize,
@@ -221,7 +216,7 @@ pub struct MemberStatus {
     pub incoming_count: usize,
     /// How many are on their way from it.
     pub outgoing_count: usize,
-    /// How long the leader has not heard from it, milliseconds; `None` in the view of others.
+    /// The time since its last renewal; `None` except on the leader.
     pub silent_ms: Option<u64>,
     /// Whether it is down, and since when.
     pub down: Option<Down>,
@@ -240,12 +235,10 @@ pub struct Handover {
 }
 
 impl Status {
-    /// A member by its name.
     pub fn member(&self, node: &NodeId) -> Option<&MemberStatus> {
         self.members.iter().find(|member| member.node == *node)
     }
 
-    /// A member by raft's number.
     pub fn by_peer(&self, peer: PeerId) -> Option<&MemberStatus> {
         self.members.iter().find(|member| member.member.peer == peer)
     }

@@ -1,6 +1,6 @@
-//! What members say to each other besides Raft's own messages, and the envelope of both.
+//! The messages between members, and their envelope.
 //!
-//! Everything here may be lost, doubled or late: a request is repeated until its effect is seen in the agreed state.
+//! Messages may be lost, duplicated or delayed. A request is repeated until its effect appears in the replicated state.
 
 use crate::command::{Admission, Ask, DecodeError, PROTOCOL, decode_as, encode_as};
 use crate::handle::Done;
@@ -18,7 +18,6 @@ pub(crate) struct Envelope {
     pub address: String,
     /// Raft's number of the sender, once it has one.
     pub peer: Option<PeerId>,
-    /// The sender's start.
     pub incarnation: Incarnation,
     pub body: Body,
 }
@@ -33,27 +32,26 @@ impl Envelope {
     }
 }
 
-/// What is said.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Body {
     /// Raft's own.
     Raft(#[serde(with = "serde_bytes")] Vec<u8>),
-    /// Lets me in. To anybody.
+    /// A join request, sent to any member.
     Admit(Admission),
-    /// You are in. For the disk that asked: whoever asks from an emptied one is another member, under another number.
+    /// Accepts a join request, for the requesting disk only. A wiped node is a new member with a new Raft id.
     Welcome { disk: DiskId, cluster: ClusterId, peer: PeerId, shard_count: ShardCount },
-    /// I don't lead; this one does, if I know. To who asked for something that only a leader can do.
+    /// A "not leader" reply, with the leader's address if known.
     Elsewhere { leader: Option<String>, ticket: Option<u64> },
-    /// You are not let in.
+    /// Rejects a join request.
     Refused { incarnation: Incarnation, refusal: Refusal },
-    /// Renews my lease. To the leader.
+    /// Asks the leader for a lease renewal.
     Renew { sent_at_ms: u64 },
-    /// Renewed, counted from when you asked, once you have applied this much.
+    /// Grants a lease from `sent_at_ms`, valid once the receiver has applied up to `applied`.
     Granted { incarnation: Incarnation, sent_at_ms: u64, applied: u64 },
     /// Nothing is in flight in these shards. To the leader.
     Released(Vec<(ShardId, Epoch)>),
-    /// Something to agree on. To the leader.
+    /// An operator request, sent to the leader.
     Ask { ticket: u64, ask: Ask, seen: Option<u64> },
-    /// What became of it; it is seen by who has applied this much.
+    /// A request's result, visible from the index `applied`.
     Answered { incarnation: Incarnation, ticket: u64, answer: Result<Done, Refusal>, applied: u64 },
 }

@@ -1,7 +1,6 @@
-//! What operators asked of this node: passed to whoever leads, answered once the answer is visible here.
+//! Forwards operator requests to the leader, and answers once the result is applied locally.
 //!
-//! Sent once: a second time it could be refused for what the first one did. Only when somebody says that he does not
-//! lead, it is sent again.
+//! A duplicate could be refused because of the original's effect, so a request is resent only after a "not leader" reply.
 
 use super::Driver;
 use crate::command::Ask;
@@ -28,11 +27,10 @@ struct PendingAsk {
 }
 
 enum AskStage {
-    /// Nobody was asked, or who was asked did not lead; not before this moment.
+    /// Not sent yet, or sent to a non-leader.
     ToSend { after_ms: u64 },
-    /// The leader was asked.
     Sent,
-    /// Known, but not visible here before so much is applied.
+    /// Waiting for the local applied index to reach `applied`.
     Answered { answer: Result<Done, Refusal>, applied: u64 },
 }
 
@@ -73,7 +71,7 @@ impl Driver {
         for (ticket, waiting) in &mut self.asks.waiting {
             let over = now_ms >= waiting.until_ms;
             match &mut waiting.stage {
-                // A confirmation says that all is seen here: without that it is none.
+                // A read barrier fails unless this node has caught up.
                 AskStage::Answered { applied: index, .. }
                     if over && *index > applied && waiting.ask == Ask::Confirm =>
                 {

@@ -1,6 +1,6 @@
-//! What it takes to belong and to own: being let in, renewing the lease, confirming what was handed off.
+//! Joining, lease renewal and handover confirmation.
 //!
-//! Each is repeated until its effect is seen in the agreed state, so nothing depends on a message arriving.
+//! Each request is repeated until its effect appears in the replicated state, so messages may be lost.
 
 use super::Driver;
 use super::node_record::ClusterRecord;
@@ -20,14 +20,14 @@ const RELEASED_MAX: usize = 4_096;
 pub(super) struct FollowerState {
     /// When to ask to be let in again.
     admit_at_ms: u64,
-    /// Whom of those that can be asked to ask next.
+    /// The round-robin index of the next address to try.
     next: usize,
-    /// Where somebody said the leader is.
+    /// The leader's address, from a redirect.
     hint: Option<String>,
     /// When to renew the lease again, and of whom it was asked last.
     renew_at_ms: u64,
     renewed_with: Option<PeerId>,
-    /// Leases that count once so much is applied: moment of asking, index.
+    /// Pending grants: the request time, and the index to apply first.
     granted: Vec<(u64, u64)>,
     /// Shards with nothing in flight, until the agreed state has moved on.
     pub released: BTreeSet<(ShardId, Epoch)>,
@@ -50,7 +50,7 @@ impl Driver {
         Ok(())
     }
 
-    /// Asks to be let in, as long as this start is not known to be in, or nobody leads.
+    /// Requests admission while this incarnation is not admitted or no leader is known.
     fn ask_for_admission(&mut self) {
         let known = self.own_member().is_some_and(|member| member.phase.is_up());
         let leader = self.leader_address();
@@ -67,7 +67,7 @@ impl Driver {
         self.send(&address, Body::Admit(admission));
     }
 
-    /// Somebody who may know the leader: where it was said to be, else one after the other.
+    /// The leader hint, or else the next known address.
     fn address_to_ask(&mut self) -> Option<String> {
         if let Some(hint) = self.following.hint.take() {
             return Some(hint);
@@ -133,8 +133,8 @@ impl Driver {
         self.following.granted.insert(0, (sent_at_ms, applied));
     }
 
-    /// A lease counts from the moment it was asked for, once this node has seen all that was agreed before it was granted:
-    /// it must not own by an old placement.
+    /// Activates grants once everything committed before them is applied, so that no lease covers a stale placement. A lease runs
+    /// from its request time.
     fn take_up_leases(&mut self) {
         let applied = self.replica.as_ref().map_or(0, Replica::applied);
         let up = self.own_member().is_some_and(|member| member.phase.is_up());
@@ -147,7 +147,7 @@ impl Driver {
         }
     }
 
-    /// Tells the leader what nothing is in flight in, until the placement has moved on.
+    /// Reports drained shards to the leader until the placement changes.
     fn confirm_released(&mut self) {
         let (placement, node) = (&self.state.placement, &self.options.node);
         let waits = |placement: &Placement, shard: ShardId, epoch: Epoch| {

@@ -1,9 +1,8 @@
-//! What the leader does besides following: lets nodes in, grants leases, declares the lost lost, and moves shards.
+//! Leader duties: admitting nodes, granting leases, declaring members lost, and moving shards.
 //!
-//! Everything it decides is a proposal; what counts is what was agreed. It forgets all of this with its lead, and the
-//! next leader begins from the agreed state and from what it hears. Rules of fencing kept here and below: a lease is granted
-//! only after a majority has confirmed, since the request was heard, that this member still leads; nobody is declared lost
-//! before its lease has run out by this clock, counted from the election for a new leader.
+//! Decisions take effect only when committed. Leader state is volatile: a new leader starts from the replicated state. Two
+//! fencing rules apply. A lease is granted only after a quorum has confirmed leadership since the request arrived. A member is
+//! declared lost only after its lease has expired on the leader's clock; a new leader counts from its election.
 
 mod leases;
 mod moves;
@@ -26,18 +25,17 @@ use tracing::info;
 /// Proposals whose askers wait, at most.
 const PENDING_MAX: usize = 4_096;
 
-/// What a leader remembers.
 pub(super) struct LeaderState {
     term: u64,
     pub book: LeaseBook,
     timeouts: HandoverTimeouts,
-    /// Housekeeping goes on once so much is applied: what was proposed before has happened.
+    /// Housekeeping resumes once its last proposal, at this index, is applied.
     wait_for: u64,
     planned: MoveQueue,
     /// Who waits for a proposal, by ticket.
     pending: BTreeMap<u64, PendingProposal>,
     tickets: u64,
-    /// Who waits for a confirmation of the lead; asked next, and being asked.
+    /// Requests waiting for the next leadership check.
     to_confirm: Vec<ConfirmationRequest>,
     confirming: Option<LeadConfirmation>,
     /// When a majority was last asked.
@@ -77,7 +75,7 @@ impl LeaderState {
         up.map(|(node, _)| (node.clone(), self.book.silent_ms(node, now_ms))).collect()
     }
 
-    /// Hands the lead to another voter that runs and has heard everything.
+    /// Transfers leadership to a live voter that has caught up.
     pub fn hand_over(&self, replica: &mut Replica, state: &State, me: Option<PeerId>) {
         let fit = |peer: &&PeerId| {
             let up = state.members.by_peer(**peer).is_some_and(|(_, member)| member.phase.is_up());
@@ -126,7 +124,7 @@ impl Driver {
         }
     }
 
-    /// Proposes a command; `None` when it is not taken. The number is what its context says.
+    /// Proposes a command and returns the ticket in its context; `None` if it is refused.
     fn propose(&mut self, command: &Command) -> Option<u64> {
         let (replica, leading) = (self.replica.as_mut()?, self.leading.as_mut()?);
         leading.tickets += 1;
@@ -139,7 +137,7 @@ impl Driver {
         Some(ticket)
     }
 
-    /// Proposes something nobody waits for; more of the kind waits until it has happened.
+    /// Proposes a housekeeping command. Further housekeeping waits until it is applied.
     fn propose_upkeep(&mut self, command: &Command) -> Result<(), ProposalRefused> {
         self.propose(command).ok_or(ProposalRefused)?;
         if let (Some(replica), Some(leading)) = (&self.replica, &mut self.leading) {
@@ -148,7 +146,7 @@ impl Driver {
         Ok(())
     }
 
-    /// What was proposed is agreed: tells who waits.
+    /// Sends a committed proposal's result to its requester.
     pub(super) fn answer_proposer(&mut self, context: &[u8], outcome: Result<(), Refusal>) {
         let number = |at: usize| {
             context.get(at..at + 8).and_then(|bytes| bytes.try_into().ok()).map(u64::from_le_bytes)
@@ -193,7 +191,7 @@ impl Driver {
         let known = self.state.members.get(&admission.node).filter(|member| member.disk == admission.disk);
         if known.is_some_and(|member| member.phase == Phase::Left && self.state.voters.contains(&member.peer))
         {
-            // It is told to go once nobody counts on its vote any more; it asks again.
+            // It will retry, and is refused once it is no longer a voter.
             return;
         }
         let same =

@@ -1,4 +1,4 @@
-//! What a member knows of itself and must not forget: its name, its disk's name, its starts, its cluster.
+//! A member's durable identity: node id, disk id, incarnation and cluster.
 
 use crate::command::{Admission, PROTOCOL, decode, encode};
 use crate::id::{ClusterId, DiskId, Incarnation, NodeId, PeerId, ShardCount};
@@ -15,12 +15,9 @@ pub enum OpenError {
     /// The disk was made by another node.
     #[error("the data directory belongs to node {found}, not to {ours}")]
     OtherNode {
-        /// Whose it is.
         found: NodeId,
-        /// Who asked.
         ours: NodeId,
     },
-    /// It can't be used.
     #[error(transparent)]
     Disk(#[from] DiskError),
 }
@@ -44,7 +41,7 @@ pub(super) struct ClusterRecord {
 }
 
 impl NodeRecord {
-    /// One more start, remembered. On an empty disk with nobody to join, the birth of a cluster.
+    /// Increments and persists the incarnation. With an empty disk and no seed nodes, bootstraps a cluster.
     pub fn start(options: &MemberOptions, disk: &mut dyn Disk) -> Result<NodeRecord, OpenError> {
         let mut own = match disk.read_self()? {
             Some(bytes) => {
@@ -92,7 +89,7 @@ impl NodeRecord {
         self.belongs.as_ref().map(|belongs| belongs.peer)
     }
 
-    /// What this node says of itself when it wants in.
+    /// This node's join request.
     pub fn admission(&self, options: &MemberOptions) -> Admission {
         Admission {
             node: self.node.clone(),

@@ -1,7 +1,7 @@
-//! Who is down, as far as this member can tell, and whether enough voters are left to agree on anything.
+//! Local failure detection: which members are down, and whether a quorum remains.
 //!
-//! While somebody leads, what was agreed says who is lost. Without a leader nobody can be declared lost, so each member goes by
-//! what it hears itself: voters ask each other for their votes, and a member without a leader asks all others in turn who leads.
+//! With a leader, the replicated state says who is lost. Without one, each member relies on the messages it receives: vote
+//! requests, and the round-robin queries of members looking for a leader.
 
 use super::Driver;
 use crate::id::NodeId;
@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 /// Elections that a member may miss, because messages went astray, before it counts as down.
 const ELECTIONS_MISSED: u64 = 3;
 
-/// What this member has heard itself, and what follows from it.
+/// When each member was last seen, and the resulting reachability.
 #[derive(Default)]
 pub(super) struct Hearing {
     heard_at_ms: BTreeMap<NodeId, u64>,
@@ -25,14 +25,13 @@ pub(super) struct Hearing {
 }
 
 impl Driver {
-    /// Notes a sign of life.
     pub(super) fn note_heard(&mut self, node: &NodeId) {
         if self.state.members.get(node).is_some() {
             self.hearing.heard_at_ms.insert(node.clone(), self.now_ms);
         }
     }
 
-    /// Looks who is down, once a tick and whenever a leader is found or missed.
+    /// Recomputes reachability, once per tick and whenever a leader is found or lost.
     pub(super) fn look_who_is_down(&mut self) {
         let led = self.replica.as_ref().and_then(Replica::leader).is_some();
         let hearing = &self.hearing;

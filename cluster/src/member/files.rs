@@ -38,7 +38,7 @@ impl Files {
         }
     }
 
-    /// Written beside, made durable, renamed over; the name is durable when it returns.
+    /// Replaces a file atomically and durably, by renaming a synced temporary file.
     fn replace(&self, name: &str, bytes: &[u8]) -> Result<(), DiskError> {
         let fresh = self.dir.join(format!("{name}.new"));
         let written = || -> std::io::Result<()> {

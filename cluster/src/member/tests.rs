@@ -106,7 +106,7 @@ impl Disk for Filling {
     }
 }
 
-/// Polls until it holds, woken by changes of the view.
+/// Waits for a condition, rechecking it when the view changes.
 fn wait(handle: &Handle, what: &str, holds: impl Fn(&Handle) -> bool) {
     let (wake, woken) = sync_channel(1);
     handle.on_change(Box::new(move || {
@@ -260,7 +260,7 @@ fn from_n1(body: Body) -> Vec<u8> {
     envelope.to_bytes()
 }
 
-/// Who lost its shards and was let in again would otherwise act on the placement of before.
+/// Otherwise a readmitted member would act on a stale placement.
 #[test]
 fn a_lease_counts_once_its_holder_has_seen_all_that_was_agreed_before() {
     let dir = tempfile::tempdir().expect("a directory");
@@ -289,8 +289,8 @@ fn a_lease_counts_once_its_holder_has_seen_all_that_was_agreed_before() {
     assert_eq!(granted, Some(sent_at_ms + 400));
 }
 
-/// A welcome that was long on its way is for the disk that asked for it: an emptied one has forgotten whom it voted for, and must
-/// not vote again under the same number.
+/// A delayed welcome is valid only for the disk that requested it. A wiped disk has lost its votes and must not reuse the Raft
+/// id.
 #[test]
 fn an_emptied_disk_is_not_let_in_by_a_welcome_of_before() {
     let dir = tempfile::tempdir().expect("a directory");

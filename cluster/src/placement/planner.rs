@@ -1,8 +1,7 @@
-//! Which shards should move, where to, and why: a plain function of members, placement and policy.
+//! Plans shard moves, as a pure function of members, placement and policy.
 //!
-//! The ring proposes; the planner takes the proposal where it fits the band of even loads. It moves what has to move
-//! and evens out the rest with as few moves as that takes: a shard that lies well stays, whatever the ring says.
-//! Deliberately absent: when a move begins and how it is carried out.
+//! The hash ring's proposal is used if it keeps loads within the allowed band. The planner makes the forced moves, then balances
+//! with as few more as possible. It never moves a shard just to match the ring.
 
 use crate::id::{Epoch, NodeId, ShardId};
 use crate::membership::{Membership, Phase};
@@ -13,13 +12,13 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// What a plan is made of.
+/// The planner's input.
 #[derive(Clone, Copy, Debug)]
 pub struct Situation<'a> {
     pub members: &'a Membership,
     /// Who owns what, and what is on its way.
     pub placement: &'a Placement,
-    /// Whether an operator wants nothing to move that need not.
+    /// Whether non-essential moves are suspended.
     pub frozen: bool,
     /// How shards are spread.
     pub policy: &'a Policy,
@@ -61,13 +60,11 @@ pub struct PlannedMove {
     pub from: NodeId,
     /// The epoch of that owner: the move is void under another.
     pub epoch: Epoch,
-    /// Who should own it.
     pub to: NodeId,
-    /// Why.
     pub reason: Reason,
 }
 
-/// What should move, in the order in which it should begin, and what to know about it.
+/// The moves, in starting order, and any obstacles.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
     pub moves: Vec<PlannedMove>,
@@ -84,7 +81,6 @@ pub enum Note {
     Frozen,
     /// Shards of a leaving member or an overloaded one that an operator has paused.
     Paused {
-        /// How many.
         count: usize,
     },
 }
@@ -178,7 +174,7 @@ impl ShardGroups {
     }
 }
 
-/// Loads on their way to even.
+/// Working state for balancing loads.
 struct Balancer<'a> {
     placement: &'a Placement,
     takers: &'a [&'a NodeId],
@@ -214,7 +210,7 @@ impl<'a> Balancer<'a> {
         }
     }
 
-    /// Finds a place for shards that can't stay: where the ring says when that fits, else where there is least.
+    /// Assigns displaced shards to the ring's choice if it has capacity, or else to the least loaded node.
     fn place(&mut self, shards: &[ShardId], reason: Reason) {
         for shard in shards {
             let most = if self.homeless <= self.lacking { self.band.low } else { self.band.high };
@@ -226,7 +222,7 @@ impl<'a> Balancer<'a> {
         }
     }
 
-    /// Takes from those who have most for those who have least, until all are within the band.
+    /// Moves shards from the most to the least loaded nodes until all are within the band.
     fn even_out(&mut self, settled: &[Vec<ShardId>]) {
         let mut movable: Vec<MovableShards> = Vec::with_capacity(settled.len());
         for shards in settled {
@@ -277,7 +273,7 @@ impl<'a> Balancer<'a> {
     }
 }
 
-/// The shards of one taker that may go, sorted by who the ring would give them to, once somebody asks.
+/// A node's movable shards, lazily grouped by the ring's choice.
 struct MovableShards {
     unsorted: Vec<ShardId>,
     by_taker: BTreeMap<usize, Vec<ShardId>>,

@@ -23,9 +23,7 @@ impl Default for Policy {
 /// The fewest and most shards a node should have when `shards` are spread over `nodes`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Band {
-    /// The fewest.
     pub low: usize,
-    /// The most.
     pub high: usize,
 }
 

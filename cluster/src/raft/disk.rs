@@ -1,15 +1,14 @@
-//! What a member must not forget, as bytes: a log of records, each with a checksum, and a small file about itself.
+//! A member's durable state: a log of checksummed records, and a small identity file.
 //!
-//! A record is one batch, made durable before the next is written: so only the last one can be torn by a crash, and that
-//! one was promised to nobody. A record that can't be read with a good one behind it is damage, and the member does not
-//! start. Layout of a record: length of the payload (u32), XXH3 of the payload (u64), payload; the payload is a list of
-//! kind (u8), length (u32), protobuf bytes; all little-endian.
+//! Each record is one batch, synced before the next is written. A crash can tear only the last, which was never acknowledged. A
+//! bad record before a good one is corruption, and the member refuses to start. Record layout, little-endian: payload length
+//! (u32), XXH3 of the payload (u64), payload. The payload is a list of kind (u8), length (u32), protobuf bytes.
 
 use protobuf::Message as _;
 use raft::eraftpb::{Entry, HardState, Snapshot};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Where a member keeps what it must not forget. Everything is durable when a function returns.
+/// A member's stable storage. Writes are durable on return.
 pub trait Disk {
     /// The whole log; empty when there is none.
     fn read_log(&mut self) -> Result<Vec<u8>, DiskError>;
@@ -20,10 +19,10 @@ pub trait Disk {
     /// Replaces the log as a whole: after a crash on the way, it is the old one or the new one.
     fn replace_log(&mut self, bytes: &[u8]) -> Result<(), DiskError>;
 
-    /// What the member knows of itself; `None` when it was never started.
+    /// The identity record; `None` before the first start.
     fn read_self(&mut self) -> Result<Option<Vec<u8>>, DiskError>;
 
-    /// Replaces that, as a whole.
+    /// Replaces the identity record atomically.
     fn replace_self(&mut self, bytes: &[u8]) -> Result<(), DiskError>;
 }
 

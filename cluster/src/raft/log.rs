@@ -8,7 +8,7 @@ use std::cell::Cell;
 
 pub(super) struct Log {
     hard: HardState,
-    /// Empty (index 0) in a member that has heard nothing yet.
+    /// Empty (index 0) until the member receives one.
     snapshot: Snapshot,
     /// Those right behind the snapshot.
     entries: Vec<Entry>,
@@ -17,7 +17,7 @@ pub(super) struct Log {
 }
 
 impl Log {
-    /// The log of a cluster's first member: it is as if everything before had been agreed in step one.
+    /// The first member's log: a snapshot of the initial state at index 1.
     pub fn born(peer: PeerId, state: Vec<u8>) -> Log {
         let mut snapshot = Snapshot { data: state.into(), ..Snapshot::default() };
         let meta = snapshot.mut_metadata();
@@ -59,7 +59,7 @@ impl Log {
         Ok(log)
     }
 
-    /// Everything, for a disk that is written anew.
+    /// All items, for rewriting the log file.
     pub fn all_items(&self) -> Vec<LogItem> {
         let mut items = Vec::with_capacity(self.entries.len() + 2);
         if self.snapshot_index() > 0 {

@@ -1,4 +1,4 @@
-//! What operators ask for, and what speaks against it.
+//! Validates and applies operator requests.
 
 use super::{Refusal, State};
 use crate::command::Ask;

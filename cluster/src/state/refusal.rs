@@ -1,4 +1,4 @@
-//! Why something asked for was not done, and what to do instead.
+//! The reasons for refusing a request, with remedies.
 
 use crate::id::{ClusterId, NodeId, ShardId};
 use crate::membership::Phase;
@@ -13,16 +13,14 @@ pub enum Refusal {
          member's own --data-dir"
     )]
     UsedId {
-        /// The name.
         node: NodeId,
     },
-    /// A member came back without what it had promised to remember.
+    /// A member returned without its Raft state.
     #[error(
         "{node} is a lost member that had a different data directory, so its Raft log is gone. Remove the \
          member with `rapport node remove {node}`, then start this node again with --join"
     )]
     WipedDisk {
-        /// The member.
         node: NodeId,
     },
     /// The directory belongs to a member that was removed.
@@ -31,13 +29,11 @@ pub enum Refusal {
          shared store) and start it with --join"
     )]
     Removed {
-        /// The member.
         node: NodeId,
     },
     /// A later start of the same node is known.
     #[error("{node} has been started again since; stop this process")]
     OldStart {
-        /// The member.
         node: NodeId,
     },
     /// The directory belongs to another cluster.
@@ -89,15 +85,12 @@ pub enum Refusal {
     /// There is no such member.
     #[error("{node} is not a member; `rapport node list` shows the members")]
     NotMember {
-        /// The name.
         node: NodeId,
     },
     /// The member does not run.
     #[error("{node} is {phase}, not running", phase = .phase.as_str())]
     NotUp {
-        /// The member.
         node: NodeId,
-        /// Where it is in its life.
         phase: Phase,
     },
     /// Without this member, nothing could be agreed any more.
@@ -105,18 +98,14 @@ pub enum Refusal {
         "{node} is the last voter: without it there is no quorum. Start two more nodes with --join first"
     )]
     LastVoter {
-        /// The member.
         node: NodeId,
     },
     /// The member still owns shards.
     #[error("{node} is {phase} and owns {count} shards; `rapport node drain {node}` first, or wait until a lost node's are taken over",
         phase = .phase.as_str())]
     OwnsShards {
-        /// The member.
         node: NodeId,
-        /// How many.
         count: usize,
-        /// Where it is in its life.
         phase: Phase,
     },
     /// No other member would take the shards.
@@ -125,13 +114,11 @@ pub enum Refusal {
          another node with --join"
     )]
     NobodyElse {
-        /// The member.
         node: NodeId,
     },
     /// The member takes no shards.
     #[error("{node} accepts no shards (it is not active, or cordoned); see `rapport node list`")]
     TakesNone {
-        /// The member.
         node: NodeId,
     },
     /// There is no such shard.
@@ -146,7 +133,6 @@ pub enum Refusal {
     #[error("shard {shard} is moving to {to}; try again when the move is complete")]
     OnItsWay {
         shard: ShardId,
-        /// Where to.
         to: NodeId,
     },
     /// The shard is paused.
@@ -155,7 +141,7 @@ pub enum Refusal {
     /// The cluster is frozen.
     #[error("the cluster is frozen; `rapport cluster thaw` first")]
     Frozen,
-    /// The shard has had as many owners as a store can tell apart.
+    /// The shard has reached the highest epoch that a store can represent.
     #[error("shard {shard} has run out of epochs; export the store into a new cluster")]
     EpochsUsedUp { shard: ShardId },
     /// Something changed since the operator looked.
@@ -197,7 +183,7 @@ pub enum Refusal {
 }
 
 impl Refusal {
-    /// A short name for programs.
+    /// The machine-readable error code.
     pub fn kind(&self) -> &'static str {
         match self {
             Refusal::UsedId { .. } => "used_id",
@@ -230,7 +216,7 @@ impl Refusal {
         }
     }
 
-    /// Whether the same may be asked again, of this node or another, without anybody doing anything first.
+    /// Whether a retry, here or on another node, can succeed without intervention.
     pub fn retryable(&self) -> bool {
         matches!(
             self,

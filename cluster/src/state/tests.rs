@@ -1,4 +1,4 @@
-//! What is refused and why; and, over random commands, what always holds.
+//! Refusals, and invariants under random commands.
 
 use super::*;
 use crate::command::Ask;

@@ -1,4 +1,4 @@
-//! How the leader grants leases: to who is up, once a majority has confirmed that it still leads.
+//! Grants leases to live members after a quorum has confirmed leadership (Raft's ReadIndex).
 
 use super::Driver;
 use crate::command::Command;
@@ -8,7 +8,7 @@ use crate::membership::Phase;
 use crate::raft::{ConfirmedRead, Replica};
 use crate::wire::Body;
 
-/// Somebody who is told something once this member is known to lead.
+/// A request that is answered once leadership is confirmed.
 #[derive(Clone)]
 pub(super) enum ConfirmationRequest {
     Renewal { node: NodeId, incarnation: Incarnation, address: String, sent_at_ms: u64 },
@@ -42,13 +42,12 @@ impl Driver {
         let renewal = ConfirmationRequest::Renewal { node: node.clone(), incarnation, address, sent_at_ms };
         leading.to_confirm.push(renewal);
         if phase == Phase::Joining {
-            // It asks, so it has heard that it was let in, and all that was agreed before.
+            // A renewal proves that it has applied the log up to its own admission.
             self.propose(&Command::Ready { node, incarnation });
         }
     }
 
-    /// Asks a majority whether this member still leads, for everybody who has come since the last time; once a tick,
-    /// for each time costs a message to every member.
+    /// Starts one leadership check for all waiting requests. At most once per tick, since it costs a message to every member.
     pub(super) fn confirm_lead(&mut self) {
         let (retry_ms, tick_ms) = (self.options.timings.retry_ms, self.options.timings.tick_ms);
         let (Some(leading), Some(replica)) = (&mut self.leading, &mut self.replica) else { return };
@@ -56,7 +55,7 @@ impl Driver {
             if self.now_ms < confirming.since_ms + retry_ms {
                 return;
             }
-            // It went astray; ask again, for those as well.
+            // The check timed out; add its requests to the next one.
             leading.to_confirm.append(&mut confirming.who);
             leading.confirming = None;
         }

@@ -1,4 +1,4 @@
-//! How the leader moves shards and roles: who is lost, what is called off, what begins, who votes.
+//! Leader housekeeping: lost members, starting and cancelling handovers, and choosing voters.
 
 use super::Driver;
 use crate::command::{Command, Move};
@@ -50,7 +50,7 @@ impl Driver {
             run_out.iter().map(|(node, _)| leading.book.silent_ms(node, self.now_ms)).collect();
         for ((node, incarnation), silent_ms) in run_out.into_iter().zip(silent) {
             info!(%node, silent_ms, "its lease has expired");
-            // Not taken: it is told again.
+            // If the proposal is refused, the expired lease is reported again.
             let _ = self.propose_upkeep(&Command::Lost { node, incarnation });
         }
     }
@@ -95,7 +95,7 @@ impl Driver {
         }
     }
 
-    /// Sees to it that the right members vote and all others learn.
+    /// Makes the chosen members voters and all others learners.
     pub(super) fn set_roles(&mut self) {
         let (Some(replica), Some(me)) = (&mut self.replica, self.own.peer()) else { return };
         let members = &self.state.members;
@@ -114,7 +114,7 @@ impl Driver {
 }
 
 impl MoveQueue {
-    /// Plans anew when what was planned on has changed, or everything planned has been carried out.
+    /// Replans when the inputs have changed or the plan is complete.
     fn refresh(&mut self, state: &State, policy: &Policy) {
         let same = self.members.as_ref().is_some_and(|members| Arc::ptr_eq(members, &state.members))
             && self.frozen == state.frozen;
