@@ -1,6 +1,4 @@
-//! May this write happen? The one rule of fencing and revisions, for every store that compares before it sets.
-//!
-//! Plain functions of what is stored and what is asked; leaves out where it is stored.
+//! The fence and revision checks of stores that use compare-and-set, as pure functions.
 
 use crate::{Fence, StoreError};
 
@@ -31,7 +29,7 @@ impl StoredVersion {
     }
 }
 
-/// May `revision` be saved under `ours`? It has to follow the stored revision directly.
+/// A save must directly follow the stored revision.
 pub(crate) fn admit_save(stored: StoredVersion, ours: Fence, revision: u64) -> Result<(), StoreError> {
     admit_fence(stored.fence(), ours)?;
     let Some(expected) = revision.checked_sub(1) else {
@@ -40,7 +38,7 @@ pub(crate) fn admit_save(stored: StoredVersion, ours: Fence, revision: u64) -> R
     admit_revision(stored, expected)
 }
 
-/// May a customer be put back at `revision`? Where nobody is, or the same one.
+/// A restore requires that the customer is absent or already at `revision`.
 pub(crate) fn admit_restore(stored: StoredVersion, ours: Fence, revision: u64) -> Result<(), StoreError> {
     admit_fence(stored.fence(), ours)?;
     match stored.revision() == revision {
@@ -49,7 +47,7 @@ pub(crate) fn admit_restore(stored: StoredVersion, ours: Fence, revision: u64) -
     }
 }
 
-/// May the customer that was read at `revision` be erased under `ours`? Whoever is not there, may.
+/// An erasure must match the stored revision, unless the customer is absent.
 pub(crate) fn admit_erase(stored: StoredVersion, ours: Fence, revision: u64) -> Result<(), StoreError> {
     admit_fence(stored.fence(), ours)?;
     match stored {
@@ -58,7 +56,7 @@ pub(crate) fn admit_erase(stored: StoredVersion, ours: Fence, revision: u64) -> 
     }
 }
 
-/// May `ours` write over what was written under `stored`?
+/// Rejects a fence older than the stored one.
 pub(crate) fn admit_fence(stored: Fence, ours: Fence) -> Result<(), StoreError> {
     match ours < stored {
         true => Err(StoreError::Fenced { stored, ours }),
@@ -66,7 +64,7 @@ pub(crate) fn admit_fence(stored: Fence, ours: Fence) -> Result<(), StoreError> 
     }
 }
 
-/// May an activation be noted behind `expected` others, where `stored` are there?
+/// Appending an activation requires that exactly `expected` are stored.
 pub(crate) fn admit_activation(stored: u64, expected: u64) -> Result<(), StoreError> {
     match stored == expected {
         true => Ok(()),
@@ -74,7 +72,7 @@ pub(crate) fn admit_activation(stored: u64, expected: u64) -> Result<(), StoreEr
     }
 }
 
-/// May version `next` of a document be stored where `stored` is there? It has to follow directly.
+/// A document's new version must directly follow the stored one.
 pub(crate) fn admit_next(stored: u64, next: u64) -> Result<(), StoreError> {
     match next.checked_sub(1) == Some(stored) {
         true => Ok(()),

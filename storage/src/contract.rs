@@ -1,8 +1,8 @@
-//! The contract as a suite of named checks, for every store and for those who wrap one.
+//! The conformance suite for stores and their wrappers.
 //!
-//! A check gets an empty store and panics when the store breaks the rule in its name. Every store keeps the common rules;
-//! those that compare before they write keep the comparisons as well (the customer store's text says how stores differ).
-//! Leaves out what only one store promises, such as surviving a restart.
+//! Each check takes an empty store and panics if the rule in its name is violated. All stores pass the common checks;
+//! compare-and-set stores also pass the comparisons. Store-specific guarantees, such as surviving a restart, are tested
+//! elsewhere.
 
 mod customers;
 mod comparisons;
@@ -26,15 +26,12 @@ use crate::{FactPlace, Store, StoredFacts};
 use std::pin::Pin;
 use std::sync::Arc;
 
-/// The store that a check tries to break.
 type SharedStore = Arc<dyn Store>;
 
-/// A check at work.
 pub type Checking = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// One rule, and the code that tries to break it.
 pub struct Check {
-    /// The rule.
     pub name: &'static str,
     /// Panics when the given empty store breaks it.
     pub run: fn(SharedStore) -> Checking,
@@ -139,7 +136,7 @@ pub async fn keeps_the_contract(mut fresh: impl FnMut() -> Arc<dyn Store>) {
     }
 }
 
-/// All facts after a place, read in pages of so many turns. Panics when the store can't tell them.
+/// Reads all facts after an offset, in pages of `turns_max` turns. Panics on a store error.
 pub async fn all_facts(
     store: &dyn Store,
     mut after: Option<FactPlace>,
@@ -157,7 +154,7 @@ pub async fn all_facts(
     }
 }
 
-/// An embedded store in a new directory that vanishes with the first part of the answer: keep both.
+/// An embedded store in a temporary directory. Keep the directory's guard while using the store.
 #[cfg(feature = "test-util")]
 pub fn scratch(options: EmbeddedOptions) -> Result<(tempfile::TempDir, Embedded), StoreError> {
     let dir = tempfile::tempdir().map_err(|error| StoreError::Unavailable(format!("no scratch: {error}")))?;

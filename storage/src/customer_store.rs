@@ -1,22 +1,19 @@
-//! The contract for customers: load a snapshot, save the next one, erase.
+//! The contract for loading, saving and erasing customers. Snapshots are opaque bytes.
 //!
-//! A save is all or nothing: the snapshot and the rows of the same turn appear together or not at all. Leaves out
-//! what a snapshot means.
+//! A save is atomic: a turn's snapshot and rows appear together or not at all.
 //!
-//! Stores keep former owners out in one of two ways, and callers work with either. A store that compares (memory,
-//! embedded) looks before it writes and refuses: [`Fenced`](crate::StoreError::Fenced),
-//! [`Conflict`](crate::StoreError::Conflict). A store that orders (Scylla) writes without looking, under a timestamp made of the
-//! fence, and the highest timestamp wins: a former owner's write is taken and never seen. There the refusals come only where
-//! the store happens to know better, and what a caller must do for its part is to call
-//! [`take_over`](CustomerStore::take_over) before it shows what it has read, and to look at its lease after a save and before
-//! it answers.
+//! Callers must support two ways of fencing former owners. Compare-and-set stores (memory, embedded) reject the write with
+//! [`Fenced`](crate::StoreError::Fenced) or [`Conflict`](crate::StoreError::Conflict). A last-write-wins store (Scylla) writes
+//! blindly under a timestamp derived from the fence, so a stale write succeeds but is never visible, and those errors are
+//! best-effort. Callers must therefore call [`take_over`](CustomerStore::take_over) before exposing what they read, and check
+//! their lease between saving and replying.
 
 use crate::{FactRow, Store, StoreError};
 use async_trait::async_trait;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-/// Where a customer is kept: the hash places it, the id tells it from another customer with the same hash.
+/// A customer's storage key. The hash locates it, and the id resolves collisions.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct CustomerKey {
     /// Stable 64-bit hash of the id.
@@ -46,7 +43,6 @@ pub struct StoredCustomer {
 /// One turn's writes.
 #[derive(Clone, Debug)]
 pub struct Save {
-    /// Whose turn it was.
     pub customer: CustomerKey,
     /// The owner's epoch.
     pub fence: Fence,
@@ -54,8 +50,8 @@ pub struct Save {
     pub revision: u64,
     /// The encoded customer after the turn.
     pub snapshot: Arc<[u8]>,
-    /// What this save replaces, as the caller read or saved it. A store that writes changes needs it; `None` costs such
-    /// a store a whole snapshot and perhaps a read, and is never wrong.
+    /// The state being replaced, as the base for a delta. `None` is always correct, but may cost a full snapshot write and a
+    /// read.
     pub before: Option<StoredCustomer>,
     /// Contacts that the turn made or changed; a row replaces the one with the same `contact_id`.
     pub contacts: Vec<ContactRow>,
@@ -63,11 +59,11 @@ pub struct Save {
     pub decisions: Vec<DecisionRow>,
     /// What the turn enters in the ledger of issued plans. Entries are added and never changed: no id is given twice.
     pub plans: Vec<PlanRow>,
-    /// What the turn tells others; `None`: nothing happened that anybody outside would ask for.
+    /// The turn's entry in the outbound event log, if any.
     pub facts: Option<FactRow>,
 }
 
-/// A contact as remembered beside its customer.
+/// A stored contact.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ContactRow {
     /// Unique within the customer.
@@ -78,7 +74,7 @@ pub struct ContactRow {
     pub body: Arc<[u8]>,
 }
 
-/// A decision as remembered beside its customer.
+/// A stored decision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DecisionRow {
     /// Unique within the customer.
@@ -90,12 +86,12 @@ pub struct DecisionRow {
     pub body: Arc<[u8]>,
 }
 
-/// An entry in the ledger of plans issued to a customer, as remembered beside it.
+/// An entry in a customer's ledger of price plans.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlanRow {
     /// Unique within the customer.
     pub entry_id: String,
-    /// When what it tells happened, milliseconds since 1970 in UTC.
+    /// The event time, milliseconds since 1970 in UTC.
     pub at_ms: i64,
     /// The encoded entry.
     pub body: Arc<[u8]>,
@@ -131,7 +127,7 @@ pub fn token_range(part: usize, parts: usize) -> TokenRange {
 pub struct WalkPlace(pub(crate) String);
 
 impl WalkPlace {
-    /// The place as text, to go on with later.
+    /// The cursor as text, for resuming later.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -147,27 +143,25 @@ impl WalkPlace {
     }
 }
 
-/// From the text of a place that this store named before; a store refuses what it never named.
+/// Wraps cursor text from this store. Invalid text is rejected when it is used.
 impl From<String> for WalkPlace {
     fn from(text: String) -> Self {
         WalkPlace(text)
     }
 }
 
-/// Some of all customers.
+/// One page of a scan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WalkPage {
     /// Ids and what is stored under them. May be empty before the end.
     pub customers: Vec<(Arc<str>, StoredCustomer)>,
-    /// Where to go on; `None`: this was the last page.
+    /// The cursor of the next page; `None` after the last.
     pub next: Option<WalkPlace>,
 }
 
-/// Remembers customers.
 #[async_trait]
 pub trait CustomerStore: Send + Sync {
-    /// The same store for calls of bulk loads: they come after calls whose answers somebody waits for. `None`: this store
-    /// does not tell them apart.
+    /// A low-priority handle for bulk loads; `None` if the store has no priorities.
     fn for_bulk(&self) -> Option<Arc<dyn Store>> {
         None
     }
@@ -175,7 +169,7 @@ pub trait CustomerStore: Send + Sync {
     /// Reads the customer, `None` when there is none (never saved, or erased).
     async fn load(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError>;
 
-    /// The same for somebody who writes nothing of the customer: it may be read while its owner writes it.
+    /// A read-only load, which is safe while the owner writes.
     async fn load_to_show(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
         self.load(customer).await
     }
@@ -188,9 +182,8 @@ pub trait CustomerStore: Send + Sync {
     /// [`MaybeApplied`](crate::StoreError::MaybeApplied) when the outcome is unknown.
     async fn save(&self, save: Save) -> Result<(), StoreError>;
 
-    /// Makes what was read under an older fence this owner's, so that nothing a former owner still has on its way can
-    /// change it. Called before anything of `stored` is shown, unless the same turn saves: that takes over as well. A
-    /// store that compares has nothing to do.
+    /// Claims state that was read under an older fence, so that a former owner's writes in flight cannot change it. Call it
+    /// before exposing `stored`, unless the turn saves, which has the same effect. A no-op in compare-and-set stores.
     ///
     /// Errors: as [`save`](Self::save).
     async fn take_over(
@@ -203,8 +196,8 @@ pub trait CustomerStore: Send + Sync {
         Ok(())
     }
 
-    /// Makes certain what is stored of a customer, as its owner has just read it (`None`: nobody): no earlier write of which nobody knows
-    /// what became of it can change it any more. A store that compares has nothing to do.
+    /// Finalises the state that the owner has just read (`None`: absent), so that no earlier write with an unknown outcome can
+    /// change it. A no-op in compare-and-set stores.
     ///
     /// Errors: as [`save`](Self::save).
     async fn make_certain(
@@ -217,10 +210,9 @@ pub trait CustomerStore: Send + Sync {
         Ok(())
     }
 
-    /// Puts a customer with its rows as another store had it, at whatever revision, where nobody is. Repeating it changes
-    /// nothing. For stores that nobody serves from.
+    /// Inserts a customer and its rows from another store, at any revision. Idempotent. For offline stores only.
     ///
-    /// Errors: [`Conflict`](crate::StoreError::Conflict) when somebody else is there; as [`save`](Self::save).
+    /// Errors: [`Conflict`](crate::StoreError::Conflict) if a different state is stored; otherwise as [`save`](Self::save).
     async fn restore(&self, save: Save) -> Result<(), StoreError>;
 
     /// Removes the customer and every row of it. The same fencing as [`save`](Self::save): `revision` is the one
@@ -230,8 +222,8 @@ pub trait CustomerStore: Send + Sync {
     async fn erase(&self, customer: &CustomerKey, fence: Fence, revision: u64)
     -> Result<Erasure, StoreError>;
 
-    /// The first customers of a range, in token order, at most `rows_max` of them. Reading on after each page's `next` meets
-    /// every customer that was there all the time exactly once; one that comes or goes meanwhile may be met or not.
+    /// Up to `rows_max` customers of a range, in token order. Following `next` visits each customer exactly once; those added or
+    /// erased during the scan may be missed.
     async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<WalkPage, StoreError> {
         let _not_by_this_store = (tokens, rows_max);
         Err(StoreError::Unavailable("this store can't be scanned".into()))

@@ -1,7 +1,6 @@
-//! The contract for looking back: a customer's contacts, decisions and ledger of plans, newest first, in pages.
+//! The contract for paging through a customer's contacts, decisions and ledger, newest first.
 //!
-//! Rows are written by [`CustomerStore::save`](crate::CustomerStore::save), in the same atomic write as their
-//! customer; here they are only read.
+//! [`CustomerStore::save`](crate::CustomerStore::save) writes these rows atomically with the customer.
 
 use crate::{ContactRow, CustomerKey, DecisionRow, Forgotten, PlanRow, RowsBefore, StoreError};
 use async_trait::async_trait;
@@ -20,13 +19,13 @@ pub struct Page {
 }
 
 impl Page {
-    /// The part of the page that is not past.
+    /// Excludes expired rows from the page.
     pub(crate) fn since(self, before_ms: i64) -> Page {
         Page { from_ms: self.from_ms.max(before_ms), ..self }
     }
 }
 
-/// Reads a customer's past.
+/// Reads a customer's history.
 #[async_trait]
 pub trait DecisionLog: Send + Sync {
     /// Contacts, newest first; equal times by descending id.
@@ -52,7 +51,7 @@ pub trait DecisionLog: Send + Sync {
     /// Entries of the ledger of plans, newest first; equal times by descending id.
     async fn plans(&self, customer: &CustomerKey, page: Page) -> Result<Vec<PlanRow>, StoreError>;
 
-    /// Lets go of rows that are past, of all customers: from now on no read of this store finds them, and this step
-    /// removes some. Moments earlier than those told before change nothing. Told again after every opening.
+    /// Advances the retention cutoffs, hiding older rows at once, and deletes one batch of them. Cutoffs never move back. They
+    /// are not persisted, so call this again after opening.
     async fn forget(&self, before: RowsBefore) -> Result<Forgotten, StoreError>;
 }

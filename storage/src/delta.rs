@@ -1,37 +1,35 @@
-//! What changed between two snapshots, as bytes: copies out of the one before, and what is new.
+//! Binary delta encoding of snapshots, as copies from the base and literal bytes.
 //!
-//! A turn changes a few hundred bytes of a few thousand; the rest stands where it stood, or a little beside it. Knows
-//! nothing of what the bytes mean: a change says what became of a customer, never what was asked. Leaves out
-//! compression: there is little to gain in a tag vector.
+//! A turn changes a few hundred of a few thousand bytes, and shifts the rest slightly at most. A delta encodes the resulting
+//! state, not the command. It is not compressed: tag vectors compress poorly.
 //!
-//! Form: the length of the result; then, until it is reached: a distance from where the last copy ended, how many bytes
-//! to copy from there, how many new bytes follow, the new bytes. Numbers are LEB128, the distance is zigzag.
+//! Format: the result's length; then, until that is reached: an offset from the end of the last copy, the copy length, the
+//! literal length, the literal bytes. Numbers are LEB128; the offset is zigzag-encoded.
 
 /// Shorter copies cost about as much as they save.
 const COPY_BYTES_MIN: usize = 8;
-/// Of the bytes before, one place in so many is remembered.
+/// Every Nth position of the base is indexed.
 const PLACES_APART: usize = 5;
-/// Where nothing is found for long, little will be: places are skipped, ever more, but never as many as lie between those
-/// remembered. So every fifth look at the latest meets one of them.
+/// The search step grows after repeated misses, but stays below the index spacing, so that at least every fifth probe aligns with
+/// an indexed position.
 const STEP_MAX: usize = PLACES_APART - 1;
-/// Looks in vain before the step grows.
+/// Misses before the step grows.
 const LOOKS_A_STEP: usize = 32;
-/// A copy may begin so far before the place where it is found.
+/// How far a match may be extended backwards.
 const BACK_MAX: usize = 128;
-/// For each new byte so many more of the bytes before are looked at: the search costs what changed, not what there is.
+/// Base bytes indexed per literal byte, so that the cost is proportional to the change.
 const REACH_PER_BYTE: usize = 8;
 /// Bytes that are compared at once, while they are the same.
 const STRIDE_BYTES: usize = 256;
-/// A longer result is damage, not a customer: 64 MiB.
+/// A larger result indicates corruption.
 const RESULT_BYTES_MAX: usize = 64 << 20;
 
-/// The change that makes `after` out of `before`.
+/// The delta from `before` to `after`.
 pub fn diff(before: &[u8], after: &[u8]) -> Vec<u8> {
     diff_within(before, after, usize::MAX).unwrap_or_default()
 }
 
-/// The change that makes `after` out of `before`, unless it would be longer than `bytes_max`: that is given up as soon as it
-/// shows.
+/// The delta from `before` to `after`; `None` as soon as it exceeds `bytes_max`.
 pub fn diff_within(before: &[u8], after: &[u8], bytes_max: usize) -> Option<Vec<u8>> {
     let mut places = Places::of(before);
     let mut change = Vec::with_capacity(256);
@@ -81,7 +79,7 @@ pub fn apply(before: &[u8], change: &[u8]) -> Option<Vec<u8>> {
     (result.len() == len).then_some(result)
 }
 
-/// A copy out of the bytes before, and where in the bytes after the new ones behind it begin.
+/// A range copied from the base, and the start of the literal that follows it.
 #[derive(Clone, Copy, Default)]
 struct Piece {
     copy_from: usize,
@@ -102,7 +100,7 @@ impl Piece {
     }
 }
 
-/// Where runs of [`COPY_BYTES_MIN`] bytes were first seen, by a hash of them; false finds are told by comparing.
+/// A hash index of the base's [`COPY_BYTES_MIN`]-byte runs. Candidates are verified by comparison.
 struct Places<'a> {
     before: &'a [u8],
     first_seen: [u32; 1 << SLOT_BITS],
@@ -111,7 +109,7 @@ struct Places<'a> {
 }
 
 const NOWHERE: u32 = u32::MAX;
-/// Enough to find the way on after some kilobytes were cut out.
+/// Enough to resynchronise after a deletion of several kilobytes.
 const SLOT_BITS: u32 = 10;
 
 impl<'a> Places<'a> {
@@ -119,7 +117,7 @@ impl<'a> Places<'a> {
         Places { before, first_seen: [NOWHERE; 1 << SLOT_BITS], seen_to: 0 }
     }
 
-    /// Remembers places so far behind the end of the last copy. They stand in for places before it.
+    /// Indexes `reach` bytes past the last copy, replacing entries from before it.
     fn remember(&mut self, copied_to: usize, reach: usize) {
         self.seen_to = self.seen_to.max(copied_to);
         while self.seen_to < copied_to + reach
@@ -135,12 +133,12 @@ impl<'a> Places<'a> {
     }
 
     fn slot(run: u64) -> usize {
-        // The golden ratio spreads runs that differ little over the whole table.
+        // Fibonacci hashing.
         (run.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - SLOT_BITS)) as usize
     }
 
-    /// The better of two places to copy from: the one in step with what was copied before, and the one in the table. Most places
-    /// are neither, which one comparison each tells.
+    /// The longer of two candidate matches: the position aligned with the last copy, and the indexed one. Most fail on the first
+    /// comparison.
     fn longest(&self, after: &[u8], at: usize, beside: usize) -> Option<usize> {
         let run = run_at(after, at)?;
         let is_there = |from: usize| run_at(self.before, from) == Some(run);
@@ -162,7 +160,7 @@ fn run_at(bytes: &[u8], at: usize) -> Option<u64> {
     bytes.get(at..)?.first_chunk::<COPY_BYTES_MIN>().map(|run| u64::from_le_bytes(*run))
 }
 
-/// How many bytes two texts begin with together.
+/// The length of the common prefix.
 fn common(a: &[u8], b: &[u8]) -> usize {
     let strides = common_by::<STRIDE_BYTES>(a, b);
     let words = strides + common_by::<8>(&a[strides..], &b[strides..]);
@@ -174,7 +172,7 @@ fn common_by<const BYTES: usize>(a: &[u8], b: &[u8]) -> usize {
     pairs.take_while(|(a, b)| a == b).count() * BYTES
 }
 
-/// How many bytes two texts end with together, as far as a copy can have been missed.
+/// The length of the common suffix, up to the limit for extending a match.
 fn common_end(a: &[u8], b: &[u8]) -> usize {
     let ends = a.iter().rev().zip(b.iter().rev()).take(BACK_MAX);
     ends.take_while(|(a, b)| a == b).count()

@@ -1,33 +1,30 @@
-//! The contract for what is due when: rows by shard and time, read only when their time has come.
+//! The contract for the timer index: rows by shard and due time.
 //!
-//! A row is written before the save that needs it and removed after what it was for is done, so being woken twice, or for
-//! nothing, has to be harmless. Leaves out what is due: a row names a customer and a key of the customer's own.
+//! A row is written before the save that needs it and removed after its work is done, so duplicate and spurious timers must be
+//! harmless.
 
 use crate::{Fence, StoreError};
 use async_trait::async_trait;
 use std::sync::Arc;
 
-/// Something that is due. The whole row is its name: the same row noted again is one row.
+/// A timer. All fields form the primary key, so inserts are idempotent.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DueRow {
     /// The customer's shard.
     pub shard: u32,
     /// When it is due, milliseconds since 1970 in UTC.
     pub at_ms: i64,
-    /// The customer's id.
     pub customer: Arc<str>,
-    /// Tells what is due for one customer at one time apart.
+    /// Distinguishes a customer's timers with the same due time.
     pub key: String,
 }
 
-/// Remembers what is due.
 #[async_trait]
 pub trait DueIndex: Send + Sync {
-    /// Notes rows of one shard.
+    /// Inserts rows of one shard.
     async fn put_due(&self, fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError>;
 
-    /// Removes rows of one shard. Those that are not there are no error. A former owner's removal never removes what a later
-    /// owner has noted.
+    /// Removes rows of one shard, ignoring missing ones. A former owner cannot remove a later owner's rows.
     async fn remove_due(&self, fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError>;
 
     /// Lets a store remove rows of one shard with a later request that it makes anyway, at the latest when the shard is read. They may

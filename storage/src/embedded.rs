@@ -1,15 +1,12 @@
-//! The store of one machine: SQLite in a directory of its own, every acknowledged write on disk.
+//! The single-machine store: SQLite in its own directory. Acknowledged writes are durable but not replicated.
 //!
-//! Callers are async and never touch the database: they put calls into bounded queues. One thread writes, in groups
-//! that share a flush (`writer`); a few read (`readers`); one moves the log into the main file
-//! (`checkpoint`). Of busy customers only what changed is written (`changes`, `latest`).
-//! Only one process may have the directory open. Leaves out replication: losing the disk loses
-//! the data.
+//! Async callers submit calls to bounded queues. One thread writes with group commit (`writer`), a few read (`readers`), and one
+//! checkpoints the write-ahead log (`checkpoint`). Busy customers are written as deltas (`changes`, `latest`). Only one process
+//! may open the directory.
 //!
-//! SQLite's `secure_delete` zeroes what it deletes, but not the stale copies that rebuilding a page leaves in the
-//! page's unused space. An erased customer can leave such a copy until the page is rebuilt or the file is written
-//! anew: by [`Embedded::rewrite`] while it is open, by [`Embedded::compact`] while it is not. That some may be left is
-//! noted ([`Embedded::may_hold_traces`]).
+//! SQLite's `secure_delete` zeroes deleted data, but not the stale copies that rebuilding a page leaves in its unused space.
+//! Erased data can remain there until the page is rebuilt or the file is rewritten, online by [`Embedded::rewrite`] or offline by
+//! [`Embedded::compact`]. [`Embedded::may_hold_traces`] tracks this.
 
 mod directory;
 mod disk;
@@ -45,11 +42,9 @@ use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use writer::{QueuedWrite, Write};
 
-/// Remembers in SQLite, in one directory.
-///
-/// Dropping it closes it: waiting writes are finished first.
+/// The SQLite store. Dropping it finishes queued writes and closes it.
 pub struct Embedded {
-    /// Of the calls that come by this handle.
+    /// The priority of calls through this handle.
     urgency: Urgency,
     writes: Arc<Queue<QueuedWrite>>,
     reads: Arc<Queue<QueuedRead>>,
@@ -67,13 +62,11 @@ pub struct Embedded {
 /// What compacting did to the store's main file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Compacted {
-    /// Its size before, bytes.
     pub before_bytes: u64,
-    /// Its size after, bytes.
     pub after_bytes: u64,
 }
 
-/// Pages kept in memory while the file is written anew: 64 MiB.
+/// The page cache size during compaction.
 const COMPACTING_CACHE_BYTES: usize = 64 << 20;
 
 /// Moves everything from the write-ahead log into the file.
@@ -94,7 +87,7 @@ struct StoreThreads {
     checkpoint: JoinHandle<Result<(), StoreError>>,
     /// Outlives the connections: to close a file ends all locks that the process has on it.
     _main_file: Arc<File>,
-    /// Let go of last.
+    /// Dropped last.
     _directory: Directory,
 }
 
@@ -115,12 +108,10 @@ impl Embedded {
         Embedded::start(directory, writer, readers, checkpointer, &options)
     }
 
-    /// Writes the closed store in `dir` anew, without the space of what was deleted: afterwards nothing of an erased
-    /// customer is left in its files. Takes as much free disk as the store is large, and its time grows with it. The memory
-    /// that it takes does not. Being interrupted loses nothing.
+    /// Rewrites the closed store in `dir`, reclaiming space and removing all traces of erased customers. Needs free disk equal to
+    /// the store's size, time in proportion, and constant memory. Safe to interrupt.
     ///
-    /// Errors: as [`open`](Self::open); [`Unavailable`](StoreError::Unavailable) too when there is no store, or the
-    /// disk is full.
+    /// Errors: as [`open`](Self::open); also [`Unavailable`](StoreError::Unavailable) if there is no store or the disk is full.
     pub fn compact(dir: &Path) -> Result<Compacted, StoreError> {
         let nothing = || StoreError::Unavailable(format!("{}: there is no store", dir.display()));
         if !dir.join(directory::FILE).is_file() {
@@ -139,7 +130,7 @@ impl Embedded {
         };
         let copied = conn.execute("vacuum into ?1", [name]);
         copied.map_err(|error| {
-            // The next who opens the store would remove it; a full disk wants its space now.
+            // The next open would remove it, but a full disk needs the space now.
             let _ = std::fs::remove_file(&copy);
             schema::not_applied(&error)
         })?;
@@ -186,12 +177,11 @@ impl Embedded {
         found.map_err(|error| StoreError::Unavailable(format!("{}: {error}", self.file.display())))
     }
 
-    /// Writes the open store's file anew: afterwards nothing of a customer erased before is left in it. Every other
-    /// write waits that long, about a second for 150 MB, and it takes as much memory as the file is large. Being
-    /// interrupted loses nothing.
+    /// Rewrites the open store's file, removing all traces of erased customers. Blocks other writes for about a second per 150
+    /// MB, and needs memory equal to the file's size. Safe to interrupt.
     ///
-    /// Errors: [`Unavailable`](StoreError::Unavailable), not done; [`MaybeApplied`](StoreError::MaybeApplied), older
-    /// copies may be left in the write-ahead log.
+    /// Errors: [`Unavailable`](StoreError::Unavailable) if nothing was done; [`MaybeApplied`](StoreError::MaybeApplied) if old
+    /// copies may remain in the write-ahead log.
     pub async fn rewrite(&self) -> Result<(), StoreError> {
         self.write(Write::Rewrite).await.map(drop)
     }
@@ -238,7 +228,7 @@ impl Embedded {
             file: directory.file(),
             threads: Mutex::new(None),
         };
-        // A thread that cannot be started takes those before it along.
+        // If a thread fails to start, stop those already started.
         let threads = store.spawn_all(directory, writer, readers, checkpointer, options);
         let threads = threads.inspect_err(|_| store.end_threads())?;
         *store.threads.lock() = Some(threads);

@@ -1,8 +1,7 @@
-//! What can go wrong, sorted by what the caller may do.
+//! Store errors, classified by how the caller can recover.
 
 use crate::Fence;
 
-/// Why a store did not answer `Ok`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
     /// Certainly not applied: a newer owner has written. The caller no longer owns the customer and stops.

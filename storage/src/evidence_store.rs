@@ -1,7 +1,7 @@
-//! The contract for the frozen tables that decisions name.
+//! The contract for the immutable tables that decisions reference.
 //!
-//! A table is bytes under an id that its author computed from them; it stays as long as decisions are replayed with it. Earlier
-//! releases also stored outcome counts for each shard; those are read once, by the upgrade. Leaves out what is counted.
+//! A table is opaque, content-addressed bytes, kept while replays need it. Earlier releases also stored outcome counts per shard,
+//! which the upgrade reads once.
 
 use crate::{RowRange, Store, StoreError};
 use async_trait::async_trait;

@@ -1,11 +1,11 @@
-//! The contract for facts: what happened to all customers, in the order in which readers get it.
+//! The contract for facts: the outbound event log of all customers.
 //!
-//! The facts of a turn are written by [`CustomerStore::save`](crate::CustomerStore::save) with the turn itself: both are there or
-//! neither is. A reader goes on from a place. No store shows a place while facts before it may still turn up, and a customer's
-//! facts keep their order whoever owns the customer. Leaves out what a fact says.
+//! [`CustomerStore::save`](crate::CustomerStore::save) writes a turn's facts atomically with the turn. Readers resume from an
+//! offset. An offset becomes visible only when no earlier facts can appear, and a customer's facts stay ordered across changes of
+//! owner.
 //!
-//! A store has one or more logs. A store that can't write a turn and its facts at once (Scylla) gives a log to each node, and needs
-//! the upkeep of [`SharedLog`].
+//! A store has one or more logs. One that cannot write a turn and its facts in one request (Scylla) has a log per node,
+//! maintained by [`SharedLog`].
 
 use crate::shared_log::{LogCluster, SharedLog};
 use crate::{CustomerKey, StoreError};
@@ -13,7 +13,8 @@ use async_trait::async_trait;
 use std::fmt;
 use std::sync::Arc;
 
-/// Whether a shard still belongs to who asks. Asked once a turn is written: the servers take late writes too, which never show.
+/// Checks that the writer still owns the shard. Called after the write, because servers accept stale writes that never become
+/// visible.
 #[derive(Clone)]
 pub struct OwnerCheck(Arc<dyn Fn() -> bool + Send + Sync>);
 
@@ -40,20 +41,20 @@ impl fmt::Debug for OwnerCheck {
     }
 }
 
-/// What a turn tells others.
+/// The facts of one turn, as written.
 #[derive(Clone, Debug)]
 pub struct FactRow {
     /// The time of the turn, milliseconds since 1970 in UTC.
     pub at_ms: i64,
-    /// What only the customer's own data may hold: it goes when the customer is erased.
+    /// Personal data, removed when the customer is erased.
     pub personal: Arc<[u8]>,
-    /// What happened, without a word of whom.
+    /// The non-identifying part.
     pub body: Arc<[u8]>,
     /// Whether the turn is still the owner's when it is written.
     pub owner: OwnerCheck,
 }
 
-/// Where the facts of a turn stand among those of all customers.
+/// A turn's offset in the merged fact logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct FactPlace {
     /// Microseconds since 1970 in UTC, or a little more: no two turns of a log have the same.
@@ -63,7 +64,7 @@ pub struct FactPlace {
 }
 
 impl FactPlace {
-    /// Up to where a reader of all logs who has come to this place has read one log.
+    /// Converts this merged offset to the offset reached in one log.
     pub fn position_in(self, log: u32) -> i64 {
         self.at_us.saturating_sub(i64::from(log > self.log))
     }
@@ -72,22 +73,19 @@ impl FactPlace {
 /// The facts of one turn, as read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredFacts {
-    /// Where they stand.
     pub place: FactPlace,
     /// Whose they are; `None`: of a customer who was erased.
     pub customer: Option<Arc<str>>,
     /// As written; empty once the customer was erased.
     pub personal: Arc<[u8]>,
-    /// As written.
     pub body: Arc<[u8]>,
 }
 
 /// Some facts, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FactPage {
-    /// Turn by turn.
     pub turns: Vec<StoredFacts>,
-    /// Where to go on: whoever was given these has all facts up to here.
+    /// The offset to resume from. All facts up to it have been returned.
     pub next: FactPlace,
     /// Facts after the place asked for have expired: the reader has missed some.
     pub has_gap: bool,
@@ -98,7 +96,6 @@ pub struct FactPage {
 /// One log. Logs do not end: one that a node has left is taken by the next node that needs one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LogInfo {
-    /// Its number.
     pub log: u32,
     /// The node that writes or recovers it.
     pub writer: Option<String>,
@@ -121,11 +118,10 @@ impl LogInfo {
     }
 }
 
-/// Remembers what happened.
 #[async_trait]
 pub trait FactLog: Send + Sync {
-    /// What follows a place, of `turns_max` turns at most; `None`: from the first that is kept. An empty page: nothing more can be told
-    /// by now.
+    /// Up to `turns_max` turns after an offset (`None`: from the oldest retained). An empty page means that no more are readable
+    /// yet.
     async fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> Result<FactPage, StoreError>;
 
     /// The same in one log. What lies up to a place of a log never changes, but for erasure and expiry.
@@ -147,7 +143,7 @@ pub trait FactLog: Send + Sync {
         turns_max: usize,
     ) -> Result<Vec<StoredFacts>, StoreError>;
 
-    /// Puts facts where another store had them, in the same logs. Repeating it changes nothing. For stores that nobody serves from.
+    /// Inserts facts from another store at their original logs and offsets. Idempotent. For offline stores only.
     async fn restore_facts(&self, turns: Vec<StoredFacts>) -> Result<(), StoreError>;
 
     /// The upkeep of the logs; `None`: this store needs none.

@@ -1,8 +1,7 @@
-//! A store that fails on demand, for the tests of those who have to live with failures.
+//! A fault-injecting store wrapper for tests.
 //!
-//! Wraps any store. Faults are scripted per operation and used up in order, or decided by a closure, so that a test
-//! says exactly which call fails and how. Without faults every call passes through. Leaves out chance: a test that
-//! wants random faults draws them from its own seed.
+//! Faults are queued per operation or chosen by a closure; other calls pass through. It is deterministic: for random faults, use
+//! a seeded generator in the closure.
 
 use crate::key_value::ChangeListener;
 use crate::{
@@ -18,7 +17,6 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
-/// What a store can be asked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[allow(missing_docs, reason = "each is the method of the same name")]
 pub enum Operation {
@@ -68,7 +66,6 @@ pub enum Operation {
 /// One call, as the closure of [`Faulty::decide_by`] sees it.
 #[derive(Clone, Copy, Debug)]
 pub struct Call<'a> {
-    /// What is asked.
     pub operation: Operation,
     /// Of whom; `None` for playbooks, the dictionary and records.
     pub customer: Option<&'a CustomerKey>,

@@ -1,9 +1,9 @@
 //! The contract for key-value records: small texts that all nodes share and change by compare-and-set.
 //!
-//! For state that belongs to no customer, such as tokens, holds and checkpoints. Leaves out what a value means.
+//! For state that belongs to no customer, such as tokens, holds and checkpoints.
 //!
-//! A key of the form `/collection/name` belongs to a collection, and can be found by a prefix scan. Any other key is found only by
-//! its name; in exchange it has a CQL partition to itself, so its writers never contend with those of other keys.
+//! A key of the form `/collection/name` belongs to a collection, and can be found by a prefix scan. Any other key is found only
+//! by name; in exchange it has its own CQL partition, so its writers never contend with those of other keys.
 
 use crate::StoreError;
 use async_trait::async_trait;
@@ -21,7 +21,6 @@ const KEYS_PER_PAGE: usize = 256;
 /// A stored value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// As written.
     pub value: String,
     /// When its time to live ends, milliseconds since 1970 in UTC by the writer's clock.
     pub expires_at_ms: Option<i64>,
@@ -44,7 +43,6 @@ pub struct Ttl {
 }
 
 impl Ttl {
-    /// When it ends.
     pub fn expires_at_ms(self) -> i64 {
         self.now_ms.saturating_add(self.duration_ms)
     }
@@ -128,8 +126,8 @@ pub enum Change {
 /// Decides on a change from the current value. An error ends the update without a write.
 pub type Edit<'a> = dyn FnMut(Option<&str>) -> Result<Change, StoreError> + Send + 'a;
 
-/// Read-modify-write: the one compare-and-set loop. `edit` is called again whenever another writer came first. With a `ttl`, an
-/// expired record counts as missing, and a write starts the TTL anew.
+/// Read-modify-write: the one compare-and-set loop. `edit` is called again after each conflict. With a `ttl`, an expired record
+/// counts as missing, and a write restarts the TTL.
 ///
 /// After a write with an unknown outcome the record is read again. The new value counts as success, and the old one is retried.
 ///
@@ -172,8 +170,6 @@ pub async fn update(
 }
 
 /// All pages of [`KeyValueStore::scan_keys`].
-///
-/// Errors: those of the store.
 pub async fn all_keys(store: &dyn KeyValueStore, prefix: &str) -> Result<Vec<String>, StoreError> {
     let mut keys: Vec<String> = Vec::new();
     loop {

@@ -1,13 +1,10 @@
-//! What is remembered: customers, their contacts and decisions, what happened, the playbooks, and key-value records.
+//! Persistence for customers, contacts, decisions, facts, playbooks and key-value records.
 //!
-//! Knows no business rule: a snapshot is bytes, and the epoch arrives as a [`Fence`]. Knows nothing of who owns
-//! a customer.
+//! There is no business or placement logic here: snapshots are opaque bytes, and the owner's epoch arrives as a [`Fence`].
 //!
-//! Reading order: the contracts first ([`customer_store`], [`decision_log`], [`playbook_store`],
-//! [`evidence_store`], [`total_store`], [`fact_log`], [`key_value`], [`row_store`]), then the stores
-//! that keep them: [`memory`] (for tests), [`faulty`] (a store that fails on demand), [`embedded`] (SQLite, one
-//! machine), [`scylla`] (what a cluster shares). [`contract`] is the suite every store has to
-//! pass.
+//! Read the contracts first ([`customer_store`], [`decision_log`], [`playbook_store`], [`evidence_store`], [`total_store`],
+//! [`fact_log`], [`key_value`], [`row_store`]), then the implementations: [`memory`] (tests), [`faulty`] (fault injection),
+//! [`embedded`] (SQLite, one machine) and [`scylla`] (clusters). Every store must pass the suite in [`contract`].
 
 pub mod customer_store;
 pub mod decision_log;

@@ -1,6 +1,4 @@
-//! A store in memory, for tests: the same answers as a real one, nothing kept after the process.
-//!
-//! One mutex around ordered maps. Leaves out everything about speed, and never answers busy.
+//! An in-memory store for tests: ordered maps behind one mutex. It never reports that it is busy.
 
 use crate::compare_and_set::{
     StoredVersion, admit_activation, admit_erase, admit_next, admit_restore, admit_save,
@@ -21,7 +19,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
-/// Remembers in memory.
 #[derive(Default)]
 pub struct Memory {
     tables: Mutex<Tables>,
@@ -63,7 +60,6 @@ struct CustomerRows {
 type HistoryRows = BTreeMap<(i64, String), Arc<[u8]>>;
 
 impl Memory {
-    /// An empty store.
     pub fn new() -> Memory {
         Memory::default()
     }

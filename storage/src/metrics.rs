@@ -1,6 +1,6 @@
-//! What the stores count, and the one clock it looks at: to measure, never to decide.
+//! Store metrics. The clock here only measures and never affects behaviour.
 //!
-//! Handles are looked up in the installed recorder once: it has to be there before the first store is opened.
+//! Handles are cached, so install the recorder before opening a store.
 
 use metrics::{
     Counter, Gauge, Histogram, Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge,
@@ -22,7 +22,7 @@ const CQL_REQUESTS: &str = "storage_cql_requests_total";
 const CQL_ROWS: &str = "storage_cql_rows_read_total";
 const CQL_BYTES: &str = "storage_cql_read_bytes_total";
 
-/// Says to the installed recorder what each metric means. Call once, after installing it.
+/// Registers the metric descriptions. Call once, after installing the recorder.
 pub fn describe() {
     describe_counter!(
         CQL_REQUESTS,

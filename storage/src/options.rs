@@ -1,4 +1,4 @@
-//! How a store is set up.
+//! Store configuration.
 
 use crate::StoreError;
 use std::path::PathBuf;
@@ -83,7 +83,7 @@ impl EmbeddedOptions {
 /// How the store over CQL is set up. Every bound is here, with its unit in its name.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ScyllaOptions {
-    /// Servers to begin with, as host:port; the others are heard of from them.
+    /// Contact points, as host:port. The other servers are discovered through them.
     pub hosts: Vec<String>,
     /// Where the tables are: 1 to 48 lower-case letters, digits and underscores. Default rapport.
     pub keyspace: String,
@@ -98,13 +98,12 @@ pub struct ScyllaOptions {
     pub tls: Option<ScyllaTls>,
     /// Whether requests and responses are compressed, with LZ4. Default false.
     pub is_compressed: bool,
-    /// How long one request may take, milliseconds. Default 2,000: a server that takes longer is as good as gone, and a
-    /// caller with a deadline of 5 seconds still hears of it.
+    /// The request timeout, milliseconds. Default 2,000: a slower server is effectively down, and a caller with a 5-second
+    /// deadline still gets the error.
     pub request_timeout_ms: u64,
-    /// How long a connection may take to come about, milliseconds. Default 5,000.
+    /// The connect timeout, milliseconds. Default 5,000.
     pub connect_timeout_ms: u64,
-    /// How often a quiet connection is tried, and how long its answer may take, milliseconds. Default 3,000: a server that
-    /// vanished without a word is noticed in 6 seconds.
+    /// The keepalive interval and timeout, milliseconds. Default 3,000, which detects a dead server in 6 seconds.
     pub keepalive_ms: u64,
     /// Most requests in flight. Default 1,024: more only wait inside the servers, where nobody can refuse them.
     pub in_flight_max: usize,

@@ -34,7 +34,7 @@ pub struct StoredDictionary {
     pub body: Arc<[u8]>,
 }
 
-/// Remembers playbooks and the tag dictionary.
+/// Stores playbooks and the tag dictionary.
 #[async_trait]
 pub trait PlaybookStore: Send + Sync {
     /// Stores a playbook. Storing the same id again changes nothing.
@@ -45,11 +45,11 @@ pub trait PlaybookStore: Send + Sync {
     /// All playbooks as (id, stored_at_ms), oldest first.
     async fn playbooks(&self) -> Result<Vec<(String, i64)>, StoreError>;
 
-    /// Notes that a stored playbook became active, behind the `noted_count` activations that the caller has read;
-    /// [`Conflict`](crate::StoreError::Conflict) when there are more or fewer. So nobody notes what is over by now.
+    /// Appends an activation. Fails with [`Conflict`](crate::StoreError::Conflict) unless exactly `noted_count` are stored, so
+    /// that a stale one is never recorded.
     async fn activate(&self, activation: Activation, noted_count: u64) -> Result<(), StoreError>;
 
-    /// All activations in the order they were noted.
+    /// All activations, in insertion order.
     async fn activations(&self) -> Result<Vec<Activation>, StoreError>;
 
     /// Replaces the dictionary of version `dictionary.version - 1`;

@@ -1,12 +1,11 @@
-//! How long rows are kept: contacts, decisions, the ledger of plans, facts.
+//! Retention of contacts, decisions, ledger entries and facts.
 //!
-//! What the rules need of the past lies in the customer's snapshot, so rows are let go by age alone. A store keeps the
-//! moments before which rows are past in mind, so that no read finds what is past, and removes it in bounded steps, or
-//! lets its servers do that. Leaves out when that happens: whoever has a clock asks.
+//! Rules read history from the snapshot, so rows expire by age alone. Stores have no clock: the caller supplies cutoffs. A store
+//! filters reads by them, and deletes expired rows in bounded steps or through server-side TTLs.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
-/// Rows before these moments, milliseconds since 1970 in UTC, are past.
+/// Retention cutoffs, in milliseconds since 1970 in UTC. Older rows are expired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RowsBefore {
     /// Of contacts, by the time of their reservation.
@@ -26,22 +25,20 @@ impl RowsBefore {
     }
 }
 
-/// What one step of letting go removed.
+/// The rows deleted by one purge step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct Forgotten {
-    /// Contact rows.
     pub contacts: u64,
-    /// Decision rows.
     pub decisions: u64,
     /// Ledger entries.
     pub plans: u64,
     /// Turns with facts.
     pub facts: u64,
-    /// The store has not been looked through to its end: ask again.
+    /// The purge is incomplete: call again.
     pub has_more: bool,
 }
 
-/// The latest moments that a store was told; they never go back.
+/// A store's current cutoffs, which never decrease.
 #[derive(Debug)]
 pub(crate) struct Horizon {
     contacts_ms: AtomicI64,
@@ -58,7 +55,7 @@ impl Default for Horizon {
 }
 
 impl Horizon {
-    /// Takes new moments in; the ones that count from now on.
+    /// Advances the cutoffs and returns the effective ones.
     pub fn raise(&self, before: RowsBefore) -> RowsBefore {
         let raise = |kept: &AtomicI64, to: i64| kept.fetch_max(to, Ordering::AcqRel).max(to);
         RowsBefore {
@@ -70,7 +67,6 @@ impl Horizon {
         }
     }
 
-    /// The moments that count now.
     pub fn now(&self) -> RowsBefore {
         RowsBefore {
             contacts_ms: self.contacts_ms.load(Ordering::Acquire),

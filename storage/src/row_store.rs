@@ -1,10 +1,10 @@
 //! The contract for plain rows: high-volume data that needs no compare-and-set.
 //!
-//! Rows are sorted by key within a partition, and one request reads a range of them. Of two writes of one row the higher version
-//! stays, in whichever order they arrive. Leaves out what a row means.
+//! Rows are sorted by key within a partition, and one request reads a range. The write with the higher version wins, whatever the
+//! order of arrival.
 //!
-//! Give every write a version of its own ([`Versions`]). Stores differ in which of two equal versions stays, and in whether a row
-//! that arrives after its deletion, with a lower version, is kept.
+//! Give every write a unique version ([`Versions`]). Stores differ in how they break ties, and in whether they keep a
+//! lower-version write that arrives after a deletion.
 
 use crate::StoreError;
 use async_trait::async_trait;

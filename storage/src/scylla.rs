@@ -1,15 +1,15 @@
-//! The store that a cluster shares: ScyllaDB, or any server that speaks CQL as Apache Cassandra does.
+//! The cluster's shared store: ScyllaDB, or any Cassandra-compatible server.
 //!
-//! Compares nothing on the way of a turn: every write carries a timestamp made of the owner's epoch, and the highest timestamp wins,
-//! so a former owner can neither overwrite nor bring anything back (`write_timestamp`, `cell`). One partition a customer, one
-//! request a turn, one read an activation. Playbooks, the dictionary and ownership are compared and set by the servers
-//! (LWT), which customers never are: it would cost four times as much, and must not be mixed with plain writes.
+//! Turns use last-write-wins with timestamps derived from the owner's epoch, so a former owner can neither overwrite nor
+//! resurrect data. Each customer is one partition, with one request per turn and one read per activation. Playbooks, the
+//! dictionary and ownership use lightweight transactions (LWT). Customers never do: LWT costs four times as much and must not be
+//! mixed with plain writes.
 //!
-//! Leaves out materialized views and everything else that only one of the two servers has.
+//! Materialized views and features that only one of the two servers has are not used.
 //!
-//! Reading order: the order of writes (`write_timestamp`), what is written (`cell`) and for how long (`lifetime`), how (`datacenter`, `copies`, `link`,
-//! `statements`, `outcome`), customers (`customer_store`, `decision_log`, `walk`), what happened to all of them (`fact_log`), what all share (`playbook_store`, `key_value`, `ownership`, `recovery`), and
-//! how the tables come about (`migrate`, `table_settings`), and checking a cluster (`inspect`).
+//! Reading order: encoding (`write_timestamp`, `cell`, `lifetime`), connections (`datacenter`, `copies`, `link`, `statements`,
+//! `outcome`), customers (`customer_store`, `decision_log`, `scan`), `fact_log`, shared state (`playbook_store`, `key_value`,
+//! `ownership`, `recovery`), schema (`migrate`, `table_settings`) and diagnostics (`inspect`).
 
 mod write_timestamp;
 mod cell;
@@ -55,12 +55,10 @@ pub use migrate::{Migrated, migrate};
 pub use ownership::{Claim, Claimant};
 pub use recovery::{Signs, Stranded};
 
-/// The pause before servers that were not there are tried again.
+/// The delay between connection attempts.
 const CONNECT_EVERY: Duration = Duration::from_secs(1);
 
-/// Remembers in ScyllaDB.
-///
-/// Of all stores on one keyspace, one at a time may own the customers: see [`Scylla::claim`].
+/// The CQL store. Only one instance per keyspace may own the customers at a time: see [`Scylla::claim`].
 pub struct Scylla {
     link: Link,
     /// Boxed: there are many, and every future of a store would carry them.
@@ -102,10 +100,9 @@ impl Scylla {
         Ok(store)
     }
 
-    /// The same once the servers are there: tries again while none answers, or too few for a quorum, for `patience` at most. `waits`
-    /// hears why, each time.
+    /// Connects, retrying for up to `patience` while no server or no quorum is available. Calls `waits` with each such error.
     ///
-    /// Errors: as [`Scylla::connect`]; what time does not mend at once.
+    /// Errors: as [`Scylla::connect`]. Permanent errors are returned immediately.
     pub async fn connect_when_there(
         options: ScyllaOptions,
         patience: Duration,
@@ -130,10 +127,7 @@ impl Scylla {
         self.link.retry_for_ms.store(limit_ms, std::sync::atomic::Ordering::Relaxed);
     }
 
-    /// The wall clock of one of the servers, milliseconds since 1970 in UTC. Nothing that is written or read here depends on it but when
-    /// rows with a time to live end; told, so that somebody can notice a clock that is wrong.
-    ///
-    /// Errors: the server did not answer.
+    /// One server's wall clock, in milliseconds since 1970 in UTC, for detecting clock skew. Only TTL expiry depends on it.
     pub async fn server_clock_ms(&self) -> Result<i64, StoreError> {
         server_clock_ms(&self.link, &self.statements).await
     }

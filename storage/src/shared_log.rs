@@ -1,11 +1,10 @@
-//! The fact log of a store that several nodes share, and that cannot write a turn and its facts atomically.
+//! The fact log of a shared store that cannot write a turn and its facts atomically.
 //!
-//! Each node appends to a log of its own, ahead of the turn (`writer`). A log's [`Head`] says who writes it and how far it can be read
-//! (`directory`). Readers take one log, or all of them in the order of their places (`reader`). A successor settles the last turns of
-//! an abandoned log, which is then free for the next node (`recovery`). The protocol is explained in
-//! `docs/adr/0026-facts-are-announced-before-their-turn.md`.
+//! Each node appends to its own log, ahead of the turn (`writer`). A log's [`Head`] holds its writer and watermark (`directory`).
+//! Readers read one log, or merge all by offset (`reader`). A successor settles the last turns of an abandoned log and frees it
+//! for reuse (`recovery`). For the protocol, see `docs/adr/0026-facts-are-announced-before-their-turn.md`.
 //!
-//! Leaves out how rows are stored ([`LogStore`]) and what a cluster is ([`LogCluster`]), so that the simulator runs all of this.
+//! Storage ([`LogStore`]) and the cluster ([`LogCluster`]) are abstracted, so that the simulator can run this code.
 
 mod directory;
 mod reader;
@@ -88,7 +87,6 @@ pub struct Head {
     pub term: u32,
     /// Grows with each change within a term.
     pub sequence: u32,
-    /// What is happening to it.
     pub stage: Stage,
     /// The node that writes or recovers it; empty: none.
     pub writer: String,
@@ -224,7 +222,6 @@ pub struct SharedLog<'a> {
 }
 
 impl<'a> SharedLog<'a> {
-    /// A process's state together with its store.
     pub fn new(state: &'a LogState, store: &'a dyn LogStore) -> Self {
         SharedLog { state, store }
     }

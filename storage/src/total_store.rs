@@ -1,10 +1,10 @@
-//! The contract for totals: how much was granted of what there is only so much of.
+//! The contract for totals: bounded counters shared by all customers, such as a stock, a budget or a sender's quota.
 //!
-//! A total is one counter for all customers (a stock, a budget, a sender's quota). It is not asked for every contact: nodes
-//! lease slices of it and use them up by themselves. What a node loses with its slice is lost to everybody, so a total may
-//! be undershot and is never overshot. Leaves out what a unit is, and when a total begins anew: that is another name.
+//! Nodes lease units in batches and consume them locally. Units that a node loses are gone, so a total may be undershot but never
+//! overshot. Totals are never reset: a new period uses a new name.
 //!
-//! A total whose name ends in `@FROM-TO`, in milliseconds since 1970, counts in that window. It expires [`TOTAL_KEPT_MS`] after `TO`.
+//! A total whose name ends in `@FROM-TO`, in milliseconds since 1970, counts in that window. It expires [`TOTAL_KEPT_MS`] after
+//! `TO`.
 
 use crate::StoreError;
 use async_trait::async_trait;
@@ -12,10 +12,9 @@ use async_trait::async_trait;
 /// How long a total outlives its window, for late receipts and wrong clocks: 14 days.
 pub const TOTAL_KEPT_MS: i64 = 14 * 86_400_000;
 
-/// A slice that is asked for.
+/// A request for units of a total.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TotalLease {
-    /// Which total.
     pub name: String,
     /// Units asked for.
     pub units: u64,
@@ -39,7 +38,7 @@ pub trait TotalStore: Send + Sync {
     /// would be granted twice.
     async fn give_back_total(&self, name: &str, units: u64) -> Result<(), StoreError>;
 
-    /// Units granted and not given back; 0 for a total never heard of.
+    /// Units granted and not returned; 0 for an unknown total.
     async fn granted_total(&self, name: &str) -> Result<u64, StoreError>;
 
     /// All totals ever granted of, by name, with the units granted and not given back. For a transfer: it reads them all.

@@ -1,8 +1,7 @@
-//! Everything one store remembers, put into another: a pilot moves to a cluster, or back.
+//! Copies one store into another, for example from a pilot to a cluster or back.
 //!
-//! Nobody may serve from either store meanwhile. What is copied stands under fence 0, so the first owner of the target can take it
-//! over. Every step can be repeated: what is there already, and the same, is left alone; what is there and different is
-//! an error. Leaves out how the two stores are opened and who makes sure that nobody serves.
+//! The caller must keep both stores offline. Data is written under fence 0, so that the target's first owner can take it over.
+//! Every step is idempotent: identical data in the target is skipped, and different data is an error.
 
 use crate::key_value::{Change, all_keys, update};
 use crate::{
@@ -38,25 +37,24 @@ pub struct Copied {
     pub evidence: u64,
     /// Totals, with what was granted of them.
     pub totals: u64,
-    /// Customers that are to be woken.
+    /// Customers with a timer.
     pub due: u64,
 }
 
-/// What the copier is told of customers: it can't read them itself.
+/// Interprets customers for the copier, to which they are opaque.
 pub trait Customers {
-    /// Where a customer's id is kept.
+    /// The hash that locates a customer.
     fn hash_of(&self, id: &str) -> u64;
 
     /// The customer's row in the due index of the store copied to; `None`: it waits for nothing.
     fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Option<DueRow>, StoreError>;
 }
 
-/// Copies `from` into `to`. `told` hears of every lot. Records that have expired by `now_ms` are left out.
+/// Copies `from` into `to`, calling `told` after each batch. Skips records that have expired by `now_ms`.
 ///
-/// What is due is not copied but told by `customers`: their states say when they wait for something, and the shards of the
-/// two stores need not be the same.
+/// Timers are rebuilt from the snapshots by `customers`, because the two stores may be sharded differently.
 ///
-/// Errors: those of either store. [`Conflict`](StoreError::Conflict) when `to` holds something else in the same place.
+/// Errors: those of either store; [`Conflict`](StoreError::Conflict) if `to` holds different data under the same key.
 pub async fn copy(
     from: &dyn Store,
     to: &dyn Store,
@@ -75,7 +73,7 @@ pub async fn copy(
     loop {
         let page = from.walk(after, CUSTOMERS_AT_ONCE).await?;
         for (id, stored) in page.customers {
-            // Before the customer that waits, as in a turn: a row too many wakes for nothing, one too few not at all.
+            // Write the timer first, as a turn does: an extra row is harmless, but a missing one never fires.
             if let Some(row) = customers.due(&id, &stored.snapshot)? {
                 to.put_due(Fence(0), vec![row]).await?;
                 copied.due += 1;
@@ -276,8 +274,7 @@ async fn copy_evidence(from: &dyn Store, to: &dyn Store, copied: &mut Copied) ->
     Ok(())
 }
 
-/// What was granted stays granted: of units in the slices of shards nobody knows whether they were used, so they count as used.
-/// A total that has more already is somebody else's.
+/// Leased units count as used, since their use is unknown. A higher count in the target is a conflict.
 async fn copy_totals(from: &dyn Store, to: &dyn Store, copied: &mut Copied) -> Result<(), StoreError> {
     for (name, granted) in from.totals().await? {
         let there = to.granted_total(&name).await?;
@@ -362,7 +359,7 @@ mod tests {
         assert_eq!(store.lease_total(lease("quota 2026-11", 9)).await, Ok(9));
     }
 
-    /// What a total has left and who is woken when is the same before and after, however often the copy is repeated.
+    /// Totals and timers are preserved, however often the copy is repeated.
     async fn moves(from: &dyn Store, to: &dyn Store) {
         fill(from).await;
         for _ in 0..2 {

@@ -1,4 +1,4 @@
-//! Busy customers of the embedded store, whose rows are behind their changes: nobody can tell, not after a crash either.
+//! The embedded store's unfolded deltas are transparent to callers, even after a crash.
 #![allow(clippy::unwrap_used, reason = "a test stops at the first surprise")]
 
 use futures_util::future::join_all;

@@ -191,7 +191,7 @@ async fn an_erased_id_is_in_no_file_after_the_open_store_was_written_anew() {
     drop(store);
     let store = Arc::new(Embedded::open(dir.path(), EmbeddedOptions::default()).unwrap());
     assert!(store.may_hold_traces(), "noted over a restart");
-    // Written anew while others write and read.
+    // Rewrite during concurrent reads and writes.
     let other = customer(100_001);
     let (written, saved, read) =
         tokio::join!(store.rewrite(), store.save(save(&customer(7), 1, 1)), store.load(&other));

@@ -1,4 +1,4 @@
-//! Random histories of a few customers: every store answers as the plainest model of the contract does.
+//! Model-based tests: every store matches a simple model under random histories.
 #![allow(clippy::unwrap_used, reason = "a test stops at the first surprise")]
 
 use proptest::prelude::*;

@@ -1,4 +1,4 @@
-//! What stores refuse that look before they write.
+//! Writes that compare-and-set stores must reject.
 
 use super::SharedStore;
 use super::customers::{check_stored, saved_up_to};

@@ -60,7 +60,7 @@ pub(super) async fn a_save_replaces_the_one_before_it(store: SharedStore) {
     }
 }
 
-/// Whatever a former owner is told, what its successor wrote stays, and stays what everybody reads.
+/// Whatever a former owner's write returns, reads see only its successor's data.
 pub(super) async fn a_lower_fence_never_wins(store: SharedStore) {
     let customer = customer(1);
     saved_up_to(&store, &customer, 5, 3).await;

@@ -1,4 +1,4 @@
-//! What is due when.
+//! The timer index.
 
 use super::SharedStore;
 use super::samples::customer;
@@ -90,7 +90,7 @@ pub(super) async fn rows_differ_by_shard_customer_time_and_key(store: SharedStor
     }
 }
 
-/// Hours of wakes, of which most are done: a store that keeps hours has many to go through that hold nothing.
+/// With most timers finished, a store with hourly buckets must skip many empty ones.
 pub(super) async fn fewer_rows_than_asked_for_are_all_there_are(store: SharedStore) {
     let rows: Vec<_> = (0..450).map(|n| row(3, n * HOUR_MS, n as u64, "wait")).collect();
     assert_eq!(store.put_due(Fence(1), rows.clone()).await, Ok(()));

@@ -1,4 +1,4 @@
-//! What happened is told once, in order, and of nobody who was erased.
+//! Facts are returned once, in order, and without erased customers' personal data.
 
 use super::samples::{bytes, customer, save};
 use super::{SharedStore, all_facts};

@@ -1,4 +1,4 @@
-//! Contacts and decisions, looked back at in pages.
+//! Paging through contacts and decisions.
 
 use super::SharedStore;
 use super::samples::{contact, customer, decision, plan, save};

@@ -1,11 +1,11 @@
-//! The walk over all customers: everybody once, page by page.
+//! Paged scans visit every customer once.
 
 use super::samples::{customer, save};
 use crate::{Store, WalkPlace};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Walks the whole store by pages of `rows_max`; answers the ids met, in order.
+/// Scans the store in pages of `rows_max` and returns the ids in order.
 async fn walked(store: &Arc<dyn Store>, rows_max: usize) -> Vec<String> {
     let mut met = Vec::new();
     let mut after: Option<WalkPlace> = None;

@@ -1,6 +1,4 @@
-//! The contracts, call by call: into a queue, and the answer back.
-//!
-//! Leaves out what is done with a call (see `writer` and `readers`).
+//! Implements the store contracts by queueing each call for `writer` or `readers`.
 
 use super::Embedded;
 use super::queue::{PutError, Urgency};

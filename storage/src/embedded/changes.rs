@@ -1,8 +1,7 @@
-//! Changes of busy customers: added at the end of one table, and folded into the customers' rows later.
+//! Deltas of busy customers: appended to one table, and folded into their rows later.
 //!
-//! A row written in place costs a page, twice. The changes of a whole commit share one page, and a customer's row is written once for
-//! all of its changes. A customer is its row and those of its changes that have a higher revision. Leaves out transactions: the
-//! writer says how each ended.
+//! An in-place update writes a page twice, whereas all deltas of a commit share one page, and a row is written once for many
+//! deltas. A customer's state is its row plus its deltas with higher revisions. The writer reports each transaction's outcome.
 
 use super::latest::{LatestState, LatestStates};
 use crate::{Fence, Save, StoredCustomer, delta};

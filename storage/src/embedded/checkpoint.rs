@@ -1,11 +1,10 @@
-//! The thread that moves the write-ahead log into the main file, so that commits need not.
+//! The thread that checkpoints the write-ahead log, off the commit path.
 //!
-//! Beside the writer as long as it can; with the writer waiting only to use the log from its beginning again, after an
-//! erasure, when nothing else is going on, and at the end. An erasure is answered here, once the log that still held
-//! the erased bytes is empty.
+//! It blocks the writer only to restart the log, after an erasure, when idle, and on close. An erasure is acknowledged here, once
+//! the log that held the erased bytes is empty.
 //!
-//! Whoever reads the file keeps the log from being emptied, also with a tool of their own. The writer never waits for
-//! them: the log grows meanwhile, and is emptied when they have ended.
+//! Any reader, including an external tool, prevents truncation. The writer never waits for readers: the log grows until they
+//! finish.
 
 use super::schema::{BUSY_TIMEOUT, PAGE_BYTES};
 use super::writer::{WriteOutcome, WriteResult};
@@ -22,11 +21,11 @@ use tracing::{error, warn};
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 /// The longest of these pauses: an empty log is a second late at most, and the writer loses a fiftieth of its time.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
-/// How long an erasure waits for a reader before its caller hears that copies may be left.
+/// How long an erasure waits for a reader before reporting that copies may remain.
 const ERASURE_PATIENCE: Duration = Duration::from_secs(2);
 /// A reader is spoken of when it has held the log for this long: statements of ours end much sooner.
 const TELL_OF_READER_AFTER: Duration = Duration::from_secs(10);
-/// How often the same trouble is told again.
+/// The interval between repeated warnings.
 const TELL_AGAIN_AFTER: Duration = Duration::from_secs(60);
 
 /// After so many commits the log is used from its beginning again: to flush a file that grows takes more than twice as long.
@@ -77,7 +76,7 @@ fn choose_checkpoint(log: WalUsage, pending_bytes_max: u64, used_bytes_max: u64)
     }
 }
 
-/// What the writer and the checkpoint thread tell each other.
+/// State shared by the writer and the checkpoint thread.
 pub(super) struct Checkpoints {
     state: Mutex<CheckpointState>,
     changed: Condvar,
@@ -91,7 +90,7 @@ struct CheckpointState {
     wanted: Option<Checkpoint>,
     erased: Vec<(oneshot::Sender<WriteResult>, WriteOutcome)>,
     commits: u64,
-    /// Their count when the log began anew, or was last asked to.
+    /// Their count when the log was last restarted, or a restart was requested.
     caught_up_at: u64,
     /// After the last of them.
     log: WalUsage,
@@ -133,7 +132,7 @@ struct SetbackRow {
 }
 
 impl SetbackRow {
-    /// One more. Returns whether it is time to tell an operator.
+    /// Records a failed attempt. Returns whether to log a warning.
     fn add(&mut self, setback: &Setback) -> bool {
         self.lasted += self.pause;
         self.pause = (self.pause * 2).clamp(PAUSE_MIN, PAUSE_MAX);

@@ -1,8 +1,7 @@
-//! Removes rows that are past, a bounded step at a time: those of customers one customer after the other.
+//! Deletes expired rows in bounded steps, customer by customer.
 //!
-//! There is no index by time: it would cost every contact and decision another page. A step looks up the oldest row of the
-//! next customers that have any, which is one descent each, and remembers where it ended. Facts stand in the order of time (`facts`).
-//! Leaves out what is past.
+//! An index by time would cost each contact and decision another page write. Instead, a step looks up the oldest row of each of
+//! the next customers, one B-tree descent each, and keeps a cursor. Facts are already in time order (`facts`).
 
 use super::facts::FactPurge;
 use crate::{Forgotten, RowsBefore};

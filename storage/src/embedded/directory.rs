@@ -1,7 +1,6 @@
-//! The store's directory, held by one process at a time.
+//! The store's directory and its exclusive lock.
 //!
-//! The lock is what makes tombstones short-lived: whoever holds the directory knows that no former owner of any
-//! customer is still writing to it.
+//! The lock guarantees that no former owner is still writing, so tombstones can be short-lived.
 
 use crate::StoreError;
 use std::fs::{File, TryLockError};

@@ -1,8 +1,7 @@
-//! Whether the store's disk takes writes, and what an operator is told when it does not.
+//! Tracks whether the disk accepts writes, and reports when it does not.
 //!
-//! Some space is kept free: a write that finds less is refused before it begins, so that its caller knows that nothing
-//! was applied, and the write-ahead log always has room to move into the main file. What frees space or puts a node
-//! right may use the rest. Leaves out who waits for the disk: every write looks again.
+//! Some space is reserved. Below it, writes are rejected up front, so that their outcome is certain and a checkpoint always fits.
+//! Writes that free space or repair a node may use the reserve. Every write checks again.
 
 use crate::{StoreError, metrics};
 use parking_lot::{Mutex, MutexGuard};
@@ -60,7 +59,7 @@ impl Disk {
         Some(free_bytes)
     }
 
-    /// The disk did not take a write. What its caller hears, if nothing was applied.
+    /// Records a write failure, and returns the caller's error for the case that nothing was applied.
     pub fn note_trouble(&self, why: &str) -> StoreError {
         let dir = self.dir.display();
         let text = format!("{dir} is not accepting writes: {why}. {REMEDY}");

@@ -1,8 +1,6 @@
-//! Whether something was erased since the file was last written anew: noted in the directory, so that a restart does not
-//! forget it.
+//! An empty marker file that records, across restarts, that erased data may remain in the database file.
 //!
-//! An empty file says so. It is there before an erasure is answered, and goes when the store's file was written anew
-//! after it. Leaves out when that happens.
+//! It is created before an erasure is acknowledged, and removed after the next rewrite.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,7 @@
-//! Facts in the order of their places: added with the turn, read from a place, without their person once it is erased.
+//! The embedded fact log: appended with each turn, read by offset, and stripped of personal data on erasure.
 //!
-//! One thread writes, and what it commits is read at once, so no fact turns up before one that was read. It writes log 0; other logs
-//! come from a store that was imported.
+//! There is one writer and its commits are visible at once, so no fact appears behind a reader. It writes log 0; other logs come
+//! from imports.
 
 use crate::{FactPage, FactPlace, FactRow, LogInfo, StoredFacts};
 use rusqlite::{Connection, OptionalExtension, Result, Row, Statement, params};

@@ -1,7 +1,6 @@
-//! The latest states of customers whose rows are behind their changes, shared by the writer and the readers.
+//! The latest states of customers with unfolded deltas (`changes`), shared by the writer and the readers.
 //!
-//! Readers look here first and into the file afterwards: a state leaves only when its row is committed. Leaves out how changes are
-//! stored (`changes`).
+//! Readers check here before the file. An entry is removed only after its row is committed.
 
 use crate::StoredCustomer;
 use parking_lot::{Condvar, Mutex, MutexGuard};

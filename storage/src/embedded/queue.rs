@@ -1,10 +1,9 @@
-//! A bounded queue between async callers and the store's threads.
+//! A bounded priority queue between async callers and the store's threads.
 //!
-//! Putting never waits: a full queue is the caller's answer. Taking waits. A closed queue takes nothing more in but
-//! still hands out what it holds, so that closing loses no waiting write.
+//! Producers fail when it is full; consumers block when it is empty. A closed queue rejects new items but can be drained, so no
+//! queued write is lost.
 //!
-//! Who waits for an answer comes before who loads a file. Loads get on all the same: beside the others in small lots,
-//! and in large ones when they are alone.
+//! Interactive calls come first. Bulk calls are not starved: they run in small batches beside them, and in large ones otherwise.
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::collections::VecDeque;

@@ -1,6 +1,6 @@
-//! The threads that read, each with a connection and prepared statements of its own.
+//! The reader threads, each with its own connection and prepared statements.
 //!
-//! One statement answers one call, so each answer is of one moment (facts, which are only added, take two). Leaves out every write.
+//! Each call is one statement and so sees a consistent snapshot. Facts take two, but are append-only.
 
 use super::facts::FactReader;
 use super::latest::LatestStates;
@@ -63,7 +63,7 @@ pub(super) struct Reader<'c> {
     pub(super) facts: FactReader<'c>,
 }
 
-/// Walks one customer's keys, newest first: an index by id would cost every decision a page more.
+/// Scans one customer's keys, newest first: an index by id would cost each decision another page write.
 pub(super) const DECISION: &str = "select at_ms, id, body from all_decisions
     where customer = (select key from customers where key between ?1 and ?2 and id = ?3) and id = ?4
     order by at_ms desc limit 1";

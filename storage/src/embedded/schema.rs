@@ -1,9 +1,8 @@
-//! The file's layout: tables, version, and the settings of every connection.
+//! The file's tables and version, and the connection settings.
 //!
-//! A customer's row is keyed by its hash, so that a snapshot sits in one leaf of the tree, found by one descent. The
-//! low three bits of the key number the customers that share the rest of the hash. Contacts are keyed
-//! by customer and time: a page of history is one stretch of leaves. Decisions and facts are added at the end of their trees, and
-//! found by an index. Leaves out what the rows mean.
+//! A customer's row is keyed by its hash, so one B-tree descent finds the snapshot. The key's low three bits resolve collisions.
+//! Contacts are keyed by customer and time, so a page of history is contiguous. Decisions and facts are appended to their trees
+//! and found through an index.
 
 use crate::StoreError;
 use rusqlite::{Connection, ErrorCode, OpenFlags};
@@ -14,7 +13,7 @@ use std::time::Duration;
 /// comes from a newer program and is refused.
 const VERSION: i64 = STEPS.len() as i64;
 
-/// "Rapp" in ASCII, to tell our files from other people's.
+/// "Rapp" in ASCII. Identifies Rapport's database files.
 const APPLICATION_ID: i64 = 0x5261_7070;
 
 /// 8 KiB: three snapshots of 2.5 KB in a leaf, and a third more updates per second than with 4 KiB.

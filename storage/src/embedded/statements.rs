@@ -1,7 +1,6 @@
-//! The writer's statements: each write checked against what is stored, then made.
+//! The writer's SQL statements.
 //!
-//! Every check comes before the first change, so a refused write leaves nothing to undo inside the transaction it
-//! shares with others. Leaves out transactions.
+//! All checks precede the first change, so a rejected write needs no rollback within its shared transaction.
 
 use super::changes::Changes;
 use super::delete_expired::Purge;

@@ -1,8 +1,8 @@
-//! The one thread that writes: whatever waits shares one transaction and one flush to disk.
+//! The single writer thread, with group commit: queued writes share one transaction and one flush.
 //!
-//! While a group is on its way to disk the next one gathers, so throughput grows with the load and a lone caller
-//! waits for nobody. Where many call at once, the next group waits a moment for as many again: a flush costs the CPU of a whole call,
-//! however few share it. Leaves out when the log is checkpointed (see `checkpoint`).
+//! The next group forms during the flush, so throughput grows with load and a lone caller is not delayed. Under concurrency, a
+//! group briefly waits to reach the previous one's size, because a flush costs as much CPU as a whole call. For checkpoints, see
+//! `checkpoint`.
 
 use super::checkpoint::Checkpoints;
 use super::disk::Disk;
@@ -83,7 +83,7 @@ pub(super) enum Write {
     },
     /// Changes nothing, and shows whether the disk takes a write.
     Probe,
-    /// The whole file anew, without the space of what was deleted: by itself, outside every group.
+    /// Rewrites the file to reclaim deleted space. Runs outside any group.
     Rewrite,
 }
 
@@ -211,8 +211,8 @@ fn fold(
     answers.iter().all(Result::is_ok)
 }
 
-/// Writes the file anew; answered when the log that held the old pages is empty. Erasures are committed by this thread, so
-/// the note is about none that comes later; a log that a crash leaves is emptied when the store is opened.
+/// Rewrites the file, and replies once the log with the old pages is empty. This thread also commits erasures, so clearing the
+/// marker cannot race with one. After a crash, the log is emptied on open.
 fn rewrite(
     conn: &Connection,
     asked: Vec<QueuedWrite>,

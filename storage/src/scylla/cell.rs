@@ -1,8 +1,7 @@
-//! The cells of a customer: a whole snapshot, and the changes since.
+//! A customer's cells: a full snapshot and a ring of later deltas.
 //!
-//! Every cell says under which timestamp and for which revision it was written, and has a check sum over that and the snapshot it
-//! comes to. A change counts only when it is younger than the snapshot, of the same epoch and of the revision that follows; whatever
-//! else lies in a slot of the ring is left over. Leaves out how cells get to the server.
+//! Each cell holds its write timestamp, its revision, and a checksum over these and the resulting snapshot. A delta applies only
+//! if it is newer than the snapshot, has the same epoch and has the next revision. Anything else in the ring is stale.
 
 use super::write_timestamp::WriteTimestamp;
 use crate::{StoreError, StoredCustomer, delta};

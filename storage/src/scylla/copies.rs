@@ -1,5 +1,5 @@
-//! Whether there are servers enough for the copies of a keyspace: without a quorum of them nothing can be read or written, and a
-//! keyspace that was made so would refuse everything, its own migration included.
+//! Checks the replication factor against the number of servers. A keyspace that cannot reach a quorum would reject everything,
+//! including its own migration.
 
 use crate::StoreError;
 use std::collections::BTreeMap;

@@ -1,9 +1,8 @@
-//! Customers: one read to load, one request to save, whatever the turn wrote. Its decisions go to their own table before that.
+//! Loads a customer in one read and saves it in one request. Decisions are written to their own table first.
 //!
-//! What a save writes: the whole snapshot when the epoch is new to the customer, when an earlier write of it is in doubt,
-//! and every sixteenth time; else the change, into the ring. Beside it the rows, all under one timestamp. When writes under
-//! older timestamps may still be on their way, the save also declares dead what lies between the timestamp it builds on and its
-//! own: rows that turn up there belong to a turn that never was.
+//! A save writes a full snapshot in a new epoch, after a write with an unknown outcome, and every sixteenth time; otherwise it
+//! writes a delta into the ring. The turn's rows share its timestamp. If older writes may still be in flight, the save also voids
+//! the timestamps between its base and itself: rows that arrive there belong to uncommitted turns.
 
 use super::cell;
 use super::statements::{RowStatements, SLOTS};
@@ -21,7 +20,7 @@ use scylla::serialize::value::SerializeValue;
 use scylla::statement::prepared::PreparedStatement;
 use scylla::value::{CqlValue, Row};
 
-/// Rows beside a customer, as the column `kind` tells them apart.
+/// The values of the `kind` column in a customer's partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RowKind {
     /// Where a decision stands in time, by its id.

@@ -1,9 +1,8 @@
-//! The one data centre whose servers are asked and whose quorum counts.
+//! Pins a keyspace to one data centre.
 //!
-//! What a quorum of one data centre acknowledges, a quorum of another may not know yet. So every store on a keyspace has to
-//! stay in the same one, or it would read too old a customer and write on from there. Each store settles on one when it connects;
-//! the first one notes it in the keyspace, by a transaction over all data centres, and the others are refused when they differ.
-//! Leaves out moving a keyspace to another data centre: the runbook does.
+//! A local quorum may miss writes acknowledged in another data centre, so a node there would build on stale state. The first
+//! store to connect records its data centre with a global LWT, and stores that differ are refused. To move a keyspace, see the
+//! runbook.
 
 use super::{Scylla, outcome};
 use crate::StoreError;

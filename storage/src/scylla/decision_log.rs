@@ -1,4 +1,4 @@
-//! A customer's contacts and decisions, newest first; without those of turns that never became part of the customer.
+//! Reads a customer's contacts and decisions, newest first, skipping those of uncommitted turns.
 
 use super::customer_store::{RowKind, customer_of};
 use super::statements::RowStatements;

@@ -1,8 +1,8 @@
-//! What is due when: one partition a shard and hour, and a list of a shard's hours that hold anything.
+//! The timer index: one partition per shard and hour, and a list of each shard's non-empty hours.
 //!
-//! An hour is listed by every request that notes something in it, and taken off the list when it is past and empty. The two must not
-//! cross, or a row would be in an hour that nobody reads: noting and taking off exclude each other by a lock, which is enough
-//! because a shard has one owner. Rows carry timestamps like customers do, so a former owner's removal loses.
+//! Every insert lists its hour, and a past hour is unlisted once empty. A race between the two would hide a row, so a lock
+//! serialises them; a local lock suffices because a shard has one owner. Rows have fenced timestamps like customers, so a former
+//! owner's deletes lose.
 
 use super::{Scylla, outcome};
 use crate::{DueIndex, DueRow, Fence, StoreError};
@@ -86,7 +86,7 @@ impl Scylla {
         self.write_with_deferred(shard, Vec::new()).await
     }
 
-    /// If it fails, the removals are lost: their rows wake their customers for nothing when the shard is next read.
+    /// On failure the removals are lost, and their timers fire spuriously after the shard's next read.
     async fn write_with_deferred(&self, shard: u32, writes: Vec<Write<'_>>) -> Result<(), StoreError> {
         let deferred = self.due_removals.lock().remove(&shard).unwrap_or_default();
         if writes.is_empty() && deferred.is_empty() {

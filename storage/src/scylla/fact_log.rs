@@ -1,7 +1,7 @@
-//! The tables of the [shared fact log](crate::shared_log) over CQL, and its link to customers.
+//! The CQL tables of the [shared fact log](crate::shared_log), and its link to customers.
 //!
-//! A turn writes the place of its facts into the customer's partition. That mark tells later whether the turn happened, and finds the
-//! facts when the customer is erased.
+//! A turn writes its facts' offset into the customer's partition. That marker proves that the turn committed, and locates the
+//! facts on erasure.
 
 use super::customer_store::RowKind;
 use super::link::Link;

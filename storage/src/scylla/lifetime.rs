@@ -1,7 +1,7 @@
-//! How long rows live, within what servers can note.
+//! Clamps TTLs to the servers' maximum expiry time.
 //!
-//! Cassandra notes the end of a row in 31 bits of seconds and refuses a write whose end lies beyond, the whole turn with it. Only
-//! the servers' clock counts here; it is read once and counted on from there.
+//! Cassandra stores expiry as 31 bits of seconds and rejects a later one, which would fail the whole turn. The server's clock is
+//! read once and extrapolated.
 
 use tokio::time::Instant;
 

@@ -1,7 +1,6 @@
-//! The connection to the servers: one session, its own threads, a bound on what is in flight.
+//! The CQL session, with its own threads and a limit on requests in flight.
 //!
-//! The driver routes by token, prepares again what a restarted server has forgotten, and connects again by itself. Leaves
-//! out what is asked.
+//! The driver handles token-aware routing, reconnection, and re-preparing statements after a server restart.
 
 use super::copies::Counts;
 use super::{datacenter, outcome, tls};
@@ -29,7 +28,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep};
 
-/// Threads that speak with the servers. One: reading and writing sockets is little work, and two wake each other.
+/// I/O threads. Socket work is light, and a second thread would only add context switches.
 const THREADS: usize = 1;
 /// How long a statement of an operator's command may take: servers agree on a schema among themselves before they answer.
 const PLAIN_TIMEOUT: Duration = Duration::from_secs(60);

@@ -1,7 +1,7 @@
-//! The schema: files applied in order, each noted once it is whole, none ever taken back.
+//! Forward-only schema migrations, applied in order and recorded on completion.
 //!
-//! Every statement can be repeated, so a migration that was cut short is simply run again. Versions 9 and 11 move
-//! data (`migrate_records`, `fact_log`).
+//! All statements are idempotent, so an interrupted migration is simply rerun. Versions 9 and 11 move data (`migrate_records`,
+//! `fact_log`).
 
 use super::link::Link;
 use super::migrate_records::{self, Phase};

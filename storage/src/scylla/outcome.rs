@@ -1,7 +1,7 @@
-//! What the server's or the driver's error means: certainly not applied, or perhaps; and what the operator can do.
+//! Classifies server and driver errors as not applied or maybe applied, and adds advice for operators.
 //!
-//! Whatever is not known to be harmless counts as perhaps applied. Leaves out retries: the driver's default policy repeats
-//! reads, and writes only when they were certainly not begun, because we never call a write idempotent.
+//! Unrecognised errors count as maybe applied. Writes are never marked idempotent, so the driver's default policy retries only
+//! reads, and writes that certainly did not start.
 
 use crate::StoreError;
 use scylla::errors::{DbError, ExecutionError, RequestAttemptError};
@@ -78,7 +78,7 @@ const START_REPLICAS: &str = "start the missing replicas";
 const TRANSIENT: [&str; 4] =
     ["exceeded a client timeout", "Not enough nodes responded", "overloaded", "Connection broken"];
 
-/// Whether time may mend it: servers are starting, or are slow.
+/// Whether the error is transient: servers are starting or slow.
 pub(super) fn may_pass(error: &StoreError) -> bool {
     let (StoreError::Unavailable(text) | StoreError::MaybeApplied(text)) = error else { return false };
     [START_SERVERS, START_REPLICAS].iter().chain(&TRANSIENT).any(|advice| text.contains(advice))

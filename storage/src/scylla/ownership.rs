@@ -1,10 +1,8 @@
-//! Who may write customers: one process at a time, each under an epoch of its own.
+//! The exclusive claim on a keyspace: one writing process at a time, each with its own epoch.
 //!
-//! The epoch is claimed by compare-and-set, so two processes never have the same one. The holder counts a beat up while it
-//! lives; a claimant that sees the beat stand still for a whole lease knows that the holder's lease has run out, by its
-//! own monotonic clock alone. This is what one owner of all shards needs. A cluster agrees on its owners by itself: its first
-//! node claims the keyspace for all of them, once and for good, and begins above every epoch that was ever claimed here.
-//! Leaves out how shards are spread over nodes.
+//! Epochs are claimed by compare-and-set. The holder increments a heartbeat counter. A claimant that sees it unchanged for a full
+//! lease, on its own monotonic clock, knows that the lease has expired. A cluster manages ownership itself: its first node claims
+//! the keyspace permanently, starting above every earlier epoch.
 
 use super::{Scylla, outcome};
 use crate::StoreError;
@@ -25,8 +23,8 @@ const FOUNDED: i64 = 1;
 pub struct Claimant {
     /// The node's name, for people.
     pub node: String,
-    /// Tells this node's data directory from every other. Whoever holds the directory knows that no former process of it
-    /// is alive, and need not wait for it.
+    /// Identifies the node's data directory. Holding its lock proves that the previous process is dead, so there is no lease to
+    /// wait for.
     pub holder: String,
     /// Into how many shards the customers are cut; what the first claimant said stays.
     pub shard_count: u32,
@@ -82,7 +80,7 @@ impl Scylla {
         if held.is_a_clusters() {
             refuse_for_cluster(&held, claimant)?;
         } else if claimant.holder.starts_with(CLUSTER) && self.has_held(&claimant.holder).await? {
-            // The next cluster would be called like the one that was given up, and hear its members.
+            // The new cluster would get the abandoned one's id and accept its members' messages.
             return Err(StoreError::Unavailable(
                 "this data directory created the cluster that was abandoned: start this node with an empty \
                  --data-dir"
@@ -118,9 +116,9 @@ impl Scylla {
         Ok(Claim { epoch: epoch as u64, shard_count: held.shard_count as u32, beat: 0 })
     }
 
-    /// A sign of life. `false` when another node has taken the shards: for good, under this claim.
+    /// Sends a heartbeat. Returns `false` if another node has taken the shards, which ends this claim permanently.
     ///
-    /// Errors: the server did not say; the lease simply runs on until the next sign is heard.
+    /// After an error, the lease keeps its previous expiry.
     pub async fn renew(&self, claim: &mut Claim) -> Result<bool, StoreError> {
         // Before anything is sent: a sign that was taken without a word, repeated, would be no sign to a claimant.
         claim.beat += 1;

@@ -1,7 +1,7 @@
-//! Playbooks, activations and the tag dictionary: few, some large, and written by compare-and-set.
+//! Playbooks, activations and the tag dictionary: few, sometimes large, and written by compare-and-set.
 //!
-//! A body is cut into pieces named by what they hold and written first; the row that makes it count comes after, by LWT. A
-//! crash in between leaves pieces that nobody names, and the next try writes the same ones again.
+//! A body is written as content-addressed chunks, then committed by an LWT row. A crash in between leaves unreferenced chunks,
+//! which a retry overwrites.
 
 use super::{Scylla, outcome};
 use crate::compare_and_set::{admit_activation, admit_next};

@@ -1,9 +1,8 @@
-//! A cluster that can't agree any more, because most of its voters lost their disks: its customers are all here, and so is what
-//! the next cluster has to know to take them over.
+//! Disaster recovery after most voters have lost their disks. The keyspace holds all that a new cluster needs to take over.
 //!
-//! Members note the highest epoch that was agreed on and give signs of life. Whoever gives the cluster up sees by these that
-//! nobody serves the keyspace, and sets it free above every epoch that anybody can have owned a shard under: timestamps of the
-//! next owners win over all that is written or still on its way. Leaves out how a cluster is founded (`ownership`).
+//! Members record heartbeats and the highest committed epoch. Abandoning a cluster checks that no member is alive, then releases
+//! the keyspace above any epoch that can have been used, so the new owners' timestamps beat all stored and in-flight writes. For
+//! bootstrapping, see `ownership`.
 
 use super::ownership::OwnershipRow;
 use super::write_timestamp::EPOCH_END;
@@ -34,7 +33,7 @@ impl Signs {
     }
 }
 
-/// The keyspace of a cluster, as whoever wants to give the cluster up sees it.
+/// The state of a keyspace whose cluster is to be abandoned.
 #[derive(Clone, Debug)]
 pub struct Stranded {
     /// The node that founded the cluster.
@@ -65,7 +64,7 @@ impl Scylla {
         Ok(Signs(signs))
     }
 
-    /// Notes the highest epoch of any shard. The highest note stays, whoever writes last.
+    /// Records the highest epoch of any shard. The maximum wins, whatever the order of writes.
     ///
     /// Errors: as [`Scylla::takes_writes`].
     pub async fn note_epoch(&self, epoch: u64) -> Result<(), StoreError> {

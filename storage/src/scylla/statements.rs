@@ -330,7 +330,7 @@ mod tests {
     use crate::scylla::migrate::partition_keys;
     use std::collections::BTreeMap;
 
-    /// Reads of a whole table: pages for walks, and small tables that only a transfer reads. Nothing that serves a call.
+    /// Full-table reads, for scans and transfers only.
     const OF_WHOLE_TABLES: [&str; 10] = [
         "SELECT DISTINCT shard FROM ks.due_hours LIMIT ?",
         "FROM ks.due_hours WHERE token(shard) > token(?) LIMIT ?",

@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, HashMap};
 
 /// Tables from which an erasure deletes. Size tiers and time windows may never merge its tombstones with the old files.
 const ERASED_FROM: [&str; 5] = ["customers", "decisions", "facts", "plain_rows", "records"];
-/// Queues. With `tombstone_gc: repair`, the default of newer ScyllaDB releases, their tombstones would pile up until a repair. A timer
-/// that returns from a replica only wakes a customer for nothing.
+/// Queue tables. With `tombstone_gc: repair`, the default of newer ScyllaDB releases, their tombstones would pile up until a
+/// repair. A resurrected timer only fires spuriously.
 const QUEUES: [&str; 2] = ["due", "due_hours"];
 
 /// Which server it is. Syntax that only one of them knows is sent only to that one.

@@ -1,6 +1,7 @@
-//! Totals: read, and set if nobody came between (LWT). Asked for in slices, so far less often than customers are saved.
+//! Totals, updated by compare-and-set (LWT). Units are leased in batches, so this is much rarer than a save.
 //!
-//! The read is a plain one, because the LWT checks it. A try whose answer is lost is not repeated here: what it may have granted is lost, which the contract allows.
+//! The read need not be serial, because the LWT validates it. An attempt with an unknown outcome is not retried: its units may be
+//! lost, as the contract allows.
 
 use super::{Scylla, outcome};
 use crate::total_store::window_end_ms;
@@ -59,8 +60,7 @@ impl Scylla {
 }
 
 impl Scylla {
-    /// Reads a whole table, a small one: only a transfer asks for it. Each total is then read serially, so that one
-    /// that was being set is told as it is.
+    /// Scans the small table, for transfers only. Each total is then read serially, to settle any LWT in progress.
     async fn all_granted(&self) -> Result<Vec<(String, u64)>, StoreError> {
         let answer = self.link.read(&self.statements.totals, ()).await?;
         let names = answer.rows::<(String,)>().map_err(|error| outcome::of_shape(&error))?;

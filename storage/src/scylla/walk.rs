@@ -1,7 +1,6 @@
-//! Customers in token order, page by page.
+//! Pages through customers in token order, for scans and transfers only.
 //!
-//! For scans and transfers, never for serving. Two ids with one token would be met as one: with 64 bits that is not expected in a
-//! lifetime.
+//! Two ids with the same token would be seen as one, which is very unlikely with 64 bits.
 
 use super::customer_store::customer_of;
 use super::{Scylla, outcome};

@@ -1,9 +1,8 @@
-//! The timestamp of a write, which lets a later owner's write win, whatever order they arrive in.
+//! Write timestamps that make a later owner's write win, whatever the order of arrival.
 //!
-//! `(epoch << 30) | sequence`, smaller than today's microseconds, so clocks play no part. The sequence grows with every
-//! write of a customer within an epoch, those included of which nobody knows what became of them: a write that turns up
-//! late can then never beat one that was acknowledged after it. Customers share sequences by stripes, so that
-//! remembering them takes a fixed megabyte. Leaves out what is written.
+//! A timestamp is `(epoch << 30) | sequence`: below the current time in microseconds, and independent of clocks. The sequence
+//! grows with every write of a customer in an epoch, including those with unknown outcomes, so a delayed write never beats one
+//! acknowledged after it. Sequences are striped across customers and take a fixed megabyte.
 
 use crate::{Fence, StoreError};
 use parking_lot::{Mutex, MutexGuard};
@@ -32,7 +31,7 @@ impl WriteTimestamp {
         self.0 as i64
     }
 
-    /// From what the server tells of a cell.
+    /// From a cell's write time on the server.
     pub fn from_micros(micros: i64) -> WriteTimestamp {
         WriteTimestamp(u64::try_from(micros).unwrap_or(0))
     }
@@ -73,8 +72,8 @@ impl WriteClock {
         WriteClock { stripes: (0..STRIPES).map(|_| Mutex::default()).collect() }
     }
 
-    /// Notes the timestamp under which a customer was read, [`WriteTimestamp::NEVER`] for one who is not there. Whoever goes on from it
-    /// writes above it, even in a process that goes on under an epoch of before.
+    /// Records the timestamp at which a customer was read, or [`WriteTimestamp::NEVER`] if absent. Later writes exceed it, even
+    /// if this process continues an existing epoch.
     pub fn read(&self, key: u64, timestamp: WriteTimestamp) {
         let mut stripe = self.stripe(key);
         stripe.latest = (key, timestamp);

@@ -1,7 +1,7 @@
-//! Settles turns whose outcome is unknown, in the own log and in abandoned ones, and restores copied facts.
+//! Settles turns with unknown outcomes, in this node's log and in abandoned ones, and restores copied facts.
 //!
-//! Only the customer can tell whether a turn happened: its owner makes certain what is stored, and then the customer has the turn's
-//! place or never will. Nothing here holds a lock that appending, publishing or reading needs.
+//! The customer's partition decides whether a turn committed: once the owner has finalised it, it either has the turn's offset or
+//! never will. Nothing here holds a lock that appending, publishing or reading needs.
 
 use super::directory::COPY_AGE_MAX;
 use super::reader::{Cursor, segment_with};

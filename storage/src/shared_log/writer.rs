@@ -51,7 +51,7 @@ struct PendingRow {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Outcome {
     InFlight,
-    /// Only the customer can tell.
+    /// The outcome must be read from the customer's partition.
     InDoubt,
     Happened,
     /// The row is to be removed.
@@ -120,7 +120,7 @@ impl SharedLog<'_> {
         }
     }
 
-    /// Tells readers how far the own log can be read, and lets it go idle. A node without shards releases it.
+    /// Publishes the watermark of this node's log, and lets it go idle. A node without shards releases it.
     pub async fn publish(self, is_serving: bool) -> Result<(), StoreError> {
         self.remove_failed().await?;
         let is_done = |own: &mut OwnLog| {

@@ -1,4 +1,4 @@
-//! Rows end by themselves, each kind in its time; the customer does not.
+//! Each kind of row expires by its own TTL; customers never expire.
 
 use crate::server::{connect, keyspace, server, session};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Turns that were cut short between their facts and their save, or after it: they are told if they happened, and only then.
+//! An interrupted turn's facts are published if and only if its save committed.
 
 use crate::server::{connect, keyspace, server, session};
 use std::cell::Cell;
@@ -80,7 +80,7 @@ async fn a_turn_that_was_cut_short_is_told_if_it_happened() {
             answered.insert(customer(n).id);
         }
     }
-    // Its process ends, and begins anew under the same name.
+    // The node restarts under the same name.
     drop(first);
     let second = connect(&options).await;
     let node = Node::new("n1", &second);
@@ -101,7 +101,7 @@ async fn a_turn_that_was_cut_short_is_told_if_it_happened() {
     assert_eq!(told.len(), there.len(), "none was told twice");
     assert!(answered.is_subset(&there));
 
-    // The next owner's facts follow, whoever reads.
+    // Every reader sees the next owner's facts after these.
     for id in there.iter().take(3) {
         let key = CustomerKey { hash: 0, id: Arc::clone(id) };
         let before = second.load(&key).await.unwrap();

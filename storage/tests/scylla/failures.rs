@@ -1,4 +1,4 @@
-//! A wire that fails: nothing acknowledged is lost, nothing unknown is called done, and it comes back by itself.
+//! Network faults: acknowledged writes survive, unknown outcomes are reported as such, and the store reconnects.
 
 use crate::proxy::{Proxy, Way};
 use crate::server::{connect, keyspace, server};
@@ -80,7 +80,7 @@ async fn nothing_acknowledged_is_lost_however_the_wire_fails() {
     let server = server();
     let (proxy, direct, store) = behind_a_wire(&server).await;
     let (mut author, mut unknown, mut refused) = (0, 0, 0);
-    // Which author's turn made each revision that anybody was told of.
+    // The author of each acknowledged revision.
     let mut acknowledged: Vec<(u64, u64)> = Vec::new();
     for round in 0..18 {
         let mut before = back(&store).await;

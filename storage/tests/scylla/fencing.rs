@@ -1,4 +1,4 @@
-//! Two owners of one customer, one of them former: whatever arrives when, the later owner's word stands, whole.
+//! A later owner's writes win completely over a former owner's, in any order of arrival.
 
 use crate::server::{connect, keyspace, server};
 use std::sync::Arc;
@@ -76,7 +76,7 @@ async fn writes_of_a_former_owner_delivered_after_the_takeover_never_show() {
         let (former, successor) = (connect(&options).await, connect(&options).await);
         let before = live(&former, "former", 4, 1..=last).await;
         live(&successor, "successor", 5, last + 1..=last + 1).await;
-        // It does not know yet, and is not told: it has to look at its lease.
+        // The former owner gets no error and must check its lease.
         former.save(turn("late", 4, last + 1, before.clone())).await.unwrap();
         let _told = former.save(turn("late", 4, last + 2, None)).await;
         let expected = turn("successor", 5, last + 1, None);

@@ -1,4 +1,4 @@
-//! A wire between store and server that can be slow, cut, closed or deaf in one direction; and that counts what is asked.
+//! A TCP proxy between store and server that counts requests and injects delays, cuts, closes and one-way loss.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -76,7 +76,7 @@ impl Proxy {
         self.cuts.send_modify(|count| *count += 1);
     }
 
-    /// Closes one direction of every connection: that end hears that no more will come. The other direction goes on.
+    /// Half-closes every connection: one end receives EOF, and the other direction stays open.
     pub fn half_close(&self, way: Way) {
         self.halves.send_replace(Some(way));
     }

@@ -1,4 +1,4 @@
-//! The schema: made, made again, refused when it is not ours; and what an operator is told.
+//! Schema creation, repeated migration, rejection of foreign schemas, and the error messages.
 
 use crate::server::{connect, keyspace, options, server, session};
 use std::time::Duration;

@@ -1,5 +1,4 @@
-//! A pilot moves to the servers and back: nothing is lost or doubled, however often the move is cut short, and the first owner
-//! goes on from it.
+//! Transfers to CQL and back lose and duplicate nothing, however often they are interrupted, and the first owner can continue.
 
 use crate::proxy::Proxy;
 use crate::server::{connect, keyspace, server};
@@ -102,7 +101,7 @@ async fn fill(store: &dyn Store) {
     store.give_back_total("phones 2", 3).await.unwrap();
 }
 
-/// Everything a store remembers, in one order for all stores; without fences, which the next owner sets anew.
+/// A store's contents in canonical order, without fences, which the next owner replaces.
 async fn everything(store: &dyn Store) -> Vec<String> {
     let mut all = Vec::new();
     let mut after = None;
