@@ -130,7 +130,7 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
     })
 }
 
-/// What was agreed, and what this node hears of each member from its connections.
+/// The agreed cluster state, with each member's connection status as seen from this node.
 fn agreed(core: &Core, clocks: Clocks) -> AgreedAnswer {
     let ownership = core.node.ownership();
     let mut agreed = AgreedAnswer::at(clocks, &ownership.status());

@@ -56,7 +56,7 @@ use tracing::{info, warn};
 
 /// How often a stopping node looks whether requests are left.
 const POLL_EVERY: Duration = Duration::from_millis(10);
-/// How often a node without a playbook looks whether it has customers to wake by now.
+/// How often a node without a playbook checks whether it can start firing timers.
 const WAKE_RETRY_EVERY: Duration = Duration::from_millis(250);
 /// How often histograms are summed up: between two scrapes they would grow without bound.
 const UPKEEP_EVERY: Duration = Duration::from_secs(5);
@@ -175,21 +175,21 @@ impl Node {
         self.address
     }
 
-    /// Serves until told to stop, or until it may not serve any more.
+    /// Serves until shutdown is requested or the node may no longer serve.
     async fn serve_until(self, told_to_stop: impl Future<Output = ()>) -> Result<(), NodeError> {
         let lost = tokio::select! {
             () = told_to_stop => None,
             Some(error) = OptionFuture::from(self.member.as_ref().map(Membership::ended)) => Some(error),
         };
-        // What is in hand is still answered, by the owners of now.
+        // Requests in flight are still answered, by the current owners.
         let stopped = self.stop().await;
         lost.map_or(stopped, Err)
     }
 
-    /// Stops taking work, finishes turns in hand, flushes and closes the store.
+    /// Stops accepting work, drains the turns in flight, then flushes and closes the store.
     ///
     /// # Errors
-    /// [`NodeError::CutShort`] when calls were still in hand after `drain_ms`; [`NodeError::Store`].
+    /// [`NodeError::CutShort`] if calls remain after `drain_ms`; [`NodeError::Store`].
     pub async fn stop(self) -> Result<(), NodeError> {
         let drain_ms = self.core.options.drain_ms;
         let until = Instant::now() + Duration::from_millis(drain_ms);
@@ -228,7 +228,7 @@ impl Node {
         }
     }
 
-    /// Waits until no request is in hand; how many were left at `until`.
+    /// Waits for the requests in flight. Returns how many remain at `until`.
     async fn wait_for_requests(&self, until: Instant) -> usize {
         loop {
             let left = self.core.requests_in_flight();
@@ -280,7 +280,7 @@ fn start_own_jobs(core: &Arc<Core>) {
     });
 }
 
-/// Wakes the jobs that watch a record, here and on the other nodes, whenever this node changes it.
+/// Notifies the jobs that watch a record, on all nodes, whenever this node changes it.
 fn wake_jobs_on_changes(core: &Arc<Core>) {
     let weak = Arc::downgrade(core);
     core.store.on_record_change(Box::new(move |key| {

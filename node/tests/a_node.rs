@@ -1,6 +1,4 @@
-//! A whole node in this process, asked over HTTP as a client would: the walk of an event to a decision and back,
-//! every route of the table, the ways a body can be wrong, and a restart.
-//!
+//! A whole node in this process, tested over HTTP: from an event to a decision, every route, malformed bodies, and a restart.
 #![allow(clippy::unwrap_used, reason = "a test")]
 
 #[path = "support/client.rs"]
@@ -254,7 +252,7 @@ fn events_come_in_every_mode_and_bad_ones_never_stop_the_others() {
     node.stop().unwrap();
 }
 
-/// Writers go on while the node stops; whatever they were told is durable is there after the restart.
+/// Writers continue during shutdown; every acknowledged write survives the restart.
 #[test]
 fn a_stop_under_load_is_quick_and_forgets_nothing_it_acknowledged() {
     let dir = tempfile::tempdir().unwrap();
@@ -275,7 +273,7 @@ fn a_stop_under_load_is_quick_and_forgets_nothing_it_acknowledged() {
         assert!(count > 0);
         let sum =
             client.get(&format!("/v1/customers/w{writer}")).json()["tags"]["usage_mb_30d"]["value"].as_f64();
-        // The last event may have been applied without its sender having heard of it.
+        // The last event may have been applied but not acknowledged.
         let (least, most) = (count as f64, (count + 1) as f64);
         assert!(sum.is_some_and(|sum| sum >= least && sum <= most), "{sum:?} of {count}");
     }

@@ -1,10 +1,7 @@
-//! Whatever is wrong with a field is told by its name and changes nothing: every field of every body that a route takes,
-//! in every way that a field can be wrong.
+//! An invalid field is reported by name and changes nothing, for every field of every request body and every kind of error.
 //!
-//! A body that is right is written down once for each route ([`bodies`]), with every field that the description of the
-//! route knows; the fields are then walked and broken one after the other ([`slips`]), so that a field added later is
-//! covered as soon as it is written down, and the test fails until it is. What is let through on purpose is a list
-//! with reasons ([`ALLOWED`]).
+//! Each route has one valid body ([`bodies`]) with all fields in its OpenAPI schema; the test fails if one is missing. The fields
+//! are then corrupted one at a time ([`slips`]). [`ALLOWED`] lists the deliberate exceptions with reasons.
 
 #![allow(clippy::unwrap_used, reason = "a test")]
 

@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-/// Wakes the jobs that read the totals, after a round. No record has this key.
+/// Notifies the jobs that read the totals after a round. No record has this key.
 pub(crate) const MERGED: &str = "counts-merged";
 /// The interval of a job that is woken by changes.
 pub(crate) const UNWOKEN_EVERY: Duration = Duration::from_secs(60);
@@ -32,7 +32,7 @@ pub(crate) const UNWOKEN_EVERY: Duration = Duration::from_secs(60);
 /// The jobs that count a log, and that merge.
 const COUNTER: &str = "results";
 const MERGER: &str = "counts";
-/// Wakes the merger. No record has this key.
+/// Notifies the merger. No record has this key.
 const SUBMITTED: &str = "counts-submitted";
 /// How often a job checks what it has in memory.
 const TICK: Duration = Duration::from_millis(250);
@@ -145,7 +145,7 @@ async fn merge_until_superseded(core: &Core, job: &JobContext, mut merger: Merge
     }
 }
 
-/// Wakes a singleton that watches `key`, wherever it runs. The message may be lost.
+/// Notifies a singleton that watches `key`, wherever it runs. The notification may be lost.
 fn wake(core: &Core, singleton: &str, key: &str) {
     let ownership = core.node.ownership();
     let node = owner(singleton, ownership).node;

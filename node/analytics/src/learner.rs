@@ -1,9 +1,9 @@
-//! Learns who likes what from a sample of decisions, and has all nodes decide by it.
+//! Trains models on a sample of decisions and publishes them to all nodes.
 //!
-//! All nodes draw the sample as they count their logs (`sources`, `sample`). One node learns at a time: it reads the matured decisions
-//! with the tags as they were then (`examples`, `trials`) and some customers' histories (`histories`), judges the tiers and freezes
-//! tables of them (`shared`). All nodes read the table that its record names. The learner keeps no other state, so its successor reads
-//! the sample and publishes at once. Leaves out what is learned ([`learning`]).
+//! Every node samples its log while counting it (`sources`, `sample`). One node trains at a time: it reads matured decisions with
+//! their point-in-time tags (`examples`, `trials`) and some customers' histories (`histories`), evaluates the tiers and publishes
+//! immutable tables (`shared`). All nodes load the table that its record names. The learner has no other state, so a successor
+//! reads the sample and publishes immediately. For the algorithms, see [`learning`].
 
 pub mod news;
 pub(crate) mod sample;
@@ -95,7 +95,6 @@ struct Learner {
     pub node: Arc<NodeState>,
     /// Has the facts, the decisions and the tables.
     pub store: Arc<dyn Store>,
-    /// Tells the time.
     pub clock: Clock,
 }
 

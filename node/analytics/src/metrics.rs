@@ -46,7 +46,7 @@ pub(crate) fn set_learned_model(decides: bool) {
     gauge!(LEARNED_MODEL).set(f64::from(u8::from(decides)));
 }
 
-/// Which rung of learning decides on this node, and what is wrong with a higher one.
+/// Sets the gauges for this node's active model tier and for faults of higher tiers.
 pub(crate) fn set_learning_rungs(priors: &PriorTable) {
     for rung in ModelChoice::ALL.into_iter().filter(|rung| *rung != ModelChoice::Auto) {
         gauge!(LEARNING_RUNG, "rung" => rung.word()).set(f64::from(u8::from(priors.decides_by(rung))));

@@ -1,8 +1,8 @@
-//! What decisions brought: counts kept beside the log of facts, and the reports made of them.
+//! Aggregates of the fact log, and the reports built from them.
 //!
-//! Every turn records what it adds to which count ([`engine::command::results`]). All nodes add that up ([`crate::counting`]) in a row
-//! for each day ([`rows`]). So a report reads a few rows, however many customers there are, and stays when the offer or the experiment
-//! is gone. Leaves out how sure a difference is ([`playbook::statistics`]).
+//! Every turn records its counter increments ([`engine::command::results`]). All nodes sum them ([`crate::counting`]) into daily
+//! [`rows`]. A report therefore reads a few rows regardless of the number of customers, and outlives its offer or experiment. For
+//! confidence intervals, see [`playbook::statistics`].
 
 pub mod counts;
 pub mod rows;

@@ -1,4 +1,4 @@
-//! People like these.
+//! Lookalike audiences.
 
 use crate::limits::FieldError;
 use playbook::base::customer_id::CustomerId;

@@ -1,4 +1,4 @@
-//! Who did what, as it is kept and told.
+//! Audit log entries, as stored and returned.
 
 use crate::limits::FieldError;
 use crate::strict;

@@ -1,4 +1,4 @@
-//! Campaigns that run by themselves: what is asked of whom, how fast and when, how far it is, and whom it would reach.
+//! Campaign runs: parameters, schedule, progress and reach.
 
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};

@@ -1,6 +1,4 @@
-//! Cursors: where the next page goes on, in letters that nobody reads a meaning into.
-//!
-//! A caller gets one as `next_cursor` and sends it back as it is.
+//! Opaque pagination cursors. A client receives one as `next_cursor` and sends it back unchanged.
 
 use crate::limits::FieldError;
 use storage::WalkPlace;
@@ -17,7 +15,7 @@ pub fn read_row_cursor(cursor: &str) -> Result<(i64, String), FieldError> {
     Ok((at_ms.parse().map_err(|_| bad_cursor())?, id.to_owned()))
 }
 
-/// The cursor of a place in a scan of all customers, with a checksum that tells our cursors from others.
+/// Encodes a position in a customer scan, with a checksum to detect foreign cursors.
 pub fn write_scan_cursor(place: &WalkPlace) -> String {
     let text = place.as_str();
     encode_hex(&format!("{:08x}{text}", checksum(text)))

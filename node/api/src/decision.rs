@@ -1,4 +1,4 @@
-//! Decisions: the question and the answer.
+//! Decision requests and responses.
 
 use crate::hold::HoldAnswer;
 use crate::limits;

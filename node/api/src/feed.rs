@@ -1,4 +1,4 @@
-//! Feeds: who is told what happened, how far each has come, and where it is to go on.
+//! Feeds: subscribers to the fact log, their offsets, and replay requests.
 
 use crate::time::Time;
 use schemars::JsonSchema;

@@ -1,4 +1,4 @@
-//! Sending that somebody has stopped by hand.
+//! Holds (manual sending pauses).
 
 use crate::lenient;
 use crate::limits;
@@ -67,7 +67,7 @@ impl HoldBody {
             HoldScopeWord::Campaign => HoldScope::Campaign,
             HoldScopeWord::Offer => HoldScope::Offer,
             HoldScopeWord::Run => HoldScope::Run,
-            // The field `of_experiment` tells them apart.
+            // Distinguished by the field `of_experiment`.
             HoldScopeWord::Journey | HoldScopeWord::Experiment => HoldScope::Journey,
         };
         let subject = match (scope, self.id) {

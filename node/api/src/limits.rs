@@ -1,7 +1,6 @@
-//! How long texts may be that are stored with a customer or a decision: a caller that sends a book in place
-//! of a name must not fill the customer's state for good.
+//! Length limits for strings stored with a customer or decision, so that one oversized value can't permanently bloat the state.
 //!
-//! Customer ids have a limit of their own ([`playbook::base::customer_id::CustomerId`]).
+//! Customer ids have their own limit ([`playbook::base::customer_id::CustomerId`]).
 
 use playbook::base::value_map::ValueMap;
 
@@ -24,7 +23,7 @@ pub const VALUES_MAX: usize = 256 << 10;
 /// Bytes of a message that repeats what was sent.
 const MESSAGE_BYTES_MAX: usize = 1024;
 
-/// A message without its middle, if it is too long: whoever sends a book need not read it again.
+/// Elides the middle of a long message, so that oversized input is not echoed.
 pub fn shortened(mut message: String) -> String {
     if message.len() > MESSAGE_BYTES_MAX {
         let start = message.floor_char_boundary(MESSAGE_BYTES_MAX / 2);

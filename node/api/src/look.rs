@@ -1,4 +1,4 @@
-//! A look: what would be decided, by which playbook, and what became of which offer.
+//! Dry runs of a decision, with the playbook used and the result for each offer.
 
 use crate::decision::{DecisionQuestion, DirectionWord};
 use crate::limits;

@@ -1,4 +1,4 @@
-//! Orders to other systems: what they are told, what they report, and how far each order has come.
+//! Fulfilment orders to other systems: requests, result reports and status.
 
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX, NOTE_BYTES_MAX};

@@ -1,4 +1,4 @@
-//! What people decide by hand for one customer: an offer put first, or kept away.
+//! Overrides: manually pinning or blocking an offer for one customer.
 
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};

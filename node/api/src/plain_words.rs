@@ -1,6 +1,6 @@
-//! Codes of answers in plain words, for people: on pages and in terminals.
+//! Human-readable labels of API codes, for the console and the CLI.
 //!
-//! A code that is not here is told as it is: a newer node may know more than whoever reads its answer.
+//! Unknown codes are shown verbatim, since a node may be newer than its client.
 
 /// What a customer answered.
 pub fn answer(answer: &str) -> String {

@@ -1,4 +1,4 @@
-//! What partners propose: offers of their own, which a publisher puts in force.
+//! Offers that partners propose for a publisher to activate.
 
 use crate::playbook::{BringsPlaybook, MistakeAnswer, PlaybookFile};
 use crate::playbook_edit::ItemEdit;

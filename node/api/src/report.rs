@@ -1,4 +1,4 @@
-//! What decisions brought: reports of one thing, and figures over time.
+//! Reports and KPI time series.
 
 use crate::lenient;
 use crate::limits::FieldError;

@@ -1,4 +1,4 @@
-//! Offers that were shown first, with what was known then: a training set, once it is joined with the responses.
+//! First-position impressions with their point-in-time tags. Joined with responses, they form a training set.
 
 use crate::time::Time;
 use crate::words::Word;

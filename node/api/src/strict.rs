@@ -1,10 +1,8 @@
-//! JSON read strictly: no key twice, no key that nobody reads, and errors that name the field.
+//! Strict JSON parsing: rejects duplicate and unknown keys, and names the field in errors.
 //!
-//! What nobody reads is a slip of the sender's: a misspelt `expires_at` must not become a consent for ever.
-//! Where anything goes (a context, an event's data) keys are free, but none may come twice: which of the two
-//! was meant is a guess. That is read straight into the [`Value`] that customers hear: every event has one,
-//! so no other form of it is made on the way. The place of an error is found only once there is one, so that
-//! what is right costs nothing more.
+//! An unknown key is a client error: a misspelt `expires_at` must not create a permanent consent. Free-form objects (a context,
+//! event data) allow any key, but no duplicates, which are ambiguous. Every event has one, so they are parsed directly into a
+//! [`Value`] with no intermediate form. The path of an error is computed only on failure, at no cost to valid input.
 
 use crate::limits::{VALUES_MAX, shortened};
 use playbook::Value;
@@ -44,7 +42,7 @@ pub fn object<'a, T: Deserialize<'a>>(text: &'a [u8], within: &str) -> Result<T,
     }
 }
 
-/// Bytes as an object, for whoever need not know what is wrong: to say so takes longer than to read.
+/// Parses an object without diagnostics, which cost more than the parsing.
 pub fn object_if_right<'a, T: Deserialize<'a>>(text: &'a [u8]) -> Option<T> {
     let is_list = text.trim_ascii_start().first() == Some(&b'[');
     if is_list { None } else { serde_json::from_slice(text).ok() }
@@ -390,7 +388,7 @@ enum JsonLevel {
     List(usize),
 }
 
-/// Letters of a key that an error repeats at most: whoever sends a book for a key need not read it again.
+/// Maximum characters of a key that an error quotes.
 const KEY_LETTERS_MAX: usize = 64;
 
 /// The field of a JSON text that is being read after so many bytes, as `context.place.lat` or `[1].purpose`;

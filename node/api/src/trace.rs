@@ -109,7 +109,7 @@ impl TracedMessage {
 }
 
 impl TraceStepAnswer {
-    /// The steps that were noted, and what was heard of the contact beside them.
+    /// The recorded steps, together with the contact's responses.
     pub fn all(noted: &[TraceStep], contact: Option<&Contact>) -> Vec<Self> {
         let mut steps: Vec<Self> = noted.iter().map(TraceStepAnswer::of).collect();
         steps.sort_by_key(|step| step.at.map(|at| at.0));

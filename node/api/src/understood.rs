@@ -1,6 +1,6 @@
-//! Words that were understood differently than they were written, told beside the answer.
+//! Reports which terms of a request were normalised to another spelling.
 //!
-//! The customer's own turn decides by the same vocabulary ([`playbook::vocabulary`]); this only tells.
+//! Informational only: the customer's turn applies the same vocabulary itself ([`playbook::vocabulary`]).
 
 use engine::command::external_contact::ExternalContact;
 use playbook::Vocabulary;
@@ -33,7 +33,7 @@ impl UnderstoodWord {
         })
     }
 
-    /// Those of a question. One that is refused is told by its refusal.
+    /// The normalised terms of a decision request. Rejected terms are reported in the error instead.
     pub fn in_question(asked: &DecisionRequest, words: &Vocabulary) -> Vec<Self> {
         let Ok(understood) = words.question(asked) else { return Vec::new() };
         let channel = Self::differing("channel", &asked.channel, &understood.channel);

@@ -1,6 +1,6 @@
-//! Closed lists of words in answers, for the description.
+//! String enums of responses, for the OpenAPI document.
 //!
-//! The words themselves are said by the types that mean them. Tests hold answers against the description.
+//! The domain types define the values. Tests validate responses against the document.
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Serialize;

@@ -1,4 +1,4 @@
-//! Campaigns that run by themselves: begin one, see how far it is, pause, resume and end it, and whom it would reach.
+//! Routes that start, show, pause, resume and end campaign runs, and compute their reach.
 
 use crate::registry::RunError;
 use crate::rejects::RejectedCustomer;
@@ -54,12 +54,13 @@ const RATE_MAX: u32 = 100_000;
 /// Customers of a segment that are shown as examples.
 const EXAMPLES_MAX: usize = 10;
 
-/// `POST /v1/campaigns`: begins a run, or has one of the same name go on.
+/// `POST /v1/campaigns`: starts a run, or resumes the one with the same name.
 ///
 /// # Errors
-/// Those of the request and the store; 403 `forbidden` for a rule over a private and an identifying tag; 422 `bad_segment`, `unknown_channel`, `unknown_purpose`, `no_adapter`, `unknown_offer`,
-/// `unknown_use_case`, `unknown_audience`, `unknown_journey` for what the playbook in force does not have; 409 `run_taken`, `too_many_runs`,
-/// and `run_over` or `run_under_way` for an edit that could not take effect.
+/// Request and store errors; 403 `forbidden` for a rule over a private and an identifying tag; 422 `bad_segment`,
+/// `unknown_channel`, `unknown_purpose`, `no_adapter`, `unknown_offer`, `unknown_use_case`, `unknown_audience`, `unknown_journey`
+/// for what the active playbook lacks; 409 `run_taken`, `too_many_runs`, and `run_over` or `run_under_way` for an edit that could
+/// not take effect.
 pub async fn begin(
     request: HttpRequest,
     core: web::Data<Core>,

@@ -108,7 +108,7 @@ impl RunRegistry {
             Ok(stored.insert(begun).clone())
         };
         let begun = self.run(&name).update_option(begin).await?;
-        // Also after a crash between the two writes: whoever begins the run again finds it missing in the list.
+        // Also repairs the list when a run is started again after a crash between the two writes.
         self.set_listed(&name, is_over(&begun)).await?;
         Ok(begun)
     }

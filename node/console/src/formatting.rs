@@ -1,4 +1,4 @@
-//! How moments, amounts and names are told on a page: in the words of the playbook, in the time of its tenant.
+//! Formats times, amounts and names, using the playbook's labels and the tenant's time zone.
 
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
@@ -15,7 +15,7 @@ const DAY_S: i64 = 24 * HOUR_S;
 const CAPITALS: [&str; 13] =
     ["clv", "sms", "sim", "esim", "gb", "mb", "tv", "nps", "dsl", "3g", "4g", "5g", "crm"];
 
-/// Tells what answers hold, at one moment.
+/// Formats API values relative to a fixed current time.
 #[derive(Clone)]
 pub struct Formatter {
     now: Zoned,
@@ -30,7 +30,7 @@ impl Formatter {
         Formatter { now, playbook }
     }
 
-    /// The playbook in force, for its words.
+    /// The active playbook, which supplies labels.
     pub fn playbook(&self) -> Option<&Playbook> {
         self.playbook.as_deref()
     }
@@ -167,7 +167,7 @@ pub fn decimals(number: f64, places: usize) -> String {
     format!("{sign}{whole}{point}{rest}")
 }
 
-/// A number as short as it can be told without losing what counts.
+/// Formats a number compactly, keeping the digits that matter.
 pub fn written(number: f64) -> String {
     let places = if number.fract().abs() < 0.005 { 0 } else { 2 };
     decimals(number, places)

@@ -1,11 +1,10 @@
-//! The console: pages for the people who own the conversation.
+//! The web console.
 //!
-//! A page is a client of the API. It asks the node's own routes in its reader's name ([`own_api`]), so it sees what the reader may
-//! see, hides what is hidden from them, and is written down where the API's calls are. Leaves out every decision: nothing here
-//! knows the store or a customer.
+//! Pages are API clients. They call the node's own routes as the signed-in user ([`own_api`]), so the API's permissions, masking
+//! and auditing apply. Nothing here accesses the store or a customer directly.
 //!
-//! Reading order: who reads ([`visit`]), what is asked ([`own_api`]), the frame ([`layout`]), the components ([`ui`], [`form`],
-//! [`table`], [`formatting`]), and a module for each item of the menu.
+//! Reading order: the request context ([`visit`]), API calls ([`own_api`]), the [`layout`], the components ([`ui`], [`form`],
+//! [`table`], [`formatting`]), and a module for each menu item.
 
 mod own_api;
 mod formatting;

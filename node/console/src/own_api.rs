@@ -1,7 +1,7 @@
-//! The node's own API, asked from within in the name of a page's reader.
+//! In-process calls to the node's API on behalf of the console user.
 //!
-//! Each thread has the table of routes a second time, without the door before it: the reader has passed that already. Rights, masks
-//! and the audit are those of the routes.
+//! Each thread has a second copy of the route table without authentication, which the user has already passed. The routes'
+//! permissions, masking and auditing still apply.
 
 use actix_http::{Payload, Request};
 use actix_service::{IntoServiceFactory, Service, ServiceFactory};
@@ -64,7 +64,7 @@ pub struct PageClient {
 }
 
 impl PageClient {
-    /// For whoever sent the request for a page.
+    /// A client that acts as the user who requested `page`.
     pub fn new(api: Rc<OwnApi>, core: web::Data<Core>, caller: Caller, page: HttpRequest) -> Self {
         PageClient { api, core, caller, page }
     }

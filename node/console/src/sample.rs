@@ -1,4 +1,4 @@
-//! Looking through customers page by page, for as long as somebody likes to wait.
+//! Samples customers page by page, within a time limit.
 
 use crate::formatting::grouped;
 use crate::own_api::ApiRefusal;
@@ -12,7 +12,7 @@ use tokio::time::Instant;
 pub struct Looked {
     /// Customers looked at.
     pub walked: u64,
-    /// The part of everybody that they are; `None`: the store can't tell.
+    /// The sampled fraction of all customers, if the store reports it.
     pub share: Option<f64>,
 }
 

@@ -18,7 +18,7 @@ use node_web::page_session::{self, PAGES, cookie, is_page};
 use node_web::request::percent_decoded;
 use serde::Deserialize;
 
-/// The cookie that tells the browser that went to the provider from others.
+/// The cookie that binds a sign-on attempt to the browser that started it.
 const UNDER_WAY: &str = "rapport_sign_on";
 
 /// What the provider says through the browser.

@@ -1,4 +1,4 @@
-//! Somebody who reads a page, and what their forms send back.
+//! The context of a page request: the user and their form submissions.
 
 use crate::form::{CONFIRMED_FIELD, Form, ONCE_FIELD, TOKEN_FIELD};
 use crate::formatting::Formatter;
@@ -45,7 +45,6 @@ pub struct Visit {
     pub caller: Caller,
     /// Asks the API for the reader.
     pub api: PageClient,
-    /// Tells what it answers.
     pub teller: Formatter,
     form: String,
     is_new: bool,

@@ -30,7 +30,7 @@ path_parameter!(ChannelPath, "id", "the channel's id");
 pub(crate) const BODY_BYTES_MAX: usize = 64 << 10;
 /// A receipt may overtake the response that gives its message an id. The pauses before the lookups of that id.
 const LOOKUP_PAUSES_MS: [u64; 4] = [0, 50, 250, 1_000];
-/// Tells the replies of a millisecond apart.
+/// Disambiguates replies received in the same millisecond.
 static REPLY_COUNT: AtomicU64 = AtomicU64::new(0);
 
 /// Records a receipt. Without a customer, it is for the one last sent to at its address.

@@ -1,4 +1,4 @@
-//! What channels send: questions for the next best action, responses, contacts of other tools.
+//! Routes for channels: decision requests, responses and external contacts.
 
 use crate::fallback::{check_remembered, decide_or_fall_back};
 use crate::looks::look;
@@ -98,7 +98,7 @@ impl DecisionReply {
     }
 }
 
-/// The answer with the titles that its offers have in the playbook in force.
+/// Adds offer titles from the active playbook.
 pub fn with_titles(core: &Core, answer: DecisionAnswer) -> DecisionAnswer {
     match core.node.playbook() {
         Some(active) => answer.with_titles(&active.playbook),
@@ -153,10 +153,10 @@ pub async fn find_decision(
     found.ok_or_else(|| Problem::missing("unknown_decision", "the customer has no such decision"))
 }
 
-/// Tells a customer what became of a contact or an offer. A decision that the customer does not remember is looked up in the log.
+/// Records a response to a contact or offer. A decision that is no longer in the customer's state is looked up in the log.
 ///
 /// # Errors
-/// Those of the call and the store, 422 `unknown_decision`, `fallback_decision` and `only_looked`, and a refusal of the customer's.
+/// Call and store errors, 422 `unknown_decision`, `fallback_decision` and `only_looked`, or a rejected command.
 pub async fn record_response(
     core: &Core,
     caller: &Caller,
@@ -183,7 +183,7 @@ pub async fn record_response(
     }
 }
 
-/// Whoever accepts a voucher wants to see its code. It comes a moment after the yes; where it does not, the customer's view has it later.
+/// Waits briefly for the code of an accepted voucher. A late code appears in the customer view instead.
 pub(crate) async fn wait_for_code(core: &Core, customer: &CustomerId, receipt: &mut OrderReceipt) {
     let is_for_code = core.node.playbook().is_some_and(|active| {
         let order = active.playbook.orders.get(&receipt.order);
@@ -237,10 +237,7 @@ pub async fn note_contact(
     Ok(reply::customer_json(origin, &NoteContactAnswer { contact_id, applied, understood }))
 }
 
-/// Tells a customer of a contact that another tool made: the contact's id with us, and whether that was news.
-///
-/// # Errors
-/// Those of the call, and a refusal of the customer's.
+/// Records a contact made by another tool. Returns our id for it, and whether it was new.
 pub async fn note_external(
     core: &Core,
     customer: &CustomerId,
@@ -256,12 +253,10 @@ pub async fn note_external(
     }
 }
 
-/// `POST /v1/customers/{id}/contacts/{contact_id}/retry`: a message that was given up is sent anew, with a
-/// contact of its own.
+/// `POST /v1/customers/{id}/contacts/{contact_id}/retry`: resends an abandoned message as a new contact.
 ///
 /// # Errors
-/// Those of the call, and a refusal of the customer's: `unknown_message`, `may_have_been_sent`, what speaks
-/// against it.
+/// Call errors, `unknown_message`, `may_have_been_sent`, or the reason that forbids sending.
 pub async fn retry(
     core: web::Data<Core>,
     customer: CustomerId,

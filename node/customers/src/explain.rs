@@ -152,7 +152,7 @@ async fn explain_choice(
             explained.candidates.retain(|one| Some(&one.offer) == asked.as_ref());
             Ok((Some(explained), None))
         }
-        // What became of the message is worth telling without its reasons.
+        // The delivery history is useful even without the explanation.
         Err(problem) if !problem.passes_by_itself() && problem.code() != "unknown_offer" => {
             Ok((None, Some(problem.to_string())))
         }

@@ -1,8 +1,8 @@
-//! `fallback: true`: a question that can't be decided in time is answered by what this node knows by itself.
+//! `fallback: true`: answers from node-local data when a decision misses its deadline.
 //!
-//! The customer's turn gets most of the deadline, the fallback the rest. A turn that ends after its caller was answered may have
-//! reserved a contact: it is given back, unless the caller can still ask for it by its `request_id`. Leaves out what a
-//! fallback shows ([`engine::decision::fallback`]).
+//! The turn gets most of the deadline, the fallback the rest. If a late turn reserves a contact, the reservation is released,
+//! unless the caller can still fetch the decision by its `request_id`. For the content of a fallback, see
+//! [`engine::decision::fallback`].
 
 use crate::decisions::{DecisionReply, take_decision, understood_words, with_titles};
 use crate::metrics;
@@ -76,7 +76,7 @@ async fn decide_for_whom_waits(
     }
 }
 
-/// Nobody has heard of the decision: what it reserved was and will not be sent.
+/// Releases the reservations of a decision that never reached its caller.
 async fn give_back(core: &Core, customer: &CustomerId, late: &DecisionReply) {
     for contact_id in late.decision.items.iter().filter_map(|item| item.contact_id.as_ref()) {
         let cancelled = Response {

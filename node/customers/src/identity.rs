@@ -61,7 +61,7 @@ pub async fn retire_alias(
     AliasPath(alias): AliasPath,
 ) -> ApiResult<AliasAnswer> {
     let admitted = core.router.admit(Priority::Event)?;
-    // Whoever asks means the link that there is now, whatever the nodes' clocks say.
+    // The request refers to the current link, regardless of clock skew.
     let at = Timestamp::MAX;
     let retired = end_alias(&core, &admitted, &customer, &alias, Some(at)).await??;
     Ok(alias_answer(&retired, &alias))
@@ -167,7 +167,7 @@ pub async fn erase(core: web::Data<Core>, customer: CustomerId) -> ApiResult<Rec
 pub async fn erase_customer(core: &Core, customer: &CustomerId) -> Result<(Origin, Receipt), Problem> {
     let ids = all_ids(core, customer).await?;
     let journaled = journal::begin_erasure(core, &ids).await?;
-    // First, while the other ids are known: whoever repeats a call that was cut short names one of them.
+    // Do this first, while the aliases still resolve: the retry of an interrupted call may name one of them.
     erase_in_features(core, &ids).await?;
     let admitted = core.router.admit(Priority::Event)?;
     let customer = admitted.find_id(customer).await?;

@@ -1,7 +1,7 @@
-//! Looks: what a customer would get now, by the active playbook or by a draft, and why. Nothing is decided by it.
+//! Dry runs: what a customer would get now and why, under the active playbook or a draft. Nothing is stored.
 //!
-//! By the active playbook the customer's own turn looks. A draft is known to this node alone, so it looks here, at the customer as
-//! saved last. Leaves out how a look leaves no trace ([`engine::command::look`]).
+//! With the active playbook, a dry run is a turn of the customer ([`engine::command::look`]). A draft exists only on this node,
+//! so it is evaluated here on the last saved snapshot.
 
 use crate::decisions::{understood_words, with_titles};
 use crate::history::explain_logged;
@@ -163,7 +163,7 @@ async fn look_by_draft(
     Ok((origin, core.long_work.run(look).await??))
 }
 
-/// A draft as it would be in force: with what was learned, what is held, and the journeys that customers are on.
+/// Combines a draft with the current models, holds and running journeys, as activation would.
 fn as_if_active(draft: Arc<Playbook>, in_force: Option<Active>, now: Timestamp) -> Active {
     let Some(in_force) = in_force else { return Active::new(draft, now) };
     let learning_since = in_force.learning_since;

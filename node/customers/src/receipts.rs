@@ -1,6 +1,6 @@
-//! Responses, by customer or by address. Hard bounces and complaints also put their address on the built-in blocklist.
+//! Responses, by customer or by address. Hard bounces and complaints also add their address to the built-in blocklist.
 //!
-//! The customer hears a bounce as a failure, and a complaint as a delivery.
+//! A bounce is recorded as a failure, and a complaint as a delivery.
 
 use crate::callbacks::receipt;
 use crate::decisions::{record_response, wait_for_code};

@@ -155,7 +155,7 @@ pub(super) fn waiting_answer(
 ) -> WaitingDispatch {
     let gateway = gateways.get(&pending.channel);
     let reason = reason_now(&pending, gateway);
-    // Of a gateway that was left alone for a while, what it said before tells more.
+    // While the circuit breaker is open, the gateway's earlier error is more informative.
     let was_kept_back = pending.last_error.as_deref().and_then(KeptBack::of) == Some(KeptBack::GatewayFails);
     let said = gateway.map(|gateway| &*gateway.last_error).filter(|said| was_kept_back && !said.is_empty());
     let last_error = said.map(Name::from).or_else(|| pending.last_error.clone());

@@ -1,7 +1,6 @@
-//! `GET /v1/tags/quality`: for each tag, how many customers have it, fresh, stale or outside its range, and how many values it
-//! refused.
+//! `GET /v1/tags/quality`: per tag, the number of fresh, stale, out-of-range and rejected values.
 //!
-//! Refused values are stored nowhere, so each node counts its own, and begins anew when it starts.
+//! Rejected values are not stored, so their count is per node and resets on restart.
 
 use actix_web::web;
 use engine::command::tags::declared_tag;

@@ -1,12 +1,11 @@
-//! Outbound messages: from customers' turns to the gateways of their channels, and reports of what became of
-//! them back to the customers.
+//! Dispatches outbound messages to their channels' gateways, and reports the results to the customers.
 //!
-//! A message is tried once here. The customer decides whether and when it is tried again, and checks first
-//! whether it may still leave; nothing is kept in this module that may not be lost. Each channel has a lane
-//! of its own, so that a gateway which is slow or down holds up no other channel, nor any decision.
+//! Each dispatch is one attempt. The customer schedules retries and first rechecks whether the message may be sent, so this
+//! module needs no durable state. Each channel has its own queue, so a slow or failed gateway blocks neither other channels nor
+//! decisions.
 //!
-//! Reading order: [`holds`], who is next (`priority_queue`), a channel's lane (`lane`), its circuit [`breaker`] and [`health`], messages that find
-//! no room ([`queue_full`]), and test messages ([`trial`]). One attempt is made by the channel's [kind](crate::kinds).
+//! Reading order: [`holds`], ordering (`priority_queue`), a channel's queue (`channel_queue`), its circuit [`breaker`] and
+//! [`health`], overflow ([`queue_full`]), and test messages ([`trial`]). The channel's [kind](crate::kinds) makes the attempt.
 
 pub mod holds;
 pub(crate) mod links;

@@ -133,7 +133,7 @@ impl Outgoing<'_> {
 /// What became of an attempt.
 #[derive(Debug)]
 pub struct Attempt {
-    /// What the customer is told.
+    /// The result to report to the customer.
     pub result: DispatchResult,
     /// The gateway's response, which may hold the result of an order.
     pub response: Vec<u8>,

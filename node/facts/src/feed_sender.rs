@@ -1,8 +1,8 @@
-//! Sends facts to one receiver, in their order, and moves the feed's position when they were taken.
+//! Sends facts to one receiver in order, and advances the feed's position when they are acknowledged.
 //!
-//! A receiver that is away is tried again, after longer and longer pauses. One that refuses facts for good gets fewer at a time, until
-//! the first of them is known; there the feed stops and waits for an operator. Only one batch is in memory. Whenever somebody else has
-//! moved the position, the sender begins again from there. Leaves out which node sends ([`crate`]).
+//! An unavailable receiver is retried with backoff. After a permanent rejection the batch shrinks until the first rejected fact
+//! is isolated; the feed then stops for an operator. Only one batch is in memory. If another writer moves the position, the
+//! sender restarts from there.
 
 mod parquet_files;
 
@@ -55,7 +55,7 @@ pub struct FeedSender {
     pub log: Option<u32>,
     /// The count of all replays, as this node has last read it.
     pub replays: Arc<AtomicU64>,
-    /// Whose feed it is, if a client has asked for it: then facts are told as notifications.
+    /// The hub, if a client registered this feed. Facts are then sent as notifications.
     pub hub: Option<Hub>,
     /// The job that sends it, with the epoch of the feed's owner: this node.
     pub job: JobContext,
@@ -63,7 +63,6 @@ pub struct FeedSender {
     pub store: Arc<dyn Store>,
     /// This node, with its playbook.
     pub node: Arc<NodeState>,
-    /// Tells the time.
     pub clock: Clock,
     /// The way out.
     pub transport: Arc<Transport>,
@@ -75,7 +74,7 @@ pub struct FeedSender {
 enum Interruption {
     /// Somebody else has moved the feed.
     Moved,
-    /// The node itself is in trouble: its store does not answer, say.
+    /// A failure of the node itself, such as an unavailable store.
     Troubled(String),
     /// Only an operator can help.
     Stopped(String),
@@ -308,7 +307,7 @@ impl FeedRun<'_> {
         Ok(())
     }
 
-    /// Has every node tell why the feed does not go on.
+    /// Stores why the feed is stalled, so that every node can report it.
     async fn note_trouble(&mut self, error: String, is_stopped: bool) -> Result<(), Interruption> {
         let known = self.known.state.trouble.as_ref();
         if known.is_some_and(|known| known.error == error && known.is_stopped == is_stopped) {

@@ -1,10 +1,10 @@
-//! How far a feed has come, as the store keeps it: its position, and why it does not go on.
+//! The stored state of a feed: its position, and the error that stalls it.
 //!
-//! Both stand in one text, which is changed by compare-and-set. So every node can tell how a feed is, whoever sends it back is noticed
-//! by the node that sends, and of two nodes that send at once only one moves the position.
+//! Both are one record, updated by compare-and-set. So every node can report the state, the sender notices a rewind, and only one
+//! of two concurrent senders advances the position.
 //!
-//! A parallel feed has such a state for each log. The feed's own state then only says from where all logs begin, so a replay, or a
-//! switch to `parallel`, is one write.
+//! A parallel feed has such a state for each log. The feed's own state then holds only their common start, so a replay or a
+//! switch to `parallel` is one write.
 
 use node_api::fact::FactPosition;
 use node_runtime::store::kv::{Document, Revision};
@@ -41,7 +41,7 @@ pub struct FeedState {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FeedFailure {
-    /// What the last attempt heard.
+    /// The error of the last attempt.
     pub error: String,
     /// When the first of these attempts failed, in milliseconds since 1970.
     pub since_ms: i64,
@@ -57,7 +57,7 @@ impl FeedFailure {
 }
 
 impl FeedState {
-    /// Goes on behind a fact, without a trouble.
+    /// A healthy state that resumes after `position`.
     pub fn after(position: Option<FactPosition>) -> Self {
         FeedState { after: position.map(FactPosition::text), ..FeedState::default() }
     }

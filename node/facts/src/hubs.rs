@@ -1,7 +1,7 @@
-//! Hubs: addresses of clients of the TM Forum's APIs that want to be told of what happens.
+//! Hubs: callback addresses that clients of the TM Forum APIs register for notifications.
 //!
-//! To the sender of facts a hub is a feed, which a request has made and not the playbook: it gets a notification for each fact, from its
-//! beginning on. All nodes share the list, which is a document of the store. Leaves out who may have one.
+//! A hub is a feed created by a request instead of the playbook. It gets a notification for each fact since its creation. The
+//! list of hubs is one shared document in the store.
 
 use crate::delivery::FactLine;
 use node_api::fact::{FactAnswer, FactPosition};
@@ -25,7 +25,7 @@ const RETRY_MOST_MS: i64 = 60_000;
 
 /// What may become of a resource.
 pub const CHANGES: [&str; 4] = ["Create", "AttributeValueChange", "StateChange", "Delete"];
-/// What can be told: the API, a resource, and what becomes of it.
+/// The available notifications: API, resource and kinds of change.
 const TOLD: [(&str, &str, &[&str]); 10] = [
     ("recommendationManagement", "QueryProductRecommendation", &["Create", "StateChange"]),
     ("privacyManagement", "PartyPrivacyProfile", &["AttributeValueChange"]),
@@ -38,7 +38,7 @@ const TOLD: [(&str, &str, &[&str]); 10] = [
     ("productCatalogManagement", "Category", &CHANGES),
     ("productCatalogManagement", "Catalog", &["Batch"]),
 ];
-/// Events that tell a kind of fact. A hub is told a fact once, as the first of these that it wants.
+/// Event types backed by a kind of fact. A hub gets each fact once, as the first of these that it subscribes to.
 const OF_FACTS: [(&str, &str); 4] = [
     ("QueryProductRecommendationCreateEvent", "decision"),
     ("QueryProductRecommendationStateChangeEvent", "decision"),
@@ -46,14 +46,14 @@ const OF_FACTS: [(&str, &str); 4] = [
     ("CommunicationMessageStateChangeEvent", "contact"),
 ];
 
-/// An address that wants to be told.
+/// A subscription to notifications.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hub {
     /// Names it to its client.
     pub id: String,
     /// Its place in the list, under which its position is kept.
     pub slot: usize,
-    /// Of which API it is told.
+    /// The API subscribed to.
     pub api: String,
     /// The events that it wants.
     pub event_types: Vec<String>,
@@ -66,7 +66,7 @@ pub struct Hub {
     pub since: Option<Timestamp>,
 }
 
-/// The names of the events that an API tells; none: there is no such API.
+/// The event types of an API; empty for an unknown API.
 pub fn event_types(api: &str) -> Vec<String> {
     let told = TOLD.iter().filter(|(known, ..)| *known == api);
     told.flat_map(|(_, resource, changes)| changes.iter().map(move |what| format!("{resource}{what}Event")))
@@ -78,7 +78,7 @@ pub async fn all(store: &dyn Store) -> Result<Vec<Hub>, StoreError> {
     Document::new(store, KEY).get_or_default().await
 }
 
-/// Adds a hub that is told of what happens from now on. `None`: there are too many. Its slot is found here.
+/// Registers a hub for events from now on, and assigns its slot. Returns `None` if there are too many.
 pub async fn add(store: &dyn Store, hub: Hub, now: Timestamp) -> Result<Option<Hub>, StoreError> {
     let add = |hubs: &mut Vec<Hub>| {
         let slot = (0..HUBS_MAX).find(|slot| hubs.iter().all(|hub| hub.slot != *slot))?;
@@ -133,12 +133,12 @@ impl Hub {
         })
     }
 
-    /// Whether it is also told of what is no fact ([`crate::notices`]).
+    /// Whether it also subscribes to notifications that are not facts ([`crate::notices`]).
     pub fn gets_notices(&self) -> bool {
         !matches!(self.facts(), Some((_, "decision" | "consent")))
     }
 
-    /// As which event it is told which kind of fact.
+    /// The event type and the kind of fact that it subscribes to.
     fn facts(&self) -> Option<(&'static str, &'static str)> {
         OF_FACTS.into_iter().find(|(name, _)| self.event_types.iter().any(|wanted| wanted == name))
     }

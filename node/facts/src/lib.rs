@@ -1,10 +1,9 @@
-//! Facts on their way out: read from the log ([`node_runtime::consumer`]) by whoever asks ([`reader`]), and sent on to the playbook's feeds.
+//! Publishes the fact log ([`node_runtime::consumer`]) to API clients ([`reader`]) and to the playbook's feeds.
 //!
-//! Each feed is sent by one node, the owner of the shard that the feed's name falls into; of a parallel feed each node sends the logs
-//! that it consumes. When that changes, the next one goes on from the
-//! stored position ([`feed_state`]); for a moment two may send, and then some facts come twice. A feed has a reader, a thread and a
-//! connection of its own ([`feed_sender`], [`delivery`]), so that a receiver that hangs holds up neither another feed nor a decision.
-//! Leaves out who writes facts, and how the store keeps them.
+//! A feed is sent by the owner of the shard that its name hashes to; for a parallel feed, each node sends the logs that it
+//! consumes. A new owner resumes from the stored position ([`feed_state`]). Two nodes may overlap briefly, which duplicates
+//! facts. Each feed has its own reader, thread and connection ([`feed_sender`], [`delivery`]), so a hung receiver blocks neither
+//! other feeds nor decisions.
 
 pub mod reader;
 mod feed_state;

@@ -1,4 +1,4 @@
-//! Reads what happened from a position on, for whoever asks and for feeds.
+//! Reads facts from a position on, for API clients and feeds.
 
 use actors::serving::options::Clock;
 use engine::customer::fact;
@@ -28,7 +28,7 @@ pub struct FactReader {
 /// Why nothing more can be read.
 #[derive(Debug, thiserror::Error)]
 pub enum FactReadError {
-    /// The reader was away for too long, and has missed some. It begins anew.
+    /// Unread facts have expired. The reader must start over.
     #[error("facts after this position were removed")]
     Expired,
     /// It may succeed later.

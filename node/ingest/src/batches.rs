@@ -1,6 +1,4 @@
-//! Commands of many customers, sent in batches: customers side by side, the commands of each in their order.
-//!
-//! Leaves out what the commands are: whoever brings a queue reads its answers.
+//! Sends commands in batches: concurrently across customers, in order for each. The caller interprets the replies.
 
 use engine::command::{Command, Reply};
 use futures_util::{StreamExt, stream};

@@ -1,5 +1,5 @@
-//! How a CloudEvent lies in a request: in its body, or with its attributes as headers, as the HTTP binding of CloudEvents 1.0.2 has
-//! it. Also a stream of lines, which is ours.
+//! The content modes of the CloudEvents 1.0.2 HTTP binding (in the body, or with attributes as headers), and our own NDJSON
+//! stream.
 
 use actix_web::http::StatusCode;
 use actix_web::http::header::{CONTENT_TYPE, HeaderMap, HeaderValue};

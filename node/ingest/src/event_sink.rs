@@ -1,7 +1,7 @@
-//! `/v1/cloudevents`: a sink for senders that know nothing of Rapport, by the letter of CloudEvents and its webhooks.
+//! `/v1/cloudevents`: a sink for generic senders, following the CloudEvents and webhook specifications.
 //!
-//! They read the status alone: 2xx says that every event is durable, 429 and 503 ask for the same again, any other 4xx tells what to
-//! mend. `/v1/events` answers with counts instead.
+//! Such senders read only the status: 2xx means that every event is durable, 429 and 503 ask for a retry, and any other 4xx means
+//! an invalid request. `/v1/events` returns counts instead.
 
 use crate::content_modes::{ContentMode, read_binary};
 use crate::events::{BodyEvent, EventTally, apply_batch, check_type, read_structured};
@@ -23,11 +23,11 @@ const REQUEST_ORIGIN: HeaderName = HeaderName::from_static("webhook-request-orig
 const ALLOWED_ORIGIN: HeaderName = HeaderName::from_static("webhook-allowed-origin");
 const ALLOWED_RATE: HeaderName = HeaderName::from_static("webhook-allowed-rate");
 
-/// `POST /v1/cloudevents`: one event, or a batch. Answered without a body: some senders take one for an event.
+/// `POST /v1/cloudevents`: one event or a batch. The response has no body, which some senders would treat as an event.
 ///
 /// # Errors
-/// 415 for formats that are not read, 400 and 422 for an event that has to be mended, and those of the call. Of a batch `rejected`
-/// lists the events; the others are durable.
+/// 415 for unsupported formats, 400 and 422 for an invalid event, and call errors. For a batch, `rejected` lists the failed
+/// events; the others are durable.
 pub async fn post(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -75,7 +75,7 @@ pub async fn post(
     heard.map(|_| ())
 }
 
-/// Has one event heard: now, or before.
+/// Applies one event. A duplicate counts as success.
 async fn hear(core: &Core, customer: &CustomerId, event: Event) -> Result<EventOutcome, Problem> {
     let reply = match event.kind == RETIRED_EVENT {
         true => retire(core, customer, &event).await?,
@@ -92,7 +92,7 @@ async fn hear(core: &Core, customer: &CustomerId, event: Event) -> Result<EventO
     }
 }
 
-/// Whoever is asked to send a batch again sends all of it: what was heard before has no second effect.
+/// A sender retries the whole batch; events that were already applied are deduplicated.
 fn batch_answer(tally: EventTally) -> Result<(), Problem> {
     match tally.first_failure {
         Some(error) => Err(error.into()),

@@ -101,7 +101,7 @@ pub(super) async fn apply_batch(core: &Core, body: Bytes, tally: &mut EventTally
     Ok(())
 }
 
-/// Applies events as a stream's are, and tells the fate of each. A failed event holds up the later ones of its customer.
+/// Applies events as for a stream, and returns the result of each. A failed event blocks its customer's later ones.
 pub async fn apply_each(core: &Core, events: Vec<(CustomerId, Event)>) -> Vec<EventFate> {
     let unanswered = || EventFate::Later("the event has no answer".to_owned());
     let mut fates: Vec<EventFate> = events.iter().map(|_| unanswered()).collect();
@@ -238,7 +238,7 @@ impl LineFormat for EventLines {
     }
 }
 
-/// An event that would have to be mended.
+/// Describes an invalid event.
 fn rejected(index: u64, id: Option<String>, code: &str, detail: String) -> RejectedEvent {
     let (id, detail) = (id.map(shortened), shortened(detail));
     RejectedEvent { index, id, code: code.to_owned(), detail, retryable: false }
@@ -289,7 +289,7 @@ struct EventResults {
     failure: Option<EventFailure>,
 }
 
-/// What is remembered of an event while its customer hears it.
+/// What is kept of an event while it is in flight.
 struct SentEvent {
     /// Its place in the body.
     index: u64,
@@ -470,7 +470,7 @@ impl EventTally {
         }
     }
 
-    /// Tells the metrics what became of the events.
+    /// Records the results in the metrics.
     pub(super) fn count(&self) {
         metrics::count_events(self.answer.accepted, self.answer.duplicate, self.answer.rejected_count);
     }
@@ -551,8 +551,7 @@ impl BodyEvent {
 /// # Errors
 /// The body is no JSON, or no object.
 pub(super) fn read_structured(body: &[u8]) -> Result<BodyEvent, Problem> {
-    // What is right is read once; anything else is read again, to tell a body that is no event from an event
-    // that is wrong.
+    // Valid input is parsed once. On failure, parse again to distinguish a malformed body from an invalid event.
     strict::check_values(body)?;
     if let Ok(event) = strict::read(body) {
         return Ok(BodyEvent::from_event(0, event));

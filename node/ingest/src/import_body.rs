@@ -22,7 +22,7 @@ use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 const MEMORY_BYTES: usize = 512 << 10;
 /// The largest body that is put on disk, and the largest text that one may unpack to: some ten million customers with a few columns.
 pub const DISK_BYTES_MAX: u64 = 1 << 30;
-/// Blanks before the first byte that tells what a body is.
+/// Maximum leading whitespace before the byte that identifies the format.
 const BLANK_BYTES_MAX: usize = 4 << 10;
 /// Bodies on disk or under way at once: each takes room from the store, or a thread.
 static PLACES: Semaphore = Semaphore::const_new(4);
@@ -42,7 +42,7 @@ pub struct BegunBody {
 }
 
 impl BegunBody {
-    /// Reads until something tells what it is. `is_named_lines`: its content type says lines of JSON.
+    /// Reads enough to detect the format. `is_named_lines`: the content type is NDJSON.
     pub async fn read(payload: web::Payload, core: &Core, is_named_lines: bool) -> Result<Self, Problem> {
         let mut body = ArrivingBody::stream(payload, &core.options);
         let (mut begun, mut ended) = (BytesMut::new(), false);

@@ -1,6 +1,6 @@
-//! What is held while a long import of consents is noted: everything that needs one, to anybody in the import.
+//! Pauses messages that need consent to the customers in a long consent import.
 //!
-//! Held for everybody first, so that nothing slips through. Then all nodes let go of those who are not in the import.
+//! The hold first covers everybody, so that nothing slips through. All nodes then narrow it to the customers in the import.
 
 use crate::import_rows::ImportRows;
 use engine::decision::holds::keys_of_id;
@@ -21,7 +21,7 @@ use tokio::time::sleep;
 const IN_FLIGHT_MAX: Duration = Duration::from_secs(60);
 /// How often it is looked whether they are through.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// How long the nodes of a cluster may take to hear of a hold.
+/// How long a hold may take to propagate to all nodes.
 const HEARD_EVERYWHERE: Duration = POLL_HOLDS_EVERY.saturating_add(Duration::from_millis(500));
 
 /// Holds what needs a consent until a long import is through, and waits for what left before. The same import holds it once.

@@ -251,7 +251,7 @@ impl ImportLines for ConsentLines {
     }
 }
 
-/// Lines that set tags, by the playbook that was in force when the import began.
+/// Lines that set tags, under the playbook that was active at the start of the import.
 #[derive(Clone)]
 struct TagLines {
     active: Option<Active>,
@@ -279,7 +279,6 @@ impl LineFormat for TagLines {
     }
 }
 
-/// Lines that tell of contacts.
 #[derive(Clone)]
 struct ContactLines;
 
@@ -297,7 +296,6 @@ impl LineFormat for ContactLines {
     }
 }
 
-/// Lines that tell of consents.
 #[derive(Clone)]
 struct ConsentLines {
     /// When the import began.

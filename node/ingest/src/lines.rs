@@ -77,12 +77,11 @@ impl LineReader {
         LineReader { body, splitter, held, begun, ended: false }
     }
 
-    /// The next lines, as many as have come, at most about 2,000 and 1 MiB; `None` at the end of the body. While slow
-    /// callers fill the node's memory, batches are smaller.
+    /// Returns the lines received so far, up to about 2,000 and 1 MiB, or `None` at the end of the body. Batches shrink while
+    /// slow clients fill the node's memory.
     ///
     /// # Errors
-    /// When the body stalls or breaks off: nobody is there to hear an answer. 429 `overloaded` when there is no room
-    /// even for one line.
+    /// The body stalled or was cut off, so no response will be read. 429 `overloaded` if not even one line fits.
     pub async fn next_batch(&mut self) -> Result<Option<Vec<Line>>, Problem> {
         let mut lines = Vec::new();
         self.held.set(self.splitter.pending.len());
@@ -152,7 +151,7 @@ pub trait LineFormat: Send + 'static {
     type Rejected: Send + 'static;
     /// What a line says, of whom, or what is wrong with it.
     fn read(&self, line: Line) -> Result<(CustomerId, Self::Said), Self::Rejected>;
-    /// The same for a line whose fault nobody is told: faster, since faults take longer to explain than to find.
+    /// Parses a line without diagnostics, which cost more than detecting the error.
     fn read_if_right(&self, line: &Line) -> Option<(CustomerId, Self::Said)>;
 }
 

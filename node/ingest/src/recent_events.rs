@@ -1,11 +1,11 @@
-//! The last events that nodes were sent, for whoever wants to know whether theirs arrive, and why not.
+//! The latest events received by the nodes, for debugging integrations.
 //!
-//! A node remembers all that it refused lately and some of what it accepted, in memory and bounded. A node of a cluster moves them into
-//! its own ring of expiring rows, all in one partition, so that any node lists or erases those of all nodes with one read. Rows and answers
-//! name customers by pseudonym.
+//! A node keeps all recent rejections and some accepted events in a bounded buffer. In a cluster it moves them into its own ring
+//! of expiring rows. All rings share a partition, so any node lists or erases them with one read. Rows and responses name
+//! customers by pseudonym.
 //!
-//! An erasure leaves a marker before it reads the rows, and a node reads the markers after it has written its rows. So one of the two
-//! deletes the events that were still in a node's memory.
+//! An erasure writes a marker before it reads the rows, and a node reads the markers after it has written its rows. So one of the
+//! two deletes the events that were still buffered.
 
 use actix_web::web;
 use node_api::recent_event::{RecentEvent, RecentEventsAnswer, RecentEventsQuery};

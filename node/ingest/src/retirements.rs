@@ -1,7 +1,7 @@
-//! Ids that get a new owner, told by an event: a telephone number was given to somebody else.
+//! Events that retire an id, as when a phone number is reassigned.
 //!
-//! Such an event goes to no customer's turn: it changes who is who, which takes turns of several entries
-//! ([`actors::serving::identity`]). Repeated, it does nothing more, and never ends what the next owner has since.
+//! Such an event changes identities, which takes turns on several entries ([`actors::serving::identity`]) instead of one
+//! customer's turn. It is idempotent, and a duplicate never affects the id's next owner.
 
 use engine::command::Reply;
 use engine::command::event::{Event, EventOutcome};
@@ -18,10 +18,10 @@ use playbook::base::limits::FUTURE_MAX_MS;
 /// out.
 pub const RETIRED_EVENT: &str = "rapport.alias.retired";
 
-/// Ends the id that an event names; answers like a turn that heard this event alone.
+/// Retires the id that an event names. Replies like a turn that applied only this event.
 ///
 /// # Errors
-/// Those of the calls; the same event again completes what was begun.
+/// Call errors. Resending the event completes a partial retirement.
 pub async fn retire(core: &Core, customer: &CustomerId, event: &Event) -> Result<Reply, CallError> {
     let outcome = |outcome| Ok(Reply::Events(vec![outcome]));
     let refused = |detail: &str| {

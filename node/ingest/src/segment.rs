@@ -96,7 +96,7 @@ pub async fn post(
     Ok(reply::json(&applier.into_answer()))
 }
 
-/// `GET /segment/v1/projects/{key}/settings`: tells the SDK for browsers to send its calls here.
+/// `GET /segment/v1/projects/{key}/settings`: points the browser SDK at this node.
 pub async fn settings(request: HttpRequest, KeyPath(key): KeyPath) -> ApiResult<JsonObject> {
     let connection = request.connection_info();
     let (host, protocol) = (format!("{}/segment/{key}/v1", connection.host()), connection.scheme());

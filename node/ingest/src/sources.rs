@@ -1,11 +1,11 @@
-//! Events from folders (`folder`), and from Kafka, where each node that serves is a member of the source's consumer group.
+//! Consumes the sources that the active playbook declares: folders (`folder`) and Kafka, where each serving node joins the
+//! source's consumer group.
 //!
-//! An event goes the way of one that came by HTTP. Its offset is committed once it is durable, so a node that dies leaves nothing out;
-//! what is read again by the next one has the same id, and no second effect. Which sources there are, the playbook in force says.
+//! Events take the same path as over HTTP. An offset is committed once its event is durable, so a crash loses nothing;
+//! redelivered events are deduplicated by id.
 //!
-//! Reading order: from a record to an event (`record`), what may be committed (`progress`) and what was read before (`marks`), one
-//! member of a group (`reader`) with its partitions (`own_partition`), `connection`, `group_events` and `dead_letters`, and what
-//! operators hear ([`health`]).
+//! Reading order: decoding (`record`), committable offsets (`progress`), high-water marks (`marks`), a group member (`reader`)
+//! with its partitions (`own_partition`), `connection`, `group_events`, `dead_letters` and [`health`].
 
 #[cfg(feature = "kafka")]
 mod progress;
@@ -64,8 +64,8 @@ pub enum EventFate {
     Later(String),
 }
 
-/// Applies events, those of one customer in their order, and tells the fate of each. Behind one that has to come later, no other of its
-/// customer is applied.
+/// Applies events in per-customer order, and returns the result of each. An event that needs a retry blocks its customer's later
+/// ones.
 pub type ApplyEvents =
     Arc<dyn Fn(Vec<(CustomerId, Event)>) -> LocalBoxFuture<'static, Vec<EventFate>> + Send + Sync>;
 
@@ -76,9 +76,7 @@ pub struct SourceContext {
     pub apply: ApplyEvents,
     /// Keeps what was read.
     pub store: Arc<dyn Store>,
-    /// Tells the time.
     pub clock: Clock,
-    /// Hears how sources are.
     pub health: Arc<SourceHealth>,
     /// Passwords lie here, a file a source.
     pub secrets_dir: Option<PathBuf>,
@@ -111,7 +109,7 @@ pub(crate) fn start_job(core: &Arc<Core>) {
     });
 }
 
-/// Reads the sources of the playbook in force, as long as this node serves.
+/// Consumes the active playbook's sources while this node is serving.
 async fn follow_playbook(node: &NodeState, context: &SourceContext, job: &JobContext) {
     let mut readers: BTreeMap<Name, Reader> = BTreeMap::new();
     let mut served_at = None;

@@ -130,7 +130,7 @@ mod tests {
                 let connection = ServerConnection::new(Arc::new(config.clone())).expect("a connection");
                 let mut stream = StreamOwned::new(connection, socket);
                 let mut read = [0; 4096];
-                // Whoever does not trust us hangs up before it says anything.
+                // A client that distrusts the certificate disconnects without sending data.
                 if stream.read(&mut read).is_ok_and(|bytes| bytes > 0) {
                     let answer = b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";
                     stream.write_all(answer).expect("an answer");

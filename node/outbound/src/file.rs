@@ -65,10 +65,8 @@ fn end_of_last_line(file: &File) -> io::Result<u64> {
     Ok(0)
 }
 
-/// Writes over the lines of erased customers; how many there were. Every other line keeps its place, for whoever reads the file on and on.
-///
-/// # Errors
-/// Those of the file. One that is not there holds nobody.
+/// Overwrites the lines of erased customers, and returns their number. Other lines keep their offsets, for readers that tail the
+/// file. A missing file is not an error.
 pub fn erase_lines(path: &Path, customers: &[CustomerId]) -> io::Result<usize> {
     let _alone = WRITING.lock();
     let file = match OpenOptions::new().read(true).write(true).open(path) {

@@ -34,8 +34,7 @@ pub(crate) async fn send(
     }
 }
 
-/// What a status says of the message. A status that is about the gateway rather than the message (a wrong
-/// address, a wrong secret) is for the operator to mend, so the message is tried again.
+/// Classifies an HTTP status. Configuration errors (wrong address or secret) are retried, since an operator can fix them.
 pub fn result_of_status(status: u16, headers: &HeaderMap, now: Timestamp) -> DispatchResult {
     let why = format!("the gateway answered {status}");
     match status {

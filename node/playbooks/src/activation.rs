@@ -1,8 +1,8 @@
-//! How a playbook comes into force: it is decided, then noted in the store, then this node goes by it.
+//! Activates a playbook: commits the choice, records it in the store, and switches this node over.
 //!
-//! A node that serves alone decides by what it notes. In a cluster the members decide, and the store only keeps
-//! the history: no member goes by a note, except before the cluster has named its first playbook. So what was
-//! refused is noted nowhere, and nothing can bring it into force later.
+//! On a standalone node the store's record is the commit. In a cluster the members commit, and the store only keeps the history:
+//! members use its record only until the cluster has named its first playbook. A rejected activation is therefore recorded
+//! nowhere and can't take effect later.
 
 use super::compiling::check_build;
 use super::editions::written_id;
@@ -19,16 +19,16 @@ use std::sync::Arc;
 use storage::{Activation, StoreError};
 use tracing::warn;
 
-/// How often a change is begun anew because somebody else changed something meanwhile.
+/// Maximum attempts under concurrent changes.
 const TRIES_MAX: usize = 10;
 
 impl Playbooks {
-    /// Puts a stored playbook in force: on this node when it returns, and on all others of a cluster. `scheduled`: its entry, if
-    /// the schedule activates it.
+    /// Activates a stored playbook across the cluster. It is active on this node on return. `scheduled` is its schedule entry, if
+    /// any.
     ///
     /// # Errors
-    /// [`PlaybookError::Unsettled`]: it may be in force, now or later; the same call again settles it. All
-    /// others: it is not, and never will be because of this call.
+    /// After [`PlaybookError::Unsettled`] it may be or become active; retry to resolve. After any other error this call never
+    /// activates it.
     pub async fn activate(
         &self,
         id: &str,
@@ -55,7 +55,7 @@ impl Playbooks {
             return Ok(());
         }
         self.agree(&next, node.ownership(), scheduled).await?;
-        // Decided. What fails from here on is made up for by whoever follows the cluster.
+        // Committed. The job that follows the cluster repairs any failure from here on.
         if let Err(error) = self.note_agreed(node.ownership()).await {
             warn!(playbook = id, %error, "could not record the playbook's activation yet");
         }
@@ -65,17 +65,17 @@ impl Playbooks {
         Ok(())
     }
 
-    /// Puts the playbook in force that the members of the cluster have agreed on.
+    /// Activates the playbook that the cluster has agreed on.
     ///
     /// # Errors
-    /// [`PlaybookError::Unknown`], [`PlaybookError::Store`], [`PlaybookError::Unreadable`], and those of the
-    /// cluster before the first playbook is noted.
+    /// [`PlaybookError::Unknown`], [`PlaybookError::Store`], [`PlaybookError::Unreadable`], and cluster errors until the first
+    /// playbook is recorded.
     pub async fn follow_cluster(&self, node: &NodeState) -> Result<(), PlaybookError> {
         let _one_at_a_time = self.changing.lock().await;
         self.go_by_agreed(node).await
     }
 
-    /// Decides on the first playbook: `id`, unless another was ever in force.
+    /// Makes `id` the first playbook, unless another was ever active.
     pub async fn begin_with(&self, id: &str, cluster: &cluster::Handle) -> Result<(), PlaybookError> {
         if cluster.decides_alone() {
             let if_first = async |noted: &[Activation]| Ok(noted.is_empty().then(|| id.to_owned()));
@@ -201,7 +201,7 @@ impl Playbooks {
                 (Ok(noted), _) => return Ok(noted),
                 // Others have noted something, or the try before this one did.
                 (Err(PlaybookError::Store(StoreError::Conflict { .. })), before) => unheard = before,
-                // Once more: the store tells then what became of it.
+                // Retry to learn from the store whether the write was applied.
                 (Err(PlaybookError::Store(StoreError::MaybeApplied(why))), None) => unheard = Some(why),
                 (Err(_), Some(why)) => return Err(PlaybookError::Unsettled(why)),
                 (Err(error), None) => return Err(error),

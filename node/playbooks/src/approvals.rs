@@ -1,7 +1,7 @@
-//! Who handed a playbook in, and who has approved it since.
+//! The submitters and approvers of playbooks.
 //!
-//! Where the playbook in force asks for approvals, none follows it that only its author has seen. The list is a document in the store,
-//! so every node goes by the same one.
+//! If the active playbook requires approvals, its successor needs a review by somebody other than the author. The list is one
+//! shared document in the store.
 
 use super::editions::written_id;
 use super::{PlaybookError, Playbooks};
@@ -14,20 +14,20 @@ use storage::Activation;
 
 /// The key of the list.
 const KEY: &str = "approvals of playbooks";
-/// Playbooks in the list, the last that were handed in. Of an older one nobody knows the author, so one more person has to approve it.
+/// How many recent submissions are kept. The author of an older playbook is unknown, so it needs one more approval.
 const LISTED_MAX: usize = 1_000;
 
 /// Somebody who has shown a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Person {
-    /// The name, as lists tell it.
+    /// The display name.
     pub name: Name,
     /// The token's id.
     pub token: String,
 }
 
 impl Person {
-    /// Whoever gets a new token is still the same person.
+    /// A person keeps their identity across tokens.
     fn is(&self, other: &Person) -> bool {
         self.token == other.token || self.name == other.name
     }
@@ -41,7 +41,7 @@ pub struct Approval {
     pub at: Timestamp,
 }
 
-/// A playbook that was handed in.
+/// A playbook submitted for review.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct HandedIn {
     /// The playbook.
@@ -75,14 +75,14 @@ pub struct HandedIn {
 /// What has to be approved, and what was, at one moment.
 #[derive(Debug, Default)]
 pub struct Approvals {
-    /// How many people besides its author have to approve a playbook before it can follow the one in force.
+    /// Approvals required for activation, not counting the author.
     pub needed: usize,
     was_in_force: HashSet<String>,
     handed_in: HashMap<String, HandedIn>,
 }
 
 impl Approvals {
-    /// How many more people have to approve a playbook: nobody, where it was in force before.
+    /// Approvals still missing; zero for a playbook that was active before.
     pub fn missing(&self, id: &str) -> usize {
         if self.was_in_force.contains(id) { 0 } else { self.missing_if_new(id) }
     }
@@ -105,7 +105,7 @@ impl Approvals {
 }
 
 impl Playbooks {
-    /// What has to be approved while this playbook is in force and those were before.
+    /// The approval requirements, given the active playbook and its predecessors.
     pub async fn approvals(
         &self,
         in_force: Option<&str>,

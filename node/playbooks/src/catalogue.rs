@@ -1,10 +1,10 @@
-//! What a product catalogue has told us by TMF620: offerings, their prices, specifications and categories.
+//! The product catalogue received over TMF620: offerings, prices, specifications and categories.
 //!
-//! It is a log of changes in the store (`log`), where change N makes edition N of edition N-1. So all nodes know the same editions, and
-//! each can be made again for a replay for as long as decisions are kept.
+//! It is stored as a change log (`log`), where change N turns edition N-1 into edition N. So all nodes see the same editions, and
+//! can rebuild each for a replay as long as decisions are retained.
 //!
-//! Reading order: a resource ([`resource`]), all of them at one time ([`edition`]), what a client may change ([`change`]), many at once
-//! ([`import_file`]), an offering as an offer ([`offer`]). Leaves out how an edition comes into force ([`crate`]).
+//! Reading order: a [`resource`], an [`edition`], client changes ([`change`]), bulk imports ([`import_file`]), and the mapping to
+//! an [`offer`].
 
 pub mod resource;
 pub mod edition;
@@ -26,7 +26,7 @@ use tokio::sync::{Mutex, MutexGuard};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-/// How often a change is begun anew because another node has made the next edition.
+/// Maximum attempts when other nodes create the next edition first.
 const TRIES_MAX: usize = 30;
 /// How long somebody waits for the others who read or change on this node.
 const PATIENCE: Duration = Duration::from_secs(30);

@@ -1,9 +1,9 @@
-//! What one playbook says otherwise than another, part by part, and what a third would undo of it.
+//! The differences between two playbooks by part, and which of them a third would revert.
 
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Names that are told of one part.
+/// Maximum names listed per part.
 const NAMED_MAX: usize = 5;
 
 /// Parts that differ, each with the ids of what is new, changed or gone: `offers: data-m, data-xl`.

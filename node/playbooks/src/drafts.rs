@@ -1,7 +1,6 @@
-//! Playbooks that were made of others: from which one their author began, what was changed since, and what the next one would undo.
+//! Playbook lineage: the base of a version, the changes since, and what a new version would revert.
 //!
-//! A draft of the console names the playbook it began from. Files of a directory name none: they may lack what was changed in drafts
-//! meanwhile.
+//! A console draft names its base. Files from a directory name none, so they may lack changes made in drafts meanwhile.
 
 use super::difference::{Loss, difference, undone};
 use super::edits::item_changes;

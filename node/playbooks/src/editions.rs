@@ -1,7 +1,7 @@
-//! What a node decides by: the playbook in force together with what the catalogue has on sale.
+//! Combines the active playbook with the offers on sale in the catalogue.
 //!
-//! The id of both is the playbook's, a point and the number of the edition. Decisions name it, so they replay. Everything that is about
-//! authors (files, drafts, approvals, activations) goes by the playbook's own id, which no change of the catalogue moves.
+//! The combined id is `PLAYBOOK.EDITION`. Decisions record it for replay. Authoring (files, drafts, approvals, activations) uses
+//! the playbook's own id, which catalogue changes do not affect.
 
 use super::compiling::run_blocking;
 use super::{AcceptedPlaybook, PlaybookError, PlaybookFiles, Playbooks, list_mistakes};
@@ -31,7 +31,7 @@ impl Playbooks {
         &self.catalogue
     }
 
-    /// As [`Playbooks::check`], with the offers that the catalogue would add: for whoever asks how the files would decide.
+    /// Like [`Playbooks::check`], but adds the catalogue's offers, for dry runs.
     pub async fn try_out(&self, files: PlaybookFiles) -> Result<AcceptedPlaybook, PlaybookError> {
         let (checked, edition) = (self.check(files).await?, self.catalogue.latest().await?);
         if edition.offerings_on_sale() == 0 {

@@ -1,4 +1,4 @@
-//! Journeys of playbooks that were in force before: customers who began one stay in it.
+//! Journeys of previously active playbooks. Customers stay in the version that they entered.
 
 use super::PlaybookError;
 use super::compiling::run_blocking;
@@ -10,8 +10,7 @@ use std::sync::Arc;
 use storage::{Activation, Store};
 use tracing::warn;
 
-/// Playbooks before the one in force whose journeys are read: those of a year, when there is another playbook
-/// every day. Customers in a journey of an older playbook leave it.
+/// How many earlier playbooks are read for journeys: a year of daily activations. Customers exit the journeys of older ones.
 const FORMER_PLAYBOOKS_MAX: usize = 366;
 /// Of large playbooks fewer are read, so that a node starts within seconds: 512 MiB of them.
 const FORMER_BYTES_MAX: usize = 512 << 20;
@@ -24,7 +23,7 @@ pub(super) struct FormerJourneys {
 }
 
 impl FormerJourneys {
-    /// The journeys of the playbooks in force before `playbook`, the newest first.
+    /// The journeys of the playbooks active before `playbook`, newest first.
     pub async fn read(
         &mut self,
         store: &dyn Store,
@@ -52,7 +51,7 @@ impl FormerJourneys {
             bytes += row.body.len();
             if bytes > FORMER_BYTES_MAX {
                 warn!(playbook = id, "skipped the journeys of this and older playbooks: they are too large");
-                // Nor later: the next call would begin to count anew.
+                // Mark the rest as done, or the next call would restart the count and read them.
                 self.done.extend(std::iter::once(id).chain(ids).map(str::to_owned));
                 break;
             }

@@ -1,13 +1,11 @@
-//! The playbooks of a node: checked, stored, put in force, found again to explain old decisions.
+//! Validates, stores and activates playbooks, and loads old ones to explain past decisions.
 //!
-//! Reading order: a playbook's files ([`directory`]), what this build accepts (`compiling`), who decides what is in force
-//! (`activation`) and when (`schedule`), what may follow it (`succession`), who has seen it ([`approvals`]), journeys of earlier
-//! playbooks (`former_journeys`), trying a playbook with the stored customers ([`preflight`], `activation_preflight`), ids in other spellings
-//! ([`spelling_links`]), files as their author wrote them ([`sent_files`]), what two playbooks differ in ([`difference`], [`patch`]),
-//! what was made of what ([`drafts`]), [`named_drafts`], changes of single items ([`edits`], `yaml_edit`, [`price_check`]),
-//! the catalogue's offers beside its own ([`editions`]).
-//! Leaves out what makes a playbook valid (the compiler) and how turns change over to another
-//! playbook ([`node_runtime::routing::node_state`]).
+//! Reading order: files ([`directory`]), build features (`compiling`), `activation` and its `schedule`, allowed successors
+//! (`succession`), [`approvals`], `former_journeys`, simulation on stored customers ([`preflight`], `activation_preflight`), id
+//! normalisation ([`spelling_links`]), original source files ([`sent_files`]), diffs ([`difference`], [`patch`]), `lineage`,
+//! [`named_drafts`], single-item changes ([`edits`], `yaml_edit`, [`price_check`]), and catalogue offers ([`editions`]).
+//!
+//! The compiler defines what is valid. For how turns switch playbooks, see [`node_runtime::routing::node_state`].
 
 pub mod directory;
 mod compiling;
@@ -83,7 +81,7 @@ pub type PlaybookFiles = Vec<(String, String)>;
 /// Why a playbook was not accepted or not found.
 #[derive(Debug, thiserror::Error)]
 pub enum PlaybookError {
-    /// Its author has to mend it; nothing was changed.
+    /// The playbook is invalid; nothing was changed.
     #[error("the playbook has {} errors", .0.len())]
     Invalid(Vec<Diagnostic>),
     /// There is none with this id.
@@ -92,13 +90,13 @@ pub enum PlaybookError {
     /// A use case would skip a stage; nothing was changed.
     #[error("{}", .0.join("; "))]
     StageSkipped(Vec<String>),
-    /// Its author has not seen the playbook in force, and would undo what that one changed.
+    /// The draft's base is outdated, so it would revert changes in the active playbook.
     #[error(
         "playbook {in_force} was activated after this draft began from {began_from}, and would be undone: \
          it changed {changed}"
     )]
     Newer {
-        /// The playbook in force.
+        /// The active playbook.
         in_force: String,
         /// The one that the author knew.
         began_from: String,
@@ -110,7 +108,7 @@ pub enum PlaybookError {
         "these files would undo what was changed in playbook {in_force}: {undone}; `rapport playbook patch` prints the change for them"
     )]
     Undoes {
-        /// The playbook in force.
+        /// The active playbook.
         in_force: String,
         /// What would be as before.
         undone: String,
@@ -121,7 +119,7 @@ pub enum PlaybookError {
          schedule it again as it is"
     )]
     Overwrites(String),
-    /// The playbook in force asks for more approvals.
+    /// The active playbook requires more approvals.
     #[error(
         "playbook {id} is stored and waits until {}: `rapport playbook approve {}`",
         approvals::who_has_to(*.missing),
@@ -133,7 +131,7 @@ pub enum PlaybookError {
         /// How many people have to approve it.
         missing: usize,
     },
-    /// Whoever handed a playbook in can't approve it.
+    /// Submitters can't approve their own playbook.
     #[error("{0} submitted this playbook; somebody else has to approve it")]
     OwnPlaybook(String),
     /// It sends to Kafka, and this build can't; nothing was changed.
@@ -154,7 +152,7 @@ pub enum PlaybookError {
          activate the playbook on a member"
     )]
     NotAdmitted,
-    /// Nobody knows whether it is in force, or will be. The same call again settles it.
+    /// The outcome of the activation is unknown. Retry to resolve it.
     #[error("the playbook may or may not be activated: {0}; repeat the call to make sure")]
     Unsettled(String),
     /// A draft is missing or does not apply; nothing was changed.
@@ -205,7 +203,7 @@ impl Playbooks {
         }
     }
 
-    /// The playbook that was noted last as in force; `None` before the first.
+    /// The playbook last recorded as active; `None` before the first.
     pub async fn in_force(&self) -> Result<Option<Active>, PlaybookError> {
         let noted = self.store.activations().await?;
         let Some(last) = noted.last() else { return Ok(None) };

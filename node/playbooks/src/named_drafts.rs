@@ -26,7 +26,7 @@ const TRIES_MAX: usize = 3;
 /// A draft as it is stored.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Draft {
-    /// Chosen by whoever created it.
+    /// Chosen by the draft's creator.
     pub id: String,
     /// For people.
     pub name: String,

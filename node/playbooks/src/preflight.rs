@@ -1,8 +1,6 @@
-//! Runs preflights: scans the stored customers page by page, at a bounded rate, and has a playbook that is
-//! not in force yet decide for each of them.
+//! Runs preflights: a rate-limited scan that evaluates each stored customer under a candidate playbook.
 //!
-//! One at a time, since it takes a share of the machine. Leaves out what is counted and judged
-//! ([`engine::decision::preflight`]).
+//! Only one runs at a time, to bound the load. For the checks, see [`engine::decision::preflight`].
 
 use crate::http::playbooks::active_id;
 use actix_web::http::StatusCode;

@@ -1,7 +1,7 @@
-//! Proposals of partners: one set of files with all its offers, or single offers. A later proposal replaces an earlier one.
+//! Partners' proposals: a set of files with all offers, or single offers. A later proposal replaces an earlier one.
 //!
-//! A proposal is kept as it was sent, so that a publisher can put it beside the other files of the playbook. Nothing here changes what is in
-//! force.
+//! Proposals are stored verbatim, so that a publisher can add them to the playbook's files. Nothing here changes the active
+//! playbook.
 
 use super::{PlaybookError, PlaybookFiles, Playbooks};
 use crate::yaml_edit::is_same;
@@ -80,10 +80,10 @@ impl Playbooks {
         Document::new(&*self.store, &format!("offer-proposals/{partner}"))
     }
 
-    /// Tries a partner's offers in the playbook in force, and keeps them for a publisher.
+    /// Validates a partner's offers against the active playbook, and stores them for review.
     ///
     /// # Errors
-    /// [`PlaybookError::Invalid`] with every mistake, those of the store.
+    /// [`PlaybookError::Invalid`] with all diagnostics, or a store error.
     pub async fn propose(
         &self,
         partner: &str,
@@ -101,7 +101,7 @@ impl Playbooks {
         Ok((proposal, sound))
     }
 
-    /// What a partner proposes, and whether it is in force.
+    /// A partner's proposal, and whether it is active.
     pub async fn proposal(
         &self,
         partner: &str,

@@ -1,9 +1,9 @@
-//! Playbooks that come into force at a set time.
+//! Scheduled activations.
 //!
-//! The list is a document in the store. One node activates what is due: the owner of the first shard. All nodes compile a playbook
-//! some minutes before, so that they go by it at the same moment. One that can't be activated stays in the list and says why.
+//! The schedule is a document in the store, and the owner of the first shard activates what is due. All nodes compile a playbook
+//! a few minutes early, so that they switch together. A failed activation stays in the list with its error.
 //!
-//! A playbook is scheduled with the active one as its base. If it lacks what was changed since, such as a corrected price, it is not
+//! A playbook is scheduled with the active one as its base. If it lacks a later change, such as a corrected price, it is not
 //! activated. Scheduling it again confirms it.
 
 use super::compiling::check_build;
@@ -134,7 +134,7 @@ impl Playbooks {
         let soon = now.plus_ms(PREPARED_MS);
         for due in scheduled.iter().filter(|one| one.at <= soon && one.error.is_none()).cloned() {
             if due.at > now {
-                // Whether it can be compiled is told when it is due.
+                // Compile errors are reported when the entry is due.
                 let _kept = self.with_catalogue(&due.id).await;
                 continue;
             }

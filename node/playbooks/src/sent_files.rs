@@ -1,6 +1,6 @@
-//! A playbook's files as its author sent them, with comments and order, beside the canonical form.
+//! A playbook's original files, with comments and order, kept for further editing.
 //!
-//! They are for people who go on writing. What is in force is always the canonical form, which has the same id.
+//! Nodes always run the canonical form, which has the same id.
 
 use super::editions::written_id;
 use super::{PlaybookError, PlaybookFiles, Playbooks, compiling::run_blocking};

@@ -32,7 +32,7 @@ const PAGE_ROWS: usize = 512;
 const LINKED_IN_PARALLEL: usize = 16;
 /// How often it is looked whether other kinds are declared.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// How long whoever puts a playbook in force waits for its spellings: some 100,000 customers are through by then.
+/// How long an activation waits for the scan: enough for about 100,000 customers.
 const SETTLED_WITHIN: Duration = Duration::from_secs(5);
 
 /// The key of the [`LastScan`].
@@ -70,7 +70,7 @@ pub(crate) fn start_job(core: &Arc<Core>) {
     });
 }
 
-/// Waits until the customers of a small store are found by all spellings of the playbook in force. Larger ones follow.
+/// Waits briefly until all spellings of the active playbook resolve. Large stores finish in the background.
 pub(crate) async fn settle(core: &Core) {
     let kinds = core.node.playbook().map(|active| kinds_of(&active.playbook)).unwrap_or_default();
     let complete = LastScan { kinds, pending: None };

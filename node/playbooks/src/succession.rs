@@ -1,7 +1,7 @@
-//! Which playbook may follow the one in force: none that skips a stage, undoes what its author has not seen, or lacks an approval.
+//! Rules for the next playbook: it must not skip a stage, revert changes that its author has not seen, or lack an approval.
 //!
-//! One that was in force before may always come back: whoever has to go back at night needs nobody else for it. On a schedule it
-//! may not overwrite later changes either.
+//! A rollback to a previously active playbook is always allowed, so that one person can do it in an emergency. A scheduled
+//! rollback must still not overwrite later changes.
 
 use super::{PlaybookError, Playbooks, ScheduledPlaybook};
 use playbook::Playbook;
@@ -9,7 +9,7 @@ use playbook::use_cases::skipped;
 use storage::Activation;
 
 impl Playbooks {
-    /// Refuses a playbook that may not follow the one in force.
+    /// Rejects a playbook that may not succeed the active one.
     pub(super) async fn check_succession(
         &self,
         in_force: Option<&str>,

@@ -1,6 +1,6 @@
-//! Rewrites a YAML file so that it says something else. Only what differs is written anew, so comments, order and quoting stay.
+//! Edits a YAML file, rewriting only the changed values so that comments, order and quoting are preserved.
 //!
-//! Knows nothing of playbooks. Every result is parsed again and compared with what was wanted.
+//! Independent of playbooks. Every result is parsed again and compared with the intended value.
 
 use compiler::text::{NodeKind, plain_scalar};
 use playbook::base::typed_text::BOM;

@@ -1,8 +1,7 @@
-//! Why a call got no answer, sorted by what its caller can do.
+//! Call errors, classified by what the caller can do.
 //!
-//! Each kind of error has one row, in `CallError::advice`. The router reads from it whether the same call may
-//! go out again, HTTP reads code, status and what the caller has to do, docs/reference/errors.md shows all of it. Leaves
-//! out why a node does not start: [`super::error`].
+//! Each kind has one row in `CallError::advice`. It determines whether the router retries, the HTTP code, status and remedy, and
+//! the entry in docs/reference/errors.md. For startup errors, see [`super::error`].
 
 use actors::serving::error::TurnError;
 use engine::command::Command;
@@ -35,8 +34,8 @@ pub enum CallError {
     #[error("this node does not belong to its cluster now")]
     #[serde(rename = "NotLetIn")]
     NotAdmitted,
-    /// Certainly not applied: this node has not heard from its cluster for so long that others may own its
-    /// shards. It serves again by itself when it reaches the cluster.
+    /// Definitely not applied: this node has lost contact with its cluster for so long that others may own its shards. It
+    /// recovers when it reconnects.
     #[error("this node is cut off from its cluster")]
     CutOff,
     /// Certainly not applied: the owner of the customer's shard can't be reached. Send the call again:
@@ -91,7 +90,6 @@ impl CallError {
         self.advice().code
     }
 
-    /// The status of an HTTP answer that tells of the error.
     pub fn http_status(&self) -> u16 {
         self.advice().http_status
     }
@@ -123,7 +121,7 @@ impl CallError {
         self.advice().duty
     }
 
-    /// What helps when the error keeps coming back: sentences for whoever runs the node.
+    /// Advice for the operator if the error persists.
     pub fn remedy(&self) -> &'static str {
         self.advice().remedy
     }

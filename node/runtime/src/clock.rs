@@ -1,7 +1,6 @@
-//! The one place that reads the system's clocks: the wall clock, and the one on which leases count.
+//! The only place that reads the wall clock and the lease clock.
 //!
-//! Everything else gets the time as an argument. Leaves out waiting: deadlines are on the monotonic clock of
-//! tokio.
+//! Everything else takes the time as an argument. Deadlines use tokio's monotonic clock.
 
 use actors::serving::options::{Clock, Uptime};
 use parking_lot::Mutex;
@@ -13,7 +12,7 @@ use tracing::warn;
 
 /// By more than this a clock is set, not adjusted: 10 s.
 const LEAP_MS: i64 = 10_000;
-/// So long a leap has to last before it counts: a minute, in which whoever mistyped a date can set it right.
+/// A clock jump is accepted only after this long, which leaves time to correct a mistyped date.
 const LEAP_LASTS_MS: i64 = 60_000;
 
 /// The wall clock of this machine.
@@ -32,8 +31,8 @@ const COUNTS_IN_SLEEP: ClockId = ClockId::Boottime;
 #[cfg(not(target_os = "linux"))]
 const COUNTS_IN_SLEEP: ClockId = ClockId::Monotonic;
 
-/// The clock of leases: milliseconds from now on, those in which the machine is suspended included. Others do
-/// not wait for a node that sleeps, so it must not wake up with a lease that looks young.
+/// The lease clock: milliseconds since this call, including system suspend. Other nodes do not wait for a suspended one, so it
+/// must not resume with a lease that looks valid.
 pub fn uptime() -> Uptime {
     let now_ms = || {
         let now = clock_gettime(COUNTS_IN_SLEEP);

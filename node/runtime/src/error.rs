@@ -1,13 +1,11 @@
-//! Why a node did not start or did not stop well, sorted by what the operator can do.
-//!
-//! Leaves out why a customer's call fails: that is [`super::call_error`].
+//! Startup and shutdown errors, classified by what the operator can do. For call errors, see [`super::call_error`].
 
 use std::net::SocketAddr;
 
 /// Why a node could not be started or stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
-    /// An option is wrong. Mend what the text names.
+    /// An invalid option, which the message names.
     #[error("{0}")]
     Options(String),
     /// The address can't be listened on: another process has it, or it is not this machine's.
@@ -36,7 +34,7 @@ pub enum NodeError {
     /// The store over CQL can't be reached or used.
     #[error("the scylla store: {0}")]
     Scylla(storage::StoreError),
-    /// The playbook given to start with is wrong, one line a mistake. Mend it; nothing was changed.
+    /// The initial playbook is invalid, with one diagnostic per line. Nothing was changed.
     #[error("the playbook is invalid:\n{0}")]
     Playbook(String),
     /// What is stored can't be understood. Restore a backup, or start the version that wrote it.
@@ -50,8 +48,7 @@ pub enum NodeError {
         /// What the system said.
         detail: String,
     },
-    /// Stopped, but calls were still in hand after the time for draining. None of their callers got an
-    /// answer.
+    /// Calls were still in flight at the drain timeout. Their callers got no response.
     #[error("stopped at {address} with {calls} calls still in flight after {drain_ms} ms")]
     CutShort {
         /// Where the node listened.

@@ -228,14 +228,14 @@ impl Jobs {
         });
     }
 
-    /// Wakes the jobs that watch this record. Returns whether there are any.
+    /// Notifies the jobs that watch this record. Returns whether there are any.
     pub fn record_changed(&self, key: &str) -> bool {
         let instances = self.instances();
         let watching = instances.iter().filter(|instance| instance.job.record == Some(key));
         watching.map(|instance| instance.wake()).count() > 0
     }
 
-    /// Wakes all jobs that watch a record, because notifications may have been lost.
+    /// Triggers all jobs that watch a record, because notifications may have been lost.
     pub fn any_record_changed(&self) {
         self.instances()
             .iter()
@@ -243,11 +243,11 @@ impl Jobs {
             .for_each(|instance| instance.wake());
     }
 
-    /// Wakes every periodic job, and waits until each has completed a pass that began after this call. Work that one job hands to
-    /// another needs another call.
+    /// Triggers every periodic job, and waits until each has completed a pass that began after this call. Work that one job
+    /// passes to another needs another call.
     ///
     /// # Errors
-    /// The jobs that failed in that pass, or that were still busy at `deadline`.
+    /// The jobs that failed in that pass, or were still busy at `deadline`.
     pub async fn catch_up(&self, deadline: Instant) -> Result<(), String> {
         let round = self.round.fetch_add(1, Ordering::AcqRel) + 1;
         self.instances().iter().for_each(|instance| instance.wake());

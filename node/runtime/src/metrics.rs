@@ -1,9 +1,8 @@
 //! Metrics of routing, the store and jobs. Each feature crate has a module like this one.
 //!
-//! Labels are closed lists: a route as written in the table of routes, a class of status, a channel or a feed of the playbook. Never the id of a customer or a call. What
-//! is counted with every request is looked up in the recorder once and kept: a look-up makes texts and hashes
-//! them, which costs more than to count. The recorder has to be there before the first request
-//! ([`crate::telemetry`]), and never forgets a metric.
+//! Labels have bounded cardinality: a route pattern, status class, channel or feed, never a customer or call id. Handles of
+//! per-request metrics are cached, because a look-up builds and hashes strings, which costs more than the update. The recorder
+//! must be installed before the first request ([`crate::telemetry`]), and never drops a metric.
 
 use actors::serving::region::Residency;
 use metrics::{Counter, Unit, counter, describe_counter, describe_gauge, gauge};

@@ -1,15 +1,11 @@
-//! What nodes say to each other: calls for the owner of a shard, their answers, and the cluster's own
-//! messages.
+//! The peer protocol: calls forwarded to a shard's owner, their replies, and cluster messages (opaque bytes).
 //!
-//! Length-delimited MessagePack over TCP, one connection from each node to each other that it has something
-//! to say to. Many calls share it, told apart by their numbers; each carries its deadline and the epoch by
-//! which it was routed. Every queue is bounded: a full one refuses, it never blocks. All sockets live on a
-//! thread of their own, so that leases are renewed however busy HTTP is.
+//! Length-delimited MessagePack over TCP, with one connection from a node to each peer that it calls. Calls are multiplexed by
+//! number; each carries its deadline and routing epoch. Every queue is bounded, and rejects instead of blocking when full. All
+//! sockets run on a dedicated thread, so that leases are renewed regardless of HTTP load.
 //!
-//! Reading order: what is sent ([`frame`]), which nodes may talk to each other ([`handshake`]), the
-//! connection over which this node asks (`link`), the connections over which it is asked (`inbound`),
-//! encryption ([`tls`]), when a certificate ends (`certificate`), and how new ones come into use ([`renewal`]). Leaves out who owns a shard ([`crate::routing`]) and what the cluster's messages say
-//! (opaque bytes).
+//! Reading order: [`frame`], [`handshake`], outbound connections (`link`), `inbound` connections, [`tls`], certificate expiry
+//! (`certificate`) and rotation ([`renewal`]). For shard ownership, see [`crate::routing`].
 
 pub mod frame;
 pub mod handshake;
@@ -77,7 +73,7 @@ pub enum PeerError {
 /// Bounds of what travels between nodes.
 #[derive(Clone, Copy, Debug)]
 pub struct PeerBounds {
-    /// Calls to one node without an answer at most, and calls of one node in hand here.
+    /// Maximum calls in flight per peer, in each direction.
     pub in_flight_max: usize,
     /// The largest frame, in bytes.
     pub frame_bytes_max: usize,
@@ -163,7 +159,7 @@ impl Peers {
 
     /// Calls of other nodes go to `handler` from now on. Only the first call of this has an effect.
     pub fn set_handler(&self, handler: Arc<dyn PeerHandler>) {
-        // Set once, by whoever starts the node.
+        // Set once, at startup.
         let _ = self.context.handler.set(handler);
     }
 

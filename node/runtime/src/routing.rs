@@ -1,12 +1,11 @@
-//! Where a customer's call goes, and what state this node is in.
+//! Call routing and node state.
 //!
-//! A customer belongs to a shard, a shard to one node. Callers know neither: they ask the [`Router`], which
-//! lets the call in, finds the owner, asks it here or on another node, and asks again where that is safe.
+//! A customer belongs to a shard, and a shard to one node. Callers need to know neither: the [`Router`] admits a call, finds the
+//! owner, calls it locally or remotely, and retries where that is safe.
 //!
-//! Reading order: one call ([`router`]), ids with several spellings ([`spelling`]), many calls of a bulk load (`batch`), calls that this node serves
-//! itself (`local`), calls that other nodes send here ([`calls_from_peers`]), who is refused first ([`admission`]),
-//! the playbook in force, readiness and the stop ([`node_state`]), why a node is not ready ([`readiness`]),
-//! changes that all nodes agree on ([`cluster_change`]).
+//! Reading order: single calls ([`router`]), id normalisation ([`spelling`]), bulk calls (`batch`), `local` calls,
+//! [`calls_from_peers`], load shedding ([`admission`]), the active playbook and lifecycle ([`node_state`]), [`readiness`], and
+//! consensus changes ([`cluster_change`]).
 
 pub mod router;
 pub mod spelling;

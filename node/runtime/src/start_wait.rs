@@ -1,6 +1,4 @@
-//! Why a starting node waits: told in the log now and then, and over HTTP to whoever asks.
-//!
-//! Leaves out for how long: that is the business of who waits.
+//! Reports what a starting node is waiting for, in the log and over HTTP. The caller sets any timeout.
 
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -8,9 +6,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::warn;
 
-/// The log tells this often of the same wait: a node that waits for hours writes no book about it.
+/// Log interval for an unchanged reason, so that a long wait does not flood the log.
 const TELL_EVERY: Duration = Duration::from_secs(60);
-/// A new reason is told sooner: the words of a server that is just coming up may change with every try.
+/// Shorter interval for a new reason: a starting server may return a different error on every attempt.
 const TELL_NEWS_EVERY: Duration = Duration::from_secs(10);
 
 /// Why a starting node waits. Cheap to clone.

@@ -17,8 +17,8 @@ const SECONDS: [f64; 16] =
 /// Upper bounds of the buckets of histograms that count things.
 const COUNTS: [f64; 10] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0];
 
-/// The HTTP server tells of every worker thread, and the CQL driver of every server that it does not reach, each time it tries.
-/// The node says the same once. Whoever wants to hear it names the module in `log`.
+/// Suppresses the HTTP server's line per worker and the CQL driver's line per failed connection attempt; the node logs the same
+/// once. Naming the module in `log` restores them.
 const QUIETER: &str = "actix_server=warn,scylla::cluster::metadata::cc_establisher=off";
 
 /// The metrics of this process.

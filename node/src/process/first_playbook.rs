@@ -12,8 +12,8 @@ use std::path::Path;
 use std::sync::Arc;
 use tracing::{debug, info, warn};
 
-/// Goes on with the playbook in force, and with what responses have taught so far: a node that starts again
-/// decides with it at once. `false`: there never was a playbook.
+/// Restores the active playbook and what was learned from responses, so that a restarted node uses both immediately. Returns
+/// `false` if there never was a playbook.
 pub(super) async fn resume_playbook(
     core: &Arc<Core>,
     member: Option<&Membership>,

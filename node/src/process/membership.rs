@@ -1,10 +1,7 @@
-//! A node's part in its cluster: founds or joins it at the start, follows it while it runs, hands its shards
-//! over at the stop.
+//! Cluster membership: founds or joins the cluster at startup, follows it, and hands over shards at shutdown.
 //!
-//! The first node claims the keyspace for the cluster and founds it; others ask to join. From then on members
-//! agree by themselves ([`cluster::member`]); here is only what they need of a node: files, a clock,
-//! connections to each other, and the playbook that all of them have in force. Leaves out calls
-//! ([`node_runtime::routing`]).
+//! The first node claims the keyspace and founds the cluster; others ask to join. Consensus is in [`cluster::member`]; this
+//! module supplies its files, clock and connections, and activates the agreed playbook. For calls, see [`node_runtime::routing`].
 
 use crate::process::first_playbook::playbook_error;
 use actix_web::rt;
@@ -57,7 +54,7 @@ const UNREADY_MIN: Duration = Duration::from_secs(1);
 const UNREACHED_MAX: Duration = Duration::from_millis(500);
 /// How often a leaving node looks how many shards it still owns.
 const POLL_EVERY: Duration = Duration::from_millis(50);
-/// How often the playbook in force is compared with the agreed one, besides after every change of the view.
+/// How often the active playbook is compared with the agreed one, in addition to every view change.
 const COMPARE_PLAYBOOK_EVERY: Duration = Duration::from_secs(5);
 /// How often the store is asked for a write.
 const CHECK_STORE_EVERY: Duration = Duration::from_secs(2);
@@ -250,8 +247,8 @@ impl Membership {
         }
     }
 
-    /// Hands all shards over to other nodes, while this one serves as before; at most until `until`. When nobody is there to take
-    /// them, as when all nodes are told to stop together, the node goes at once.
+    /// Hands all shards over while still serving, until `until` at the latest. Returns immediately if no node can take them, as
+    /// in a cluster-wide shutdown.
     pub async fn hand_over_shards(&self, state: &NodeState, until: Instant) {
         state.announce_stop();
         let unready_until = Instant::now() + UNREADY_MIN;
@@ -326,7 +323,7 @@ impl Membership {
     }
 }
 
-/// Puts the agreed playbook in force whenever it is not.
+/// Keeps the agreed playbook active.
 async fn follow_playbook(core: &Core, changed: &Notify) -> JobResult {
     let handle = core.node.ownership();
     loop {
@@ -346,8 +343,8 @@ async fn follow_playbook(core: &Core, changed: &Notify) -> JobResult {
     }
 }
 
-/// Releases shards that are to move to another node, as long as this one has no playbook: it serves nobody,
-/// so no call is in hand. Ends with the first playbook: from then on the region releases them.
+/// Releases outgoing shards while this node has no playbook, and hence no calls in flight. After the first activation the region
+/// does this.
 async fn release_unserved_shards(state: &NodeState, changed: &Notify) {
     let handle = state.ownership();
     let mut watch = handle.watch();

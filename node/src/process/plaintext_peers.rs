@@ -1,4 +1,4 @@
-//! The peer port asks for no token. Without TLS, whoever reaches it gets around the authentication of the HTTP port.
+//! The peer port requires no token, so without TLS any access to it bypasses HTTP authentication.
 
 use node_runtime::error::NodeError;
 use node_runtime::options::NodeOptions;

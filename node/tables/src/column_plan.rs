@@ -67,7 +67,7 @@ pub struct PlannedColumn {
     pub decimal: Decimal,
     /// How its days are written.
     pub dates: DateStyle,
-    /// Nothing tells whether its days or its months come first, so only cells that leave one reading are read.
+    /// The order of day and month is unknown, so only unambiguous dates are accepted.
     pub is_order_open: bool,
     /// It is no column of the table, but a constant of the mapping.
     constant: Option<Value>,
@@ -109,10 +109,8 @@ impl CellFault {
 }
 
 impl ColumnPlan {
-    /// Binds the columns of a table to what its mapping and its subject say.
-    ///
-    /// # Errors
-    /// What to mend, before the first row is used.
+    /// Binds a table's columns according to its mapping and subject. Fails before any row is used, with a message that says what
+    /// to fix.
     pub fn new(header: &[String], mapping: &Mapping, subject: &TableSubject) -> Result<Self, String> {
         let header: Vec<String> = header.iter().map(|name| mapping.name_of(name).to_owned()).collect();
         let customer = customer_place(&header, mapping, subject)?;
@@ -351,12 +349,12 @@ impl PlannedColumn {
         self.rule.values.is_none() && self.constant.is_none()
     }
 
-    /// Whether its cells tell how numbers are written.
+    /// Whether its cells help infer the number format.
     pub fn has_numbers(&self) -> bool {
         self.is_parsed() && matches!(self.kind, FieldKind::Int | FieldKind::Number)
     }
 
-    /// Whether its cells tell how days are written.
+    /// Whether its cells help infer the date format.
     pub fn has_days(&self) -> bool {
         self.is_parsed() && matches!(self.kind, FieldKind::Time | FieldKind::Day)
     }

@@ -1,4 +1,4 @@
-//! Which of two ways a column is written in: found where its cells leave one, else asked for with an example.
+//! Infers which of two formats a column uses. If its cells are ambiguous, the error asks the user with an example.
 
 use crate::text_form::shown;
 
@@ -43,7 +43,7 @@ pub enum Verdict {
 }
 
 impl Evidence {
-    /// Hears what a cell is in both ways; one that can be read in neither says nothing.
+    /// Records how a cell parses in each format. A cell that fits neither is ignored.
     pub fn add<T: PartialEq>(&mut self, line: u64, cell: &str, first: Option<T>, second: Option<T>) {
         let place = match (first, second) {
             (Some(first), Some(second)) if first != second => &mut self.ambiguous,

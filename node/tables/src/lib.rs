@@ -1,12 +1,11 @@
-//! Tables and lines as people bring them: what a file is like is found out before its first row is used.
+//! Reads user-supplied tables for the CLI and the HTTP API, detecting the format before the first row is used.
 //!
-//! Spreadsheets and databases write the same table in many ways. Each way that leaves one reading is read; where two are left, the
-//! file is refused with both, and the mapping says which one is meant. Both the command and the HTTP API read by this.
-//! Leaves out where the bytes come from, and what becomes of a row.
+//! Spreadsheets and databases export the same table in many formats. Any unambiguous one is accepted. An ambiguous file is
+//! rejected with both interpretations, and the mapping then selects one.
 //!
-//! Reading order: how bytes become lines ([`text_form`], [`file_lines`]), lines a table ([`cells`], [`table_form`], [`first_line`]), how cells are
-//! spelt ([`words`], [`numbers`], [`dates`]) and which spelling a column has ([`evidence`]), what the mapping says ([`mapping`]),
-//! what a row becomes ([`fields`], [`column_plan`], [`consent_line`], [`row`]), and all of it together ([`table`]).
+//! Reading order: bytes to lines ([`text_form`], [`file_lines`]), lines to a table ([`cells`], [`table_form`], [`first_line`]),
+//! cell formats ([`words`], [`numbers`], [`dates`]) and their inference ([`evidence`]), the [`mapping`], row conversion
+//! ([`fields`], [`column_plan`], [`consent_line`], [`row`]), and the entry point ([`table`]).
 
 pub mod text_form;
 pub mod file_lines;
@@ -31,7 +30,7 @@ pub enum TableError {
     /// It can't be read at all, or an archive is broken.
     #[error("can't continue reading: {0}")]
     Io(#[from] std::io::Error),
-    /// Whoever brings it has to change the file or the mapping; the text says what.
+    /// The file or the mapping must be changed, as the message describes.
     #[error("{0}")]
     Unclear(String),
 }

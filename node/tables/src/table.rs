@@ -83,7 +83,7 @@ impl Table {
         self.form.records(self.text.lines(bytes))
     }
 
-    /// How numbers and days are written: as the mapping says, else as the cells of all rows tell.
+    /// Takes number and date formats from the mapping, or infers them from all rows.
     fn find_styles(&mut self, reopen: &Reopen<'_>, mapping: &Mapping) -> Result<(), TableError> {
         for column in &mut self.plan.columns {
             column.decimal = mapping.decimal.unwrap_or_default();

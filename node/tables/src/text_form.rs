@@ -16,7 +16,7 @@ pub type Reopen<'a> = dyn Fn() -> io::Result<Box<dyn Read + Send>> + 'a;
 
 /// How much is read at once.
 const READ_BYTES: usize = 256 << 10;
-/// What tells how lines end and whether every other byte is zero.
+/// The prefix used to detect line endings and UTF-16.
 const HEAD_BYTES: u64 = 64 << 10;
 /// Text that the guess of an encoding rests on; more of it changes no guess.
 const SAMPLE_BYTES_MAX: usize = 1 << 20;
@@ -91,7 +91,7 @@ impl TextForm {
         }
     }
 
-    /// UTF-8 if most lines that tell are; else what the others look like.
+    /// UTF-8 if most conclusive lines are; otherwise the encoding guessed from the rest.
     fn guessed(self, bytes: Box<dyn Read + Send>) -> Result<TextForm, TableError> {
         let mut lines =
             FileLines::new(Box::new(BufReader::with_capacity(READ_BYTES, bytes)), self.line_end, None);

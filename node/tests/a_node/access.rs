@@ -247,7 +247,7 @@ fn private_tags_are_seen_by_admins_and_by_the_team_that_answers_for_them() {
         (&view["tags"]["income"]["value"], &view["tags"]["income"]["hidden"]),
         (&Json::Null, &json!(true))
     );
-    // Who fits a rule would tell the tag.
+    // Segment membership would reveal the tag.
     let segment = |token: &str, rule: &str| {
         ask(&client, token, "GET", &format!("/v1/customers?segment={rule}"), &Json::Null)
     };

@@ -411,7 +411,7 @@ fn run_while_nodes_come_and_go(round: usize) {
         until("the run goes on", || (tenant.message_count() >= reached).then_some(()));
         match (round + step) % 3 {
             0 => {
-                // As after a kill: no peer and no store hears of the node again.
+                // Simulate a kill: cut the node off from its peers and the store.
                 tenant.network.isolate(&TestCluster::peer_address(2));
                 tenant.nodes[2]
                     .store

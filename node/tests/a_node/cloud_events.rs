@@ -1,4 +1,4 @@
-//! `/v1/cloudevents`: what a sender hears that reads the status alone.
+//! The status codes of `/v1/cloudevents`.
 
 use super::{Json, PLAYBOOK, event, json, start, start_with_playbook};
 use crate::client::Reply;

@@ -1,4 +1,4 @@
-//! Looking before anybody gets it: by the active playbook and by a draft.
+//! Dry runs under the active playbook and under a draft.
 
 use super::{Client, Json, json, start_with};
 

@@ -194,7 +194,7 @@ fn count_while_nodes_come_and_go(round: usize) {
         (0..5 + (round * 7 + step * 3) % 16).for_each(|_| gate.release());
         match (round + step) % 3 {
             0 => {
-                // As after a kill: no peer and no store hears of the node again.
+                // Simulate a kill: cut the node off from its peers and the store.
                 cluster.network.isolate(&TestCluster::peer_address(2));
                 cluster.nodes[2]
                     .store

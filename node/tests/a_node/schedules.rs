@@ -1,4 +1,4 @@
-//! Playbooks that come into force at a set time.
+//! Scheduled activations.
 
 use super::{PLAYBOOK, json, start};
 use std::thread::sleep;

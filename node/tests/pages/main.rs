@@ -51,7 +51,7 @@ fn compare(name: &str, tables: &Tables) {
     }
 }
 
-/// The page with every table made anew.
+/// The page with all tables regenerated.
 fn with_tables(page: &str, tables: &Tables) -> String {
     let mut parts = page.split(BEGIN);
     let mut fresh = parts.next().unwrap().to_owned();

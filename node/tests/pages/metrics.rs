@@ -51,7 +51,7 @@ struct Description {
     help: String,
 }
 
-/// Hears what metrics mean, in the order in which it is told, and counts nothing.
+/// A recorder that only collects metric descriptions, in order.
 #[derive(Default)]
 struct DescriptionListener(RefCell<Vec<Description>>);
 

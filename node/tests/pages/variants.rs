@@ -20,7 +20,7 @@ pub fn each<T: DeserializeOwned>(wrappers: &[&str]) -> Vec<T> {
         .collect()
 }
 
-/// serde lists all variants to whoever names one that is not there.
+/// serde's error for an unknown variant lists all variants.
 fn names<T: DeserializeOwned>() -> Vec<String> {
     let refused = serde_json::from_value::<T>(json!("?")).err().unwrap().to_string();
     refused.split('`').skip(1).step_by(2).skip(1).map(str::to_owned).collect()

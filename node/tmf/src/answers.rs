@@ -19,7 +19,7 @@ use std::collections::HashSet;
 
 const TOTAL: HeaderName = HeaderName::from_static("x-total-count");
 const OF_PAGE: HeaderName = HeaderName::from_static("x-result-count");
-/// The longest address of a page that is told.
+/// Maximum length of a page URL in a response.
 const ADDRESS_BYTES_MAX: usize = 2_000;
 
 pub fn one(resource: &Json, query: &ResourceQuery) -> JsonResponse<Json> {
@@ -41,7 +41,7 @@ pub fn created(resource: &Json) -> JsonResponse<Json> {
     response
 }
 
-/// A resource after a change: all of it to whoever may read it, else what the caller has sent.
+/// The response to a change: the whole resource if the caller may read it, else only what the caller sent.
 pub fn changed(resource: &Json, patch: &Map<String, Json>, may_read: bool) -> JsonResponse<Json> {
     let is_told = |name: &String| may_read || name == "id" || name == "href" || patch.contains_key(name);
     let attributes = resource.as_object().into_iter().flatten().filter(|(name, _)| is_told(name));

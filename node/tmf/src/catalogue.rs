@@ -1,6 +1,6 @@
-//! TMF620 `productOffering`, `productOfferingPrice`, `productSpecification` and `category`: read, changed, and heard of by events.
+//! TMF620 `productOffering`, `productOfferingPrice`, `productSpecification` and `category`: reads, changes and event listeners.
 //!
-//! Leaves out what a change may do ([`node_playbooks::catalogue::change`]) and how a resource is shown ([`super::offerings`]).
+//! For validation, see [`node_playbooks::catalogue::change`]; for rendering, [`super::offerings`].
 
 use super::ids::IdPath;
 use super::news::ResourceNews;
@@ -24,7 +24,7 @@ use serde_json::{Map, Value as Json};
 
 path_parameter!(KindPath, "kind", "the kind of resource");
 
-/// Up to so many offers a change is in force on this node when it is answered. With more, changes come into force together.
+/// Up to this many offers, a change is active on this node before the response. Above it, changes are activated in batches.
 const AT_ONCE_OFFERS_MAX: usize = 500;
 
 /// `GET /tmf-api/productCatalogManagement/v4/{kind}`
@@ -130,13 +130,13 @@ pub(super) async fn terms(core: &Core) -> Result<ChangeTerms, Problem> {
     })
 }
 
-/// Makes a change and tells the hubs. Gives the resource as it stands.
+/// Applies a change, notifies the hubs, and returns the resulting resource.
 async fn make(request: &HttpRequest, core: &Core, change: CatalogueChange) -> Result<Json, Problem> {
     let (kind, id, terms) = (change.kind, Name::clone(&change.id), terms(core).await?);
     let is_small = terms.playbook.offers.len() + terms.playbook.added.left_out.len() <= AT_ONCE_OFFERS_MAX;
     let outcome = core.state::<Playbooks>().catalogue().change(vec![change], terms).await?.remove(0);
     if is_small {
-        // The change is kept. What fails here is made up for by whoever follows the catalogue, and the offering says that it is pending.
+        // The change is stored. After a failure the catalogue job applies it, and the offering shows as pending.
         let _ = core.state::<Playbooks>().apply_catalogue(&core.node).await;
     }
     let view = CatalogueView::load(request, core, kind).await?;

@@ -104,7 +104,7 @@ fn answer(value: &Json) -> Option<bool> {
     is_one_of(&YES).then_some(true).or_else(|| is_one_of(&NO).then_some(false))
 }
 
-/// The profile with the consents as they are now, in the words of whoever said them.
+/// Updates the profile to the current consents, keeping the client's terms.
 pub fn as_it_stands(mut profile: Json, words: &Vocabulary, records: &[ConsentRecord]) -> Json {
     for one in profile.get_mut(CHARACTERISTICS).and_then(Json::as_array_mut).into_iter().flatten() {
         let meant = meaning(words, one);
@@ -122,7 +122,7 @@ pub fn as_it_stands(mut profile: Json, words: &Vocabulary, records: &[ConsentRec
     profile
 }
 
-/// A consent that was told by another door.
+/// Renders a consent that was recorded through another API.
 pub fn characteristic(record: &ConsentRecord) -> Json {
     let name = if *record.channel == *ANY_CHANNEL { &record.purpose } else { &record.channel };
     json!({

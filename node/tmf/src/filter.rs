@@ -1,4 +1,4 @@
-//! Holds a resource against a query: whether it is meant, where it stands in the list, and what is told of it.
+//! Applies a query to a resource: filtering, sorting and field selection.
 
 use super::query::{Comparison, Condition, ResourceQuery, SortKey};
 use playbook::Timestamp;
@@ -28,7 +28,7 @@ pub fn page(resources: impl IntoIterator<Item = Json>, query: &ResourceQuery) ->
     (found.iter().skip(query.offset).map(|one| told(one, query)).collect(), total)
 }
 
-/// The resource with the attributes that are asked for; id and href are always told.
+/// Keeps only the requested attributes, plus `id` and `href`.
 pub fn told(resource: &Json, query: &ResourceQuery) -> Json {
     let Some(fields) = &query.fields else { return resource.clone() };
     let always = [["id".to_owned()], ["href".to_owned()]];

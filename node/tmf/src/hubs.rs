@@ -1,5 +1,5 @@
-//! `hub` of each API: a client wants to be told of what happens. Facts are told as notifications, in their order, and again until they are
-//! taken; a decision never waits for that ([`node_facts::hubs`]).
+//! The `hub` resource of each API: subscriptions to notifications. Facts are sent in order and retried until acknowledged,
+//! without blocking decisions ([`node_facts::hubs`]).
 
 use super::ids::{self, IdPath};
 use actix_web::http::StatusCode;

@@ -1,6 +1,7 @@
-//! TMF620 `importJob`: the node that is asked fetches a file, and takes its resources into the catalogue part by part.
+//! TMF620 `importJob`: the receiving node downloads a file and imports its resources in batches.
 //!
-//! Every node can tell how a job is. One whose node has ended is told as failed: what it took stays, and the same job again takes the rest.
+//! Every node can report a job's status. A job whose node has stopped shows as failed; what it imported stays, and a rerun
+//! imports the rest.
 
 use super::ids::IdPath;
 use super::news::ResourceNews;

@@ -1,8 +1,8 @@
-//! `/tmf-api`: customers, offers and decisions as the Open APIs of the TM Forum have them, version 4.
+//! `/tmf-api`: customers, offers and decisions through the TM Forum Open APIs, version 4.
 //!
-//! Each file is a resource. It translates: what happens underneath is what `/v1` does, with the same rights, masks and refusals.
-//! What all of them share: which route is whose ([`routes`]), names ([`ids`]), what a client asks of a list ([`query`], [`filter`]), how it is answered
-//! ([`answers`]), what hubs are told ([`news`]), and resources as they were sent ([`resource_store`], [`party`]). Leaves out what the playbook does with all this.
+//! Each resource has a module that adapts it to the operations behind `/v1`, with the same permissions, masking and errors. They
+//! share [`routes`], [`ids`], list queries ([`query`], [`filter`]), responses ([`answers`]), hub notifications ([`news`]), and
+//! the storage of resources as sent ([`resource_store`], [`party`]).
 
 mod routes;
 mod ids;

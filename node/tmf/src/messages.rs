@@ -286,7 +286,7 @@ impl<'a> Change<'a> {
             (joined(request, self.stored), joined(request, &after).unwrap_or_default());
         let customers: Vec<CustomerId> = after.into_iter().map(|part| part.holder).collect();
         if let Some(before) = before.as_mut().filter(|_| customers.iter().any(is_customer)) {
-            // The state of a contact is told by its facts.
+            // State changes of a contact are notified through its facts.
             before["state"] = message["state"].clone();
         }
         ResourceNews {

@@ -1,6 +1,6 @@
-//! Tells the hubs of an API that a request has changed a resource.
+//! Notifies an API's hubs that a request has changed a resource.
 //!
-//! Whoever may have a hub need not be allowed to see customers: of their resources only id, address and state are told.
+//! A hub's owner may lack permission to see customers, so notifications about their resources carry only id, href and state.
 
 use super::ids;
 use node_facts::hubs;
@@ -21,7 +21,7 @@ const STATES: [&str; 3] = ["status", "state", "lifecycleStatus"];
 pub struct ResourceNews<'a> {
     /// Where it is: `productInventory/v4/product`.
     pub collection: &'a str,
-    /// Whom it tells of.
+    /// The customers concerned.
     pub customers: &'a [CustomerId],
     /// `None`: it is new.
     pub before: Option<&'a Json>,
@@ -30,7 +30,7 @@ pub struct ResourceNews<'a> {
 }
 
 impl ResourceNews<'_> {
-    /// Tells what differs, if anything does.
+    /// Notifies the hubs if anything changed.
     pub async fn tell(&self, core: &Core) {
         let (before, after) = match (self.before, self.after) {
             (None, _) => return self.tell_as(core, "Create").await,
@@ -48,7 +48,7 @@ impl ResourceNews<'_> {
         }
     }
 
-    /// Tells it as this kind of event. The change is made by now, so its caller hears of no failure here.
+    /// Notifies with this event type. The change is already applied, so failures are not returned.
     pub async fn tell_as(&self, core: &Core, what: &str) {
         if let Err(error) = Box::pin(self.keep(core, what)).await {
             warn!(collection = self.collection, %error, "could not notify hubs of a change");

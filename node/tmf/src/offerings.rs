@@ -31,7 +31,7 @@ pub struct CatalogueView {
     playbook: Arc<Playbook>,
     /// How the address of each begins.
     address: String,
-    /// Since when the playbook is in force.
+    /// When the playbook was activated.
     since: Timestamp,
     now: Timestamp,
 }

@@ -35,7 +35,7 @@ const SPECIFICATIONS: &str = "privacyManagement/v4/partyPrivacyProfileSpecificat
 const SPECIFICATION: &str = "marketing-consent";
 /// A customer has one profile.
 pub(super) const NAME: &str = "consent";
-/// Who notes that a profile was deleted: such a no is not told as one.
+/// Marks withdrawals caused by deleting a profile, which responses omit.
 const DELETED: &str = "tmf644-deleted";
 /// Profiles of a list that names no customer.
 const LATEST_MAX: usize = 100;
@@ -283,12 +283,12 @@ fn customer_of(id: &str) -> Option<CustomerId> {
     ids::owner(id).filter(|(_, name)| *name == NAME).map(|(customer, _)| customer)
 }
 
-/// What a deletion has withdrawn is not told.
+/// Hides consents that a deletion withdrew.
 fn is_told(record: &ConsentRecord) -> bool {
     record.state != ConsentState::Unknown && record.source.as_deref() != Some(DELETED)
 }
 
-/// Has the customer hear what is said now, and keeps the whole profile as it was said. Returns it as it stands.
+/// Records the consents and stores the profile as sent. Returns its current state.
 async fn note(
     request: &HttpRequest,
     core: &Core,

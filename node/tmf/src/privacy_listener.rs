@@ -1,7 +1,7 @@
-//! What a consent platform tells of a profile by events. They come twice, late, and with all characteristics where one has changed.
+//! Profile events from a consent platform. They may be duplicated or late, and carry all characteristics when one changes.
 //!
-//! So a no counts from the event's time, and a yes only from the profile's `validFor.startDateTime`: no event undoes a no that the
-//! customer has said elsewhere since.
+//! A denial therefore dates from the event's time, but a grant only from the profile's `validFor.startDateTime`, so that no event
+//! overrides a later opt-out made elsewhere.
 
 use super::answers;
 use super::consent_words::has_ended_status;

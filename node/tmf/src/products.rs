@@ -63,7 +63,7 @@ struct ProductNews {
 /// `POST /tmf-api/productInventory/v4/product`
 ///
 /// # Errors
-/// 400 `bad_request`, 422 `unknown_event_type` when the playbook does not hear of products, those of the request and the call.
+/// 400 `bad_request`, 422 `unknown_event_type` if the playbook declares no product events, and request and call errors.
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -114,7 +114,7 @@ pub async fn show(
     answers::found(known.as_ref().map(|known| &known.body), &query, (KIND, &id))
 }
 
-/// `GET /tmf-api/productInventory/v4/product`: those of a customer, or those that were told of last.
+/// `GET /tmf-api/productInventory/v4/product`: a customer's products, or the most recently reported ones.
 pub async fn list(
     request: HttpRequest,
     core: web::Data<Core>,

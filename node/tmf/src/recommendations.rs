@@ -1,7 +1,7 @@
-//! TMF680 `queryProductRecommendation`: a decision, as other systems ask for one.
+//! TMF680 `queryProductRecommendation`: decision requests.
 //!
-//! The resource is the decision: its id leads to the customer's log, which has the question too. Whoever is asked about nobody gets what
-//! would be decided for somebody unknown; nothing is reserved for it. Leaves out responses, which these clients report as events.
+//! The resource is the decision: its id points into the customer's log, which also holds the request. A request without a
+//! customer gets the decision for an unknown one, and reserves nothing. These clients report responses as events.
 
 use super::ids::IdPath;
 use super::query::ResourceQuery;
@@ -38,7 +38,7 @@ const COLLECTION: &str = "recommendationManagement/v4/queryProductRecommendation
 const QUESTION: &str = "tmf";
 /// What the answer says, whatever the question said of it.
 const ANSWERED: [&str; 5] = ["id", "href", "state", "validFor", "recommendationItem"];
-/// Always told, since clients look for them.
+/// Always included, because clients expect them.
 const LISTS: [&str; 3] = ["category", "productOrderItem", "shoppingCartItem"];
 /// Decisions of one customer that a list has at most.
 const OF_CUSTOMER_MAX: usize = 100;

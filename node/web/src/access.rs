@@ -1,8 +1,8 @@
-//! Who may do what, and who did what.
+//! Authentication, authorisation and the audit log, independent of HTTP.
 //!
-//! A call needs one [`Right`](rights::Right), and a [`Role`](rights::Role) has some: [`rights`] is the one table. Who calls shows a token
-//! ([`token`]); all nodes know the same ones from the store they share ([`token_registry`]), or trust who signed it ([`sign_on`]). Whether somebody may come without one is
-//! the [`auth_mode`]'s to say. What people did is kept in the [`audit`]. Leaves out HTTP: how a token is sent, and what a refusal looks like.
+//! A call needs one [`Right`](rights::Right), and [`rights`] maps each [`Role`](rights::Role) to its rights. Callers present a
+//! [`token`], which is in the shared store ([`token_registry`]) or signed by a trusted provider ([`sign_on`]). The [`auth_mode`]
+//! determines whether one is required. User actions are recorded in the [`audit`] log.
 
 pub mod rights;
 pub mod token;

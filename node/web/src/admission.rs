@@ -1,7 +1,6 @@
-//! Who may pass: a request shows who sends it, and its route says what that takes.
+//! Authenticates and authorises a request before its handler runs, and audits it afterwards.
 //!
-//! Both are asked before a handler sees the request. What people do is written down here too, once it is done. Leaves out who has which
-//! right ([`crate::access::rights`]) and where browsers may come from ([`super::origins`]).
+//! For roles, see [`crate::access::rights`]; for cross-origin checks, [`super::origins`].
 
 use crate::access::auth_mode::AuthMode;
 use crate::access::caller::Caller;
@@ -47,7 +46,7 @@ const OF_PROXIES: [HeaderName; 6] = [
 ];
 /// Where SDKs send their calls.
 const SEGMENT: &str = "/segment/";
-/// How long whoever shows a wrong token waits for the answer.
+/// The delay before an invalid token is rejected.
 const REFUSAL_TAKES: Duration = Duration::from_millis(500);
 /// Refusals that wait at once; more are turned away unheard.
 static REFUSALS: Semaphore = Semaphore::const_new(64);
@@ -279,7 +278,7 @@ fn ask_for_token(door: AuthMode) -> HttpResponse {
     unauthorized(detail, "Bearer realm=\"rapport\"")
 }
 
-/// Whoever guesses has to wait, and only some may wait at once. What a good token may do is never slower for it.
+/// Delays the rejection to slow down guessing, with a bounded number of waiters. Valid tokens are never delayed.
 pub async fn refuse_token(why: &TokenError) -> HttpResponse {
     if let TokenError::NotNow(why) = why {
         let detail = format!("the single sign-on provider is unavailable to verify this token: {why}");
@@ -327,7 +326,7 @@ fn add_rate_limit_headers(headers: &mut HeaderMap, allowance: Allowance) {
     headers.insert(RESET, allowance.reset_s.into());
 }
 
-/// What a handler tells the audit of a change.
+/// A handler's description of a change, for the audit log.
 #[derive(Clone, Debug, Default)]
 pub struct AuditedChange {
     /// What was there before, where that is short. Never anything that says who a customer is.
@@ -336,7 +335,7 @@ pub struct AuditedChange {
     pub after: Option<String>,
 }
 
-/// Has the audit tell what a request changed.
+/// Adds the old and new values to the request's audit entry.
 pub fn note_change(request: &HttpRequest, before: Option<String>, after: Option<String>) {
     request.extensions_mut().insert(AuditedChange { before, after });
 }
@@ -352,13 +351,13 @@ pub fn note_customer(request: &HttpRequest, customer: &str) {
 /// What a handler adds to an entry's `about`.
 struct AuditedSubject(String);
 
-/// Has a request audited, whoever sent it, and adds to the entry's `about`. The text must not identify a customer.
+/// Audits a request regardless of its caller, and appends to the entry's `about`. The text must not identify a customer.
 pub fn note_subject(request: &HttpRequest, subject: String) {
     request.extensions_mut().insert(AuditedSubject(subject));
 }
 
-/// What people do counts: each change, and the first look at persons. Where nobody shows a token, people can't be told from programs;
-/// then what programs do by themselves is left out, and so is what they do for each customer.
+/// Whether to audit a request: every change by a user, and the first read of personal data. Without tokens, users and programs
+/// are indistinguishable, so calls that programs make unattended or per customer are skipped.
 fn is_kept(caller: &Caller, route: &Route, query: &str) -> bool {
     let is_change = !matches!(route.method, Method::Get | Method::Options);
     match caller {

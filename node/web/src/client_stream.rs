@@ -1,7 +1,7 @@
-//! A connection to a client, on which no refusal is without words.
+//! Wraps a client connection so that every error response has a body.
 //!
-//! A request whose head can't be read never becomes one that a handler sees: the HTTP library refuses it by a status alone. Here
-//! that answer gets the same form as all others.
+//! The HTTP library rejects a malformed request head with a bare status, before any handler runs. This module gives that response
+//! the usual error format.
 
 use crate::NODE;
 use crate::api_tls::ApiTls;

@@ -40,7 +40,7 @@ pub struct RecordedConsents {
     pub origin: Origin,
     /// How many were news.
     pub noted: usize,
-    /// Each opt-out that stays in force, because the grant came without a time.
+    /// Opt-outs that still apply because the grant had no timestamp.
     pub outweighed: Vec<ConsentRecord>,
     /// False for an opt-out of a customer who was not known before.
     pub matched: bool,

@@ -118,7 +118,7 @@ impl Inflation {
     }
 }
 
-/// [`is_no_gzip`] tells it from a connection that broke.
+/// [`is_no_gzip`] distinguishes this error from a broken connection.
 fn no_gzip() -> PayloadError {
     PayloadError::Io(io::ErrorKind::InvalidData.into())
 }

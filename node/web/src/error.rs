@@ -35,7 +35,7 @@ impl Problem {
         Problem { status, code, detail: detail.into(), retry_after_s: None, mistakes, rejected }
     }
 
-    /// The request is wrong: the caller mends it.
+    /// An invalid request.
     pub fn bad(code: &'static str, detail: impl Into<String>) -> Self {
         Problem::new(StatusCode::BAD_REQUEST, code, detail)
     }
@@ -60,7 +60,7 @@ impl Problem {
         problem.retry_after(error.retry_after_ms().unwrap_or_default())
     }
 
-    /// Some events of a batch have to be mended.
+    /// Some events of a batch are invalid.
     pub fn refused_events(answer: EventsAnswer) -> Self {
         let EventsAnswer { accepted, duplicate, rejected_count, mut rejected, found: _ } = answer;
         rejected.sort_by_key(|event| event.index);
@@ -175,14 +175,13 @@ impl From<CallError> for Problem {
     }
 }
 
-/// A node that serves nobody: status and code as a caller hears them, and what an operator does.
+/// Combines the status and code for callers with the advice for operators.
 impl From<NotReady> for Problem {
     fn from(why: NotReady) -> Self {
         Problem { detail: why.to_string(), ..why.call_error().into() }
     }
 }
 
-/// A field that can't be used: the caller mends it.
 impl From<FieldError> for Problem {
     fn from(error: FieldError) -> Self {
         Problem::bad(error.code, shortened(error.detail))

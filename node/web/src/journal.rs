@@ -33,7 +33,7 @@ impl JournalKey<'_> {
         keyed_hash(self.0.as_bytes(), id)
     }
 
-    /// Tells keys apart without revealing them. No customer has the empty id.
+    /// Identifies the key without revealing it. No customer has the empty id.
     pub fn id(self) -> Name {
         self.hash("")[..8].into()
     }

@@ -210,7 +210,7 @@ impl Core {
         self.jobs.on_every_node(job, async move |job| run(&core, job).await);
     }
 
-    /// Wakes the jobs that watch a key, on all nodes. A write of the record with that key does this by itself.
+    /// Notifies the jobs that watch a key, on all nodes. Writing that record does this automatically.
     pub fn announce_change(&self, key: &str) {
         if self.jobs.record_changed(key) {
             self.router.notify_peers(key);
@@ -344,7 +344,7 @@ fn hold_answer(core: &Core, response: ServiceResponse<BoxBody>) -> ServiceRespon
     ServiceResponse::new(request, response)
 }
 
-/// A request in hand, until dropped.
+/// Counts a request as in flight until dropped.
 struct RequestInFlight(Arc<Core>);
 
 impl RequestInFlight {

@@ -1,4 +1,4 @@
-//! Work that takes longer than others should wait: done beside the threads that answer.
+//! Runs slow work off the HTTP worker threads.
 
 use crate::error::Problem;
 use actix_web::web;

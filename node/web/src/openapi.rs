@@ -99,7 +99,7 @@ impl SchemaWriters {
             let same = definitions.insert(name.clone(), schema.clone()).is_none_or(|other| other == schema);
             assert!(same, "{name} has one schema in requests and another one in answers");
         }
-        // Of queries only the fields are told, as parameters.
+        // Query types appear only as parameters.
         definitions.retain(|name, _| !name.ends_with("Query"));
         definitions.into_iter().map(|(name, schema)| (name, as_plain(schema))).collect()
     }

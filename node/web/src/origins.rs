@@ -26,7 +26,7 @@ const EXPOSED: HeaderValue = HeaderValue::from_static(
     "retry-after, ratelimit-limit, ratelimit-remaining, ratelimit-reset, x-rapport-node, x-rapport-shard, x-rapport-epoch, \
      x-rapport-revision, x-rapport-repeated, x-rapport-position",
 );
-/// How long a browser may go by what it was told, in seconds.
+/// How long a browser may cache a CORS preflight response, in seconds.
 const MAX_AGE: HeaderValue = HeaderValue::from_static("600");
 
 /// Lets a request pass that no browser sent for a foreign page.

@@ -60,7 +60,7 @@ pub(crate) async fn refresh(core: &Core, request: &HttpRequest) -> Option<String
     Some(next.token)
 }
 
-/// Notes an error that is a [`ProviderOutage`], so that the page can tell it from a session that has ended.
+/// Records a [`ProviderOutage`], so that the page can distinguish it from an expired session.
 pub(crate) fn note_outage(request: &HttpRequest, why: TokenError) {
     if let TokenError::NotNow(why) = why {
         request.extensions_mut().insert(ProviderOutage(why));

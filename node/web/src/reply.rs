@@ -102,7 +102,7 @@ pub fn without_body(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBo
         if let BodySize::Sized(bytes) = body.size() {
             head.headers.insert(CONTENT_LENGTH, bytes.into());
         }
-        // An empty stream: the length told is that of the body which is not there.
+        // An empty stream, so that the declared length stays that of the omitted body.
         head.no_chunking(true);
         BoxBody::new(BodyStream::new(stream::empty::<Result<Bytes, Infallible>>()))
     })

@@ -1,6 +1,6 @@
-//! What is under way by a token ends with it: a stream that is being sent, an answer that goes on.
+//! Ends streaming requests and responses when their token is revoked.
 //!
-//! Nodes hear of a revocation within seconds. Whoever began before must not go on for hours.
+//! A revocation reaches all nodes within seconds, while a stream could otherwise continue for hours.
 
 use crate::access::token::KnownToken;
 use actix_web::HttpMessage;

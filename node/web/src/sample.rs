@@ -1,4 +1,4 @@
-//! As many customers as can be looked at while somebody waits. Stores walk them by the hash of their ids, so the first are a fair sample.
+//! Time-limited samples of customers. Stores scan in id hash order, so a prefix is an unbiased sample.
 
 use crate::Core;
 use crate::error::Problem;

@@ -19,7 +19,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long open connections may take to hear their last answers once no request is in hand, in seconds.
+/// Seconds that open connections get to receive their last responses once no request is in flight.
 const CONNECTIONS_LINGER_S: u64 = 1;
 /// How long a connection is kept open between two requests. Longer than load balancers and clients keep
 /// theirs (a minute, by most defaults), so that it is they who let go: a request is never sent into a

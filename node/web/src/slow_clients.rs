@@ -1,7 +1,6 @@
-//! What slow clients may hold of the node: so many bytes all together, and each of them only while it moves on.
+//! Limits on slow clients: a shared memory budget, and a minimum transfer rate for each.
 //!
-//! Knows bytes and time. Leaves out what is read ([`super::request`], `node_ingest::lines`) and what is answered
-//! ([`super::taken_answer`]).
+//! Applied to requests ([`super::request`], `node_ingest::lines`) and responses ([`super::taken_answer`]).
 
 use actors::serving::error::TurnError;
 use node_runtime::options::NodeOptions;
@@ -9,11 +8,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-/// Up to this size a body or an answer is small: a question, an event, a customer. Small ones may use all of the
-/// bound, large ones three quarters, so that whoever fills the node with large ones keeps nobody from asking.
+/// Bodies up to this size (a decision request, an event, a customer) may use the whole budget. Larger ones get three quarters, so
+/// they can't starve small ones.
 pub const SMALL_BYTES: usize = 64 << 10;
-/// What a client has to send or take before its patience begins anew: half a kilobyte a second by default, less than
-/// any telephone line.
+/// Bytes that a client must transfer to reset its timeout: 0.5 KB per second by default, slower than any phone line.
 const PACE_BYTES: usize = 16 << 10;
 
 /// The largest body that may carry a playbook: as a text in JSON a playbook is longer than by itself, twice at most.
@@ -46,7 +44,7 @@ impl WaitingBytes {
         self.count.load(Ordering::Acquire).saturating_add(bytes) <= self.share(bytes)
     }
 
-    /// What a caller hears for whom there is no room.
+    /// The error returned when the budget is exhausted.
     pub fn overloaded(&self) -> TurnError {
         let what = "the buffer memory for requests and responses is full because of slow clients";
         TurnError::Overloaded { what, retry_after_ms: self.retry_after_ms }

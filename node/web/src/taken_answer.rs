@@ -1,7 +1,7 @@
-//! An answer while its caller takes it: counted as long as it waits in memory, and given up when it is not taken.
+//! Accounts for buffered responses, and aborts those that the client does not read.
 //!
-//! A caller that reads nothing at all is noticed by the system ([`watch_connection`]), one that reads drop by drop by
-//! the answer itself ([`hold_answer`]).
+//! The operating system detects a client that reads nothing ([`watch_connection`]); the response body detects one that reads too
+//! slowly ([`hold_answer`]).
 
 use crate::slow_clients::{HeldBytes, Pace, WaitingBytes};
 use actix_web::body::{BodySize, BoxBody, MessageBody};
@@ -42,7 +42,7 @@ struct TakenAnswer {
     given_at: Option<Instant>,
 }
 
-/// The caller took its answer too slowly. The connection is closed: there is nobody to tell.
+/// The client read too slowly. The connection is closed without an error response.
 #[derive(Debug, thiserror::Error)]
 #[error("the client reads its response too slowly")]
 struct AnswerNotTaken;

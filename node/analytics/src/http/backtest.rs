@@ -1,4 +1,4 @@
-//! Backtests over HTTP: begin one, see how far it is and what it found.
+//! Routes that start a backtest and return its progress and results.
 
 use crate::results::backtest_run::{BacktestFindings, DecisionSpan, replay};
 use actix_web::http::StatusCode;
@@ -26,7 +26,7 @@ const DECISIONS_MAX: u64 = 20_000;
 const DECISIONS_MAX_MAX: u64 = 1_000_000;
 /// Days looked at when the question does not say.
 const DAYS: i64 = 30;
-/// Changes told at most.
+/// Maximum number of changes in a response.
 const MOVES_MAX: usize = 20;
 /// Backtests whose results are kept.
 const KEPT_MAX: usize = 8;

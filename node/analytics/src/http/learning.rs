@@ -1,4 +1,4 @@
-//! What was learned from responses, shown.
+//! Routes that report on the learned models.
 
 pub mod cards;
 mod effect_card;

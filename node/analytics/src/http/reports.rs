@@ -1,4 +1,4 @@
-//! What decisions brought: reports from kept counts, and figures over time.
+//! Routes for reports and KPI time series.
 
 use crate::counting::progress::Progress;
 use crate::results::kpis::{self, KpisBy, figures};
@@ -28,7 +28,7 @@ path_parameter!(PartnerPath, "partner", "the partner's name");
 const DAYS_MAX: i32 = 400;
 /// Days when the query does not say.
 const DAYS: i32 = 30;
-/// A partner sees its leads in multiples of this, so that it can't tell whether one person has accepted.
+/// A partner's lead counts are rounded to multiples of this, to hide individual acceptances.
 const LEADS_STEP: u64 = 10;
 
 /// `GET /v1/reports/{kind}/{id}`

@@ -1,7 +1,7 @@
-//! Whole contact histories of as many customers as there is room for: what the central policy is learned from.
+//! Training data for the central policy: the full contact histories of as many customers as fit in memory.
 //!
-//! Who is followed goes by the hash of the id, so the next learner follows the same people. Only the ids of decisions are kept. Their rows
-//! are read when a policy is learned, and an erased customer has none.
+//! Customers are sampled by id hash, so a successor follows the same ones. Only decision ids are kept. Their rows are read at
+//! training time, and an erased customer has none.
 
 use super::apart;
 use super::examples::TAGS_MAX;
@@ -30,7 +30,7 @@ const KEPT_MS: i64 = 180 * DAY_MS;
 const GONE_MS: i64 = 45 * DAY_MS;
 /// A turn that joins the sample this much behind the latest one makes the histories start over: a minute.
 const LATE_US: i64 = 60_000_000;
-/// A policy is learned anew when one in so many ripe steps is new.
+/// The policy is retrained when one in this many matured steps is new.
 const NEWS_PART: usize = 5;
 
 /// Histories, by the hash of their customer's id.
@@ -42,7 +42,7 @@ pub struct Histories {
     places: BTreeSet<FactPlace>,
     /// From this hash on there was no room.
     ceiling: Option<u64>,
-    /// Steps before this were ripe when the last policy was learned.
+    /// Steps before this time had matured at the last training.
     learned_until: Option<Timestamp>,
 }
 
@@ -134,7 +134,8 @@ impl Histories {
     ) -> Result<Option<CentralPolicy>, StoreError> {
         self.forget_old(now);
         let all = || self.followed.values().flatten().map(|step| &step.decided);
-        // Silence is ripe at once: it has to wait for the messages of its time, or the latest steps would know of silence alone.
+        // Steps without a message mature immediately. Wait for the messages of the same period, or the latest steps would all be
+        // silent ones.
         let until = all().filter(|one| one.ripe_at > now).map(|one| one.at).min().unwrap_or(now);
         let ripe = all().filter(|one| one.at < until);
         let (count, news) =

@@ -1,7 +1,6 @@
-//! Models as data scientists hand them over, turned into a file of the playbook.
+//! Converts externally trained models into playbook files.
 //!
-//! What can't be answered exactly as its own program does is refused. Leaves out whether the model may read its tags: the playbook's
-//! compiler says so.
+//! Rejects a model whose predictions can't be reproduced exactly. The playbook compiler checks whether it may read its tags.
 
 mod lightgbm;
 mod xgboost;

@@ -1,6 +1,4 @@
-//! Keeps the tables that decisions go by, and deletes those that only expired decisions name.
-//!
-//! Leaves out how tables are stored ([`actors::serving::tables`]).
+//! Deletes model tables that only expired decisions reference. For their storage, see [`actors::serving::tables`].
 
 use actors::serving::tables;
 use node_runtime::jobs::Job;

@@ -25,7 +25,7 @@ pub enum OfferNews {
     Outcome(OutcomeFact),
 }
 
-/// An outcome, as its fact tells it.
+/// The fields read from an outcome fact.
 #[derive(Debug)]
 pub struct OutcomeFact {
     id: Name,
@@ -54,7 +54,7 @@ impl OfferNews {
     }
 }
 
-/// A decision, as its fact tells it.
+/// The fields read from a decision fact.
 #[derive(Clone, Debug)]
 pub struct DecidedFact {
     pub decision_id: String,
@@ -71,7 +71,7 @@ pub struct DecidedFact {
     pub is_trial: bool,
 }
 
-/// What facts say of a showing.
+/// The fields read from facts about an impression.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub struct ShowingFact {
@@ -114,7 +114,7 @@ impl ShowingFact {
     }
 }
 
-/// What a turn told of offers.
+/// Extracts the offer-related facts of a turn.
 pub fn news_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<OfferNews> {
     let facts = decode::<ShowingFact>(&turn.body, &turn.personal);
     let facts =

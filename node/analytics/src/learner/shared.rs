@@ -13,7 +13,7 @@ pub const LEARNER: &str = "learner";
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LearnerState {
-    /// The table in force.
+    /// The active table.
     pub table: Option<Name>,
 }
 

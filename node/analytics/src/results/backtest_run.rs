@@ -1,8 +1,8 @@
-//! Runs backtests: reads which decisions were taken and what was accepted, draws some evenly, and has another playbook take them again.
+//! Runs backtests: reads logged decisions and acceptances, samples them uniformly, and replays them under another playbook.
 //!
-//! One at a time, since it takes a share of the machine. The log of facts tells which decisions there are, their own rows what the customer
-//! was then. Both playbooks decide with a model that a logged decision names, and never with one that is newer than the decision.
-//! Leaves out what is counted ([`engine::decision::backtest`]).
+//! Only one runs at a time, to bound the load. The fact log lists the decisions, and their rows hold the customer's state at the
+//! time. Both playbooks use a model named by a logged decision, never one newer than the decision. For the estimates, see
+//! [`engine::decision::backtest`].
 
 use actors::serving::evidence::evidence_table;
 use engine::customer::fact::decode;

@@ -1,15 +1,15 @@
-//! The counts: what turns tell of themselves, added up by day and group, and by day alone.
+//! Counters recorded by turns, summed by day and group, and by day alone.
 //!
-//! Adding is all that happens here. Facts of different logs are added in any order, so a retraction may come before what it takes
-//! back: counts of groups wrap around below zero, until a reader [settles](GroupCounts::settle) them.
+//! Facts of different logs are added in any order, so a retraction may precede what it retracts. Group counts therefore wrap
+//! below zero until a reader [settles](GroupCounts::settle) them.
 
 use playbook::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Offers, channels, segments and arms told apart on one day at most; offers beyond them are reported in the row `none`.
+/// Maximum distinct offers, channels, segments and arms per day. Further offers are reported in the row `none`.
 const PARTS_PER_DAY_MAX: usize = 5_000;
-/// Agents' reasons told apart for one offer on one day; further ones count as `other`.
+/// Maximum distinct agent reasons per offer and day. Further ones count as `other`.
 const REASONS_MAX: usize = 32;
 
 /// What a fact says that reports are made of.
@@ -244,7 +244,7 @@ impl GroupCounts {
     }
 }
 
-/// What happened on one day, whoever it happened to.
+/// One day's activity across all customers.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Activity {
     /// Of everything.

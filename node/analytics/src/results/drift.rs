@@ -1,7 +1,6 @@
-//! Rates that leave what they were: those of the last week beside those of the four weeks before.
+//! Drift detection: compares the last week's rates with those of the four weeks before.
 //!
-//! Every offer and channel is looked at every day, so a difference has to be one that chance makes once in some hundred thousand looks.
-//! Leaves out why.
+//! Every offer and channel is tested daily, so a single test needs a false positive rate of about one in some hundred thousand.
 
 use crate::results::counts::{Activity, ActivityCounts};
 use node_api::report::DriftAnswer;
@@ -13,10 +12,10 @@ use playbook::statistics::shares::Share;
 pub const NEW_DAYS: usize = 7;
 /// See [`NEW_DAYS`].
 pub const OLD_DAYS: usize = 28;
-/// The share of offers and channels without a change that may ever be told.
+/// The share of unchanged offers and channels that may ever be reported as drifting.
 const ALPHA: f64 = 0.001;
 
-/// Tells what has drifted since a day.
+/// Returns the rates that have drifted since a day.
 pub fn find_drifts(days: &[(String, Activity)], since: Day) -> Vec<DriftAnswer> {
     let since = since.to_string();
     let (mut old, mut new) = (Activity::default(), Activity::default());

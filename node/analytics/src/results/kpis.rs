@@ -1,4 +1,4 @@
-//! Figures over time, put together from what happened on each day.
+//! KPI time series, built from daily activity.
 
 use crate::results::counts::{Activity, ActivityCounts, FeedbackCount, Outcomes, ResultCount};
 use crate::results::report::unit_of;
@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The row of what has no offer, channel or arm.
 const NONE: &str = "none";
 
-/// What is told apart.
+/// The dimension to group by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KpisBy {
     Day,

@@ -1,4 +1,4 @@
-//! What may be said of compared groups, in sentences. Harm comes before all good news.
+//! Summarises a comparison of groups in sentences. Harm is reported first.
 
 use crate::results::report::DAYS_NEEDED_MAX;
 use node_api::report::{GroupAnswer, MoneyAnswer, OutcomeAnswer, ResultWord};

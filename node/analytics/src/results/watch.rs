@@ -1,6 +1,7 @@
-//! Looks at the counts now and then: tells of rates that left what they were, and stops experiments whose rule asks for it.
+//! Periodic checks that report drift and apply experiments' stop rules.
 //!
-//! Each runs on one node, after counts have changed. An experiment is stopped as by hand, by a [hold](playbook::base::hold): releasing that lets it go on.
+//! Each runs on one node after the counts have changed. An experiment is stopped by a [hold](playbook::base::hold), as in a
+//! manual stop, and resumes when that is released.
 
 use crate::counting::{MERGED, UNWOKEN_EVERY, wait_for_change};
 use crate::metrics;
@@ -59,12 +60,12 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
     });
 }
 
-/// What was told of drifts: each is told once.
+/// The drifts already reported, so that each is reported once.
 #[derive(Default)]
 pub struct DriftWatch(BTreeSet<[String; 3]>);
 
 impl DriftWatch {
-    /// Tells of rates that left what they were, and of those that came back.
+    /// Reports rates that have drifted or recovered.
     pub async fn look(&mut self, store: &dyn Store, today: Day) -> Result<(), StoreError> {
         let drifts = drifts_until(store, today).await?;
         metrics::set_drifted_rates(drifts.len());

@@ -181,7 +181,7 @@ fn forecast(
 ) -> Markup {
     let (found, body) = (&sample.found, &plan.body);
     let audience = ui::figure("Audience", sample.figure(found.customers), "customers");
-    // A store that can't tell which share was sampled leaves counts unscaled.
+    // Counts stay unscaled if the store does not report the sampled fraction.
     let is_scalable = sample.is_all() || sample.scaled(1_000_000) > 1_000_000;
     let Some(by) = body.channel.as_ref().filter(|_| is_scalable) else {
         return html! { div.figures { (audience) } };

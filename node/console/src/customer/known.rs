@@ -54,7 +54,7 @@ pub(super) fn summary(visit: &Visit, customer: &CustomerAnswer) -> Markup {
     }
 }
 
-/// Products, and what other systems were told to do.
+/// The customer's products and orders.
 pub(super) fn owned(visit: &Visit, customer: &CustomerAnswer) -> Markup {
     let (products, orders) = (&customer.products, &customer.orders);
     html! {

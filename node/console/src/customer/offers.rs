@@ -83,7 +83,7 @@ fn offer(
     }
 }
 
-/// What speaks for it, and where the customer heard of it before.
+/// The reasons for an offer, and where it was presented before.
 fn why(visit: &Visit, look: &ExplanationAnswer, customer: &CustomerAnswer, item: &ItemAnswer) -> Markup {
     let teller = &visit.teller;
     let id = &item.offer;

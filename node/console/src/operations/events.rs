@@ -1,4 +1,4 @@
-//! The latest events of all nodes, accepted and rejected: for whoever connects a system, or asks why nothing arrives.
+//! The latest accepted and rejected events of all nodes, for debugging an integration.
 
 use crate::formatting::marked;
 use crate::layout::refusal;

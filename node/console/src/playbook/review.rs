@@ -1,4 +1,4 @@
-//! What a change does, for its author and for whoever approves it: each field before and after, and what looks like a slip.
+//! The review of a change, for its author and approvers: each field before and after, and warnings about likely errors.
 
 use super::inputs::label;
 use crate::form::Form;

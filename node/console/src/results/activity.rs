@@ -1,4 +1,4 @@
-//! What happened in some days, whoever it happened to: trends, and tables by day, offer, channel or outcome.
+//! Activity across all customers in a period: trends, and tables by day, offer, channel or outcome.
 
 use super::period::day_name;
 use super::{address, label, rate};

@@ -244,7 +244,7 @@ impl View<'_> {
         }
     }
 
-    /// A label, which screen readers hear with the number of its condition.
+    /// A label that includes the condition's number for screen readers.
     fn caption(&self, index: usize, label: &str) -> Markup {
         html! { span.rule-caption { (label) span.unseen { " " (self.number(index)) } } }
     }

@@ -1,4 +1,4 @@
-//! Answers over a store that takes its time, on a clock that stands still while anybody works.
+//! Fallbacks with a slow store, on a paused clock.
 
 use super::*;
 use actix_web::body::to_bytes;

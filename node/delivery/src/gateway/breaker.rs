@@ -1,6 +1,4 @@
-//! When a gateway fails again and again, it is left alone for a while.
-//!
-//! A plain machine: time comes in as an argument. Leaves out what a failure is.
+//! A circuit breaker for gateways. A pure state machine: the caller supplies the time and classifies failures.
 
 /// So many failures in a row open it.
 pub const FAILURES_MAX: u32 = 5;
@@ -36,7 +34,7 @@ impl Breaker {
         match self.open_until_ms {
             Some(until_ms) if now_ms < until_ms => Err(until_ms - now_ms),
             Some(_) => {
-                // One tries; if nobody hears of it again, the next one tries after as long again.
+                // Half-open: allow one probe. If it never reports back, allow another after the same interval.
                 self.open_until_ms = Some(now_ms + self.opens_for_ms());
                 self.trying = true;
                 Ok(())
@@ -50,7 +48,7 @@ impl Breaker {
         *self = Breaker::default();
     }
 
-    /// An attempt has failed. Those that were under way when it opened tell nothing new.
+    /// Records a failure. Attempts that were in flight when the breaker opened are ignored.
     pub fn failed(&mut self, now_ms: u64) {
         self.failures = self.failures.saturating_add(1);
         if self.failures >= FAILURES_MAX && (self.open_until_ms.is_none() || self.trying) {

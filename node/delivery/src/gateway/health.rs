@@ -1,8 +1,8 @@
-//! What this node knows of each channel's gateway: whether it takes messages, since when it does not, and what waits for it.
+//! This node's view of each channel's gateway: whether it is up, since when it is down, and its backlog.
 //!
-//! Plain data: time comes in as an argument. A message waits from its first attempt until its gateway takes or refuses it; one that its
-//! customer does not hand out again in time was given up, rests in quiet hours, or belongs to another node by now. Leaves out how an
-//! attempt is made (`gateway/lane.rs`) and the whole list, which customers keep (`http/scans.rs`).
+//! Pure data: the caller supplies the time. A message is in the backlog from its first attempt until the gateway accepts or
+//! rejects it. One that is not retried in time was abandoned, is in quiet hours, or has moved to another node. The complete list
+//! of waiting messages is in the customers' outboxes.
 
 use crate::gateway::breaker::FAILURES_MAX;
 use engine::command::dispatch_report::DispatchResult;

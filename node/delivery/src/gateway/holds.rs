@@ -1,7 +1,7 @@
-//! The switch that stops sending: which holds there are, agreed on through the store, and followed by every node.
+//! Holds (sending pauses), which every node reads from the store.
 //!
-//! Holds are one key-value document. They are in the shared store and not in the Raft log, so that the switch works without a
-//! leader. Leaves out what a held message does ([`engine::command::send_and_retry`]).
+//! They are one key-value document rather than Raft state, so that pausing works without a leader. For the handling of a held
+//! message, see [`engine::command::send_and_retry`].
 
 mod named;
 
@@ -56,7 +56,7 @@ pub enum HoldError {
     /// There are as many as there can be.
     #[error("{HOLDS_MAX} holds are already active: release one, or hold everything")]
     TooMany,
-    /// Whom a hold concerns was told with a gap; it concerns everybody.
+    /// The hold's customer list was uploaded with a gap, so the hold applies to everybody.
     #[error(
         "this hold lists {count} customers, and the request does not continue from there; restart with \
          after=0"
@@ -154,10 +154,10 @@ impl HoldRegistry {
         Ok(self.go_by(self.document().peek_or_default().await?, node))
     }
 
-    /// Stops some sending. What is held already stays as it was: the first who held it is told.
+    /// Adds a hold. If it exists already, the original is kept and returned.
     ///
     /// # Errors
-    /// [`HoldError`]; whether it is held is not known then, and the same call again settles it.
+    /// After a [`HoldError`] the outcome is unknown; the call is safe to retry.
     pub async fn hold(&self, hold: &Hold, node: &NodeState) -> Result<Hold, HoldError> {
         let id = hold.id();
         let mut edit = |holds: &mut Holds| match holds.get(&id) {

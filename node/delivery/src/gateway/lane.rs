@@ -1,7 +1,6 @@
-//! A channel's lane: its messages in line, a bounded number of attempts at once and in a second, and none while the channel's gateway
-//! fails again and again.
+//! A channel's send queue, with a concurrency limit, a rate limit and a circuit breaker.
 //!
-//! A message is chosen when there is a place for it, so that whatever comes first at that moment leaves.
+//! A message is dequeued only when a slot is free, so the one with the highest priority at that moment is sent.
 
 use super::pacer::Pacer;
 use super::priority_queue::{MessageQueue, QueueSender, line};
@@ -68,10 +67,10 @@ impl Lane {
         (Lane { entrance, context }, sender.send_all(messages))
     }
 
-    /// Takes a message. When there is no room, its customer is told that the message was certainly not sent.
+    /// Enqueues a message. If the queue is full, it is reported to its customer as definitely not sent.
     pub fn push(&self, queued: QueuedMessage) {
         if queued.trial.is_some() {
-            // Without room it is dropped, and whoever tries it hears so.
+            // A full queue drops the test message, which its requester notices.
             let _ = self.entrance.push(queued);
             return;
         }
@@ -187,7 +186,7 @@ impl LaneSender {
             return self.report(queued, DispatchResult::NotSent { why: hold.told(), not_before }, now).await;
         }
         if now >= queued.message.begin_by {
-            // Too long in the queue: the customer checks anew whether it may leave.
+            // Queued too long: the customer must recheck whether it may be sent.
             metrics::count_message("too_late");
             let why = KeptBack::NoFreePlace.sentence().to_owned();
             return self.report(queued, DispatchResult::NotSent { why, not_before: None }, now).await;
@@ -351,8 +350,8 @@ impl LaneSender {
         ask(&mut breaker, now_ms)
     }
 
-    /// Tells the customer what became of the message. When the report is lost, the message is sent again
-    /// under the same key: never one message less.
+    /// Reports the result to the customer. If the report is lost, the message is resent under the same key (at-least-once
+    /// delivery).
     async fn report(&self, queued: &QueuedMessage, result: DispatchResult, at: Timestamp) {
         self.context.health.note_result(&queued.message, &result);
         let (contact_id, attempt) = (queued.message.contact_id.clone(), queued.message.attempt);

@@ -1,4 +1,4 @@
-//! A lane's rate limit.
+//! A channel's rate limiter.
 
 use actors::serving::rate_limiter::RateLimiter;
 use std::time::Duration;

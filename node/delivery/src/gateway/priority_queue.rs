@@ -1,7 +1,6 @@
-//! Messages in line before a gateway: service first, marketing behind it, each in the order in which it came.
+//! A two-level FIFO queue: service messages go before marketing.
 //!
-//! Whatever a campaign adds, a notice that a customer waits for is next. Each of the two has room of its own, so that marketing never
-//! takes the last place. Leaves out how fast the line moves ([`super::lane`]).
+//! Each level has its own capacity, so a campaign can neither delay nor crowd out a service message.
 
 use super::QueuedMessage;
 use engine::decision::protection::is_service;

@@ -1,5 +1,4 @@
-//! Messages that found no room on their way out: their customers are told that they were certainly not sent,
-//! so that a full queue never leaves a doubt.
+//! Reports messages that overflowed a queue as definitely not sent, so that their outcome is never in doubt.
 
 use crate::metrics;
 use actors::serving::options::Clock;
@@ -17,7 +16,7 @@ use tokio::sync::mpsc;
 /// Messages that wait for their report at most, about a hundred bytes each: what sixteen full lanes can
 /// refuse at once. Messages beyond get no report, and count as doubtful.
 const UNSENT_MAX: usize = 16_384;
-/// Customers told at once: enough to share the store's commits.
+/// Enough concurrent reports to benefit from the store's group commit.
 const REPORTS_IN_PARALLEL: usize = 16;
 
 /// The entrance for messages that found no room.
@@ -50,7 +49,7 @@ impl UnsentQueue {
 }
 
 impl UnsentInbox {
-    /// Tells each customer, until the queue is closed.
+    /// Reports each message to its customer, until the queue is closed.
     pub async fn report_all(&mut self, router: Arc<Router>, clock: Clock) {
         let attempts = poll_fn(|context| self.0.poll_recv(context));
         let reports = attempts.map(|attempt| report(Arc::clone(&router), Arc::clone(&clock), attempt));

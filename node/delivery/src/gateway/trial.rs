@@ -1,8 +1,7 @@
-//! A message that somebody tries out: it goes through its channel's lane to the address they name, and what became of it is told to
-//! them alone.
+//! Test messages. They go through the channel's queue to a given address, and only the requester gets the result.
 //!
-//! No customer hears of it, no health is noted and no hold is asked. The address stands in the customer's place: a gateway that does not
-//! know of tests can't take the message for the customer's.
+//! They bypass customer state, health tracking and holds. The address replaces the customer id, so a gateway that is unaware of
+//! tests can't attribute the message to the customer.
 
 use super::QueuedMessage;
 use super::priority_queue::QueueSender;
@@ -13,7 +12,7 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-/// For whom a tried message was written, and who waits to hear of it.
+/// The customer for whom a test message was rendered, and the requester waiting for its result.
 #[derive(Clone, Debug)]
 pub struct Trial {
     /// The customer in whose words it is.
@@ -22,9 +21,9 @@ pub struct Trial {
 }
 
 impl Trial {
-    /// Tells what became of the message.
+    /// Returns the result to the requester.
     pub(super) fn tell(&self, result: DispatchResult) {
-        // Whoever asked may have gone.
+        // The requester may have disconnected.
         let _ = self.heard.try_send(result);
     }
 }

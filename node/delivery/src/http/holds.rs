@@ -1,4 +1,4 @@
-//! The switch that stops sending: all of it, a channel, a campaign, an offer, a journey or a campaign run.
+//! Routes that pause sending: globally, or for a channel, campaign, offer, journey or campaign run.
 
 use crate::gateway::holds::HoldRegistry;
 use crate::gateway::holds::{HeldPart, HoldError, run_key};
@@ -28,8 +28,8 @@ pub async fn list(core: web::Data<Core>) -> ApiResult<HoldsAnswer> {
 /// `POST /v1/holds`
 ///
 /// # Errors
-/// Those of the request and the store; 422 `unknown_channel`, `unknown_campaign`, `unknown_offer`, `unknown_journey`, `unknown_experiment` for what the
-/// playbook in force does not have, and `unknown_run`; 409 `too_many_holds`.
+/// Request and store errors; 422 `unknown_channel`, `unknown_campaign`, `unknown_offer`, `unknown_journey`, `unknown_experiment`
+/// for what the active playbook lacks, and `unknown_run`; 409 `too_many_holds`.
 pub async fn hold(
     request: HttpRequest,
     core: web::Data<Core>,

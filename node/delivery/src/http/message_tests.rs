@@ -44,7 +44,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// Tells the tests of a millisecond apart.
+/// Disambiguates tests sent in the same millisecond.
 static COUNT: AtomicU64 = AtomicU64::new(0);
 /// When a caller who found no place is asked to come back.
 const RETRY_AFTER_MS: u64 = 1_000;

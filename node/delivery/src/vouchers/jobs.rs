@@ -18,7 +18,7 @@ use tracing::{info, warn};
 const LEASES_EVERY: Duration = Duration::from_secs(1);
 /// How often a node that issues no codes reads the levels.
 const LEVELS_EVERY: Duration = Duration::from_secs(3_600);
-/// Counts the loads of all pools, so that nodes hear of them.
+/// A counter of loads across all pools, which nodes watch for changes.
 const LOADS_KEY: &str = "voucher-loads";
 
 pub(crate) fn start(core: &Arc<Core>) {

@@ -1,7 +1,6 @@
-//! `GET /v1/facts`: what happened to all customers, from a position on, as lines of CloudEvents.
+//! `GET /v1/facts`: the fact log from a position on, as newline-delimited CloudEvents.
 //!
-//! Every node tells the facts of the whole cluster. A page is read whole before it is answered; who follows gets lines
-//! as they come.
+//! Every node serves the facts of the whole cluster. A page is buffered; in follow mode lines are streamed.
 
 use crate::reader::{FactReadError, FactReader};
 use actix_web::http::StatusCode;
@@ -22,7 +21,7 @@ use tokio::time::{Instant, sleep};
 const POSITION: HeaderName = HeaderName::from_static("x-rapport-position");
 /// Turns read from the store at once.
 const TURNS_AT_ONCE: usize = 1_000;
-/// A page ends after this time, wherever it is, so that a reader of rare facts hears how far it has come.
+/// Time limit per page, so that a reader with a selective filter still sees progress.
 const PAGE_MAX: Duration = Duration::from_secs(2);
 /// How often a follower looks for news.
 const FOLLOW_EVERY: Duration = Duration::from_millis(250);
@@ -53,7 +52,7 @@ pub async fn facts(query: web::Query<FactsQuery>, core: web::Data<Core>) -> Resu
         );
         Problem::new(StatusCode::TOO_MANY_REQUESTS, "overloaded", detail)
     })?;
-    // The first page is asked for here: who comes too late hears it as an error.
+    // Read the first page before responding, so that an expired position is an HTTP error.
     let mut lines_left = lines_max.unwrap_or(u64::MAX);
     let first = lines.some(&mut lines_left).await?;
     let following = Following { lines, lines_left, next: first, _permit: permit };
@@ -91,7 +90,7 @@ impl FactLines {
     }
 }
 
-/// What a reader hears who can't read on.
+/// Maps a read error to its HTTP response.
 pub fn read_problem(error: FactReadError, facts_days: u32) -> Problem {
     match error {
         FactReadError::Expired => {

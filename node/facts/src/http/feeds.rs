@@ -1,6 +1,6 @@
-//! The playbook's feeds: how far each has come, and where it is to go on.
+//! Routes that show and set the positions of the playbook's feeds.
 //!
-//! Every node tells of all feeds: their positions and troubles stand in the store.
+//! Positions and errors are in the store, so every node reports all feeds.
 
 use crate::feed_state;
 use crate::feed_state::reader_name;
@@ -129,7 +129,7 @@ async fn progress(
     };
     let waiting_since = match state.position() {
         Ok(position) => match first_waiting(feed, log, position, core).await {
-            // Its trouble says so.
+            // The feed's error already reports this.
             Err(problem) if problem.code() == "position_expired" => position.map(FactPosition::at),
             waiting => waiting?,
         },

@@ -36,7 +36,7 @@ type SubjectKinds = HashMap<(CustomerId, IdKind), Result<IdKind, FieldError>>;
 /// Applies the calls of one body.
 pub struct CallApplier<'a> {
     core: &'a Core,
-    /// A page is not told what depends on a customer: it could find out who is one.
+    /// Web pages get no customer-dependent results, which would allow enumerating customers.
     is_page: bool,
     waiting: Vec<(usize, CustomerId, Event)>,
     /// The time of each subject's last tags, as it was sent and as it was applied.
@@ -113,7 +113,7 @@ impl<'a> CallApplier<'a> {
                 self.reject(call, &proof_needed());
                 return Ok(());
             }
-            // Whoever uses the browser now need not be the customer.
+            // The browser's current user may not be the customer.
             call.consents.retain(|record| record.state != ConsentState::Granted);
         }
         if call.link.is_some() || !call.tags.is_empty() {
@@ -260,7 +260,7 @@ fn send_again(why: &str) -> Problem {
     Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", format!("retry the call: {why}"))
 }
 
-/// Tells the subjects of calls by which kind of id they were named, before anything is written to them.
+/// Records the kind of id that names each call's subject, before anything is written to it.
 async fn name_subjects(core: &Core, calls: &[Call]) -> Result<SubjectKinds, Problem> {
     let mut kinds = SubjectKinds::new();
     // An id that is a `userId` anywhere in these calls is known in all of them.

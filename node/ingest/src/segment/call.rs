@@ -47,7 +47,7 @@ pub struct Call {
     pub event: Option<Event>,
     /// Why the call, or a part of it, is dropped.
     pub error: Option<FieldError>,
-    /// What the playbook declares and does not open to this sender, who is not told.
+    /// What the playbook declares but forbids this sender to write. Not disclosed to the sender.
     pub closed: Option<FieldError>,
 }
 

@@ -51,14 +51,14 @@ impl DeadLetters {
         Ok(DeadLetters { producer, source, read_from, topic })
     }
 
-    /// Writes them all, and tells of each whether it is there.
+    /// Writes the dead letters, and returns a result for each.
     pub fn write(&self, letters: &[DeadLetter<'_>]) -> Vec<Result<(), String>> {
         let sent: Vec<_> =
             letters.iter().map(|letter| self.send(letter, letter.record.value.as_deref())).collect();
         let mut written = Vec::new();
         for (letter, sent) in letters.iter().zip(sent) {
             written.push(match wait(sent) {
-                // Its place is told: there it can be read.
+                // Omit the payload: the headers locate the original record.
                 Err(error) if is_too_large(&error) => wait(self.send(letter, None)),
                 known => known,
             });
@@ -125,7 +125,7 @@ impl ProducerContext for LetterEvents {
             Ok(_) => Ok(()),
             Err((error, _)) => Err(error.clone()),
         };
-        // Whoever waited may have given up.
+        // The receiver may have timed out.
         let _ = sender.try_send(result);
     }
 }

@@ -34,7 +34,7 @@ const UNTERMINATED_FACTOR: i64 = 5;
 /// Endings by which programs mark a file that they are still writing. Only a pattern with such an ending reads them.
 const TEMPORARY: [&str; 6] = [".tmp", ".part", ".partial", ".filepart", ".crdownload", "~"];
 
-/// What tells that a file has changed.
+/// The metadata used to detect that a file has changed.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Stamp {
     modified: (i64, i64),

@@ -1,6 +1,6 @@
-//! What the client for Kafka tells between two rounds: partitions that came or went, commits, how far behind it is.
+//! Callbacks of the Kafka client between rounds: rebalances, commits and lag.
 //!
-//! Only noted here, but for one thing: what is settled of a partition that is taken away is committed before it goes.
+//! They are only recorded, except that the settled offset of a revoked partition is committed before its release.
 
 use parking_lot::{Mutex, MutexGuard};
 use rdkafka::client::ClientContext;
@@ -27,7 +27,7 @@ pub(super) struct GroupNews {
     /// What the brokers have confirmed.
     pub committed: BTreeMap<i32, i64>,
     pub lag: u64,
-    /// Whether one answered when the client last told.
+    /// Whether a broker was reachable at the client's last report.
     pub has_brokers: bool,
     /// What the last connection that failed died of.
     pub reason: Option<String>,
@@ -97,7 +97,7 @@ impl ConsumerContext for GroupEvents {
     }
 }
 
-/// Tells the brokers up to where partitions are settled.
+/// Commits the settled offsets of partitions.
 pub(super) fn commit_offsets(
     consumer: &BaseConsumer<GroupEvents>,
     topic: &str,

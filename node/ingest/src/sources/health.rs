@@ -1,4 +1,4 @@
-//! What this node knows of its sources, for operators: how far behind it is, and why one stands still.
+//! The lag and errors of this node's sources, for operators.
 
 use crate::metrics;
 use parking_lot::{Mutex, MutexGuard};
@@ -6,7 +6,7 @@ use playbook::{Name, Timestamp};
 use std::collections::BTreeMap;
 use tracing::{info, warn};
 
-/// The sources of the playbook in force, by id.
+/// The status of the active playbook's sources, by id.
 #[derive(Default)]
 pub struct SourceHealth(Mutex<BTreeMap<Name, SourceStatus>>);
 

@@ -49,7 +49,7 @@ impl SourceMarks {
         try_join_all(saving).await.map(|_| ())
     }
 
-    /// The topic was made anew: its offsets begin again.
+    /// Resets the mark of a recreated topic, whose offsets start over.
     pub async fn restart(&self, partition: i32) -> Result<(), StoreError> {
         let name = self.next_name(partition);
         let before = self.store.granted_total(&name).await?;

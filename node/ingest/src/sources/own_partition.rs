@@ -21,7 +21,7 @@ pub(super) struct OwnPartition {
     pub tried_in_vain: u32,
     pub try_at: Option<Instant>,
     pub is_paused: bool,
-    /// The topic was made anew, and its mark does not say so yet.
+    /// The topic was recreated, and its mark has not been reset yet.
     pub has_old_mark: bool,
 }
 

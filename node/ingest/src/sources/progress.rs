@@ -15,10 +15,10 @@ pub trait Placed {
     fn written_ms(&self) -> Option<i64>;
 }
 
-/// Up to where a partition was read.
+/// The high-water mark of a partition.
 ///
-/// Offsets alone do not tell a group that was set back from a topic that was made anew: both begin again with small
-/// ones. A record that is newer than all that were read was not read.
+/// A rewound group and a recreated topic both restart at low offsets. Timestamps distinguish them: a record newer than all
+/// consumed ones is new.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReadMark {
     /// The offset behind the last record that was read.

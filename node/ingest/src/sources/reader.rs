@@ -35,9 +35,8 @@ const WAITING_BYTES_MAX: usize = 8 << 20;
 const POLL_FOR: Duration = Duration::from_millis(100);
 /// How often offsets are committed: what a dead node has read since is read again.
 const COMMIT_EVERY: Duration = Duration::from_secs(1);
-/// Tries in vain after which operators are told why.
+/// Failed attempts before the error is reported to operators.
 const TOLD_AFTER: u32 = 3;
-/// Before a connection is begun anew.
 const RECONNECT_AFTER: Duration = Duration::from_secs(5);
 /// How long the brokers may take to say who they are.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -52,7 +51,7 @@ const METADATA_MS: &str = "10000";
 /// Records that a round refuses and logs one by one; the others are counted.
 const REFUSED_LOGGED_MAX: usize = 20;
 
-/// Reads a source until told to stop. Begins anew after what it can't go on after.
+/// Consumes a source until stopped, and reconnects after fatal errors.
 pub fn read_source(source: &EventSource, context: &SourceContext, told_to_stop: &AtomicBool) {
     let stops = || told_to_stop.load(Ordering::Acquire);
     while !stops() {
@@ -90,7 +89,7 @@ struct GroupMember<'a> {
 enum ReadFault {
     /// No broker answers.
     Brokers,
-    /// The topic is not there for us. To be asked for again at this moment: the client tells it once.
+    /// The topic is unavailable. Request it again at this time, because the client reports the error only once.
     Topic(Instant),
     /// The group does not let us in.
     Group,
@@ -142,8 +141,7 @@ impl<'a> GroupMember<'a> {
         })
     }
 
-    /// # Errors
-    /// The connection has to be begun anew.
+    /// After an error the caller must reconnect.
     fn do_round(&mut self) -> Result<(), String> {
         self.take_records()?;
         let errors = self.settle_records();

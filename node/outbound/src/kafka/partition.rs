@@ -1,6 +1,6 @@
-//! Which partition a customer's records lie in: the one that Kafka's own clients in Java choose for the same key.
+//! Maps a customer to the partition that Kafka's Java client would choose for the same key.
 //!
-//! It is chosen here, because only who knows the partition can tell that it has no leader.
+//! It is computed here so that a partition without a leader can be detected.
 
 /// The partition of a key among so many.
 pub fn partition_of(key: &[u8], count: usize) -> usize {

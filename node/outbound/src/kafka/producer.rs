@@ -1,10 +1,10 @@
-//! One record a message, which counts as sent once all replicas in sync have it.
+//! A blocking producer. Each message is one record, and counts as sent once all in-sync replicas have it.
 //!
-//! A record's key is the customer, and all records of a customer lie in one partition ([`partition_of`]). Brokers keep the records of a
-//! partition in order, so a repeated message lies behind its first copy, and instructions to billing lie as they were given.
+//! Records are keyed by customer, so a customer's records share a partition ([`partition_of`]) and stay ordered: a duplicate
+//! follows its original, and billing events keep their sequence.
 //!
-//! librdkafka is not to repeat a record that brokers have seen: its error is then about this one try, and its code tells what
-//! was certainly not stored from what may have been. A connection that breaks off leaves a doubt, which a second try settles. Blocking.
+//! librdkafka must not retry a record that brokers have seen. An error then describes one attempt, and its code distinguishes
+//! "not stored" from "possibly stored". A dropped connection leaves the outcome unknown until a second attempt.
 
 use super::Topic;
 use super::access::client_config;
@@ -51,7 +51,7 @@ impl Kafka {
         Kafka { authorities: authorities.map(Path::to_owned), producer: Mutex::default() }
     }
 
-    /// Hands a record over, and tells what became of it.
+    /// Produces a record and returns its delivery result.
     pub fn send(&self, topic: &Topic<'_>, customer: &str, attempt: &DeliveryAttempt<'_>) -> DispatchResult {
         // A password must not sign: every reader of the topic could try guesses against the signature.
         let (password, secret) =
@@ -80,7 +80,7 @@ struct Producer {
     brokers: BrokerAccess,
     password: Option<Vec<u8>>,
     topic: String,
-    /// Half of an attempt: one to reach the topic, one to hear of the record.
+    /// Half the timeout of an attempt: one half to reach the topic, one for the acknowledgement.
     patience: Duration,
     inner: ThreadedProducer<ProducerEvents>,
 }

@@ -18,8 +18,8 @@ pub enum RecordFailure {
 }
 
 impl RecordFailure {
-    /// What the error of one try says of its record. An error that is about the brokers rather than the record (no such topic, no
-    /// rights) is for the operator to mend. A code that is not here leaves a doubt.
+    /// Classifies the error of one attempt. Errors about the brokers (unknown topic, no permission) need an operator. An unlisted
+    /// code leaves the outcome unknown.
     pub fn of(error: &KafkaError) -> Self {
         use RDKafkaErrorCode as Code;
         let why = error.to_string();

@@ -22,7 +22,7 @@ pub struct CatalogueChange {
     pub kind: ResourceKind,
     pub id: Name,
     pub edit: ResourceEdit,
-    /// The id and time of the event that tells it, which may come twice, late, or of a resource that is not known.
+    /// The id and time of the originating event, which may be a duplicate, late, or about an unknown resource.
     pub event: Option<(String, Timestamp)>,
 }
 
@@ -39,7 +39,7 @@ pub enum ResourceEdit {
 /// Under which changes are made.
 pub struct ChangeTerms {
     pub now: Timestamp,
-    /// The playbook in force, which owns its offers.
+    /// The active playbook, which owns its offers.
     pub playbook: Arc<Playbook>,
     /// Whether nobody may put something on sale alone.
     pub needs_approval: bool,
@@ -59,7 +59,7 @@ pub struct MadeChange {
 /// Why a change is not made.
 #[derive(Debug, thiserror::Error)]
 pub enum ChangeRefusal {
-    /// The client mends the resource.
+    /// The resource is invalid.
     #[error("{0}")]
     Unsound(String),
     /// The client names another.

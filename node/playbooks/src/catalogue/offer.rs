@@ -87,7 +87,7 @@ fn characteristic<'a>(offering: &'a Json, name: &str) -> Result<Option<&'a Json>
     }
 }
 
-/// The first amount in the tenant's currency that is no discount: told in the offering, or by a price that it refers to.
+/// The first non-discount amount in the tenant's currency, inline or in a referenced price.
 fn price(offering: &Json, edition: &Edition, source: &Source) -> Result<Option<f64>, String> {
     let currency = source.tenant.as_ref().and_then(|tenant| tenant.currency.as_ref());
     let currency = currency.map_or("EUR", |currency| &currency.value);

@@ -1,4 +1,4 @@
-//! Whom a changed playbook would touch, by as many customers as can be looked at while its author waits.
+//! Estimates whom a playbook change affects, from a time-limited sample.
 
 use crate::difference::changed_items;
 use crate::drafts::{document_of, draft_use};

@@ -1,4 +1,4 @@
-//! Playbooks over HTTP: stored, put in force, listed, shown.
+//! Routes that store, activate, list and show playbooks.
 
 use crate::Playbooks;
 use crate::approvals::{Approval, Approvals, HandedIn, Person};
@@ -39,8 +39,9 @@ path_parameter!(PlaybookPath, "id", "the playbook's id");
 /// `POST /v1/playbooks`
 ///
 /// # Errors
-/// 422 `invalid_playbook` with every mistake, 422 `not_built`, `too_many_scheduled`, `stage_skipped`, 409 `newer_playbook`, `not_approved`, those of the request, the
-/// store and the cluster. The playbook in force stays, except after 503 `unconfirmed`: nobody knows then. The playbook may be stored without being in force.
+/// 422 `invalid_playbook` with all diagnostics, 422 `not_built`, `too_many_scheduled`, `stage_skipped`, 409 `newer_playbook`,
+/// `not_approved`, and request, store and cluster errors. The active playbook is unchanged, except after 503 `unconfirmed`, when
+/// the outcome is unknown. The new one may have been stored.
 pub async fn post(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -120,7 +121,7 @@ pub(super) fn note_addresses(request: &HttpRequest, core: &Core, playbook: &Play
     }
 }
 
-/// Refuses a draft that names no playbook as the one it began from: nobody could tell what it would undo.
+/// Rejects a draft without a known base, since what it would revert can't be determined.
 pub(crate) async fn check_base(core: &Core, began_from: &str) -> Result<(), Problem> {
     match core.state::<Playbooks>().by_id(written_id(began_from)).await {
         Err(PlaybookError::Unknown(_)) => {
@@ -191,8 +192,7 @@ pub struct Activated {
     pub scheduled: Vec<ScheduledEntry>,
 }
 
-/// Puts a stored playbook in force. Runs as a task of its own: a caller that hangs up midway must not stop it
-/// between two steps.
+/// Activates a stored playbook in a separate task, so that a client disconnect can't cancel it between steps.
 pub async fn activate_playbook(core: &web::Data<Core>, id: &str) -> Result<Activated, Problem> {
     let (core, id) = (core.clone(), id.to_string());
     let change = rt::spawn(async move {
@@ -419,7 +419,7 @@ fn playbook_answer(accepted: &AcceptedPlaybook, stored: bool, active: bool) -> P
 
 /// An upload with its files, or a bare playbook as one JSON object; and the bytes of the playbook.
 fn read_upload(body: &[u8], query: UploadQuery) -> Result<(PlaybookUpload, usize), Problem> {
-    // Keys given twice are found by whoever reads the fields: here only one matters.
+    // Only one key matters here. The full parse detects duplicates.
     let fields: HashMap<String, IgnoredAny> = request::parse_object(body)?;
     if ["files", "activate", "at", "began_from"].iter().any(|key| fields.contains_key(*key)) {
         let upload: PlaybookUpload = request::parse_object(body)?;

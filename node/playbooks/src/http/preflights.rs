@@ -23,7 +23,7 @@ use node_web::tasks::Task;
 use playbook::Name;
 use std::sync::Arc;
 
-/// Customers scanned in a second at most, whoever asks: one takes some hundred microseconds.
+/// Upper limit of the requested scan rate. A customer takes a few hundred microseconds.
 const CUSTOMERS_PER_SECOND_MAX: u32 = 1_000_000;
 
 /// `POST /v1/playbooks/preflight`: begins one and answers at once.
@@ -151,7 +151,7 @@ fn pace(question: &PreflightQuestion) -> Result<ScanPace, FieldError> {
         let detail = "customers_max must be 1 or more; omit it for a sample";
         return Err(FieldError::new("bad_limit", detail));
     }
-    // A sample can't tell whether an offer reaches a number of customers.
+    // Checking a minimum reach needs a full scan.
     let by_default = question.reach_min.is_none().then_some(SAMPLE_CUSTOMERS);
     Ok(ScanPace { per_second, customers_max: question.customers_max.or(by_default) })
 }

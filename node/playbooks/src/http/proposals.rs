@@ -28,7 +28,7 @@ use std::time::Duration;
 
 path_parameter!(PartnerPath, "partner", "the partner's name");
 
-/// Fewer customers than this are never told, whatever the playbook says: they could be looked for one by one.
+/// Smaller counts are suppressed regardless of the playbook, since they could identify individuals.
 const AUDIENCE_MIN: u64 = 100;
 /// How long a count looks; what it has not seen it estimates.
 const PATIENCE: Duration = Duration::from_millis(1_500);
@@ -211,7 +211,7 @@ fn answer(partner: &Partner, proposal: Proposal, is_in_force: bool) -> ProposalA
     }
 }
 
-/// Two rules that differ by one customer must not tell of it.
+/// Rounds to two significant digits, so that comparing two rules does not reveal one customer.
 fn in_two_digits(count: f64) -> u64 {
     let unit = 10_f64.powi((count.max(1.0).log10().floor() as i32 - 1).max(0));
     ((count / unit).floor() * unit) as u64

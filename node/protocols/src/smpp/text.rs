@@ -19,8 +19,8 @@ pub struct EncodedText {
     pub parts: Vec<Vec<u8>>,
 }
 
-/// Encodes a text in the SMSC's alphabet if both that and the network's have all its characters, and else in UTF-16. `reference`
-/// tells its parts from those of other texts. `None`: it needs more than 255 parts.
+/// Encodes a text in the SMSC's alphabet if both that and the network's cover it, else in UTF-16. `reference` identifies the
+/// parts of one concatenated message. Returns `None` above 255 parts.
 pub fn encode(text: &str, alphabet: Alphabet, reference: u8) -> Option<EncodedText> {
     let coding = coding(text, alphabet);
     let count = u8::try_from(coding.split(text).count()).ok()?;

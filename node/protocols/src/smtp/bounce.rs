@@ -1,4 +1,4 @@
-//! Tells hard bounces from other failures, in a relay's replies and in reports that come back by mail.
+//! Detects hard bounces in SMTP replies and in delivery reports returned by mail.
 
 use super::mail::CONTACT_HEADER;
 use super::session::Reply;

@@ -156,7 +156,7 @@ impl Instance {
         self.wait(JobState::Idle, self.job.interval.unwrap_or(Duration::MAX)).await;
     }
 
-    /// Ends a pass, and begins the next one after a wake-up or after `limit`.
+    /// Ends a pass, and begins the next after a notification or after `limit`.
     async fn wait(&self, state: JobState, limit: Duration) {
         self.end_pass(state);
         let _ = timeout(limit, self.wake.notified()).await;

@@ -69,7 +69,7 @@ impl NodeOptions {
         }
     }
 
-    /// Whoever stands between a node and its provider could make keys of their own.
+    /// A man in the middle between node and provider could substitute its own signing keys.
     fn check_issuer(&self) -> Result<(), NodeError> {
         const SAFE: [&str; 4] = ["https://", "http://127.0.0.1:", "http://localhost:", "http://[::1]:"];
         match self.oidc_issuer.as_ref().filter(|issuer| !SAFE.iter().any(|safe| issuer.starts_with(safe))) {

@@ -1,9 +1,8 @@
-//! Frames between nodes: what each holds, as bytes and back.
+//! The frames of the peer protocol and their encoding.
 //!
-//! MessagePack with names, so that a newer node may add a field that an older one ignores. A change that an
-//! older node could not bear raises [`PROTOCOL`], and then both nodes refuse each other: a [`Hello`] stays
-//! readable for ever. Fields and variants keep the names under which they travel, whatever they are called
-//! here. Leaves out lengths and sockets.
+//! MessagePack with field names; unknown fields are ignored. An incompatible change increments [`PROTOCOL`], and nodes that
+//! differ in it reject each other, so a [`Hello`] must stay readable forever. The wire names of fields and variants are fixed,
+//! regardless of their Rust names.
 
 use crate::call_error::CallError;
 use actors::serving::call::Answer;
@@ -70,7 +69,7 @@ pub struct Hello {
     pub node: NodeId,
     /// The cluster it belongs to; `None` before it is admitted.
     pub cluster: Option<u64>,
-    /// The version of its time zones; `None` from a node that does not tell.
+    /// The version of its time zone database, if reported.
     pub time_zones: Option<String>,
 }
 

@@ -1,7 +1,7 @@
-//! Which nodes may talk to each other: checked on both sides before a connection carries anything else.
+//! The compatibility check that both sides run before a connection carries anything else.
 //!
-//! Remembers whether any node so far spoke our protocol: one that wants to join a cluster of another protocol
-//! would ask in vain for ever. Remembers the others' time zones too: where they differ, a local day does.
+//! Tracks whether any peer has spoken our protocol version, so that a node does not try forever to join an incompatible cluster.
+//! Also tracks peers' time zone database versions, since a mismatch can shift local days.
 
 use super::frame::{Hello, PROTOCOL};
 use cluster::NodeId;
@@ -42,7 +42,7 @@ impl Handshake {
     /// Gives the node's view of the cluster, which says whether the node belongs to one. Only the first call
     /// of this has an effect.
     pub fn set_cluster(&self, cluster: cluster::Handle) {
-        // Set once, by whoever starts the node.
+        // Set once, at startup.
         let _ = self.cluster.set(cluster);
     }
 
@@ -83,7 +83,7 @@ impl Handshake {
         }
     }
 
-    /// The version of another node's time zones, as it told last.
+    /// The time zone database version that a node last reported.
     pub fn time_zones_of(&self, node: &str) -> Option<String> {
         let known = self.time_zones.lock();
         known.iter().find(|(other, _)| other.as_str() == node).map(|(_, version)| version.clone())

@@ -1,7 +1,7 @@
-//! The connections over which other nodes ask this one.
+//! Inbound peer connections.
 //!
-//! A connection is read without ever waiting for its answers: a lease must not wait behind a slow customer.
-//! What finds no room is refused, call by call; what can't be read ends the connection with a reason.
+//! Reading never waits for replies, so a lease renewal is not blocked by a slow customer. Calls over the limit are rejected
+//! individually; an undecodable frame closes the connection with a reason.
 
 use super::PeerContext;
 use super::frame::{self, CallOutcome, Frame, RoutedCall};
@@ -155,7 +155,7 @@ async fn secure(context: &PeerContext, socket: TcpStream) -> Result<Socket, Stri
     };
     // What is left unread when a connection is closed can cost the other side our last words.
     let _ = socket.try_read(&mut [0; HELLO_BYTES]);
-    // Without TLS either way: whoever speaks it tells from these bytes that we don't.
+    // Always reply in plaintext: a TLS client infers from it that we don't use TLS.
     refuse(&mut framed(plain(socket), context.bounds.frame_bytes_max), told).await;
     Err(why.to_owned())
 }
@@ -261,7 +261,7 @@ async fn shake_hands(context: &PeerContext, stream: &mut Stream) -> Result<(), S
     };
     let checked = context.handshake.check(&hello);
     if checked.is_ok() || hello.protocol != frame::PROTOCOL {
-        // A node of another protocol is told which one is ours: its operator sees from that what to do.
+        // Send our protocol version, so that the other node's operator can diagnose the mismatch.
         let hello = frame::encode(&Frame::Hello(context.handshake.hello()));
         stream.send(hello).await.map_err(|error| error.to_string())?;
     }
@@ -270,7 +270,7 @@ async fn shake_hands(context: &PeerContext, stream: &mut Stream) -> Result<(), S
 
 async fn refuse(stream: &mut Stream, why: &str) {
     let refused = stream.send(frame::encode(&Frame::Refused(why.to_owned())));
-    // A node that does not read is not told.
+    // Best effort: the peer may not be reading.
     let _ = timeout(HANDSHAKE_MAX, refused).await;
     let _ = timeout(HANDSHAKE_MAX, SinkExt::<Bytes>::close(stream)).await;
 }

@@ -1,8 +1,7 @@
-//! The connection over which this node asks another one: opened when needed, opened again when it breaks.
+//! The outbound connection to a peer, opened on demand and reopened after a failure.
 //!
-//! While there is no connection, calls are refused at once rather than kept: their owner may be another node
-//! by now. Silence counts as a break: after [`SILENCE_MAX`] calls are refused instead of waiting for their
-//! deadlines.
+//! While disconnected, calls fail immediately instead of queueing, since their owner may have changed. A connection that is
+//! silent for [`SILENCE_MAX`] counts as broken, so calls fail before their deadlines.
 
 use super::frame::{self, CallOutcome, Frame};
 use super::inbound::{Stream, framed};

@@ -1,7 +1,6 @@
-//! Certificates end. New ones are used without a restart, and whoever runs the node hears in good time.
+//! Reloads certificates without a restart, and warns before they expire.
 //!
-//! The files are looked at now and then rather than watched: that works on every file system, and for secrets that are
-//! mounted. Leaves out who makes new certificates.
+//! The files are polled rather than watched, which works on every file system and for mounted secrets.
 
 use super::tls::{PemFiles, Tls};
 use crate::jobs::{Job, Jobs, StopPhase};
@@ -44,7 +43,7 @@ pub trait Renewable: Clone + Send + 'static {
     /// Its file.
     fn certificate_path(&self) -> &Path;
 
-    /// Tells monitoring how many days are left.
+    /// Exports the days until expiry as a metric.
     fn measure(&self, days_left: f64);
 
     /// What is said of one that ends soon or has ended; `None`: there is time.
@@ -104,7 +103,7 @@ pub(super) struct Follower<T: Renewable> {
     tls: T,
     /// The latest reading. A change counts when it is still the same at the next look: files are replaced one by one.
     seen: Option<PemReading<T>>,
-    /// What was found to be of no use, and has been told.
+    /// The last rejected contents, which have already been reported.
     refused: Option<PemReading<T>>,
     told_at: Option<Timestamp>,
 }

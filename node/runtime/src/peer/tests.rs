@@ -1,4 +1,4 @@
-//! Frames as bytes, and two nodes on loopback: what each hears when the other is right, wrong, slow or gone.
+//! Frame encoding, and two nodes on loopback with a healthy, faulty, slow or absent peer.
 
 use super::frame::{self, CallOutcome, Frame, Hello, OwnerHint, PROTOCOL, PeerAnswer, PeerCall, RoutedCall};
 use super::handshake::Handshake;
@@ -423,7 +423,7 @@ async fn what_is_no_frame_ends_the_connection_with_a_reason() {
     let mut socket = TcpStream::connect(b.address().expect("TCP")).await.expect("it listens");
     tokio::io::AsyncWriteExt::write_all(&mut socket, &[0xff; 64]).await.expect("sent");
     let mut rest = Vec::new();
-    // A length beyond all bounds: told so in a frame, or cut off.
+    // An oversized length gets an error frame or a disconnect.
     let _ = timeout(PATIENCE, socket.read_to_end(&mut rest)).await.expect("it closes");
 }
 

@@ -1,8 +1,7 @@
-//! The socket below the frames: plain, or encrypted with both sides showing a certificate.
+//! The peer transport: plaintext or mutual TLS.
 //!
-//! Mutual: a node takes nobody for a peer whose certificate is not signed by the authority it was given, and
-//! shows its own. Certificates are renewed while the node runs ([`super::renewal`]): a connection uses those that
-//! were in use when it was opened. Leaves out who is called what: [`super::handshake`].
+//! A peer's certificate must be signed by the configured authority. Certificates are reloaded at runtime ([`super::renewal`]); a
+//! connection keeps those that it was opened with. For node names, see [`super::handshake`].
 
 use super::certificate::expires_at;
 use parking_lot::RwLock;
@@ -23,7 +22,7 @@ use tokio_rustls::rustls::{
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-/// What a node is told that speaks TLS to one that does not, or the other way round.
+/// The error when only one side uses TLS.
 pub(super) const ONLY_HERE: &str = "this node uses TLS and the other one does not: give all nodes the three \
     peer_tls options, or none of them";
 /// The same, where it is the other way round.

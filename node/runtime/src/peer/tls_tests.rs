@@ -1,4 +1,4 @@
-//! Certificates between two nodes on loopback: whose count, what is said of one that has ended, and how new ones come into use.
+//! Certificate trust, expiry and rotation between two nodes on loopback.
 
 use super::renewal::Follower;
 use super::tests::{Echo, ask, ask_at, call, not_sent, peers_with};

@@ -1,6 +1,6 @@
-//! How many calls a node has in hand, and who is refused first when there are too many.
+//! Admission control: bounds the calls in flight, and sheds load by priority.
 //!
-//! Leaves out the queues behind it: a region bounds what waits for a shard and for a customer.
+//! The region separately bounds the queues of each shard and customer.
 
 use actors::serving::call::Urgency;
 use std::sync::Arc;
@@ -45,7 +45,7 @@ impl Priority {
     }
 }
 
-/// Counts the calls in hand.
+/// Counts the calls in flight.
 #[derive(Clone, Debug)]
 pub struct Admission {
     in_hand: Arc<CallsInHand>,
@@ -63,7 +63,7 @@ struct CallsInHand {
     lots: Mutex<()>,
 }
 
-/// One call in hand, until dropped.
+/// A permit for one call, released on drop.
 #[derive(Debug)]
 pub struct Ticket(Arc<CallsInHand>);
 
@@ -116,7 +116,6 @@ impl Admission {
         }
     }
 
-    /// Calls in hand now.
     pub fn in_hand(&self) -> usize {
         self.in_hand.count.load(Ordering::Acquire)
     }

@@ -32,7 +32,7 @@ impl PeerCalls {
 
     /// Serves calls from now on. Only the first call of this has an effect.
     pub fn serve_with(&self, router: Arc<Router>) {
-        // Set once, by whoever starts the node.
+        // Set once, at startup.
         let _ = self.router.set(router);
     }
 }

@@ -22,7 +22,7 @@ pub async fn change_cluster(
     seen_version: Option<u64>,
 ) -> Result<Done, Refusal> {
     let (answer, answered) = oneshot::channel();
-    // Whoever asked may have gone: then nobody wants the answer.
+    // The caller may have stopped waiting.
     cluster.ask_seen(change, seen_version, Box::new(move |result| drop(answer.send(result))));
     match timeout(ANSWER_WAIT_MAX, answered).await {
         Ok(Ok(result)) => result,

@@ -1,7 +1,4 @@
-//! What state this node is in: which playbook is in force, which sending is held, whether customers are served,
-//! whether it is stopping.
-//!
-//! Leaves out where calls go ([`super::router`]).
+//! This node's state: the active playbook, holds, readiness and shutdown.
 
 use super::local::LocalRegion;
 use super::readiness::NotReady;
@@ -70,7 +67,7 @@ impl NodeState {
         }
     }
 
-    /// Puts a playbook in force, from the next turn on. The first one opens the node for customers.
+    /// Activates a playbook from the next turn on. The first activation lets the node serve customers.
     pub fn activate_playbook(&self, next: Active) {
         let is_new = self.playbook().is_none_or(|before| before.playbook.id != next.playbook.id);
         for found in next.playbook.misspelt.iter().filter(|_| is_new) {
@@ -107,22 +104,19 @@ impl NodeState {
         }
     }
 
-    /// Has the first rung decide, from the next turn on: what was learned can't be used.
+    /// Falls back to the first model tier from the next turn on, because the learned models are unusable.
     pub fn fail_learned(&self, fault: RungFault) {
         if let Some(local) = self.region() {
             local.playbook.fail(fault);
         }
     }
 
-    /// The playbook in force; `None` before the first.
+    /// The active playbook; `None` before the first.
     pub fn playbook(&self) -> Option<Active> {
         self.region().map(|local| local.playbook.current())
     }
 
-    /// The playbook in force, for those who can't go on without one.
-    ///
-    /// # Errors
-    /// Why there is none: as [`NodeState::check_ready`], in a caller's words.
+    /// The active playbook, or the reason from [`NodeState::check_ready`] as a call error.
     pub fn require_playbook(&self) -> Result<Active, CallError> {
         self.playbook().ok_or_else(|| self.why_without_playbook())
     }
@@ -134,8 +128,8 @@ impl NodeState {
         }
     }
 
-    /// Whether customers are served; else why not. What has to be mended first is told first: a node that does not belong
-    /// to its cluster needs no playbook.
+    /// Checks that customers are served. Reports the most fundamental problem first: a node outside its cluster needs no playbook
+    /// yet.
     pub fn check_ready(&self) -> Result<(), NotReady> {
         let is = |flag: &AtomicBool| flag.load(Ordering::Acquire);
         if is(&self.is_leaving) || self.refuses_calls() {
@@ -231,7 +225,7 @@ impl NodeState {
         self.is_leaving.store(true, Ordering::Release);
     }
 
-    /// All nodes stop: a call whose owner is gone hears that at once, for no other will come while this node runs.
+    /// For a cluster-wide shutdown: calls whose owner is gone fail immediately, since no successor will appear.
     pub fn stop_waiting_for_owners(&self) {
         self.waits_for_no_owner.store(true, Ordering::Release);
     }
@@ -263,7 +257,7 @@ impl NodeState {
         Some(local.region.decide_without_turn(asked, question, until).await)
     }
 
-    /// Waits for the turns in hand, at most `patience_ms`. Returns how many were left then.
+    /// Waits up to `patience_ms` for the turns in flight. Returns how many remain.
     pub async fn drain(&self, patience_ms: u64) -> u64 {
         match self.region() {
             Some(local) => local.region.drain(patience_ms).await,

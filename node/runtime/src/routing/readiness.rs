@@ -1,6 +1,4 @@
-//! Why a node serves no customers, and what an operator does about it: a sentence for each reason.
-//!
-//! Leaves out what a caller does, who asks for one customer: that is [`CallError`].
+//! The reasons why a node is not ready, each with advice for operators. Callers get a [`CallError`] instead.
 
 use crate::call_error::CallError;
 use actors::serving::error::TurnError;
@@ -9,7 +7,7 @@ use cluster::state::Refusal;
 /// Why a node is not ready. The text says what to do.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotReady {
-    /// Told to stop.
+    /// Shutdown was requested.
     #[error("the node is stopping: it finishes the calls in flight, then exits")]
     Stopping,
     /// Its cluster has refused or removed it.
@@ -59,7 +57,7 @@ pub enum NotReady {
     /// Its start waits for something outside.
     #[error("the node is starting, and waits: {0}")]
     Waiting(String),
-    /// The cluster's playbook could not be put in force here yet.
+    /// The cluster's playbook is not active on this node yet.
     #[error(
         "no playbook is active here yet: the node fetches playbook {0} of its cluster; when that takes \
          long, the log says why"
@@ -71,7 +69,7 @@ pub enum NotReady {
 }
 
 impl NotReady {
-    /// What a caller hears who asks for a customer meanwhile.
+    /// The error that calls get in this state.
     pub fn call_error(&self) -> CallError {
         match self {
             NotReady::Stopping => CallError::Stopping,

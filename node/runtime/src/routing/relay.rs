@@ -1,6 +1,6 @@
-//! Work that one node passes on to another, such as the unparsed rows of an import to the owner of their customers.
+//! Work that one node forwards to another, such as unparsed import rows to the owner of their customers.
 //!
-//! Best effort: whoever gets no result does the work itself, so it has to be safe to repeat.
+//! Best effort: without a result the sender does the work itself, so it must be idempotent.
 
 use super::router::Router;
 use cluster::NodeId;

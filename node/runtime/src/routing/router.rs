@@ -36,7 +36,6 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_millis(160);
 /// How calls are bounded.
 #[derive(Clone, Copy, Debug)]
 pub struct CallBounds {
-    /// Calls in hand at most.
     pub in_flight_max: usize,
     /// How long a call may take.
     pub deadline: Duration,
@@ -81,7 +80,7 @@ impl Router {
 
     /// Other nodes are asked through `peers` from now on. Only the first call of this has an effect.
     pub fn set_peers(&self, peers: Arc<Peers>) {
-        // Set once, by whoever starts the node.
+        // Set once, at startup.
         let _ = self.peers.set(peers);
     }
 
@@ -119,8 +118,8 @@ impl Router {
         self.begin_call(self.admission.admit(priority).ok_or_else(|| self.overloaded())?, priority)
     }
 
-    /// Admits one call of bulk input. A sender of thousands of lines is slowed down rather than told to send
-    /// some of them again: a call waits for its place, as long as a call may take.
+    /// Admits one call of bulk input. Waits for a permit up to the call timeout, so that bulk senders get backpressure instead of
+    /// partial failures.
     pub async fn admit_bulk(&self) -> Result<AdmittedCall<'_>, CallError> {
         self.admit_lot(1).await?.pop().ok_or_else(|| self.overloaded())
     }
@@ -163,7 +162,7 @@ impl Router {
         self.admission.live_total()
     }
 
-    /// Wakes customers for whom something is due, as long as customers are served.
+    /// Fires customers' due timers while the node is serving.
     pub fn wake_customers(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async move {
             let Ok(region) = self.node.open_region() else { return };
@@ -197,7 +196,7 @@ pub struct AdmittedCall<'a> {
     pub(super) region: Arc<LocalRegion>,
     pub(super) deadline: Instant,
     pub(super) urgency: Urgency,
-    /// Wakes have bounds of their own, and need none.
+    /// `None` for timers, which have their own limits.
     _ticket: Option<Ticket>,
 }
 

@@ -1,8 +1,7 @@
-//! Ids that one person writes in several ways: whoever calls by `Ann@Example.com` and by `ann@example.com` meets one customer.
+//! Id normalisation: `Ann@Example.com` and `ann@example.com` resolve to the same customer.
 //!
-//! Which ids are of such a kind says the playbook (`aliases`). A new customer is kept under the one spelling of its id. Who is
-//! kept under another one goes on being served by it. Two customers who share a spelling stay two, until somebody merges them.
-//! Leaves out who makes the one spelling an alias of those who are kept under another.
+//! The playbook declares the kinds of ids (`aliases`). A new customer is stored under the canonical spelling; one stored under
+//! another stays reachable by it. Two customers who share a spelling stay separate until they are merged.
 
 use super::NodeState;
 use super::router::AdmittedCall;
@@ -17,7 +16,7 @@ use playbook::base::timestamp::Timestamp;
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-/// The playbook in force, if it declares such kinds.
+/// The active playbook, if it declares id kinds.
 pub(super) fn with_kinds(node: &NodeState) -> Option<Arc<Playbook>> {
     node.playbook().map(|active| active.playbook).filter(|playbook| !playbook.aliases.is_empty())
 }
@@ -77,7 +76,7 @@ impl AdmittedCall<'_> {
         if links.is_empty() {
             return Ok(named);
         }
-        // The oldest tells whose they are, so it is there until the others have ended.
+        // The oldest link identifies the owner, so it is ended last.
         links.sort_by_key(|link| Reverse(link.since));
         let are_given_on = given_on_at.is_some_and(|at| links.iter().any(|link| link.since <= at));
         Ok(EndingIds {

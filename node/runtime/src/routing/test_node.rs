@@ -13,7 +13,7 @@ use std::time::Duration;
 use storage::Store;
 use tokio::time::Instant;
 
-/// The node with this playbook in force.
+/// A node with this playbook active.
 pub fn serving(store: &Arc<dyn Store>, clock: &Clock, playbook: &str) -> Arc<NodeState> {
     let name = NodeId::new("n1").expect("a name");
     let shards = ShardCount::new(4).expect("a power of two");

@@ -8,7 +8,7 @@ use std::io::{Read, Write};
 use std::path::Path;
 use storage::StoreError;
 
-/// Tells this data directory from every other.
+/// Holds the unique id of this data directory.
 const HOLDER_FILE: &str = "holder";
 
 /// The data directory, locked until dropped.

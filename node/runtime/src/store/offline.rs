@@ -72,10 +72,10 @@ pub fn run_store_contract(
     block_on(Box::pin(run_contract(&options, report)))?.map_err(|error| error.to_string())
 }
 
-/// Writes a stopped node's store anew: smaller, and without a trace of erased customers.
+/// Rewrites a stopped node's store, reclaiming space and removing all traces of erased customers.
 ///
 /// # Errors
-/// Why not, with the directory's name: there is no store, a node has it open, or the disk is full.
+/// There is no store, a node has it open, or the disk is full. The message names the directory.
 pub fn compact_store(data_dir: &Path) -> Result<storage::Compacted, String> {
     Embedded::compact(data_dir).map_err(|error| error.to_string())
 }

@@ -33,7 +33,7 @@ pub fn expiry(options: &NodeOptions, now: Timestamp) -> RowsBefore {
     }
 }
 
-/// Tells a store that was just opened which rows have expired. It hides them even when it can't purge yet.
+/// Sets the expiry cutoffs of a newly opened store, which hides expired rows even before it can purge them.
 pub async fn set_expiry(store: &dyn Store, options: &NodeOptions, now: Timestamp) -> Result<(), StoreError> {
     match store.forget(expiry(options, now)).await {
         Err(error @ StoreError::Unavailable(_)) => {

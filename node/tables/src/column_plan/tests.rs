@@ -1,4 +1,4 @@
-//! What cells become, and which mistakes of a mapping are named.
+//! Cell conversion and mapping errors.
 
 use super::*;
 

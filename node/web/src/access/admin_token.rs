@@ -19,10 +19,10 @@ const FILE_TOKEN: &str = "admin_token_file";
 const SECRET_BYTES_MIN: usize = 24;
 const SECRET_BYTES_MAX: usize = 512;
 
-/// Sees to it that an admin has a token. What is returned is to be shown to whoever started the node, once.
+/// Ensures that an admin token exists. The returned value is to be shown to the operator once.
 ///
 /// # Errors
-/// The file can't be read or written, or holds no token; those of the store.
+/// The file can't be read or written or holds no token, or the store failed.
 pub async fn provide_admin_token(
     book: &TokenRegistry,
     file: Option<&Path>,

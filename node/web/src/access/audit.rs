@@ -22,11 +22,11 @@ use tokio::time::{Instant, timeout};
 use tracing::error;
 pub use writer::AuditWriter;
 
-/// Entries that wait for the store at most. Of more, only the log tells.
+/// Maximum queued entries. Overflow goes only to the process log.
 const WAITING_MAX: usize = 4_096;
 /// How long a caller waits for its entry to be stored. After that the answer goes out, and the entry waits alone.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// A page is answered after this time, however far it has come, so that who looks for something rare hears of it.
+/// Time limit per page, so that a search for rare entries still shows progress.
 const PAGE_TIME_MAX: Duration = Duration::from_secs(2);
 /// Slots that are read side by side.
 const SLOTS_AT_ONCE: usize = 16;
@@ -106,7 +106,7 @@ impl AuditLog {
             self.waiting.send(WaitingEntry { entry: None, stored }).await.ok()?;
             is_stored.await.ok()
         };
-        // The writer tells of what is left when it is dropped.
+        // The writer logs unwritten entries when it is dropped.
         let _ = timeout(patience, flushed).await;
     }
 

@@ -1,7 +1,7 @@
-//! Whether a node lets in whoever reaches it.
+//! Whether a node requires authentication.
 //!
-//! Three things decide: what the options say, whether the store asks for tokens, and whether only this machine reaches the port. A
-//! store from before there were tokens stays open until an operator closes it, so that an upgrade stops nobody.
+//! This depends on the options, on whether the store requires tokens, and on whether the port is loopback-only. A store that
+//! predates tokens stays open until an operator enables authentication, so that an upgrade locks nobody out.
 
 use node_runtime::options::AccessMode;
 
@@ -17,7 +17,6 @@ pub enum AuthMode {
 }
 
 impl AuthMode {
-    /// The door of a node.
     pub fn of(mode: AccessMode, store_is_closed: bool, is_loopback: bool) -> Self {
         match (mode, store_is_closed, is_loopback) {
             (AccessMode::Open, ..) | (AccessMode::Auto, false, _) => AuthMode::Open,

@@ -36,7 +36,7 @@ impl Caller {
         }
     }
 
-    /// Whether the caller may speak for a partner: the partner itself, and whoever is none.
+    /// Whether the caller may act for a partner: true for that partner and for non-partners.
     pub fn speaks_for(&self, partner: &str) -> bool {
         self.partner().is_none_or(|own| **own == *partner)
     }

@@ -153,7 +153,7 @@ impl Right {
         others.chain(&["admin"]).copied().collect::<Vec<_>>().join(", ")
     }
 
-    /// Whether programs do this by themselves: what only people may do is their work, whoever calls.
+    /// Whether programs exercise this right unattended. Any other right counts as a user action, regardless of the caller.
     pub fn is_of_programs(self) -> bool {
         self.row().roles.iter().any(|role| OF_PROGRAMS.contains(role))
     }

@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 use subtle::ConstantTimeEq;
 
-/// Before every secret that we make, so that whoever finds one in a file knows what it is.
+/// Makes a leaked secret recognisable.
 const SECRET_PREFIX: &str = "rapport_";
 /// A token with a rate limit may make the calls of this much time at once.
 const BURST: Duration = Duration::from_secs(1);
@@ -25,7 +25,7 @@ const BURST: Duration = Duration::from_secs(1);
 pub struct StoredToken {
     /// Names it in lists; not secret.
     pub id: String,
-    /// Whose it is, in the words of whoever made it.
+    /// The holder's name, as given at creation.
     pub name: Name,
     /// Its role, as written. One that only newer programs know has no right here.
     pub role: String,
@@ -126,7 +126,7 @@ impl KnownToken {
         self.life.used_at_ms.store(now.ms(), Ordering::Relaxed);
     }
 
-    /// When this node last heard it.
+    /// When it was last used on this node.
     pub fn used_at(&self) -> Option<Timestamp> {
         Some(self.life.used_at_ms.load(Ordering::Relaxed)).filter(|ms| *ms != 0).map(Timestamp::from_ms)
     }

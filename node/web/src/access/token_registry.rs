@@ -72,7 +72,7 @@ pub enum TokenError {
 struct TokenList {
     /// Counts the changes.
     version: u64,
-    /// Whether whoever reaches a node from elsewhere needs a token. A store from before there were tokens asks for none.
+    /// Whether remote callers need a token. False for a store that predates tokens.
     is_closed: bool,
     tokens: Vec<StoredToken>,
 }
@@ -122,7 +122,7 @@ impl TokenRegistry {
         AuthMode::of(self.mode, self.known().list.is_closed, self.is_loopback)
     }
 
-    /// What an operator should know of the door; `None`: nothing.
+    /// A warning for operators about the auth mode, if any.
     pub fn warning(&self) -> Option<&'static str> {
         self.door().warning(self.mode)
     }
@@ -150,7 +150,7 @@ impl TokenRegistry {
         }
     }
 
-    /// All tokens, the newest last, each with when this node last heard it.
+    /// All tokens, oldest first, each with its last use on this node.
     pub async fn list(&self) -> Result<Vec<(StoredToken, Option<Timestamp>)>, AccessError> {
         self.look().await?;
         let known = self.known();
@@ -283,8 +283,8 @@ impl TokenRegistry {
         .await
     }
 
-    /// Makes an admin of whoever shows this secret, unless it was revoked. With `only_first` only where no other admin has a token;
-    /// says whether the secret is good now.
+    /// Registers this secret as an admin token, unless it was revoked; with `only_first`, only if no other admin token exists.
+    /// Returns whether the secret is now valid.
     pub(super) async fn admit_admin(
         &self,
         secret: &str,
@@ -444,7 +444,7 @@ mod tests {
         for is_loopback in [true, false] {
             let book = open(&old, AccessMode::Auto, is_loopback).await;
             assert_eq!(book.door(), AuthMode::Open);
-            // Tokens are handed out before the door is closed.
+            // Tokens are issued before authentication is enabled.
             book.create(wish("ingest"), "ann").await.expect("made");
             assert_eq!(open(&old, AccessMode::Auto, is_loopback).await.door(), AuthMode::Open);
         }

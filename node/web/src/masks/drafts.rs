@@ -40,7 +40,7 @@ impl TagMask {
         found
     }
 
-    /// How to report counts by a draft. Has the request audited if the draft uses a hidden tag anew.
+    /// How to report counts under a draft. Audits the request if the draft adds a use of a hidden tag.
     ///
     /// # Errors
     /// 403 `forbidden` for a new rule that reads a hidden and an identifying tag.
@@ -54,7 +54,7 @@ impl TagMask {
         used.refusal.map_or(Ok(rounding), Err)
     }
 
-    /// Refuses a draft that uses a hidden tag anew, for results that can't be rounded.
+    /// Rejects a draft that adds a use of a hidden tag, for results that can't be rounded.
     pub fn check_draft(&self, used: &DraftUse) -> Result<(), Problem> {
         self.declared(used.tags.iter().copied()).next().map_or(Ok(()), |tag| {
             Err(forbidden(format!(

@@ -1,7 +1,7 @@
-//! Scores that depend on a hidden tag. Whoever may read the playbook could solve them for the tag's value.
+//! Masks scores that depend on a hidden tag, since a reader of the playbook could solve them for its value.
 //!
-//! Such a factor is replaced: P by what it is without private tags, C by 1 and V by 0, and `hidden` names it. The rank stays. The effect
-//! depends on P and V, and is left out.
+//! Such a factor is replaced and listed in `hidden`: P by its value without private tags, C by 1 and V by 0. The rank is kept.
+//! The effect depends on P and V, and is omitted.
 
 use super::TagMask;
 use crate::access::rights::Right;

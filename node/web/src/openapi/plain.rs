@@ -1,6 +1,4 @@
-//! Schemas as generators of clients read them: of the ways to say a thing in OpenAPI 3.1 the one that all of them know.
-//!
-//! Knows nothing of routes or types. Leaves out what schemas say.
+//! Rewrites schemas into the subset of OpenAPI 3.1 that all client generators support.
 
 use serde_json::{Map, Value as Json, json};
 

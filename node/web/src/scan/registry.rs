@@ -157,7 +157,7 @@ pub async fn cancel(core: &Core, id: &str) -> Result<Option<Scan>, StoreError> {
     }
 }
 
-/// Wakes the waiting parts of all scans on all nodes.
+/// Notifies the waiting parts of all scans on all nodes.
 pub fn wake(core: &Core) {
     core.announce_change(LIST);
 }

@@ -1,4 +1,4 @@
-//! People like these: a segment or a list, held against a sample of everybody. Leaves out how ([`learning::alike`]).
+//! Lookalikes: compares a segment or list with a sample of all customers. For the method, see [`learning::alike`].
 
 use actix_web::web;
 use engine::command::entry::StoredEntry;

@@ -1,4 +1,4 @@
-//! A card for each model: what it reads, since when, how good it is, and what it was held against.
+//! Model cards: each model's inputs, age, quality and baseline.
 
 use actix_web::web;
 use learning::InteractionTable;

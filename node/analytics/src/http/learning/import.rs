@@ -1,4 +1,4 @@
-//! A model that was trained elsewhere becomes one more file of the playbook in force, as a draft of the console would.
+//! Adds an externally trained model to the active playbook as a file, as a console draft would.
 
 use crate::learner::model_files::{GivenFeatures, ModelPlace, ReadOptions, TrainedModel, check};
 use actix_web::http::StatusCode;
@@ -21,7 +21,7 @@ use playbook::{Playbook, Timestamp};
 /// `POST /v1/learning/models`
 ///
 /// # Errors
-/// 422 `bad_model`, 404 `unknown_offer`, `files_not_kept`, and those of a playbook that is put in force.
+/// 422 `bad_model`, 404 `unknown_offer`, `files_not_kept`, and activation errors.
 pub async fn import(
     request: HttpRequest,
     core: web::Data<Core>,

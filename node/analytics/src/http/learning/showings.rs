@@ -1,4 +1,4 @@
-//! What decisions showed first, with the tags as they saw them. Leaves out what came of it: facts tell that.
+//! First-position impressions, with the tags at decision time. Their outcomes are in the fact log.
 
 use crate::learner::news::{logged, ripe_at};
 use actix_web::web;

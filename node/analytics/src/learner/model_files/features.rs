@@ -130,7 +130,7 @@ fn needs_categories(feature: &str) -> String {
     )
 }
 
-/// For the one-hot column of missing values: some value of the tag, by which an input can tell whether the tag is there.
+/// For the one-hot column of missing values: an arbitrary value of the tag, used to test for its presence.
 fn any_value_if_missing(tag: &Tag, value: &str, playbook: &Playbook) -> Option<String> {
     if !MISSING.contains(&value) || playbook.dictionary.enum_value_meant(tag.number, value).is_some() {
         return None;

@@ -116,7 +116,7 @@ fn value<'a>(block: &'a str, key: &str) -> &'a str {
     block.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('=')).unwrap_or_default().trim()
 }
 
-/// Up to the first that can't be read: whoever needs that one finds the tree damaged.
+/// Stops at the first unparsable item. A caller that needs it reports a damaged tree.
 fn list<T: FromStr>(block: &str, key: &str) -> Vec<T> {
     value(block, key).split_whitespace().take(POINTS_MAX).map_while(|word| word.parse().ok()).collect()
 }

@@ -1,4 +1,4 @@
-//! Tells people from programs that check a message as it arrives: those open all of its links at once.
+//! Detects link scanners, which open all links of a message at once when it arrives.
 
 use crate::gateway::links::token::{LinkPurpose, SignedLink};
 use parking_lot::Mutex;
@@ -18,7 +18,7 @@ const OPENED_MAX: usize = 10_000;
 pub struct OpenedLinks(Mutex<VecDeque<(Instant, u64, LinkPurpose)>>);
 
 impl OpenedLinks {
-    /// Notes that a link is opened, and tells when.
+    /// Records that a link was opened, and returns the time.
     pub fn note(&self, link: &SignedLink) -> Instant {
         let (mut opened, now) = (self.0.lock(), Instant::now());
         while opened.len() >= OPENED_MAX || opened.front().is_some_and(|(at, ..)| now - *at > AT_ONCE * 10) {

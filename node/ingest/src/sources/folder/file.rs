@@ -302,7 +302,7 @@ fn write_rejects(path: &Path, offset: u64, rejected: &[Reject]) -> io::Result<u6
     };
     let text: String = rejected.iter().map(line).collect();
     let folder = path.parent().unwrap_or(path);
-    // Whoever drops files could aim a link at the node's own.
+    // A writer to the folder could plant a symlink to the node's own files.
     if folder.is_symlink() || path.is_symlink() {
         return Err(io::Error::other("it is a symbolic link"));
     }

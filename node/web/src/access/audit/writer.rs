@@ -1,4 +1,4 @@
-//! Writes entries down, as many at once as wait.
+//! Writes queued audit entries in batches.
 
 use super::rows::{AuditRows, place_of};
 use super::{WaitingEntry, tell_lost};
@@ -21,7 +21,7 @@ const RETRY_EVERY: Duration = Duration::from_secs(1);
 pub struct AuditWriter {
     rows: AuditRows,
     pseudonyms: Arc<Pseudonyms>,
-    /// Ends every id: the node's name, and random digits that tell its processes apart.
+    /// The suffix of every id: the node's name, and random digits unique to this process.
     suffix: String,
     entries: mpsc::Receiver<WaitingEntry>,
     /// Taken from them, and not stored yet.
@@ -76,7 +76,7 @@ impl AuditWriter {
                 info!("the audit log is being written again");
             }
             for caller in callers {
-                // Whoever is gone has its answer.
+                // The caller may have stopped waiting.
                 let _ = caller.send(());
             }
         }
