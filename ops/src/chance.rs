@@ -1,6 +1,6 @@
-//! Chance that can be played again: the same seed and the same stream give the same draws.
+//! A deterministic random number generator: the same seed and stream give the same sequence.
 //!
-//! SplitMix64 (Steele, Lea, Flood 2014). Good enough to make up people and load; not for secrets.
+//! SplitMix64 (Steele, Lea, Flood 2014). For synthetic customers and load, not for secrets.
 
 /// A stream of draws.
 #[derive(Clone, Debug)]

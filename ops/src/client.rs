@@ -1,8 +1,7 @@
-//! Calls to a node: one address, typed requests and answers, problems told apart by what the operator can do.
+//! The HTTP client for one node, with typed requests and responses, and errors classified by what the operator can do.
 //!
-//! Blocking, one connection per thread that uses it. Waits are bounded: a call has a deadline, and a node that says
-//! "not now" is asked again a limited number of times. A repeated call may be heard twice, so callers put an id or a
-//! time into whatever must have one effect. Leaves out what the answers mean.
+//! Blocking, with one connection per thread. Each call has a deadline, and transient errors are retried a limited number of
+//! times. A retry may deliver a request twice, so callers make writes idempotent with an id or a timestamp.
 
 use crate::output::{Shape, print, print_json};
 use node_api::cluster::{ClusterChangeAnswer, ClusterChangeQuery};
@@ -22,7 +21,7 @@ use ureq::http::request::Builder as RequestBuilder;
 use ureq::http::{Method, Request, Response};
 use ureq::tls::{Certificate, TlsConfig};
 
-/// How long one call may take. Larger than the node's own deadline, so that its answer is the one we hear.
+/// The call timeout. Longer than the node's own deadline, so that the node's error arrives first.
 const CALL_MAX: Duration = Duration::from_secs(30);
 /// How long connecting may take; a node on the same continent answers in a tenth of that.
 const CONNECT_MAX: Duration = Duration::from_secs(3);
@@ -261,13 +260,13 @@ impl Client {
         Client { call_max: PLAYBOOK_CALL_MAX, answer_bytes_max: PLAYBOOK_ANSWER_BYTES_MAX, ..self }
     }
 
-    /// The same node, heard at its first word: "not now" is an answer. For those who measure.
+    /// Disables retries, for benchmarks.
     pub fn without_repeats(self) -> Self {
         Client { repeats_max: 0, ..self }
     }
 
-    /// The same node, which may be started anew in the middle: calls that broke off or found nobody are repeated, so they have to be
-    /// safe to hear twice. Somebody has to be there now.
+    /// Also retries broken and refused connections, to survive a node restart. Calls must be idempotent, and the node must be
+    /// reachable now.
     pub fn surviving_restarts(self) -> Result<Self, CallError> {
         self.get::<IgnoredAny>("/healthz")?;
         Ok(Client { interruptions_max: INTERRUPTIONS_MAX, ..self })
@@ -344,7 +343,7 @@ impl Client {
         self.parse_answer(self.hear(&Method::POST, "/v1/events", Body::Event(&to_body(event))))
     }
 
-    /// Posts lines of JSON. The caller has made them safe to hear twice: ids or an `as_of` in every line.
+    /// Posts NDJSON. Every line must be idempotent, through an id or an `as_of`.
     pub fn post_lines<T: DeserializeOwned>(&self, path: &str, lines: &[u8]) -> Result<Answer<T>, CallError> {
         let send = || self.hear(&Method::POST, path, Body::Lines(lines));
         self.parse_answer(match send() {
@@ -558,7 +557,7 @@ mod tests {
             // Closing with a part of the request unread would reset the connection.
             asked.set_read_timeout(Some(Duration::from_secs(30))).expect("a deadline");
             let _ = asked.read_to_end(&mut Vec::new());
-            // Whoever asks again is refused by the system, and says so.
+            // A retry would fail with "connection refused".
         });
         let refused = Client::new(&server)
             .ask_cluster("/v1/cluster/freeze", &ClusterChangeQuery::default())

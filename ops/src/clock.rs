@@ -14,7 +14,7 @@ pub fn now() -> Timestamp {
     timestamp_of(SystemTime::now())
 }
 
-/// A moment as the system tells it, of a file for example.
+/// Converts a system time, such as a file's modification time.
 pub fn timestamp_of(at: SystemTime) -> Timestamp {
     let since_1970 = at.duration_since(UNIX_EPOCH).unwrap_or_default();
     Timestamp::from_ms(i64::try_from(since_1970.as_millis()).unwrap_or(i64::MAX))

@@ -10,7 +10,7 @@ use std::thread;
 #[derive(Clone, Default)]
 pub struct Interrupt(Arc<(Mutex<bool>, Condvar)>);
 
-/// Told to go at once, as shells count it: 128 + SIGINT.
+/// The exit code of a forced stop, by shell convention 128 + SIGINT.
 const AT_ONCE: i32 = 130;
 
 impl Interrupt {

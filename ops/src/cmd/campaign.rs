@@ -1,7 +1,6 @@
-//! `rapport campaign`: the cluster runs campaigns by itself; here one is begun, followed, shown, paused and ended.
+//! `rapport campaign`: starts, follows, shows, pauses and ends campaign runs, which the cluster executes.
 //!
-//! Leaves out the asking and the sending (the node's). Reading order: the flags (here), beginning and following (`follow`), whom it
-//! would reach (`reach`), how a run is told (`told`).
+//! Reading order: the flags (here), starting and following (`follow`), audience size (`reach`), and output (`run_text`).
 
 mod follow;
 mod reach;

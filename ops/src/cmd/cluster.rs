@@ -83,7 +83,7 @@ pub fn run(command: &ClusterCommand) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Says what would be done, and does it when told so.
+/// Prints the recovery plan, and executes it if confirmed.
 fn recover(options: &NodeOptions, sure: Sure, json: bool) -> Result<(), Failure> {
     if sure == Sure::Yes {
         say(&"looking for running nodes");

@@ -15,7 +15,7 @@ use std::thread;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Calls in hand at most: enough to ask some thousand customers a second, few beside a node's other callers.
+/// Enough concurrency for a few thousand customers per second, without crowding out other callers.
 const IN_HAND_MAX: usize = 16;
 /// So many customers of whom none can be decided say that something else is wrong than they.
 const HOPELESS: usize = 10;
@@ -41,9 +41,9 @@ impl DecideOutcome {
     }
 }
 
-/// Asks for everybody; the answers in the order of the customers.
+/// Requests a decision for each customer, and returns the results in order.
 ///
-/// The first call that tells nothing of its customer ends it: there is no node, or the question is wrong for all.
+/// Stops at the first error that is not specific to a customer, such as an unreachable node or an invalid request.
 pub fn decide_all(
     client: &Client,
     rate_limit: &RateLimit,

@@ -1,4 +1,4 @@
-//! `rapport feed`: who is told what happened, how far each has come, and where it is to go on.
+//! `rapport feed`: shows feed lag and replays from an offset.
 
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;

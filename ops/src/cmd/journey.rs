@@ -1,7 +1,7 @@
-//! `rapport journey`: who stands where in a journey, and leading those of an older version to the one in force.
+//! `rapport journey`: shows customers' positions in a journey, and migrates those in older versions to the active one.
 //!
-//! A migration does what the plan shows, customer by customer at a bounded rate. It may be cut off and asked for again: whoever
-//! was led over is in the version in force and stays there. Leaves out what a step does on arrival (the node's).
+//! A migration executes the displayed plan one customer at a time, rate-limited. It can be interrupted and rerun, since migrated
+//! customers stay in the active version.
 
 use crate::client::{Client, pages};
 use crate::cmd::decide_many::RateLimit;
@@ -67,7 +67,7 @@ struct Stop {
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Destination {
-    /// It is in the version in force.
+    /// Already in the active version.
     Nowhere,
     /// There.
     To(String),
@@ -180,7 +180,7 @@ fn migrate(args: &JourneyArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Every step of the version in force by its own name, and those that are named.
+/// Maps each step of the active version to itself, and adds the explicit mappings.
 fn steps(args: &JourneyArgs, page: &JourneyPositionsPage) -> BTreeMap<Name, Name> {
     let own = page.steps.iter().map(|step| (step.clone(), step.clone()));
     own.chain(args.steps.iter().map(|(from, to)| (from.as_str().into(), to.as_str().into()))).collect()

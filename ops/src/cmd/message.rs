@@ -1,5 +1,4 @@
-//! `rapport message`: messages of all customers that wait or were given up, sending one anew, and the switch that stops
-//! sending.
+//! `rapport message`: lists queued and abandoned messages, resends one, and pauses sending.
 
 mod waiting;
 

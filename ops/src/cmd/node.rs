@@ -68,7 +68,7 @@ pub enum StoreKind {
     Scylla,
 }
 
-/// Serves until told to stop, or does what the verb says.
+/// Runs the subcommand, or without one serves until shutdown.
 pub fn run(mut args: NodeArgs) -> Result<(), Failure> {
     if let Some(command) = args.command.take() {
         return member::run(&command);

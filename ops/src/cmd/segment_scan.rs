@@ -66,7 +66,7 @@ impl RejectedCustomers {
         Ok(bytes + lines.len() as u64)
     }
 
-    /// Tells where they are, if there are any.
+    /// Prints the location of the rejects, if there are any.
     pub fn tell(&self, bytes: u64) {
         if bytes > 0 {
             say(&format_args!("rejected and failed customers are listed in {}", self.0.display()));

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 /// How often the node is asked how far it is.
 const ASK_EVERY: Duration = Duration::from_millis(200);
-/// Offers told: a screenful. `--json` tells them all.
+/// Maximum offers printed: one screen. `--json` prints all.
 const OFFERS_MAX: usize = 20;
 
 /// Tries the playbook and prints what was found.

@@ -25,7 +25,7 @@ pub struct Caller<'a> {
     client: &'a Client,
     zipf: &'a Zipf,
     chance: Chance,
-    /// Tells the ids of this connection in this run apart from all others.
+    /// Makes ids unique to this connection and run.
     name: String,
     sent: u64,
     bulk: u16,
@@ -156,7 +156,7 @@ impl<'a> Caller<'a> {
     }
 }
 
-/// Events that were heard before count as taken: a call that was repeated on the way.
+/// Duplicates count as accepted, since the call may have been retried.
 fn all_taken(answer: &EventsAnswer, sent: u64) -> Result<(), String> {
     if answer.accepted + answer.duplicate == sent {
         return Ok(());

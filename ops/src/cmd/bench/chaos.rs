@@ -1,4 +1,4 @@
-//! Trouble on schedule: a command of the operator's, run again and again while the node is measured.
+//! Fault injection: runs a user-supplied command periodically during the measurement.
 
 use super::schedule::Schedule;
 use crate::output::say;
@@ -9,8 +9,8 @@ use std::time::Duration;
 /// How often the schedule is looked at: 50 ms.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// Runs `command` every `every` until the run is over; how often it was run and ended well. One that still runs then is left
-/// alone: it may be the node, started anew.
+/// Runs `command` at intervals until the run ends, and counts its successful runs. A command that is still running is left alone:
+/// it may be the restarted node.
 pub fn run_repeatedly(command: &str, every: Duration, schedule: &Schedule, over: &dyn Fn() -> bool) -> u64 {
     let mut worked = 0;
     let mut due = every;

@@ -1,10 +1,10 @@
-//! CPU time of processes on this machine, as Linux tells it in /proc.
+//! CPU time of local processes, from /proc.
 
 use crate::error::Failure;
 use std::collections::BTreeSet;
 use std::io;
 
-/// Clock ticks in a second as /proc tells times, on every Linux (proc(5), sysconf _SC_CLK_TCK).
+/// Clock ticks per second in /proc, the same on every Linux (proc(5), sysconf _SC_CLK_TCK).
 const TICKS_A_SECOND: f64 = 100.0;
 
 /// User and system CPU time of processes and of all they started, since their starts.

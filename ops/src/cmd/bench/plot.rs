@@ -15,7 +15,7 @@ const BOTTOM: f64 = 50.0;
 const NINES: f64 = 5.0;
 /// Points of a line for each further nine.
 const POINTS: u32 = 40;
-/// Told apart by those who do not see red or green too (Okabe and Ito's palette).
+/// The Okabe-Ito palette, which is safe for red-green colour blindness.
 const COLOURS: [&str; 6] = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9"];
 
 /// The picture as SVG.

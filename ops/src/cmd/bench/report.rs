@@ -12,7 +12,7 @@ use std::time::Duration;
 
 /// No call takes ten minutes; longer ones count as that.
 const LATENCY_US_MAX: u64 = 600_000_000;
-/// The percentiles that are told.
+/// The reported percentiles.
 const PERCENTILES: [f64; 5] = [50.0, 90.0, 99.0, 99.9, 100.0];
 
 /// Counts of one connection, or of all of them.

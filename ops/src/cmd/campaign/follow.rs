@@ -1,8 +1,7 @@
-//! `rapport campaign run`: begins a run, or finds the one of this name, and follows it to its end.
+//! `rapport campaign run`: starts a run, or attaches to the one with this name, and follows it to its end.
 //!
-//! The node remembers how far a run is. The files beside this command say the same for whoever reads them: the progress, and whom the
-//! node refused. A progress file of a release whose command asked every customer itself is gone on with: the node begins behind the
-//! last page that stands there.
+//! The node tracks the progress; the local progress and reject files only mirror it. Given a progress file from a release in
+//! which the CLI drove the run, the node resumes after its last page.
 
 use super::told::{headline, hidden, schedule};
 use super::{CampaignRunArgs, path_of};
@@ -169,7 +168,7 @@ fn is_known(client: &Client, run: &str) -> Result<bool, Failure> {
     }
 }
 
-/// Tells what is odd about a run before it begins. Without a control group somebody at a terminal is asked back.
+/// Prints warnings before a run starts. On a terminal, asks for confirmation if there is no control group.
 fn check_warnings(client: &Client, args: &CampaignRunArgs) -> Result<(), Failure> {
     let path = with_query("/v1/campaigns", &CampaignQuery { dry_run: true, create_only: false });
     let warnings = &client.post::<CampaignAnswer>(&path, &args.body(None))?.warnings;
@@ -189,7 +188,7 @@ fn check_warnings(client: &Client, args: &CampaignRunArgs) -> Result<(), Failure
     }
 }
 
-/// Tells how far the run is until it is over, and writes it down.
+/// Prints and saves the run's progress until it ends.
 fn follow(
     client: &Client,
     args: &CampaignRunArgs,

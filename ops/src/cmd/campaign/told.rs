@@ -1,4 +1,4 @@
-//! A run in words and numbers, for people.
+//! Formats campaign runs as text.
 
 use super::follow::RunCounts;
 use crate::cmd::customer::words;
@@ -6,7 +6,7 @@ use crate::output::{Show, Table, format_count};
 use node_api::campaign::{CampaignAnswer, CampaignTrouble, audience_rule};
 use std::collections::BTreeMap;
 
-/// Reasons told in one line.
+/// Maximum reasons on one line.
 const REASONS_MAX: usize = 8;
 
 /// One line a run.
@@ -95,7 +95,7 @@ fn percent(run: &CampaignAnswer) -> String {
     run.progress.map_or("-".to_owned(), |share| format!("{:.0}%", share * 100.0))
 }
 
-/// Customers of whom a segment can't tell.
+/// Describes the customers for whom the segment can't be evaluated.
 pub fn hidden(not_looked_at: u64) -> String {
     match not_looked_at {
         0 => String::new(),

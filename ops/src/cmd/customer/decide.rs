@@ -1,5 +1,5 @@
-//! `rapport customer decide`: asks the node for a decision now, and on demand why an offer is not in it. Or only looks: by the
-//! active playbook, or by a draft.
+//! `rapport customer decide`: requests a decision or a dry run (under the active playbook or a draft), and optionally explains
+//! why an offer is missing.
 
 use super::{decision_text, path, summary};
 use crate::client::{Answer, CallError, Client};
@@ -65,8 +65,8 @@ pub enum Direction {
     Outbound,
 }
 
-/// For a person the decision is explained, and the customer told of; with `--why-not` that offer is explained as well. As JSON
-/// decision and explanation are one document.
+/// Text output explains the decision and summarises the customer; `--why-not` also explains that offer. JSON output combines
+/// decision and explanation in one document.
 pub fn run(args: &DecideArgs) -> Result<(), Failure> {
     let (client, shape) = args.call.open();
     if args.look || args.playbook.is_some() {

@@ -93,7 +93,7 @@ impl Parts {
         Ok(())
     }
 
-    /// Tells each spelling that several customers share, with these: the one that stays first.
+    /// Visits each shared spelling with its customers, the survivor first.
     fn each_group(self, mut tell: impl FnMut(&str, &[&str])) -> io::Result<()> {
         for part in self.0 {
             let mut file = part.into_inner().map_err(io::IntoInnerError::into_error)?;

@@ -1,6 +1,6 @@
-//! `rapport customer explain`: what became of one message or decision, for whoever is asked about it at night.
+//! `rapport customer explain`: the trace of one message or decision.
 //!
-//! The answer comes first, in plain words; then what happened when; then the decision with its reasons.
+//! Prints the result first, then the timeline, then the decision with its reasons.
 
 use super::{decision_text, path, words};
 use crate::cmd::flags::CallArgs;
@@ -11,7 +11,7 @@ use node_api::history::OfferQuery;
 use node_api::trace::{TraceAnswer, TracedMessage};
 use node_api::url::encode;
 
-/// Asks the node, and tells.
+/// Fetches and prints the trace.
 pub fn run(id: &str, what: &str, offer: Option<&str>, call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = call.open();
     let query = OfferQuery { offer: offer.map(str::to_owned) };

@@ -1,6 +1,6 @@
-//! What an agent reads first: the offer, the words for it, why it is right, what was told and answered, and what comes next.
+//! The agent's summary: the offer, its script and reasons, earlier contacts and responses, and what comes next.
 //!
-//! Twelve lines at most, whatever is known of the customer. Leaves out ids and numbers, which stand below.
+//! At most twelve lines. Ids and numbers are left to the details below it.
 
 use super::words;
 use crate::output::Show;
@@ -12,7 +12,7 @@ use node_api::strict::value;
 use node_api::time::Time;
 use playbook::Name;
 
-/// Earlier messages and answers that are told.
+/// Maximum earlier messages and responses shown.
 const EARLIER_MAX: usize = 3;
 /// What comes next, in so many lines at most.
 const NEXT_MAX: usize = 3;
@@ -68,7 +68,7 @@ fn precedence(decision: &DecisionAnswer, first: &ItemAnswer, view: &CustomerAnsw
     pinned.chain(journey.map(|one| format!("the next step of journey {}", one.journey))).collect()
 }
 
-/// Where and when the customer was told of this offer before, and what became of it.
+/// Where and when this offer was presented before, and the response.
 fn told(decision: &DecisionAnswer, first: &ItemAnswer, view: &CustomerAnswer) -> String {
     let open = view.open_decisions.iter().find(|one| one.offer == first.offer);
     if let Some(open) = open.filter(|open| !open.told.is_empty()) {
@@ -91,7 +91,7 @@ fn told(decision: &DecisionAnswer, first: &ItemAnswer, view: &CustomerAnswer) ->
     }
 }
 
-/// What stood in a list on a page was shown: nobody told the customer of it.
+/// An offer that only appeared in a list was shown, not presented.
 fn was_told(contact: &ContactAnswer) -> bool {
     !contact.is_inbound() || contact.answer.is_some()
 }

@@ -1,4 +1,4 @@
-//! Offers and answers in plain words. Those of single codes are the node's, which tells them on its pages too.
+//! Human-readable text for offers and responses. The labels of single codes are shared with the console.
 
 use crate::output::{Show, show_or};
 use node_api::customer::{ContactAnswer, GivenAnswer, JourneyAnswer};

@@ -118,13 +118,13 @@ impl Reactions {
         } else if let Some(OfferNews::Reached { offer, is_yes }) =
             ShowingFact::deserialize(&data).ok().and_then(ShowingFact::reached)
         {
-            // When the node heard it: a channel's own clock may put a yes before its decision.
+            // Use the time of receipt: a channel's clock may date an acceptance before its decision.
             let heard_at = time_of_position(&fact.position);
             self.offers.extend(heard_at.map(|at| (key(customer, &offer), at, is_yes)));
         }
     }
 
-    /// A showing with its results; `None`: it was to be sent, and never was. An outcome whose window is still open is null.
+    /// An impression with its results; `None` for a message that was never sent. An outcome whose window is still open is null.
     fn line(
         &self,
         showing: &ShowingAnswer,

@@ -50,7 +50,7 @@ const ASK_EVERY: Duration = Duration::from_millis(100);
 const ASKED_MAX: u32 = 600;
 /// Customers named at once: some 300 KB.
 const NAMED_AT_ONCE: usize = 10_000;
-/// How long the nodes of a cluster may take to hear of a hold.
+/// How long a hold may take to propagate to all nodes.
 const HEARD_EVERYWHERE: Duration = Duration::from_secs(1);
 
 /// `rapport import consents`.
@@ -122,7 +122,7 @@ pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Whether somebody in the file says anything but yes. The first rows tell, as a rule.
+/// Whether the file contains anything but grants. Usually the first rows settle it.
 fn has_refusals(file: &mut OpenedFile) -> Result<bool, Failure> {
     #[derive(Deserialize)]
     struct Said {
@@ -176,7 +176,7 @@ fn hold(client: &Client, file: &mut OpenedFile, record: Option<&ImportRecord>) -
     Ok(hold)
 }
 
-/// Tells the node who is in the file, so that it lets go of everybody else. Of a node that does not take it, everybody waits.
+/// Uploads the file's customers to narrow the hold to them. If the node rejects the list, the hold covers everybody.
 fn name_customers(client: &Client, file: &mut OpenedFile, hold: &str) -> Result<bool, Failure> {
     let path = format!("/v1/holds/{}/customers", encode(hold));
     let cant_read = |path: &Path, error: &io::Error| file_failure("read", path, error);

@@ -1,4 +1,4 @@
-//! What the playbook in force declares: types of tags, and of what events carry.
+//! The types of tags and event fields that the active playbook declares.
 
 use crate::client::{Answer, CallError, Client};
 use node_api::playbook::PlaybookSummary;

@@ -56,7 +56,7 @@ pub fn run(args: &EventsArgs) -> Result<(), Failure> {
     let record = is_kept
         .then(|| ImportRecord::begin(&args.file, &args.transfer.call.server, clock::now(), again))
         .transpose()?;
-    // Before the first row, for whoever is cut short.
+    // Save before the first row, in case the import is interrupted.
     record.iter().for_each(|record| record.keep(&args.file));
     let mut busiest = BusiestCustomer::new();
     let to = ImportRoute::EVENTS;
@@ -64,7 +64,7 @@ pub fn run(args: &EventsArgs) -> Result<(), Failure> {
         rows.inspect(|row| row.iter().for_each(|row| busiest.count(row)))
     });
     if let Some(record) = record {
-        // Rows without an answer may have been heard.
+        // Unacknowledged rows may have been applied.
         record.end(&args.file, &busiest, counts.changed + counts.unchanged + counts.unanswered());
     }
     ended

@@ -1,7 +1,7 @@
-//! A record of an import of events, kept beside the file: what a repeated import would count twice is not sent.
+//! A record of an event import, kept next to the file, that prevents a repeated import from counting events twice.
 //!
-//! A node knows an event again for 48 hours, unless its customer hears thousands of others meanwhile. So long a file may be
-//! sent as often as one likes. Later every event in it would be a new one.
+//! A node deduplicates an event for 48 hours, unless its customer gets thousands of others meanwhile. Within that window a file
+//! can be resent safely; afterwards all its events would count as new.
 
 use crate::clock;
 use crate::error::{Failure, file_failure};
@@ -88,7 +88,7 @@ impl ImportRecord {
         }
     }
 
-    /// Ends the import. One that no customer heard of leaves everything as it was.
+    /// Ends the import. If no event reached a customer, the previous state is kept.
     pub fn end(mut self, file: &Path, busiest: &BusiestCustomer, heard: u64) {
         if heard == 0 {
             match self.before {

@@ -13,7 +13,7 @@ use tempfile::NamedTempFile;
 const ZIP: &[u8] = b"PK\x03\x04";
 /// How a file of Parquet begins.
 const PARQUET: &[u8] = b"PAR1";
-/// Blanks that may stand before what tells lines of JSON from a table.
+/// Maximum leading whitespace when distinguishing NDJSON from a table.
 const HEAD_BYTES_MAX: usize = 64 << 10;
 
 /// A file that can be read again and again.

@@ -58,7 +58,7 @@ pub fn read_event(line: u64, text: &str) -> Row {
     }
 }
 
-/// A line of a file of rejected rows is the row that it tells of.
+/// Unwraps the original row from a line of a rejects file.
 pub fn original(text: &str) -> Cow<'_, str> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]

@@ -53,7 +53,7 @@ fn line(told: &Value) -> String {
     format!("line {number}: {}", fields.join(" "))
 }
 
-/// Texts stand in quotes, so that `1204` is told from 1204.
+/// Quotes strings, to distinguish them from numbers.
 fn field(name: &str, value: &Value) -> String {
     match value {
         Value::String(text) if name == "customer" || name == "subject" => format!("{name}={text}"),

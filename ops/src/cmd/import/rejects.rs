@@ -1,6 +1,6 @@
-//! Where rejected rows go: a file that is mended and imported again, or the first few on stderr.
+//! Writes rejected rows to a file that can be fixed and reimported, or the first few to stderr.
 //!
-//! A row stands there as it came, behind its line, its customer and the reason. The import takes these away again.
+//! Each row is written verbatim after its line number, customer and reason, which the import strips again.
 
 use crate::error::{Failure, file_failure};
 use crate::output::say;
@@ -13,7 +13,7 @@ use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
-/// Without a file, this many are told; more would bury the rest.
+/// Maximum rows printed without a file; more would bury the other output.
 const TOLD_MAX: u64 = 10;
 
 /// What the rows are like.

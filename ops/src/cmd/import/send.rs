@@ -94,7 +94,7 @@ pub fn send(mut file: OpenedFile, to: ImportRoute, args: &TransferArgs) -> Resul
     send_and_count(&mut file, to, args, |rows| rows).1
 }
 
-/// Sends all rows, tells what became of them, and says last how the count adds up. `watch` sees the rows pass.
+/// Sends all rows, and prints their results and then the totals. `watch` observes the rows.
 pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     file: &mut OpenedFile,
     to: ImportRoute,
@@ -208,7 +208,7 @@ struct UnderstoodWords {
     examples: Vec<UnderstoodWord>,
 }
 
-/// Examples that are told.
+/// Maximum examples printed.
 const EXAMPLES_MAX: usize = 10;
 
 impl UnderstoodWords {

@@ -1,7 +1,7 @@
-//! Rows on their way to the node: several connections, and each customer's rows in the order of the file.
+//! Sends rows over several connections, keeping each customer's rows in file order.
 //!
-//! A customer's rows all take the same lane, and a lane has one chunk under way at a time. Everything that waits is
-//! bounded: reading stops while the lanes are full. Knows nothing of files or HTTP.
+//! Rows are partitioned into queues by customer, and each queue has one chunk in flight. Queues are bounded: reading blocks while
+//! they are full. Independent of files and HTTP.
 
 use super::rejects::Rejects;
 use crate::client::CallError;

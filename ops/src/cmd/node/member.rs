@@ -1,7 +1,7 @@
-//! `rapport node list|drain|...`: a node's part in the cluster.
+//! `rapport node list|drain|...`: cluster membership.
 //!
-//! What is about to happen is told first and bound to the state that was seen: two operators at once do not surprise each
-//! other. A drain is waited for.
+//! A change is printed first and is conditional on the state that was read, so concurrent operators can't surprise each other. A
+//! drain blocks until it completes.
 
 use crate::client::{Client, raw_items};
 use crate::cmd::cluster::{self, members_table, say_whose_view};

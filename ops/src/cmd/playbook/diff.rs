@@ -15,7 +15,7 @@ const NAMED_MAX: usize = 40;
 /// What a playbook would change.
 #[derive(Debug)]
 pub struct Changes {
-    /// The playbook in force; `None`: there is none.
+    /// The active playbook, if any.
     from: Option<String>,
     /// The other one.
     to: String,

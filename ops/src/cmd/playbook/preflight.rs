@@ -46,7 +46,7 @@ pub struct PreflightArgs {
 const PATH: &str = "/v1/playbooks/preflight";
 /// How often the node is asked how far it is.
 const ASK_EVERY: Duration = Duration::from_millis(200);
-/// Findings told beside something else: a screenful. `rapport playbook preflight` lists them all.
+/// Maximum findings within other output: one screen. `rapport playbook preflight` lists all.
 const FINDINGS_TOLD_MAX: usize = 20;
 
 /// A preflight that has come to its end.

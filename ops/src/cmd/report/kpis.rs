@@ -1,4 +1,4 @@
-//! `rapport report kpis`: figures over time, or by what they can be told apart.
+//! `rapport report kpis`: KPIs over time or by dimension.
 
 use super::{PrintArgs, amount, percent};
 use crate::error::Failure;

@@ -29,7 +29,7 @@ const COLUMNS: [&str; 8] =
     ["team", "people", "questions", "read_out", "accepted", "rejected", "other_answers", "overrides"];
 
 impl TeamsArgs {
-    /// Walks through the audit and shows what each team did.
+    /// Scans the audit log and prints each team's activity.
     pub fn run(&self) -> Result<(), Failure> {
         let query = audit::period(self.from.as_deref(), self.to.as_deref())?;
         let mut work = TeamWork::default();
