@@ -1,4 +1,4 @@
-//! Dice whose throws are named by a seed.
+//! A seeded random number generator.
 
 use std::hash::{BuildHasher, Hasher, RandomState};
 

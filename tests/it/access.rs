@@ -121,7 +121,7 @@ fn a_store_from_before_is_closed_by_who_can_still_get_in() {
     rapport_with("", &status).done();
 }
 
-/// Over one CQL server: what one node is told counts at the other.
+/// With a shared CQL server, a change at one node applies at the other.
 #[test]
 #[ignore = "needs cql"]
 fn a_token_that_is_revoked_at_one_node_ends_at_the_other() {

@@ -1,7 +1,7 @@
-//! Whatever comes in: answered with a status and a code that say what to mend, nothing applied, and the node serves on.
+//! Invalid input gets an actionable status and code, changes nothing, and leaves the node serving.
 //!
-//! Tables, one row each: whole requests ([`requests`]), single events ([`lines`]). Sockets that misbehave are in
-//! [`sockets`], bodies of millions of parts and clients that take their time in [`bounds`].
+//! Table-driven cases are in [`requests`] and [`lines`] (single events), misbehaving connections in [`sockets`], and huge bodies
+//! and slow clients in [`bounds`].
 
 mod requests;
 mod lines;
@@ -103,7 +103,7 @@ fn known(client: &Client) -> Json {
     client.view(ANN)
 }
 
-/// The node is well and hears a good event.
+/// Asserts that the node is healthy and accepts a valid event.
 pub fn serves_on(client: &Client) {
     for path in ["/healthz", "/readyz"] {
         assert_eq!(client.get(path).status, 200, "{path}");

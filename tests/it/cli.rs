@@ -97,7 +97,7 @@ fn a_stopped_store_is_compacted_and_no_file_holds_an_erased_customer() {
     assert_eq!(node.client().hear(&event("e1", ERASED, 1)).accepted, 1, "a late event begins a new customer");
 }
 
-/// Made-up offers, customers and calls, as a channel would send them: the node does all of them, and the report tells of each kind.
+/// The node serves all synthetic calls, and the report covers each kind.
 #[test]
 fn the_load_generator_fills_a_node_and_tells_what_its_calls_took() {
     let home = Home::new();

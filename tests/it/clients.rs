@@ -1,6 +1,6 @@
-//! Clients that others' tools make of `/openapi.json` do the whole walk, errors included.
+//! Clients generated from `/openapi.json` run an end-to-end scenario, including errors.
 //!
-//! Each language has a folder in tests/clients: the walk, and a script that makes the client, builds both and walks.
+//! Each language has a folder in tests/clients with the scenario and a script that generates, builds and runs the client.
 
 use crate::console::browser::Browser;
 use crate::harness::site::serve_files;

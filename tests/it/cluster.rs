@@ -1,11 +1,10 @@
-//! Real nodes over one CQL server: who owns what changes under load, by plan, by SIGKILL, by SIGSTOP and by cut links, and nothing
-//! that was acknowledged is lost, doubled or out of order, no contact is one too many, and no shard has two owners.
+//! Real nodes over one CQL server. Ownership changes under load through handovers, SIGKILL, SIGSTOP and partitions. No
+//! acknowledged write is lost, duplicated or reordered, no cap is exceeded, and no shard has two owners.
 //!
-//! Channels go to whichever node says that it is ready, as behind a load balancer, and note what they were told. A call that is
-//! not answered is repeated under its id, at any node, as the contract asks; while nodes only stop and start by plan there must
-//! be none such. In the end every node is asked for everything.
+//! Clients call any ready node, as behind a load balancer, and record the responses. They retry an unanswered call under the same
+//! id at any node; planned restarts must cause none. Finally every node's state is verified.
 //!
-//! Nothing here depends on how fast the machine is: what has to happen is waited for, and how long it took is printed, not judged.
+//! Nothing depends on machine speed: tests wait for conditions, and print durations without asserting on them.
 
 mod fleet;
 mod wires;

@@ -1,4 +1,4 @@
-//! The files of `deploy/`: what they tell nodes exists, and what they make is taken.
+//! The files in `deploy/` use only existing options, and their output is accepted.
 
 mod building;
 mod monitoring;

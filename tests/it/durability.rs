@@ -1,8 +1,7 @@
-//! The classic: the node is killed again and again while channels talk to it, and nothing it has acknowledged is lost
-//! (I2), doubled (I9) or one contact too many (I4).
+//! The node is killed repeatedly under load. No acknowledged write is lost (I2) or duplicated (I9), and no cap is exceeded (I4).
 //!
-//! Channels note what they were told ([`ledger`]) and repeat what got no answer under the same id, as the contract asks
-//! them to. In the end the node is asked for everything, and the two are compared.
+//! Clients record their responses ([`ledger`]) and retry unanswered calls under the same id. Finally their records are compared
+//! with the node's state.
 
 mod ledger;
 mod channel;
@@ -93,7 +92,7 @@ fn an_erasure_that_was_acknowledged_outlives_a_kill() {
     assert_eq!(node.client().get("/v1/customers/ann/decisions").ok()["decisions"], json!([]));
 }
 
-/// Channels talk on threads of their own until `story` ends. What each customer was told.
+/// Runs the channels on their own threads until `story` ends. Returns each customer's ledger.
 fn talk_while(desk: &Desk, story: impl FnOnce()) -> BTreeMap<String, Ledger> {
     std::thread::scope(|scope| {
         let talks: Vec<_> = (0..PAIRS)
@@ -151,7 +150,7 @@ fn audit(node: &Node, ledgers: &BTreeMap<String, Ledger>) -> Report {
         report.unanswered += ledger.unanswered();
         let before = complaints(customer, ledger, &find(client, customer, ledger));
         if !before.is_empty() {
-            // Repeating would mend what was lost: this customer's story ends here.
+            // A retry would mask a lost write, so this customer is not used again.
             all.extend(before);
             continue;
         }

@@ -1,4 +1,4 @@
-//! Facts on their way to other systems: each arrives at least once and in order, whoever dies or hangs, and may be told again.
+//! Feeds deliver each fact at least once and in order, despite crashes and hangs, and can be replayed.
 
 use crate::durability::{all_facts, question};
 use crate::harness::{Answer, Gateway, Home, Node, playbook_dir, rapport, until};
@@ -46,7 +46,7 @@ fn heard(gateway: &Gateway) -> Vec<Json> {
     once_each(posts.flat_map(|post| post.body.as_array().expect("lines").clone()))
 }
 
-/// Waits until the gateway has heard of everything, in the order of the log.
+/// Waits until the gateway has received all facts in log order.
 pub fn all_arrive(gateway: &Gateway, node: &Node) -> Vec<Json> {
     let expected = all_facts(node.client());
     let heard = until("every fact to arrive", || {
@@ -79,7 +79,7 @@ fn every_fact_arrives_in_order_though_the_node_is_killed_again_and_again() {
             node.client().decide(&customer, &question(&customer)).ok();
         }
         if round % 2 == 0 {
-            // It has heard some, and the node never learns that.
+            // The gateway receives some facts without acknowledging them.
             gateway.answers(Answer::Hold);
             node.client().grant(&format!("ann{round}"));
             until("a post that hangs", || (gateway.held() > 0).then_some(()));

@@ -1,5 +1,4 @@
-//! A node whose disk takes no more writes: callers hear that nothing was applied, balancers that it is not ready, and it
-//! goes on by itself when there is room.
+//! With a full disk, calls fail as not applied and the node reports not ready. It recovers when space is freed.
 
 use crate::harness::wait::until;
 use crate::harness::{Home, Node, event};

@@ -1,6 +1,5 @@
-//! What all stories need: a node to start and stop, somebody to ask it, and patience with an end.
-//!
-//! Knows the routes, not the rules: what an answer has to say is each story's own.
+//! The integration test harness: node processes, an HTTP client and bounded waits. Assertions about behaviour belong in the
+//! tests.
 
 pub mod node;
 pub mod binary;

@@ -1,5 +1,4 @@
-//! The switch that stops sending, over real processes: nothing leaves while it is on, whoever is started again or dies, and what is
-//! released is sent once.
+//! Holds with real processes: nothing is sent during one, despite restarts and crashes, and released messages are sent once.
 
 use crate::harness::{Client, Gateway, Home, rapport, until};
 use crate::outbound::{deliver, grant_all, named, playbook};
@@ -66,7 +65,7 @@ fn a_hold_stops_what_was_decided_before_survives_a_kill_and_lets_it_go_once() {
         "{waiting:?}"
     );
 
-    // Nobody is contacted anew, and hears why. Whoever comes to us is answered.
+    // New outbound contacts are refused with the reason. Inbound requests are still served.
     let question =
         json!({"channel": "sms", "direction": "outbound", "purpose": "marketing", "deliver": true});
     let nothing = node.client().decide("c000", &question).ok();

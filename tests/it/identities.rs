@@ -46,7 +46,7 @@ fn every_call_may_name_an_alias_and_is_answered_for_its_customer() {
         let why =
             client.get(&path(id, &format!("/decisions/{}", decision["decision_id"].as_str().unwrap()))).ok();
         assert_eq!(why["replay_matches"], true);
-        // The first decision showed the coupon; whoever answers it by another id answers the same one.
+        // The first decision showed the coupon; a response under another id refers to the same decision.
         let shown = shown.get_or_insert_with(|| decision["decision_id"].clone());
         let refused = json!({"decision_id": shown, "offer": "coupon", "response": "rejected"});
         client.respond(id, &refused).ok();
@@ -258,7 +258,7 @@ fn a_number_that_gets_a_new_owner_takes_nothing_along() {
     let own = client.send("POST", &path(ID, &format!("/aliases/{ID}/retire")), &[], b"");
     assert_eq!(code(&own), (422, "alias_is_the_customer".into()));
 
-    // The same, told by the system that gives out numbers; alone and in a stream.
+    // The same through events from the numbering system, singly and in a stream.
     let retired = |id: &str, subject: &str, time: Option<&str>| {
         json!({"specversion": "1.0", "id": id, "source": "/numbers", "type": "rapport.alias.retired", "subject": subject,
                "time": time})
@@ -308,7 +308,7 @@ fn an_id_in_any_spelling_is_one_customer_at_every_door() {
     check_customer(&["Old@Example.com", "old@example.com", "OLD@example.com"], "Old@Example.com");
     check_customer(&["0170%207654321", "+491707654321", "01707654321", ID], ID);
 
-    // New ones, by another spelling at each door.
+    // New customers, with a different spelling at each entry point.
     assert_eq!(client.hear(&event("e1", "Ann@Example.com", 1)).accepted, 1);
     assert_eq!(client.hear(&event("e1", "ANN@example.com", 1)).duplicate, 1, "one customer, one effect");
     let lines =

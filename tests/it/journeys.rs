@@ -5,7 +5,7 @@ use crate::harness::{Answer, Gateway, Home, Node, until};
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Each customer is told three things, with a wait before the second and the third.
+/// Each customer gets three messages, with waits between them.
 fn playbook(gateway: &Gateway) -> String {
     format!(
         r#"
@@ -31,7 +31,7 @@ journeys:
     )
 }
 
-/// What each customer was told so far, by the key under which it came.
+/// The messages sent to each customer so far, with their idempotency keys.
 fn told(gateway: &Gateway) -> BTreeMap<String, BTreeSet<(String, String)>> {
     let mut told: BTreeMap<String, BTreeSet<(String, String)>> = BTreeMap::new();
     for post in gateway.heard() {
@@ -69,7 +69,7 @@ fn every_step_has_its_effect_once_and_every_timer_fires_though_the_node_is_kille
         node.kill();
         node = home.start();
     }
-    // Whoever tells the node twice begins no second journey.
+    // A duplicate event starts no second journey.
     customers.iter().for_each(|customer| begin(&node, customer));
     for customer in &customers {
         let view: Json = until("the journey to end", || {
@@ -86,7 +86,7 @@ fn every_step_has_its_effect_once_and_every_timer_fires_though_the_node_is_kille
     }
 }
 
-/// What happened to an order is told in the order in which it happened, though the gateway is unwilling and the node dies.
+/// Updates about an order arrive in sequence, despite gateway errors and a node crash.
 #[test]
 fn delivered_never_arrives_before_packed() {
     let gateway = Gateway::new();

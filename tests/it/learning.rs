@@ -9,7 +9,7 @@ use crate::harness::wait::until;
 use crate::harness::{Client, Home, rapport};
 use serde_json::{Value as Json, json};
 
-/// Two offers that look alike: nothing but answers tells who likes which.
+/// Two equivalent offers: only responses reveal who prefers which.
 const PLAYBOOK: &str = "
 tenant: {zone: UTC, currency: EUR}
 kpi: {active: clv}
@@ -125,7 +125,7 @@ fn the_card_names_what_matters_and_what_is_left_out_and_counts_each_impression_o
     let node = home.start();
     let client = node.client();
     for number in 1..=200 {
-        // The closed tags would tell exactly who likes what.
+        // The restricted tags would predict the preference exactly.
         let tags = json!({"noise": number / 2 % 5, "sex": number % 2 == 0, "ill": number % 2 == 0});
         client.tag(&format!("play-{number}"), &tags).ok();
     }

@@ -1,11 +1,11 @@
-//! One conversation over real processes: what a campaign told by text, the desk and the app say as well.
+//! Cross-channel consistency with real processes: the desk and the app show the offer that a campaign presented by SMS.
 
 use crate::harness::{Client, Gateway, Home, event, rapport, until};
 use crate::outbound::{grant_all, named, playbook};
 use serde_json::{Value as Json, json};
 use std::path::{Path, PathBuf};
 
-/// Two offers. Who has heard of something fits the smaller one better.
+/// Two offers. After an event, the smaller one fits the customer better.
 fn write_playbook(gateway: &Gateway, price: &str, dir: &Path) -> PathBuf {
     let file =
         playbook(&gateway.url("sms"), "{kind: inbound}\n  desk: {kind: inbound}", dir).join("all.yaml");

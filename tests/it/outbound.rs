@@ -1,5 +1,5 @@
-//! The way out over real processes: what a node decided to send arrives at a real gateway, whoever dies in between, under one
-//! key and counted once; a gateway that is slow, down or unwilling loses nothing and holds up nobody.
+//! Delivery with real processes: despite crashes, each message reaches the gateway under one key and is counted once. A gateway
+//! that is slow, down or rejecting loses nothing and blocks nobody.
 
 use crate::harness::{Answer, Gateway, Home, Node, Posted, command, rapport, until};
 use serde_json::{Value as Json, json};
@@ -82,7 +82,7 @@ pub fn grant_all(node: &Node, customers: &[String]) {
     customers.iter().for_each(|customer| node.client().grant(customer));
 }
 
-/// Waits until the gateway has heard all of these keys.
+/// Waits until the gateway has received all of these keys.
 fn all_arrive(gateway: &Gateway, keys: &BTreeSet<String>) -> Vec<Posted> {
     until("every contact to arrive", || {
         let heard = gateway.heard();
@@ -267,7 +267,7 @@ fn a_message_that_never_left_gives_its_slot_back_and_goes_by_the_next_channel() 
     let gateway = Gateway::new();
     // No name is that long: no server is asked for it.
     let url = format!("https://{}.invalid/", "n".repeat(64));
-    // One attempt: another one just before the end could come too late to begin, and the detail would tell that.
+    // Only one attempt: a retry just before the deadline could start too late and change the error detail.
     let unknown = format!("{{kind: webhook, url: \"{url}\", {PATIENT}, give_up_after: 5s}}");
     let home = patient_home(&gateway, &unknown);
     let node = home.start();

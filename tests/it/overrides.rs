@@ -1,4 +1,4 @@
-//! Decided by hand over HTTP and on the command line: every channel hears it, the decision says so, and it can be ended.
+//! Overrides through HTTP and the CLI: they apply in every channel, appear in the decision, and can be ended.
 
 use crate::harness::{Home, rapport};
 use serde_json::json;

@@ -1,4 +1,4 @@
-//! Price plans end to end: told, accepted, rated at any moment, cancelled, and reconciled, over a restart.
+//! Price plans end to end, across a restart: presented, accepted, rated at any time, cancelled and reconciled.
 
 use crate::harness::{Client, Home, rapport, until};
 use serde_json::{Value as Json, json};
@@ -114,7 +114,7 @@ fn billing_is_told_what_was_agreed_and_the_ledger_adds_up() {
         [(Some("ann"), Some("cancelled")), (Some("ann"), Some("issued")), (Some("bea"), Some("issued"))];
     assert_eq!(kinds, expected, "{entries:?}");
     assert!(list.stderr.contains("3 entries of 2 customers"), "{list:?}");
-    // Billing was told every entry, each under its key, a customer's in their order.
+    // Billing received every entry under its key, in per-customer order.
     let told = until("billing has heard all", || {
         let lines = fs::read_to_string(&billed).unwrap_or_default();
         let told: Vec<Json> = lines.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
@@ -139,7 +139,7 @@ fn billing_is_told_what_was_agreed_and_the_ledger_adds_up() {
     let export = client.get("/v1/customers/ann/export").ok();
     assert_eq!(export["plans"].as_array().map(Vec::len), Some(2), "{}", export["plans"]);
 
-    // Nothing stays of whoever is erased.
+    // Erasure leaves nothing behind.
     let receipt = client.send("DELETE", "/v1/customers/ann", &[], b"").ok();
     assert_eq!(receipt["removed"]["plans"], json!(2), "{receipt}");
     let left = client.get("/v1/plans").ok();

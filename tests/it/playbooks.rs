@@ -1,5 +1,4 @@
-//! A playbook's life at a running node: refused with every mistake, put in force, compared, taken back, and changed
-//! under load.
+//! The playbook lifecycle on a running node: validation, activation, diff, rollback, and changes under load.
 
 use crate::harness::node::playbook_dir;
 use crate::harness::wait::until;

@@ -1,10 +1,10 @@
-//! Every later version opens what a release stored: all customers are there whole, and go on.
+//! Every later version opens the stores of earlier releases, with all customers intact and usable.
 //!
-//! `tests/data/released/README.md` lists the stores and how to add one. This file checks those of the story in
-//! `released_store/story.rs`, which touches every kind of state; [`demo`] checks those that `rapport demo` made.
+//! `tests/data/released/README.md` lists the stores and how to add one. This file checks those from the scenario in
+//! `released_store/story.rs`, which covers every kind of state; [`demo`] checks those that `rapport demo` made.
 //!
-//! The stores grow older every day, and a running node can't be told another time. So it is asked for what stays the same on any later day,
-//! and keeps rows for twenty years; what the customers are is compared without it, by a clock that stands still ([`at_its_time`]).
+//! The stores age, and a running node's clock can't be set. So the node retains rows for twenty years and is checked only for
+//! date-independent results. Full customer state is compared without a node, on a frozen clock ([`at_its_time`]).
 
 mod story;
 mod rows;
@@ -25,7 +25,7 @@ use std::path::{Path, PathBuf};
 /// The embedded store's files that hold something.
 const FILES: [&str; 2] = ["store.db", "ownership.msgpack"];
 
-/// The playbook in force, as it was written.
+/// The source of the active playbook.
 const PLAYBOOK: &str = "playbook.yaml";
 
 /// Rows older than this are not shown.
@@ -60,7 +60,7 @@ fn the_keyspace_of_every_release_goes_on() {
     }
 }
 
-/// On whatever day this is, a node knows everything that was, and hears, decides and wakes customers.
+/// On any date, a node returns the full history, applies events, decides and fires timers.
 fn a_node_goes_on(home: &Home, answers: &[Answer]) {
     let node = home.start();
     let client = node.client();
@@ -105,7 +105,7 @@ fn what_waited_leaves(home: &Home, version: &Path) {
     let node = home.start();
     let client = node.client();
 
-    // Billing is told however late it is: two plans, and the end of one.
+    // Billing events are sent however late: two plans and one cancellation.
     let heard_of = |what: &str| {
         gateway.heard().into_iter().filter(|post| post.body[what].is_object()).collect::<Vec<_>>()
     };
@@ -114,8 +114,8 @@ fn what_waited_leaves(home: &Home, version: &Path) {
         let keys: BTreeSet<&str> = told.iter().map(|post| post.key.as_str()).collect();
         (keys.len() == 3).then_some(())
     });
-    // A message leaves within a day of its decision. After that it is given up, and leaves when it is sent anew by hand; after months
-    // its contact is forgotten, and the message with it.
+    // A message is abandoned a day after its decision, and then needs a manual retry. After months its contact expires, and the
+    // message with it.
     let customer = "waits-to-be-sent";
     let is_sent = || gateway.heard().iter().any(|post| post.body["customer"] == customer);
     let view = until("the message to wait no longer", || {

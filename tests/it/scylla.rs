@@ -37,7 +37,7 @@ pub fn keyspace() -> (String, String) {
     if first.exit_code == 0 {
         assert_eq!(first.json()["from"], 0, "{first:?}");
     } else {
-        // A busy server does not always make tables in time: then it is told again, as the command says.
+        // A busy server may time out creating tables; retry, as the command advises.
         until("the keyspace to be made", || (rapport(&migrate).exit_code == 0).then_some(()));
     }
     assert_eq!(rapport(&migrate).done().json()["applied"], json!([]), "again changes nothing");
@@ -153,7 +153,7 @@ fn a_node_waits_for_its_server_and_serves_when_it_is_there() {
     assert_eq!(node.client().hear(&event("e1", "ann", 1)).accepted, 1);
     assert!(node.log().contains("startup is waiting"), "{}", node.log());
 
-    // Told to stop while it waits, it stops.
+    // A waiting node still honours a stop request.
     wire.cut();
     let waiting =
         Home::with(&[("RAPPORT_STORE", "scylla"), ("RAPPORT_SCYLLA", &wire.address)]).spawn().listening();

@@ -18,7 +18,7 @@ const PRODUCTS: &str = "/tmf-api/productInventory/v4/product";
 const CATALOGUE: &str = "/tmf-api/productCatalogManagement/v4";
 pub const OFFERINGS: &str = "/tmf-api/productCatalogManagement/v4/productOffering";
 
-/// The playbook of the tests, which here hears of products.
+/// Starts a node whose test playbook also declares product events.
 fn start() -> (Home, Node) {
     let home = Home::new();
     let dir = home.path().join("playbook");

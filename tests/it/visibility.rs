@@ -1,11 +1,11 @@
-//! An acknowledged event is seen by the very next decision (I10).
+//! An acknowledged event is visible to the next decision (I10).
 //!
-//! The offer `echo` is worth the tag that the last event set, so each decision says what it had heard.
+//! The value of the offer `echo` is the tag that the last event set, so each decision reveals the state that it read.
 
 use crate::harness::{Client, Home, event};
 use serde_json::json;
 
-/// Customers asking at once, and how often each is told something and asked.
+/// Concurrent customers, and the rounds of event and decision for each.
 const CUSTOMERS: i64 = 16;
 const ROUNDS: i64 = 30;
 

@@ -1,4 +1,4 @@
-//! The walk of one event and one decision, from consent to erasure, as the README draws it.
+//! One event and one decision end to end, from consent to erasure, as in the README.
 
 use crate::harness::{Client, Counts, Home, Reply, event};
 use serde_json::{Value as Json, json};

@@ -1,8 +1,7 @@
-//! What a process does with its shards: the actors' own region, shard, turn and customer, on the simulation's clock.
+//! Runs the real region, shard, turn and customer code on the simulation's clock.
 //!
-//! Everything of `actors` runs as it does in a node, on one thread and in paused time: what it waits for is either the store's
-//! answer ([`crate::store`]) or a timer. Here calls are made of what callers want, and what they are told is made of
-//! answers.
+//! `actors` runs as in a node, but on one thread in paused time, waiting only for the store ([`crate::store`]) or a timer. This
+//! module translates callers' operations into calls, and replies into outcomes.
 
 use crate::callers::{Call, Seen};
 use crate::scenario::Breaks;
@@ -41,7 +40,7 @@ static PLAYBOOK: LazyLock<Arc<Playbook>> = LazyLock::new(|| {
     Arc::new(compiled.unwrap_or_else(|mistakes| panic!("{mistakes:?}")).playbook)
 });
 
-/// What a process tells outside.
+/// The result of a call, as a process reports it.
 pub enum Told {
     /// What a customer showed after all that was asked for.
     Done(Call, Seen),
@@ -157,7 +156,7 @@ impl Actors {
         });
     }
 
-    /// What was told since the last time.
+    /// Takes the outcomes produced since the last call.
     pub fn take_told(&self) -> Vec<Told> {
         std::mem::take(&mut *self.told.lock().unwrap())
     }
@@ -185,7 +184,8 @@ pub enum Keeps {
     Nobody,
 }
 
-/// Does what the caller wants, one turn after the other, and looks at the customer. What may not be told after a turn is not.
+/// Runs the caller's operation turn by turn, then reads the customer. Withholds a result that may not be acknowledged after its
+/// turn.
 async fn serve(
     region: &Region,
     call: &Call,
@@ -217,7 +217,7 @@ async fn serve(
     let mut contact = None;
     let mut arm = None;
     if let Some(request) = &call.contact {
-        // In one channel a message waits until something was heard of the one before.
+        // In one channel, a message waits for the result of the previous one.
         let channel = if request.bytes().last().is_some_and(|last| last % 2 == 0) { "sms" } else { "push" };
         let question = DecisionRequest {
             request_id: Some(request.clone()),
@@ -245,7 +245,7 @@ fn seen(export: &Export, contact: Option<String>, arm: Option<String>) -> Seen {
     Seen { list: heard(export), count, contacts, contact, arm }
 }
 
-/// The events that a customer has heard, in their order, as it remembers them.
+/// The events applied to a customer, in order and in stored form.
 fn heard(export: &Export) -> Vec<Op> {
     let KeptState::Here(state) = &export.state else { return Vec::new() };
     let recent = serde_json::to_value(&state.recent).expect("it is written for exports");
@@ -255,7 +255,7 @@ fn heard(export: &Export) -> Vec<Op> {
     recent["events"].as_array().expect("a list").iter().map(hash).collect()
 }
 
-/// How a customer remembers an event: asked of one that has heard nothing else.
+/// The stored form of an event, obtained by applying it to a new customer.
 pub fn remembered(number: u64) -> Op {
     static KNOWN: Mutex<BTreeMap<u64, Op>> = Mutex::new(BTreeMap::new());
     *KNOWN.lock().unwrap().entry(number).or_insert_with(|| {

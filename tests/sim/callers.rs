@@ -1,4 +1,4 @@
-//! Callers: each does one thing after the other, repeats it until it is acknowledged, and remembers what it was told.
+//! Simulated clients. Each runs operations sequentially, retries until acknowledged, and records the replies.
 
 use crate::store::{Key, Op};
 use std::collections::BTreeSet;
@@ -8,7 +8,7 @@ use tests::chance::Chance;
 #[derive(Clone, Debug)]
 pub struct Call {
     pub caller: usize,
-    /// Tells the attempts of one thing apart.
+    /// Distinguishes the attempts of one operation.
     pub attempt: u64,
     pub key: Key,
     /// The number of the event that happened; `None`: none has.
@@ -24,7 +24,7 @@ pub struct Call {
 /// What a customer showed after all that was asked for.
 #[derive(Clone, Debug, Default)]
 pub struct Seen {
-    /// The events it has heard, in their order.
+    /// The applied events, in order.
     pub list: Vec<Op>,
     /// How many it has counted.
     pub count: usize,

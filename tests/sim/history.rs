@@ -1,8 +1,7 @@
-//! What callers were told, and what must therefore be true.
+//! Checks invariants against the history of replies.
 //!
-//! All lists of events that were ever acknowledged for a customer form one chain: each begins with all of those that were
-//! acknowledged before it was asked for. A contact that was promised stays, and none is one too many. A customer's arm never
-//! flips.
+//! A customer's acknowledged event lists form a chain: every list acknowledged before a request is a prefix of that request's
+//! result. A promised contact is never lost, no cap is exceeded, and a customer's arm never changes.
 
 use crate::actors::{CONTACTS_MAX, remembered};
 use crate::callers::{Call, Known, Seen};
@@ -51,7 +50,7 @@ impl History {
         }
     }
 
-    /// A caller is told what a customer shows.
+    /// Records and checks the customer state returned to a caller.
     pub fn answered(&mut self, call: &Call, known: &Known, seen: Seen) -> Result<(), String> {
         let key = call.key;
         self.contacts_seen(key, known, &seen)?;
@@ -93,7 +92,7 @@ impl History {
         seen.contact.clone().map_or(Ok(()), |contact| self.sent(key, contact))
     }
 
-    /// A customer is told something, or a caller that it will be.
+    /// Records a contact that was sent, or promised to a caller.
     pub fn sent(&mut self, key: Key, contact: String) -> Result<(), String> {
         let promised = self.promised.entry(key).or_default();
         promised.insert(contact);

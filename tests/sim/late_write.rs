@@ -1,8 +1,8 @@
-//! A write of a former owner that arrives when the next one has already answered: one schedule, step by step.
+//! A fixed schedule in which a former owner's write arrives after its successor has replied.
 //!
-//! The first owner's save of an event reaches one replica, and it is told nothing. It reads the customer anew from the others,
-//! without the event, and saves something else, which is long on its way. The second owner reads the event, and a caller who asks
-//! again hears that it was heard. Then what was on its way arrives, and by its mark it is the first owner's last word.
+//! The first owner's save of an event reaches one replica, unacknowledged. The owner reloads the customer from the others,
+//! without the event, and issues another save, which is delayed. The second owner reads the event, and reports a retry as a
+//! duplicate. Then the delayed write arrives, with the first owner's highest timestamp.
 
 use crate::actors::{Actors, Clocks, Keeps, Told, remembered};
 use crate::callers::{Call, Seen};
@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 /// Every replica.
 const ALL: [usize; REPLICAS] = [0, 1, 2];
-/// The event that two owners are told of, and the one that comes between.
+/// The event sent to both owners, and the one in between.
 const TWICE: u64 = 1;
 const BETWEEN: u64 = 2;
 
@@ -26,7 +26,7 @@ pub async fn survives(breaks: Breaks) -> bool {
     let first = owner(1, breaks);
     first.call(call(Some(TWICE)), Epoch(0));
     answer_one(&first, &mut replicas, &ALL).await;
-    // The save of the event comes to one replica, and nobody hears of it.
+    // The save reaches one replica and is not acknowledged.
     let (doubtful, write) = wished(&first).await;
     reach(&mut replicas[0], &write);
     first.store.timed_out(doubtful);

@@ -1,16 +1,18 @@
-//! A cluster in one thread: the members' own code over a simulated network, clock, disk and store, with everything that
-//! can go wrong going wrong.
+//! Deterministic simulation: the real cluster code on one thread, with faults injected into a simulated network, clock, disk and
+//! store.
 //!
-//! What runs is `cluster::driver` with all below it (Raft and its log, leases, planner, handovers) and `actors::serving::region` with all below
-//! it (shards, turns, customers, decisions). Modelled here are the processes around them, the way of a call from node to node, three
-//! replicas of a store where the last mark wins, and callers who remember what they were told. Every parameter is drawn from a
-//! seed; a failure says which and how to see it again. Checked all along: one owner per shard and epoch (I1), nothing acknowledged is
-//! lost (I2), turns of a customer follow each other (I3), no contact is one too many (I4), an arm never flips (I8), an id has one
-//! effect (I9), an answer shows all that was acknowledged before it was asked for (I10), a message that left for a customer is
-//! remembered; and at the end, when everything heals, that everything is served again.
-//! The fact log has a simulation of its own (`fact_log`).
-//! Deliberately absent: consents, refusals and what stands (I5 to I7), which belong to one customer's turn and are tested there; timers,
-//! evidence; how `storage::scylla` writes a customer down ([ADR 21](../../docs/adr/0021-the-simulator-runs-the-real-actors.md)).
+//! It runs `cluster::driver` (Raft and its log, leases, planner, handovers) and `actors::serving::region` (shards, turns,
+//! customers, decisions). It models processes, call forwarding, three last-write-wins replicas, and clients that record their
+//! replies. All parameters derive from a seed; a failure prints how to reproduce it.
+//!
+//! Checked throughout: one owner per shard and epoch (I1), no acknowledged write is lost (I2), a customer's turns are serial
+//! (I3), no cap is exceeded (I4), an arm never changes (I8), ids are idempotent (I9), a reply reflects all earlier acknowledged
+//! writes (I10), and every sent message is recorded. After all faults heal, everything must be served again.
+//!
+//! The fact log has its own simulation (`fact_log`).
+//!
+//! Not covered: consents, refusals and the top recommendation (I5 to I7), which are tested within a turn; timers; evidence; and
+//! how `storage::scylla` writes a customer ([ADR 21](../../docs/adr/0021-the-simulator-runs-the-real-actors.md)).
 
 #![allow(clippy::unwrap_used, reason = "a test may stop at what it did not expect")]
 
@@ -34,7 +36,7 @@ use world::{Death, Report, drain, failover, in_paused_time, run};
 const FIXED: std::ops::Range<u64> = 0..24;
 /// Seeds that are run over replicas that seldom agree.
 const STRAGGLING_COUNT: u64 = 6;
-/// Seeds drawn anew each time.
+/// Random seeds per run.
 const FRESH_COUNT: u64 = 3;
 /// Deaths whose consequences are timed, half of them of leaders.
 const FAILOVERS: u64 = 6;

@@ -1,11 +1,9 @@
-//! A store of three replicas that keep, for every customer, what has the highest mark: whoever wrote it, whenever it arrives; and
-//! a node's client of it, which asks all of them and goes on when a quorum has answered.
+//! Three last-write-wins replicas, and a node's quorum client for them.
 //!
-//! Replicas that answer a read differently are made alike before it is answered, as Scylla and Cassandra do: what a quorum has shown
-//! is never gone again for the next one.
+//! Reads repair divergent replicas before returning, as in ScyllaDB and Cassandra, so quorum reads are monotonic.
 //!
-//! The same order of writes as `storage::scylla`: epoch, then a sequence that grows with every write of the process, saved or
-//! not. Rows beside the customer, evidence, facts and timers are not in it: nothing of them decides what is told here.
+//! Writes are ordered as in `storage::scylla`: by epoch, then by a sequence number that grows with every write attempt of the
+//! process. Other rows, evidence, facts and timers are omitted, since they do not affect replies here.
 
 use crate::scenario::Breaks;
 use async_trait::async_trait;
@@ -89,7 +87,7 @@ struct Waiting {
 
 #[derive(Debug)]
 enum Answer {
-    /// The latest of what replicas hold, and whether all that were heard hold it.
+    /// The newest value, and whether all responding replicas have it.
     Found(Cell, bool),
     Stored,
     TimedOut,

@@ -1,4 +1,4 @@
-//! Time, and everything that happens in it, one thing after the other.
+//! The discrete-event loop.
 
 mod faults;
 
@@ -26,8 +26,8 @@ const HEALED_WITHIN_MS: u64 = 20_000;
 /// Things that wait for a node that stands still, at most; what comes then is lost as in a full socket.
 const BACKLOG_MAX: usize = 2_000;
 
-/// How often everything in all processes gets its turn after something was told to actors: a call goes through a handful of tasks
-/// before it waits for the store or is answered.
+/// Scheduler rounds for all processes after an input to the actors: a call passes through several tasks before it waits for the
+/// store or completes.
 const TURNS: usize = 16;
 
 /// What happened in a run.
@@ -140,7 +140,7 @@ pub struct World<'a> {
     healing: bool,
     healed: usize,
     lost: BTreeSet<(cluster::NodeId, cluster::Incarnation)>,
-    /// When the owner of a shard was told to hand it off, microseconds.
+    /// When each shard's handover was requested, in microseconds.
     leaving_since_us: BTreeMap<cluster::ShardId, u64>,
     report: Report,
 }

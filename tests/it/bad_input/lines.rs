@@ -1,4 +1,4 @@
-//! Events that are rejected while those beside them are heard, and why.
+//! Events that are rejected while the rest of their batch is applied.
 
 use super::ANN;
 use crate::harness::event;

@@ -83,7 +83,7 @@ fn play(fleet: &mut Fleet, gateway: &Gateway, chance: &mut Chance, round: u64) {
     audit(node.client(), &customers, &keys(gateway, &customers));
 }
 
-/// The keys under which the gateway heard messages to these customers: each is one message, however often it came.
+/// The idempotency keys that the gateway received for these customers: one per message, however often it was delivered.
 fn keys(gateway: &Gateway, customers: &BTreeSet<String>) -> BTreeMap<String, String> {
     let mut keys = BTreeMap::new();
     for posted in gateway.heard() {

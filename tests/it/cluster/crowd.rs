@@ -1,5 +1,5 @@
-//! Channels that talk to a cluster all the time, each about a customer of its own and all about one they share, and note what they
-//! were told.
+//! Simulated channels that call a cluster continuously and record the responses. Each has its own customer, and all share one
+//! more.
 
 use crate::durability::question;
 use crate::harness::client::{counts, grants};
@@ -44,14 +44,14 @@ struct Seat {
     in_hand: Arc<AtomicU64>,
 }
 
-/// A channel: whom it talks about, and what it was told.
+/// A channel's customer and recorded responses.
 pub struct Channel {
     customer: String,
     acknowledged: i64,
     promised: BTreeSet<String>,
 }
 
-/// What the channels were told.
+/// The responses recorded by all channels.
 pub struct Told {
     channels: Vec<Channel>,
     promised: BTreeSet<String>,
@@ -97,12 +97,12 @@ impl Crowd {
         }
     }
 
-    /// The node at this place is asked no more: whoever shares out requests was told. Calls in its hand go on.
+    /// Takes a node out of rotation, as a load balancer would. Calls in flight continue.
     pub fn avoids(&self, ix: usize) {
         self.shared.seats.lock().unwrap()[ix].is_asked = false;
     }
 
-    /// The node at this place is about to be stopped by plan: it is asked no more, and what it has in hand is answered.
+    /// Takes a node out of rotation and drains its calls, before a planned stop.
     pub fn leaves(&self, ix: usize) {
         self.avoids(ix);
         let in_hand = Arc::clone(&self.shared.seats.lock().unwrap()[ix].in_hand);
@@ -202,7 +202,7 @@ fn talk(shared: &Shared, customer: String, place: usize) -> Channel {
             let counted = counts(&reply.json());
             match counted.accepted + counted.duplicate {
                 1 => Ok(()),
-                // Events answer for themselves: one that was not taken is told of, and repeated like any other call.
+                // Events have individual results; one that was not accepted is retried like any failed call.
                 _ => Err(reply.to_string()),
             }
         });

@@ -1,4 +1,4 @@
-//! What operators do, and what they are told when it does not fit.
+//! Operator commands and their error messages.
 
 use super::crowd::Crowd;
 use super::fleet::{Fleet, agreed};
@@ -54,7 +54,7 @@ fn operators_join_drain_and_remove_and_are_refused_with_the_right_command() {
     fleet.running().for_each(|node| told.audit(node.client()));
 }
 
-/// Both saw the same; the second one is told to look again, and nothing of what he wants is done.
+/// Both read the same state, so the second change is rejected as stale and has no effect.
 fn two_operators_at_once(fleet: &Fleet) {
     let (first, second) = (fleet.node(0).client(), fleet.node(1).client());
     let seen = agreed(fleet.node(0))["state_version"].clone();

@@ -1,5 +1,4 @@
-//! While nodes are down: what an operator reads (who, since when, whether the others can go on, what to do), and what a channel
-//! hears.
+//! What operators (which nodes, since when, quorum, remedy) and clients see while nodes are down.
 
 use super::fleet::{Fleet, agreed, member, signal};
 use crate::harness::binary::Said;
@@ -11,7 +10,7 @@ fn status(fleet: &Fleet, ix: usize) -> String {
     rapport(&["cluster", "status", "--server", fleet.node(ix).server()]).done().stdout
 }
 
-/// Waits until the status that a node tells holds all of these words.
+/// Waits until a node's status contains all of `words`.
 fn until_told(fleet: &Fleet, ix: usize, words: &[&str]) {
     until(&format!("the status to say {words:?}"), || {
         let told = status(fleet, ix);

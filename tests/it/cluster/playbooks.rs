@@ -1,4 +1,4 @@
-//! What a cluster decided about its playbook stays decided: whoever comes back, starts again or was never let in.
+//! The cluster's choice of playbook survives nodes that rejoin, restart or are refused.
 
 use super::fleet::{Fleet, SHARDS, agreed};
 use crate::harness::binary::Said;

@@ -107,7 +107,7 @@ fn who_may_not_join_is_told_why_and_what_to_do() {
         (agreed(&node)["members"][1]["owned_count"].as_u64() > Some(0)).then_some(())
     });
 
-    // A member that can't write what it promises ends, for whoever starts it again to see. A newcomer makes it write.
+    // A member that can't persist its Raft state exits, so that its supervisor notices. A joining node forces a write.
     std::fs::remove_dir_all(fleet.home(0).path().join("data/cluster")).unwrap();
     let home = stranger("n4", &fleet, &keyspace, &founder);
     let newcomer = home.spawn();

@@ -1,4 +1,4 @@
-//! Nodes that stop: by plan, one after the other; by SIGKILL; and by standing still, the hardest of all, for they don't know.
+//! Rolling restarts, SIGKILL, and process pauses, which are the hardest case because the node is unaware of them.
 
 use super::crowd::Crowd;
 use super::fleet::{Fleet, signal, until_it_owns_nothing};
@@ -60,7 +60,7 @@ fn a_node_that_is_killed_or_stands_still_loses_its_shards_and_nothing_else() {
     owners.also(&fleet);
     fleet.settle();
 
-    // The leader, or an owner that never hears that it is one no more: each stands still in its turn.
+    // Pause the leader and, in turn, an owner that never learns that it was replaced.
     for ix in [0, 1] {
         crowd.avoids(ix);
         stands_still(&fleet, ix, || crowd.answers(50));
@@ -75,8 +75,8 @@ fn a_node_that_is_killed_or_stands_still_loses_its_shards_and_nothing_else() {
     owners.audit(100);
 }
 
-/// The node has customers in memory when it stands still; others serve them meanwhile, and it goes on with calls for them already
-/// waiting at its sockets, before it can have heard of anything. Whoever acknowledges those, they count.
+/// The node is paused with resident customers, which others then take over. It resumes with calls for them waiting on its
+/// sockets, before it can learn of the takeover. Every acknowledged call must count.
 fn stands_still(fleet: &Fleet, ix: usize, meanwhile: impl FnOnce()) {
     let (node, other) = (fleet.node(ix), fleet.node(2));
     let owned = node.client().get(&format!("/v1/cluster/shards?node={}", fleet.name(ix))).ok();
@@ -131,7 +131,7 @@ fn stands_still(fleet: &Fleet, ix: usize, meanwhile: impl FnOnce()) {
     }
 }
 
-/// Every node hears events of every customer, and every node tells the same of all of them.
+/// Every node accepts events for every customer, and all return the same state.
 fn forwarded_answers_are_the_owners(fleet: &Fleet) {
     for n in 0..12 {
         let customer = format!("everywhere{n}");
@@ -154,7 +154,7 @@ fn forwarded_answers_are_the_owners(fleet: &Fleet) {
     }
 }
 
-/// A stream has customers of all nodes, whoever it is sent to.
+/// A stream sent to any node contains customers of all nodes.
 fn lines_go_to_all_owners_and_count_once(fleet: &Fleet) {
     const CUSTOMERS: i64 = 200;
     const STEPS: i64 = 5;
@@ -172,7 +172,7 @@ fn lines_go_to_all_owners_and_count_once(fleet: &Fleet) {
     }
 }
 
-/// The histogram of pauses as the node tells it: how many lasted at most how long.
+/// The node's cumulative histogram of pauses.
 fn pauses(node: &Node) -> String {
     let reply = node.client().get("/metrics");
     let text = String::from_utf8_lossy(&reply.body).into_owned();

@@ -1,4 +1,4 @@
-//! All nodes of a cluster started together, on a keyspace that nobody has served yet, and told to stop together.
+//! All nodes of a cluster start together on a fresh keyspace, and stop together.
 
 use super::fleet::{DEADLINE_MS, SHARDS, agreed, signal};
 use crate::harness::node::free_port;

@@ -1,7 +1,7 @@
-//! Wires between nodes, which can be cut: whoever reaches a node comes through its wire and says there who it is.
+//! Proxies that simulate network partitions. Each node is reached through its proxy, which learns the caller's identity.
 //!
-//! A cut wire swallows what is sent, as a network does that has lost its way: nobody hears that the connection is gone. When it
-//! is mended, connections of which something was swallowed end. Leaves out networks that are slow.
+//! A cut link drops data silently, without closing the connection. When it heals, connections that lost data are closed. Latency
+//! is not simulated.
 
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
@@ -50,7 +50,7 @@ impl Wire {
             for caller in listener.incoming().flatten() {
                 let (peer, cuts) = (peer.clone(), Arc::clone(&cuts));
                 spawn(move || {
-                    // However it ends, both ends hear of it.
+                    // Both ends see the connection close, whatever the cause.
                     let _ = connect(caller, &peer, name, &cuts);
                 });
             }

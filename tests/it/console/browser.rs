@@ -36,7 +36,7 @@ const LOOKS_MAX: u64 = 300;
 /// Functions that find elements by their words.
 const FIND: &str = include_str!("find.js");
 
-/// Notes in a page that it is left: the browser begins with that some time after it has told of the click.
+/// Flags a page when navigation begins, which is some time after the browser confirms the click.
 const NOTE_LEAVING: &str = "window.isLeft = false;
     addEventListener('submit', event => { window.isLeft = !event.defaultPrevented });
     addEventListener('click', event => { window.isLeft ||= !event.defaultPrevented && !!event.target.closest('a[href]:not([download])') });
@@ -265,7 +265,7 @@ impl Browser {
         self.until_value(expression).as_str().expect("text").to_owned()
     }
 
-    /// What a public tool finds wrong for people who see, hear or move less: nothing serious.
+    /// Asserts that the accessibility checker finds no serious violations.
     fn is_accessible(&self) {
         let script = "const done = arguments[arguments.length - 1];
             axe.run({resultTypes: ['violations']}).then(found => done(found.violations

@@ -1,4 +1,4 @@
-//! Who may see the pages, and who may send their forms: told by plain requests, as a browser or somebody else's page sends them.
+//! Access control for pages and forms, tested with plain same-site and cross-site requests.
 
 use super::sample::Sample;
 use crate::harness::{Client, Home, Reply};

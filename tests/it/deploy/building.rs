@@ -1,4 +1,4 @@
-//! The guided build, with a small crate in the place of ours, and the work by which ours is guided.
+//! The PGO build, on a small stand-in crate, and our training workload.
 
 use super::deploy;
 use crate::harness::binary::path;

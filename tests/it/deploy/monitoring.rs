@@ -1,4 +1,4 @@
-//! Alert rules and the dashboard: their metrics exist, and their pages of the runbook too. promtool tells whether they fire.
+//! Alert rules and the dashboard reference existing metrics and runbook pages. promtool checks that the alerts fire.
 
 use super::{deploy, run_tool, text, words_under};
 use crate::docs::link_resolves;

@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 /// Requests for each customer: the cap allows four of them a contact.
 const DECISIONS: u32 = 6;
 
-/// Where the node is at the moment, and what all channels together were told.
+/// The node's current address, and the totals of all channels.
 pub struct Desk {
     node: RwLock<Option<Client>>,
     closed: AtomicBool,
@@ -75,7 +75,7 @@ impl Desk {
     }
 }
 
-/// Tells of events, customer after customer, until the desk closes.
+/// Sends events for one customer after another, until the desk closes.
 pub fn events_of(pair: usize, desk: &Desk) -> BTreeMap<String, Ledger> {
     let mut told: BTreeMap<String, Ledger> = BTreeMap::new();
     for number in 0.. {

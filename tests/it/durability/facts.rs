@@ -1,4 +1,4 @@
-//! What the log of facts tells, beside what customers' own views say.
+//! Compares the fact log with the customer views.
 
 use crate::harness::Client;
 use crate::harness::wait::Deadline;
@@ -27,7 +27,7 @@ pub fn all_facts(client: &Client) -> Vec<Json> {
     facts
 }
 
-/// Decisions and contacts of these customers: each was told once, in the customer's order, and nothing else was.
+/// Asserts that the log has exactly these customers' decisions and contacts, once each and in per-customer order.
 pub fn assert_facts_equal_views<'a>(client: &Client, customers: impl Iterator<Item = &'a String>) {
     let facts = all_facts(client);
     let ids: BTreeSet<&str> = facts.iter().filter_map(|fact| fact["id"].as_str()).collect();

@@ -1,4 +1,4 @@
-//! What a customer's channels were told, what the node knows afterwards, and what is wrong between the two.
+//! Compares the responses that a customer's channels received with the node's final state.
 
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Events of one customer at most: digits of base 16 that a number keeps exactly.
 pub const EVENTS_MAX: u32 = 8;
 
-/// What the channels said of one customer, and what they heard back.
+/// The requests and responses for one customer.
 #[derive(Clone, Debug, Default)]
 pub struct Ledger {
     /// By the event's place: whether it was acknowledged.

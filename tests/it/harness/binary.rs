@@ -37,7 +37,7 @@ pub fn rapport(words: &[&str]) -> Said {
     }
 }
 
-/// `rapport`, without the `RAPPORT_` variables that whoever runs the tests may have set.
+/// `rapport`, without inherited `RAPPORT_` variables.
 pub fn command() -> Command {
     let mut command = Command::new(path());
     for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("RAPPORT_")) {

@@ -59,7 +59,6 @@ impl std::fmt::Display for Reply {
 pub struct Counts {
     /// Applied.
     pub accepted: u64,
-    /// Heard before.
     pub duplicate: u64,
     /// Not applied.
     pub rejected: u64,
@@ -165,7 +164,7 @@ impl Client {
         self.json("POST", &format!("/v1/customers/{customer}/decisions"), question)
     }
 
-    /// Tells what became of something.
+    /// Posts a customer's response.
     pub fn respond(&self, customer: &str, response: &Json) -> Reply {
         self.json("POST", &format!("/v1/customers/{customer}/responses"), response)
     }

@@ -1,7 +1,6 @@
-//! A channel's gateway of the tests' own: a real HTTP server that keeps what it was posted and answers as it is told to.
+//! A mock gateway: an HTTP server that records requests and responds as configured.
 //!
-//! It can hold its answers back, answer with any status, stop listening and listen again on the same port. Asked as a proxy, it
-//! stands for every host.
+//! It can withhold responses, return any status, and stop and restart on the same port. As a proxy it stands in for every host.
 
 use super::node::free_port;
 use super::wait::until;
@@ -39,7 +38,7 @@ pub enum Answer {
     Status(u16),
     /// With this JSON, at once, as one that has taken everything.
     Says(&'static str),
-    /// Not until it is told another answer.
+    /// Withholds the response until another is configured.
     Hold,
 }
 
@@ -62,7 +61,7 @@ impl Gateway {
     /// One that takes everything.
     pub fn new() -> Self {
         let state = State { heard: Vec::new(), held: 0, answer: Answer::Status(200), stopping: false };
-        // While it is stopped, the system would give a port of its own choice to whoever asks next.
+        // An OS-assigned port could be reassigned while the gateway is stopped.
         let listener = until("a port", || TcpListener::bind(("127.0.0.1", free_port())).ok());
         let mut gateway = Gateway {
             address: listener.local_addr().expect("an address"),
@@ -78,7 +77,7 @@ impl Gateway {
         format!("http://{}/{channel}", self.address)
     }
 
-    /// Answers so from now on; those that were held hear it too.
+    /// Sets the response for future and withheld requests.
     pub fn answers(&self, answer: Answer) {
         self.state().answer = answer;
         self.state.1.notify_all();
@@ -99,7 +98,7 @@ impl Gateway {
         let Some(listening) = self.listening.take() else { return };
         self.state().stopping = true;
         self.state.1.notify_all();
-        // Wakes the listener; that nobody answers is what is wanted.
+        // Unblocks the listener. A failed connection is fine.
         let _ = TcpStream::connect(self.address);
         listening.join().expect("the listener ends");
     }

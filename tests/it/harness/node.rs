@@ -91,7 +91,7 @@ impl Home {
         self.dir.path()
     }
 
-    /// Starts a node here and waits until it is ready, with the playbook in force.
+    /// Starts a node here, and waits until it is ready and the playbook is active.
     pub fn start(&self) -> Node {
         self.spawn().until_ready()
     }
@@ -135,7 +135,7 @@ pub struct Node {
 }
 
 impl Node {
-    /// Waits until it is ready, with the playbook in force.
+    /// Waits until the node is ready and the playbook is active.
     pub fn until_ready(self) -> Self {
         let mut node = self.listening();
         until("the node to be ready", || {

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 /// How often is looked again.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
-/// The end of all patience: far beyond what a loaded machine needs, and short enough to be told of before lunch.
+/// A timeout far above what a loaded machine needs, so that only a hang reaches it.
 #[derive(Clone, Copy)]
 pub struct Deadline(Instant);
 

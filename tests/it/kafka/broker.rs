@@ -64,7 +64,7 @@ impl Broker {
         assert!(written.status.success(), "{topic}: {}", String::from_utf8_lossy(&written.stderr));
     }
 
-    /// Lets a group begin anew at the beginning of a topic. None of its members may run.
+    /// Rewinds a group to the start of a topic. None of its members may be running.
     pub fn set_back(&self, group: &str, topic: &str) {
         until("the group to be empty and set back", || {
             let mut tool = self.tool("consumer.group.ConsumerGroupCommand");
@@ -165,7 +165,7 @@ pub struct Reader {
 }
 
 impl Reader {
-    /// Waits until these have come, told by `name`, and answers all that came.
+    /// Waits until the records read satisfy `all`, and returns them.
     pub fn until_read<'a>(&self, what: &str, all: impl Fn(&[Record]) -> bool + 'a) -> Vec<Record> {
         until(what, || {
             let text = fs::read_to_string(&self.file).expect("what was read");

@@ -59,7 +59,7 @@ fn imported_models_give_tags_and_propensities_also_after_a_kill() {
 fn people_like_these_are_a_segment_of_the_size_that_is_told() {
     let home = home_of(PLAYBOOK);
     let node = home.start();
-    // Two of three young customers with a contract watch TV. The private tag would tell exactly who.
+    // Two of three young customers with a contract watch TV. The private tag would identify them exactly.
     let watches = |n: &usize| n.is_multiple_of(4) && !n.is_multiple_of(3);
     for n in 0..180 {
         let (age, plan) = (20 + n % 2 * 30, ["postpaid", "prepaid"][n / 2 % 2]);

@@ -83,7 +83,7 @@ fn rows_of(table: &Table, cql: &Cql, keyspace: &str, text: &mut String) {
                 together.entry(*written).or_default().push((name, cell));
             }
         }
-        // A row that is all key does not say when it was written. Whoever owns the keyspace next removes it by a later mark.
+        // A key-only row has no write time. The keyspace's next owner deletes it with a later timestamp.
         if table.cells.is_empty() {
             together.insert(1, Vec::new());
         }
@@ -133,7 +133,7 @@ pub fn load(cql: &Cql, keyspace: &str, text: &str) {
         "CREATE KEYSPACE IF NOT EXISTS {keyspace} WITH replication = {{'class': 'NetworkTopologyStrategy', \
          'replication_factor': 1}}"
     );
-    // As `store migrate` makes it: ScyllaDB wants to be told, Cassandra does not know the word.
+    // As in `store migrate`: ScyllaDB needs the option, and Cassandra rejects it.
     let made = cql.put(&format!("{make} AND tablets = {{'enabled': false}}")).or_else(|_| cql.put(&make));
     made.unwrap_or_else(|error| panic!("{error}"));
     cql.enter(keyspace);

@@ -11,14 +11,14 @@ use std::fs;
 /// The day until which the ledger's plans and what was decided by hand are asked for; of the latter none lasts longer.
 const BY_HAND_MS: i64 = 80 * DAY_MS;
 
-/// The playbook in force, quiet by e-mail at this time of the day.
+/// The active playbook, with e-mail quiet hours that cover `now`.
 pub fn playbook(now: Timestamp) -> String {
     let hour_of = |at: Timestamp| at.to_string()[11..13].to_owned();
     let quiet = format!("{}:00-{}:00", hour_of(now.plus_ms(-HOUR_MS)), hour_of(now.plus_ms(4 * HOUR_MS)));
     include_str!("playbook.yaml").replace("QUIET", &quiet)
 }
 
-/// Tells the whole story to the nodes of an empty home, one after the other.
+/// Plays the scenario against successive nodes in an empty home.
 pub fn tell(home: Home, playbook: &str, now: Timestamp) -> Home {
     let before = home.path().join("before");
     fs::create_dir(&before).unwrap();
@@ -55,7 +55,7 @@ pub fn tell(home: Home, playbook: &str, now: Timestamp) -> Home {
     home
 }
 
-/// Known since the playbook before: it had a tag that the one in force does not declare.
+/// Customers from the previous playbook, which had a tag that the active one does not declare.
 fn two_old_customers(client: &Client) {
     for (customer, age) in [("old", 70), ("erased", 20)] {
         client.grant(customer);
@@ -135,7 +135,7 @@ fn answers_of_every_kind(client: &Client) {
     }
 }
 
-/// Two issued, one of them cancelled. Billing, which nobody answers for, is told none of it yet.
+/// Two plans issued and one cancelled. Billing is unreachable, so its events stay queued.
 fn plans(client: &Client) {
     for (customer, score) in [("plan", 2.3), ("plan-cancelled", 7.0)] {
         client.grant(customer);

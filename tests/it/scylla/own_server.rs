@@ -130,7 +130,7 @@ fn the_wrong_clock_is_told_of(node: &Node) {
     assert!(line["message"].as_str().unwrap().contains("NTP"), "{line}");
 }
 
-/// Times without the server. Each customer hears its events once, whatever was acknowledged when.
+/// Server outages. Each event is applied once, regardless of when it was acknowledged.
 struct Outages<'a> {
     client: &'a Client,
     count: u32,

@@ -21,7 +21,7 @@ const STEADY: u32 = 20;
 fn one_of_three_replicas_may_be_gone_and_two_gone_are_never_an_acknowledgement() {
     let servers = three();
     let hosts = servers.iter().map(|server| server.address.as_str()).collect::<Vec<_>>().join(",");
-    // Servers hear of each other by gossip: until then there are not enough for three copies.
+    // Three replicas are unavailable until the servers have discovered each other by gossip.
     until("three servers that agree", || {
         let words = ["store", "migrate", "--scylla", &hosts, "--keyspace", KEYSPACE, "--replicas", "3"];
         (rapport(&words).exit_code == 0).then_some(())
@@ -77,7 +77,7 @@ fn three() -> Vec<OwnServer> {
     servers
 }
 
-/// Somebody who tells of one event after the other, each until it is taken.
+/// A client that sends events sequentially, retrying each until it is accepted.
 struct Talk<'a> {
     client: &'a Client,
     heard: u32,
@@ -96,7 +96,7 @@ impl Talk<'_> {
         assert_eq!(self.client.value(CUSTOMER, "heard"), json!(self.heard), "each event once while {when}");
     }
 
-    /// Tells of the next event; whether it was taken. One that was not is told again the next time.
+    /// Sends the next event, and returns whether it was accepted. If not, the next call resends it.
     fn tell_once(&mut self) -> bool {
         let number = self.heard + 1;
         let reply = self.client.json(

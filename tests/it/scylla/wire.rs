@@ -1,4 +1,4 @@
-//! Between a node and its server: a wire that can be cut and mended, and slow.
+//! A proxy between a node and its server that can be cut, restored and slowed.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-/// A wire to the server that can be cut and mended. Its threads end with the test's process.
+/// The proxy. Its threads end with the test process.
 pub struct Wire {
     pub address: String,
     state: Arc<WireState>,
@@ -76,7 +76,7 @@ impl WireState {
                         break;
                     }
                 }
-                // However a direction ends, the other end has to hear of it.
+                // Propagate the close to the other end, whatever its cause.
                 let _ = to.shutdown(Shutdown::Both);
             });
         }

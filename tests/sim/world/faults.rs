@@ -128,7 +128,7 @@ impl World<'_> {
             }
             Fault::Wipe { node } => {
                 let running = self.nodes.iter().filter_map(|node| node.process.as_ref());
-                // Others may not have heard yet that voters have left.
+                // Other nodes may not know yet that voters have left.
                 let latest = running.max_by_key(|process| process.view.applied);
                 if latest.is_some_and(|process| process.view.state.voters.len() >= 3) {
                     self.report.wiped += 1;
@@ -154,7 +154,7 @@ impl World<'_> {
             }
         }
         for about in 0..self.nodes.len() {
-            // Whoever may take nothing any more is allowed to again.
+            // Let nodes that were barred from taking shards take them again.
             let by = self.dice.below(self.nodes.len() as u64) as usize;
             self.ask(by, Ask::Uncordon { node: self.nodes[about].name.clone() });
         }
