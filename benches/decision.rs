@@ -1,17 +1,19 @@
-//! What does a whole decision cost over tens of thousands of offers, beside plain walks over them?
+//! The cost of a full decision over tens of thousands of offers, compared with linear scans.
 //!
-//! Size: 20,000 offers with 30 affinities and 3 predicates each, customers with 600 tags, one core. Four catalogues: the tags that
-//! offers weigh are drawn evenly or by Zipf's law, and rules are wide (about a quarter of the offers passes) or narrow (under a
-//! hundredth). "Whole" is everything that a turn does for a decision about a customer in memory: decode it, decide, explain 13 offers.
-//! Baselines in the same run, on a customer decoded before and explaining nothing: the plain walk that asks the rules first
-//! and scores what passes with hash look-ups, and the one that scores all and asks then. Budget: whole decisions 20 (even, wide), 7
-//! (Zipf, wide) and 4 times (narrow) faster than rules first; 40,000 offers at most twice 20,000; the curve follows what customers
-//! match. Medians are of rounds in which each way decides for every customer in turn: judge the ratios, times on shared machines
-//! mean little. The first half of each turn is not counted. So each way finds the caches as it left them, after other customers, as on a
-//! node that decides all day.
-//! "Whole, just read" checks every byte of the customer as well, as after reading it from the store.
-//! "Whole, after others" follows another way's walk for each customer and finds them cold: a node that hardly ever decides.
-//! `-- rungs` measures only what learning adds to the first rung. Budget: 300 us.
+//! Size: 20,000 offers with 30 affinities and 3 predicates each, customers with 600 tags, one core. Four catalogues: weighted
+//! tags are uniform or Zipf-distributed, and rules are wide (about 25 % of offers pass) or narrow (under 1 %).
+//!
+//! * "Whole" is a decision turn for a resident customer: decode, decide, explain 13 offers.
+//! * "Whole, just read" also validates the snapshot, as after a read from the store.
+//! * "Whole, after others" follows another method for each customer, so caches are cold, as on a mostly idle node.
+//!
+//! Baselines in the same run, without decoding or explaining: a scan that filters by rules and then scores with hash look-ups,
+//! and one that scores first. Budget: 20 (uniform, wide), 7 (Zipf, wide) and 4 times (narrow) faster than rules first; 40,000
+//! offers take at most twice as long as 20,000; time scales with the matches.
+//!
+//! Figures are medians of rounds in which each method decides for every customer. The first half of each pass only warms the
+//! caches, as on a busy node. Compare ratios: times on shared machines mean little. `-- rungs` measures only what learned models
+//! add to the first tier. Budget: 300 us.
 
 #[path = "decision/catalogue.rs"]
 mod catalogue;
@@ -60,7 +62,7 @@ fn main() {
     criterion.final_summary();
 }
 
-/// Outbound decisions by all rungs, beside those by the first alone.
+/// Compares outbound decisions using all model tiers with those using only the first.
 fn ladder(offers: usize, quick: bool) {
     let mut catalogue = Catalogue::of(offers, TagLaw::Zipf, RuleWidth::Wide);
     catalogue.request.direction = Direction::Outbound;

@@ -1,10 +1,9 @@
-//! What do the facts of a turn cost, which tell others what happened?
+//! The cost of writing a turn's facts (the outbound event log).
 //!
-//! Size: 400 customers with the consents of the sample playbook, 32 of them served at once; turns that make facts: an inbound
-//! decision, a click on what it showed, and a consent that changes. Each turn is everything that a node does for it without HTTP:
-//! open, apply, encode, and save in the embedded store in the target directory. Baseline in the same run, in alternating rounds: the
-//! same turns without writing their facts. Budget: 15 % more CPU. `--only with` and `--only without` take `--turns N` on
-//! one side, for tools that count instructions; `--test` takes a few turns and judges nothing.
+//! Size: 400 customers with the consents of the sample playbook, 32 served concurrently. The turns are an inbound decision, a
+//! click on its offer, and a consent change. Each covers everything but HTTP: open, apply, encode, and save in an embedded store
+//! in the target directory. Baseline, in alternating rounds: the same turns without facts. Budget: 15 % more CPU. `--only with`
+//! and `--only without` run `--turns N` on one side, for instruction counters; `--test` runs a few turns and checks no budget.
 
 #[path = "facts/sample.rs"]
 mod sample;

@@ -1,12 +1,14 @@
-//! How fast is the way out: timers, messages through a webhook, customers of a campaign run, each beside the bare store?
+//! Outbound throughput of timers, webhook messages and campaign runs, each compared with the bare store.
 //!
-//! Size: 400 customers with one offer. *Timers*: each stands in a journey at a wait that is due; a round of wakes takes them all, each
-//! a turn with its save. *Dispatch*: each is decided for over HTTP and delivered to a webhook on this machine, 16 callers at once, until
-//! the webhook has heard of all. *Campaign*: the same, asked one after the other, without waiting
-//! for the webhook. Baseline in the same run: the embedded store saving as many snapshots of 600 bytes, with as many callers at once. A timer is one save
-//! and two rows of the due index, a delivered message two saves and two rows. Budget: timers at a quarter of the bare rate or more,
-//! dispatch at an eighth. *in_flight 256*: a gateway that takes 100 ms gets 80 % of the rate of one that answers at once, up to its ceiling
-//! of 2,560 a second. Two minutes in all. Judge ratios: times on shared machines mean little.
+//! Size: 400 customers with one offer. *Timers*: each customer has a journey wait that is due; one round fires all timers, each a
+//! turn with a save. *Dispatch*: 16 concurrent callers request decisions over HTTP, until a local webhook has received all
+//! messages. *Campaign*: the same sequentially, without waiting for the webhook. Baseline in the same run: the embedded store
+//! saving as many 600-byte snapshots at the same concurrency. A timer costs one save and two rows of the due index, a delivered
+//! message two saves and two rows.
+//!
+//! Budget: timers reach a quarter of the bare rate, dispatch an eighth. *in_flight 256*: a gateway with 100 ms latency gets 80 %
+//! of the rate of an instant one, up to its ceiling of 2,560 per second. Takes two minutes. Compare ratios: times on shared
+//! machines mean little.
 
 use actors::serving::call::{CustomerCall, Urgency};
 use actors::serving::options::RegionOptions;
@@ -124,7 +126,7 @@ impl Timers {
         Timers { region: Region::start(options, store, active, clock, ownership), now_ms, round: 0 }
     }
 
-    /// Lets everybody wait, moves the clock, and wakes them all. Only the waking is timed.
+    /// Sets a timer for every customer, advances the clock and fires them. Only the firing is timed.
     async fn round(&mut self) -> Duration {
         self.round += 1;
         let begin = |n: u64| {
@@ -249,7 +251,7 @@ impl Sending {
         Sending { address: node.address(), _node: node, heard, round: 0 }
     }
 
-    /// Asks for every customer with so many callers. How long until all were answered, and until all were heard.
+    /// Requests a decision for every customer. Returns the time to the last response and to the last delivery.
     fn round(&mut self, callers: u64) -> (Duration, Duration) {
         let (expected, start) = (self.heard.load(Ordering::Relaxed) + CUSTOMERS, now());
         self.ask(callers, 0);

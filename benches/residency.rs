@@ -1,11 +1,10 @@
-//! What does a customer in memory take?
+//! The memory used by a resident customer.
 //!
-//! Size: customers of 600 tags (the typical mix of `tags`), laid into the residency of shards as a node has them: about 61 a
-//! shard, as a million make over 16,384 shards. `--customers N` says how many; 2,000 by default, for a look. Told: the
-//! encoded state, what the node counts beside it, and what the process really took beside it, by its resident set.
-//! Baseline in the same run: a `HashMap<String, Vec<u8>>` of the same customers. Each is filled in a process of its own, so
-//! that neither uses what the other left. Budget: at most 128 bytes a customer beside its encoded state; judged from 100,000
-//! customers on, when it fails the run.
+//! Size: customers with 600 tags (the typical mix of `tags`), about 61 per shard, as with a million over 16,384 shards.
+//! `--customers N` sets their number, 2,000 by default. Reports the encoded state, the overhead that the node accounts for, and
+//! the real overhead by resident set size. Baseline in the same run: a `HashMap<String, Vec<u8>>`. Each is filled in its own
+//! process, so neither reuses the other's freed memory. Budget: 128 bytes of overhead per customer, enforced from 100,000
+//! customers up.
 
 #[path = "tags/mix.rs"]
 mod mix;

@@ -64,7 +64,7 @@ enum To {
 /// What a turn writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Turned {
-    /// The customer alone: it heard an event.
+    /// Only the snapshot, as after an event.
     State,
     /// And the rows of a decision and its contact: four statements in one request.
     Decision,
@@ -381,7 +381,7 @@ fn at(minutes: i64) -> Timestamp {
     Timestamp::from_ms(1_794_312_000_000 + minutes * 60_000)
 }
 
-/// The snapshots of a customer of 600 tags that hears an event every seven minutes.
+/// Successive snapshots of a customer with 600 tags and one event every seven minutes.
 fn life() -> Vec<Arc<[u8]>> {
     let (id, active) = (CustomerId::new("ann").expect("an id"), active(600));
     let mut customer = Customer::new(&id);

@@ -1,7 +1,8 @@
-//! What do the tables of a year of learning take, if none is ever deleted?
+//! The storage used by a year of model tables, if none is deleted.
 //!
-//! Size: the sample playbook on one node, every offer shown in each of its channels between any two tables, a million showings a day; a model
-//! over 256 questions. Two weeks are played, and the second stands for the rest of the year. Baseline: the same tables, whole. Budget: 1 GB.
+//! Size: the sample playbook on one node, a million impressions a day, every offer shown in each of its channels between any two
+//! tables; a model over 256 features. Simulates two weeks and extrapolates from the second. Baseline: the same tables, stored in
+//! full. Budget: 1 GB.
 
 #[path = "facts/sample.rs"]
 mod sample;

@@ -1,10 +1,10 @@
-//! What does a turn cost without the store?
+//! The cost of a turn, excluding the store.
 //!
-//! Size: a customer with 60 and with 600 tags who heard an event a day for 40 days. One event turn is: open the snapshot,
-//! apply an event with five updates, encode; its parts are measured apart as well, and so is checking a snapshot that comes
-//! from the store. One decision turn is: open, decide over the catalogue, encode, and the log row. Baseline in the same
-//! run: decoding and encoding the same tags as a plain MessagePack map, which is what a turn would cost at least with a
-//! generic encoding. Budget: an event turn on 600 tags takes at most 10 microseconds, and less than the baseline.
+//! Size: customers with 60 and 600 tags, and one event a day for 40 days. An event turn opens the snapshot, applies five updates
+//! and encodes; these steps and the validation of a stored snapshot are also timed separately. A decision turn opens, decides
+//! over the catalogue, encodes and builds the log row. Baseline in the same run: a round trip of the same tags as a MessagePack
+//! map, the lower bound for a generic encoding. Budget: an event turn on 600 tags takes at most 10 microseconds, and beats the
+//! baseline.
 
 use benches as _;
 use compiler::compile::compile;

@@ -1,6 +1,6 @@
-//! The baselines: plain walks over all offers, with the customer's tags in a hash map.
+//! The baselines: linear scans of all offers, with the customer's tags in a hash map.
 //!
-//! They know rules and scores and nothing else: no consent, no caps, no families, no reasons.
+//! They implement only rules and scores: no consent, caps, families or reasons.
 
 use super::catalogue::Catalogue;
 use engine::customer::Customer;
@@ -9,7 +9,7 @@ use playbook::offer::Offer;
 use playbook::{Facts, Playbook, Scalar, TagNumber, TagValue, Timestamp};
 use std::collections::HashMap;
 
-/// What the walks know.
+/// The inputs of a scan.
 pub struct Known<'a> {
     playbook: &'a Playbook,
     priors: &'a [f64],

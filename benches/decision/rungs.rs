@@ -1,4 +1,4 @@
-//! All rungs of learning over a catalogue, taught by made-up outcomes: what they say is noise, and takes as long as anything.
+//! All model tiers, trained on synthetic outcomes. Their scores are noise, but cost as much to compute as real ones.
 
 use crate::catalogue::Catalogue;
 use engine::decision::Moment;

@@ -1,4 +1,4 @@
-//! The offers of the made-up playbook, and the plain walk over them: the rule first, then scores by hash look-ups.
+//! The offers of the synthetic playbook, and a linear scan that evaluates each rule and then scores by hash look-ups.
 
 use saphyr::{LoadableYamlNode, Yaml};
 use std::collections::HashMap;
@@ -8,7 +8,7 @@ use std::path::Path;
 /// How many offers an answer lists.
 pub const SHOWN: usize = 13;
 
-/// What a customer's tags are to the walk: true and false are 1 and 0.
+/// A customer's tags as numbers: true is 1 and false is 0.
 pub type Tags = HashMap<String, f64>;
 
 /// All offers.

@@ -1,8 +1,8 @@
 //! What a team would build instead of Rapport: a thin HTTP service over Redis or PostgreSQL.
 //!
-//! Speaks as much of Rapport's HTTP as `rapport bench` sends, so that both are loaded by the same program in the same way.
-//! Made as well as a team would make it in a month: prepared scripts and statements, one round trip a call where that is
-//! possible, the catalogue in memory. `README.md` tells what it leaves out.
+//! Implements the routes that `rapport bench` calls, so that both get the same load. Optimised as far as a team would get in a
+//! month: prepared scripts and statements, one round trip per call where possible, the catalogue in memory. `README.md` lists the
+//! omissions.
 
 mod catalogue;
 mod service;

@@ -73,7 +73,7 @@ impl PostgresStore {
         Ok(PostgresStore { connections, next: AtomicUsize::new(0) })
     }
 
-    /// Notes an event; false when it was heard before.
+    /// Records an event. Returns false for a duplicate.
     pub async fn note(&self, event: &Event) -> Result<bool, Box<dyn Error>> {
         let (it, data) = (self.connection(), &event.data);
         let at = i64::try_from(now_s())?;

@@ -26,7 +26,7 @@ if used == 1 then redis.call('EXPIRE', KEYS[1], 2678400) end
 if used > tonumber(ARGV[1]) then redis.call('DECR', KEYS[1]) return 0 end
 return 1";
 
-/// The walk inside the server. The catalogue lies there in packed blocks: a script may keep nothing between two calls.
+/// Ranks offers in the server. The catalogue is stored in packed blocks, because a script keeps no state between calls.
 const RANK: &str = r"
 local tags, flat = {}, redis.call('HGETALL', KEYS[1])
 for i = 1, #flat, 2 do tags[flat[i]] = tonumber(flat[i + 1]) end
@@ -72,9 +72,9 @@ pub struct RedisStore {
 }
 
 impl RedisStore {
-    /// Connects, and packs the catalogue into the server when it is walked there.
+    /// Connects, and uploads the catalogue if ranking runs in the server.
     pub async fn open(at: &str, catalogue: &Catalogue, ranking: Ranking) -> Result<Self, Box<dyn Error>> {
-        // A walk inside the server takes longer than the half second that the client would wait, and holds up what stands behind it.
+        // Server-side ranking exceeds the client's default timeout of 500 ms, and blocks the commands queued behind it.
         let patient = AsyncConnectionConfig::new().set_response_timeout(None);
         let mut connection = Client::open(at)?.get_multiplexed_async_connection_with_config(&patient).await?;
         if ranking == Ranking::Lua {
@@ -104,7 +104,7 @@ impl RedisStore {
         Ok(RedisStore { connection, note, take_slot, rank })
     }
 
-    /// Notes an event; false when it was heard before.
+    /// Records an event. Returns false for a duplicate.
     pub async fn note(&self, event: &Event) -> Result<bool, Box<dyn Error>> {
         let data = &event.data;
         let new: i64 = self
@@ -141,7 +141,7 @@ impl RedisStore {
         Ok(taken == 1)
     }
 
-    /// The walk inside the server.
+    /// Ranks offers in the server.
     pub async fn rank(&self, customer: &str) -> Result<Vec<Ranked>, Box<dyn Error>> {
         let mut call = self.rank.key(customer_key(customer));
         let text: String = call.key(CATALOGUE).arg(SHOWN).invoke_async(&mut self.connection.clone()).await?;

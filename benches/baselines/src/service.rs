@@ -30,7 +30,7 @@ pub struct Service {
     pub catalogue: Arc<Catalogue>,
     /// The customers.
     pub store: Store,
-    /// Where the offers are walked.
+    /// Where the offers are ranked.
     pub ranking: Ranking,
 }
 
@@ -137,7 +137,7 @@ async fn consents(service: Data<Service>, id: Path<String>) -> Result<HttpRespon
     Ok(HttpResponse::Ok().json(json!({})))
 }
 
-/// Reads the customer, walks the offers, and takes a slot of the month's cap when we go to the customer.
+/// Loads the customer and ranks the offers. An outbound decision counts against the monthly cap.
 async fn decide(service: Data<Service>, id: Path<String>, question: Json<Question>) -> Result<HttpResponse> {
     static DECISIONS: AtomicU64 = AtomicU64::new(0);
     let ranked = match (&service.store, service.ranking) {
@@ -191,7 +191,7 @@ pub fn month() -> u64 {
 }
 
 impl Store {
-    /// Notes an event; false when it was heard before.
+    /// Records an event. Returns false for a duplicate.
     async fn note(&self, event: &Event) -> Result<bool, Failure> {
         match self {
             Store::Redis(redis) => redis.note(event).await,
