@@ -112,28 +112,28 @@ fn compile_with(
     let mut findings = findings.into_inner();
     let lowered = lower(source, dictionary, &mut findings);
     let advice = if findings.has_errors() { Vec::new() } else { findings.advice };
-    let mut mistakes = findings.diagnostics;
-    mistakes[unread..].iter_mut().for_each(name_typography);
-    mistakes.extend(advice);
+    let mut diagnostics = findings.diagnostics;
+    diagnostics[unread..].iter_mut().for_each(name_typography);
+    diagnostics.extend(advice);
     let place = |file: &str| files.iter().position(|(name, _)| name == file);
-    mistakes[..unread].shared_sort_by_key(|mistake| (place(&mistake.file), mistake.line));
-    mistakes[unread..].shared_sort_by_key(|mistake| (place(&mistake.file), mistake.line));
+    diagnostics[..unread].shared_sort_by_key(|diagnostic| (place(&diagnostic.file), diagnostic.line));
+    diagnostics[unread..].shared_sort_by_key(|diagnostic| (place(&diagnostic.file), diagnostic.line));
     match lowered {
         Some((playbook, canonical))
-            if mistakes.iter().all(|mistake| mistake.severity == Severity::Warning) =>
+            if diagnostics.iter().all(|diagnostic| diagnostic.severity == Severity::Warning) =>
         {
-            Ok(CompiledPlaybook { playbook, canonical, warnings: mistakes })
+            Ok(CompiledPlaybook { playbook, canonical, warnings: diagnostics })
         }
-        _ => Err(mistakes),
+        _ => Err(diagnostics),
     }
 }
 
 /// Points out a typographic character in the value that an error quotes, since it looks like the right one.
-fn name_typography(mistake: &mut Diagnostic) {
-    if mistake.severity == Severity::Error
-        && let Some(letter) = mistake.what.chars().find_map(typed_text::describe)
+fn name_typography(diagnostic: &mut Diagnostic) {
+    if diagnostic.severity == Severity::Error
+        && let Some(letter) = diagnostic.what.chars().find_map(typed_text::describe)
     {
-        mistake.what += &format!(" (it contains {letter})");
+        diagnostic.what += &format!(" (it contains {letter})");
     }
 }
 
@@ -264,7 +264,7 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
     let texts = shared_texts::SharedTexts::of(source, &mut look_up);
     let vouchers = vouchers::vouchers(source, &mut look_up);
     let orders = orders::orders(source, &events, &channels, &vouchers, &mut look_up);
-    let around = offers::OfferSurroundings {
+    let around = offers::OfferDependencies {
         kpi: &kpi,
         zone: &tenant.zone,
         fits: &fits,
@@ -300,7 +300,7 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
     let explore = policy::explore(source, &mut look_up);
     let family_max = family_max(source, &mut look_up);
     let approvals = approvals(source, &mut look_up);
-    let ways = journeys::JourneySurroundings {
+    let ways = journeys::JourneyDependencies {
         events: &events,
         zone: &tenant.zone,
         use_cases: &use_cases,
@@ -316,7 +316,7 @@ fn compiled(source: &Source, dictionary: Arc<Dictionary>, findings: &mut Finding
     drop(look_up);
     for (tag, how) in derived {
         if let Some(tag) = declared.get_mut(&tag) {
-            (tag.derived, tag.counted_on) = (how.derived, how.counted_on);
+            (tag.derived, tag.is_accumulated) = (how.derived, how.is_accumulated);
         }
     }
     let tag_numbers = declared.values().map(|tag| (tag.id.clone(), tag.number)).collect();

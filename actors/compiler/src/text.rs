@@ -4,7 +4,7 @@
 
 mod yaml;
 
-pub use playbook::base::nearest::{nearest, or_nearest, slip_of};
+pub use playbook::base::nearest::{nearest, or_nearest, typo_of};
 pub use yaml::plain as plain_scalar;
 
 use crate::parallel::cut_at;
@@ -88,7 +88,7 @@ pub struct Findings {
     pub tolerated: Vec<Diagnostic>,
     error_count: usize,
     /// Whether to keep all errors and skip advice.
-    is_sifting: bool,
+    is_errors_only: bool,
     /// Suggestions, reported only if there are no errors.
     pub advice: Vec<Diagnostic>,
 }
@@ -104,13 +104,17 @@ impl Findings {
 
     /// For callers that filter out invalid items: keeps all errors and skips advice.
     #[must_use]
-    pub fn sifting(self, files: &[&str]) -> Findings {
-        Findings { files: files.iter().map(|name| (*name).to_owned()).collect(), is_sifting: true, ..self }
+    pub fn errors_only(self, files: &[&str]) -> Findings {
+        Findings {
+            files: files.iter().map(|name| (*name).to_owned()).collect(),
+            is_errors_only: true,
+            ..self
+        }
     }
 
     /// Whether only errors are of interest.
-    pub fn is_sifting(&self) -> bool {
-        self.is_sifting
+    pub fn is_errors_only(&self) -> bool {
+        self.is_errors_only
     }
 
     /// Names the next file; nodes read from it carry the index given back.
@@ -157,13 +161,13 @@ impl Findings {
 
     /// An empty collector for the same files, to check a part of them separately.
     pub fn apart(&self) -> Findings {
-        let (is_sifting, unknown_words) = (self.is_sifting, self.unknown_words);
-        Findings { files: self.files.clone(), is_sifting, unknown_words, ..Findings::default() }
+        let (is_errors_only, unknown_words) = (self.is_errors_only, self.unknown_words);
+        Findings { files: self.files.clone(), is_errors_only, unknown_words, ..Findings::default() }
     }
 
     /// Merges separately collected diagnostics.
     pub fn join(&mut self, found: Vec<Diagnostic>) {
-        found.into_iter().for_each(|mistake| self.keep(mistake));
+        found.into_iter().for_each(|diagnostic| self.keep(diagnostic));
     }
 
     /// Whether there is an error.
@@ -173,12 +177,12 @@ impl Findings {
 
     /// Whether the error limit is reached, so that expensive checks can be skipped.
     pub fn is_full(&self) -> bool {
-        self.error_count >= DIAGNOSTICS_MAX && !self.is_sifting
+        self.error_count >= DIAGNOSTICS_MAX && !self.is_errors_only
     }
 
     /// Whether further advice would be discarded.
     pub fn has_advised_enough(&self) -> bool {
-        self.is_sifting || self.has_errors() || self.advice.len() >= DIAGNOSTICS_MAX
+        self.is_errors_only || self.has_errors() || self.advice.len() >= DIAGNOSTICS_MAX
     }
 
     fn push(&mut self, severity: Severity, at: FilePosition, what: String, fix: String) {
@@ -192,13 +196,13 @@ impl Findings {
     }
 
     /// Warnings never displace errors.
-    fn keep(&mut self, mistake: Diagnostic) {
-        let is_error = mistake.severity == Severity::Error;
+    fn keep(&mut self, diagnostic: Diagnostic) {
+        let is_error = diagnostic.severity == Severity::Error;
         let count = if is_error { self.error_count } else { self.diagnostics.len() - self.error_count };
-        let has_room = count < DIAGNOSTICS_MAX || is_error && self.is_sifting;
+        let has_room = count < DIAGNOSTICS_MAX || is_error && self.is_errors_only;
         if has_room {
             self.error_count += usize::from(is_error);
-            self.diagnostics.push(mistake);
+            self.diagnostics.push(diagnostic);
         }
     }
 }
@@ -308,7 +312,11 @@ mod tests {
     fn found(text: &str) -> Vec<String> {
         let mut findings = Findings::default();
         read_all(&[("f".into(), text.to_owned())], &mut findings);
-        findings.diagnostics.iter().map(|mistake| format!("{}: {}", mistake.line, mistake.what)).collect()
+        findings
+            .diagnostics
+            .iter()
+            .map(|diagnostic| format!("{}: {}", diagnostic.line, diagnostic.what))
+            .collect()
     }
 
     #[test]
@@ -356,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn large_files_are_read_side_by_side_and_told_in_their_order() {
+    fn parallel_parsing_keeps_the_file_order() {
         let lines = "- {a: 1, b: [x, y], c: \"t.a && t.b\"}\n".repeat(8_000);
         let files: Vec<(String, String)> = (0..7)
             .map(|n| (format!("f{n}"), format!("{lines}- {n}\n- [{n}: 1, {n}: 2]\n- {{k: 1, k: {n}}}\n")))
@@ -372,8 +380,11 @@ mod tests {
             })
             .collect();
         assert_eq!(last, (0..7).map(|n| format!("{n} Int({n})")).collect::<Vec<_>>());
-        let found: Vec<String> =
-            findings.diagnostics.iter().map(|mistake| format!("{} {}", mistake.file, mistake.line)).collect();
+        let found: Vec<String> = findings
+            .diagnostics
+            .iter()
+            .map(|diagnostic| format!("{} {}", diagnostic.file, diagnostic.line))
+            .collect();
         assert_eq!(found, (0..7).map(|n| format!("f{n} 8003")).collect::<Vec<_>>());
     }
 }

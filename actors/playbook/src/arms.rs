@@ -26,11 +26,11 @@ mod seed {
 /// The customer's bucket under a salt, 0 to 9,999: `hash(salt, customer) mod 10000`.
 #[inline]
 pub fn bucket(salt: &str, customer: &str) -> u64 {
-    draw(salt, customer, seed::BUCKET)
+    salted_hash(salt, customer, seed::BUCKET)
 }
 
 #[inline]
-fn draw(salt: &str, customer: &str, seed: u64) -> u64 {
+fn salted_hash(salt: &str, customer: &str, seed: u64) -> u64 {
     xxh3_64_with_seed(customer.as_bytes(), xxh3_64_with_seed(salt.as_bytes(), seed)) % BUCKETS
 }
 
@@ -62,7 +62,7 @@ pub fn dealt<'a>(
 ) -> Option<AssignedArm<'a>> {
     let takes_part = |experiment: &&Experiment| {
         experiment.enabled
-            && draw(&experiment.salt, customer, seed::RAMP) < experiment.ramp_buckets
+            && salted_hash(&experiment.salt, customer, seed::RAMP) < experiment.ramp_buckets
             && is_open(experiment)
     };
     let experiment = experiments.iter().find(takes_part)?;
@@ -97,7 +97,7 @@ pub fn explored(decision_id: &str, share: f64, pool: usize) -> Option<usize> {
     if pool == 0 || !explores(decision_id, share) {
         return None;
     }
-    Some(((drawn_place(decision_id) * pool as f64) as usize).min(pool - 1))
+    Some(((rank_sample(decision_id) * pool as f64) as usize).min(pool - 1))
 }
 
 /// Whether a decision explores.
@@ -119,19 +119,19 @@ pub fn period(customer: &str, length_ms: i64, at: Timestamp) -> i64 {
 
 /// A sample in [0, 1) that selects which top candidate to explore.
 #[inline]
-pub fn drawn_place(decision_id: &str) -> f64 {
+pub fn rank_sample(decision_id: &str) -> f64 {
     unit(decision_id, seed::PICK)
 }
 
 /// A sample in [0, 1) that decides whether to explore among all eligible offers.
 #[inline]
-pub fn drawn_for_any(decision_id: &str) -> f64 {
+pub fn uniform_exploration_sample(decision_id: &str) -> f64 {
     unit(decision_id, seed::FOR_ANY)
 }
 
 /// A uniformly sampled index below `offers`, which must be at least 1.
 #[inline]
-pub fn drawn_any(decision_id: &str, offers: usize) -> usize {
+pub fn sample_offer_index(decision_id: &str, offers: usize) -> usize {
     ((unit(decision_id, seed::ANY) * offers as f64) as usize).min(offers.saturating_sub(1))
 }
 
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn shown_probabilities_equal_a_recount_of_all_draws() {
+    fn shown_probabilities_match_an_exhaustive_count() {
         let (share, pool) = (0.25, 5);
         for best in 0..pool {
             for shown in 0..pool {
@@ -277,7 +277,7 @@ mod tests {
 
     /// Chi-square test with two degrees of freedom; 13.82 is the 99.9 % quantile. Moving 5 % of an arm exceeds it by far.
     #[test]
-    fn arms_are_dealt_by_their_shares_and_never_flip() {
+    fn arm_assignment_follows_the_shares_and_is_stable() {
         let shares = [0.5, 0.3, 0.2];
         let chi_square = |experiments: &[Experiment]| {
             let mut counts = [0.0f64; 3];

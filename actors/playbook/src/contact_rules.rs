@@ -89,7 +89,7 @@ pub struct Suppress {
 impl Suppress {
     /// Whether the rule counts responses from this originator.
     #[inline]
-    pub fn hears(&self, by: crate::base::response::ResponseBy) -> bool {
+    pub fn counts_responses_by(&self, by: crate::base::response::ResponseBy) -> bool {
         self.by.is_none_or(|one| one == by)
     }
 }

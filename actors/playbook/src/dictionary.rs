@@ -98,9 +98,7 @@ pub struct Declaration<'a> {
 pub enum DictionaryError {
     /// More values than 16 bits can number, those of earlier playbooks included. Use another tag id.
     #[error("tag {id} has had more than {ENUM_VALUE_COUNT_MAX} values over all playbooks")]
-    TooManyValues {
-        id: Name,
-    },
+    TooManyValues { id: Name },
     /// More tags than a dictionary holds, those of earlier playbooks included.
     #[error("more than {TAG_COUNT_MAX} tags over all playbooks")]
     TooManyTags,

@@ -86,7 +86,7 @@ impl AnswerTimes {
 
 impl Extras {
     /// Whether any stage before scoring needs these fields.
-    pub fn are_asked(&self) -> bool {
+    pub fn need_screening(&self) -> bool {
         let Extras {
             campaign: _,
             relations: Relations { requires, excludes, follows, components, bundles, rivals: _ },

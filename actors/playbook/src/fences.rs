@@ -63,7 +63,7 @@ impl Fences {
             let cell = cell_degrees(level);
             let east = north / (fence.place.lat.abs() + north).min(89.0).to_radians().cos();
             for row in row(fence.place.lat - north, cell)..=row(fence.place.lat + north, cell) {
-                for (west, east) in round_the_earth(fence.place.lon - east, fence.place.lon + east) {
+                for (west, east) in split_at_antimeridian(fence.place.lon - east, fence.place.lon + east) {
                     for column in column(west, cell)..=column(east, cell) {
                         levels[level].entry((row, column)).or_default().push(ix as u32);
                     }
@@ -119,7 +119,7 @@ fn column(lon: f64, cell: f64) -> i32 {
 }
 
 /// Splits a longitude range at the antimeridian.
-fn round_the_earth(west: f64, east: f64) -> impl Iterator<Item = (f64, f64)> {
+fn split_at_antimeridian(west: f64, east: f64) -> impl Iterator<Item = (f64, f64)> {
     let beyond_west = (west < -180.0).then_some((west + 360.0, 180.0));
     let beyond_east = (east > 180.0).then_some((-180.0, east - 360.0));
     [Some((west.max(-180.0), east.min(180.0))), beyond_west, beyond_east].into_iter().flatten()
@@ -142,18 +142,18 @@ mod tests {
         found
     }
 
-    fn walked(fences: &Fences, lat: f64, lon: f64) -> Vec<(String, bool)> {
+    fn linear_scan(fences: &Fences, lat: f64, lon: f64) -> Vec<(String, bool)> {
         let near = |fence: &&Fence| fence.place.distance_m(lat, lon) <= fence.leave_m();
         let told =
             |fence: &Fence| (fence.id.to_string(), fence.place.distance_m(lat, lon) <= fence.place.within_m);
-        let mut walked: Vec<(String, bool)> = fences.all.iter().filter(near).map(told).collect();
-        walked.sort();
-        walked
+        let mut linear_scan: Vec<(String, bool)> = fences.all.iter().filter(near).map(told).collect();
+        linear_scan.sort();
+        linear_scan
     }
 
     proptest! {
         #[test]
-        fn the_grid_finds_what_a_walk_over_all_fences_finds(
+        fn the_grid_agrees_with_a_linear_scan(
             places in proptest::collection::vec((-84.9..84.9f64, -180.0..180.0f64, 10.0..RADIUS_M_MAX), 1..40),
             spots in proptest::collection::vec((0..40usize, -0.8..0.8f64, -0.8..0.8f64), 1..40),
         ) {
@@ -163,13 +163,13 @@ mod tests {
                 let (lat, lon, _) = places[n % places.len()];
                 let lon = (lon + east + 180.0).rem_euclid(360.0) - 180.0;
                 let lat = (lat + north).clamp(-85.0, 85.0);
-                prop_assert_eq!(found(&fences, lat, lon), walked(&fences, lat, lon), "at {} {}", lat, lon);
+                prop_assert_eq!(found(&fences, lat, lon), linear_scan(&fences, lat, lon), "at {} {}", lat, lon);
             }
         }
     }
 
     #[test]
-    fn a_fence_reaches_across_the_line_where_days_begin() {
+    fn a_geofence_can_cross_the_antimeridian() {
         let fences = Fences::new(vec![fence(0, 0.0, 179.999, 1000.0), fence(1, 0.0, -179.999, 40_000.0)]);
         for lon in [180.0, -180.0, 179.9999, -179.9999] {
             assert_eq!(found(&fences, 0.0, lon).len(), 2, "{lon}");
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn ten_thousand_fences_cost_a_look_at_a_few() {
+    fn a_lookup_checks_few_of_ten_thousand_geofences() {
         let grid = |side: usize| {
             let spot = |n: usize| (47.0 + (n / side) as f64 * 0.05, 6.0 + (n % side) as f64 * 0.05);
             let fences =

@@ -17,7 +17,7 @@ use crate::offer::{Offer, OfferKind};
 use crate::{Affinity, Contents, Playbook};
 use affinity::AffinityIndex;
 use bits::Bits;
-use classes::{ById, ByName, Classes, RuleSight, Scopes};
+use classes::{ById, ByName, Classes, OfferProjection, Scopes};
 use rules::RuleIndex;
 use slots::TagSlots;
 use std::sync::Arc;
@@ -61,7 +61,7 @@ impl OfferIndex {
         let caps = playbook.caps.iter().map(|cap| &cap.matches);
         let protecting = caps.chain(playbook.quiet_hours.iter().map(|hours| &hours.matches));
         let held_out = playbook.holdouts.iter().filter_map(|holdout| holdout.matches.as_ref());
-        let sight = RuleSight::of(&protecting.chain(held_out).collect::<Vec<_>>());
+        let sight = OfferProjection::of(&protecting.chain(held_out).collect::<Vec<_>>());
         let mut slots = TagSlots::default();
         let rules = RuleIndex::of(offers, &mut slots);
         let affinity = AffinityIndex::of(affinities, &mut slots);
@@ -69,7 +69,7 @@ impl OfferIndex {
         let templates = those(offers, may_have_placeholders);
         OfferIndex {
             offers: offers.len(),
-            frames: Classes::by(offers, &rules.walked, frame),
+            frames: Classes::by(offers, &rules.unindexed, frame),
             contacts: Classes::by(offers, &Bits::none(offers.len()), |offer| sight.key(offer)),
             scopes: Scopes::of(offers, &playbook.context_weights),
             slots,

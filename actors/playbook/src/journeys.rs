@@ -93,7 +93,7 @@ pub struct Journey {
     /// The first is the start.
     pub steps: Vec<JourneyStep>,
     /// Event fields that its messages use. They are saved from each event that advances the journey.
-    pub told_fields: Vec<Name>,
+    pub saved_event_fields: Vec<Name>,
     /// A customer is in at most one journey of a group at a time.
     pub group: Option<Name>,
     /// What it is expected to be worth for a customer, in units of the active KPI; 0 when it does not say.
@@ -150,9 +150,7 @@ pub enum Reentry {
     /// Once in a life.
     Never,
     /// This long after the last entry.
-    After {
-        ms: i64,
-    },
+    After { ms: i64 },
     /// Once for each value of this, such as a trip's number.
     PerKey(Formula),
     /// Once in each of these of the customer's calendar; months are billing months.

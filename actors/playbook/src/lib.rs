@@ -243,12 +243,12 @@ pub struct Tag {
     /// How events derive it, if its value is made of more than its last change.
     pub derived: Option<Derived>,
     /// Events accumulate into it (`add`, `max`, `min`), and nothing in the playbook sets it.
-    pub counted_on: bool,
+    pub is_accumulated: bool,
 }
 
 impl Tag {
     /// Whether it may be a model feature. Models serve all purposes, and timestamps do not generalise.
-    pub fn teaches(&self) -> bool {
+    pub fn is_learnable(&self) -> bool {
         self.learn && !self.private && self.kind != TagKind::Time && self.purposes().is_empty()
     }
 
@@ -410,8 +410,8 @@ impl Playbook {
     }
 
     /// Whether learning may read a tag.
-    pub fn teaches(&self, tag: TagNumber) -> bool {
-        self.tags.get(&tag).is_some_and(Tag::teaches)
+    pub fn is_learnable(&self, tag: TagNumber) -> bool {
+        self.tags.get(&tag).is_some_and(Tag::is_learnable)
     }
 
     /// What a rule that is compiled later, such as a run's segment, may name.

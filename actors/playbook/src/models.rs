@@ -48,11 +48,11 @@ pub struct ModelInput {
 
 /// A tree's nodes in preorder, each with the index of its right child.
 #[derive(Debug)]
-pub struct ModelTree(Vec<(TreePoint, usize)>);
+pub struct ModelTree(Vec<(ModelTreeNode, usize)>);
 
 /// A tree node. Written `0.25`, `3<=78.5:l` or `3|4|7=1:r`.
 #[derive(Clone, Debug, PartialEq)]
-pub enum TreePoint {
+pub enum ModelTreeNode {
     /// This is added.
     Leaf(f64),
     /// Leads left or right.
@@ -120,19 +120,19 @@ impl ImportedModel {
 impl ModelTree {
     /// Parses whitespace-separated nodes. `inputs` is the model's feature count.
     pub fn read(text: &str, inputs: usize) -> Result<ModelTree, String> {
-        let mut points: Vec<(TreePoint, usize)> = Vec::new();
+        let mut points: Vec<(ModelTreeNode, usize)> = Vec::new();
         let mut without_right: Vec<usize> = Vec::new();
         for word in text.split_whitespace() {
-            if let Some((TreePoint::Leaf(_), _)) = points.last() {
+            if let Some((ModelTreeNode::Leaf(_), _)) = points.last() {
                 let split = without_right.pop().ok_or("it continues after its last leaf")?;
                 points[split].1 = points.len();
             }
-            let point =
-                TreePoint::read(word).ok_or_else(|| format!("{word:.40} is neither a leaf nor a split"))?;
+            let point = ModelTreeNode::read(word)
+                .ok_or_else(|| format!("{word:.40} is neither a leaf nor a split"))?;
             let last_input = match &point {
-                TreePoint::Split { input, .. } => Some(*input),
-                TreePoint::AnyOf { inputs, .. } => inputs.iter().max().map(|input| *input as usize),
-                TreePoint::Leaf(_) => None,
+                ModelTreeNode::Split { input, .. } => Some(*input),
+                ModelTreeNode::AnyOf { inputs, .. } => inputs.iter().max().map(|input| *input as usize),
+                ModelTreeNode::Leaf(_) => None,
             };
             match last_input {
                 Some(input) if input >= inputs => return Err(format!("there is no input {input}")),
@@ -151,7 +151,7 @@ impl ModelTree {
     pub fn depth(&self) -> usize {
         let mut depths = vec![0; self.0.len()];
         for (at, (point, right)) in self.0.iter().enumerate().filter(|(_, (_, right))| *right > 0) {
-            let categories = if let TreePoint::AnyOf { inputs, .. } = point { inputs.len() } else { 0 };
+            let categories = if let ModelTreeNode::AnyOf { inputs, .. } = point { inputs.len() } else { 0 };
             let below = depths[at] + 1 + categories / CATEGORIES_PER_LEVEL;
             (depths[at + 1], depths[*right]) = (below, below);
         }
@@ -162,12 +162,12 @@ impl ModelTree {
         let mut at = 0;
         loop {
             match self.0[at] {
-                (TreePoint::Leaf(value), _) => return value,
-                (TreePoint::Split { input, most, missing_left, zero_missing }, right) => {
+                (ModelTreeNode::Leaf(value), _) => return value,
+                (ModelTreeNode::Split { input, most, missing_left, zero_missing }, right) => {
                     let known = inputs[input].filter(|number| !zero_missing || number.abs() > ZERO_MAX);
                     at = if known.map_or(missing_left, |number| number <= most) { at + 1 } else { right };
                 }
-                (TreePoint::AnyOf { inputs: ref any, missing_left }, right) => {
+                (ModelTreeNode::AnyOf { inputs: ref any, missing_left }, right) => {
                     let is_left = |input: &u32| inputs[*input as usize].map_or(missing_left, |it| it == 1.0);
                     at = if any.iter().any(is_left) { at + 1 } else { right };
                 }
@@ -176,17 +176,17 @@ impl ModelTree {
     }
 }
 
-impl TreePoint {
-    fn read(word: &str) -> Option<TreePoint> {
+impl ModelTreeNode {
+    fn read(word: &str) -> Option<ModelTreeNode> {
         let Some((input, rest)) = word.split_once("<=") else {
             if let Some((inputs, way @ ("l" | "r"))) = word.split_once("=1:") {
                 let inputs = inputs.split('|').map(|input| input.parse().ok()).collect::<Option<_>>()?;
-                return Some(TreePoint::AnyOf { inputs, missing_left: way == "l" });
+                return Some(ModelTreeNode::AnyOf { inputs, missing_left: way == "l" });
             }
-            return word.parse().ok().filter(|value: &f64| value.is_finite()).map(TreePoint::Leaf);
+            return word.parse().ok().filter(|value: &f64| value.is_finite()).map(ModelTreeNode::Leaf);
         };
         let (most, missing) = rest.split_once(':').filter(|(_, way)| ["l", "r", "lz", "rz"].contains(way))?;
-        Some(TreePoint::Split {
+        Some(ModelTreeNode::Split {
             input: input.parse().ok()?,
             most: most.parse().ok().filter(|most: &f64| !most.is_nan())?,
             missing_left: missing.starts_with('l'),
@@ -195,16 +195,16 @@ impl TreePoint {
     }
 }
 
-impl fmt::Display for TreePoint {
+impl fmt::Display for ModelTreeNode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
-            TreePoint::Leaf(value) => write!(f, "{value:?}"),
-            TreePoint::Split { input, most, missing_left, zero_missing } => {
+            ModelTreeNode::Leaf(value) => write!(f, "{value:?}"),
+            ModelTreeNode::Split { input, most, missing_left, zero_missing } => {
                 let (side, zero) =
                     (if missing_left { "l" } else { "r" }, if zero_missing { "z" } else { "" });
                 write!(f, "{input}<={most:?}:{side}{zero}")
             }
-            TreePoint::AnyOf { ref inputs, missing_left } => {
+            ModelTreeNode::AnyOf { ref inputs, missing_left } => {
                 let inputs: Vec<String> = inputs.iter().map(u32::to_string).collect();
                 write!(f, "{}=1:{}", inputs.join("|"), if missing_left { "l" } else { "r" })
             }

@@ -232,8 +232,8 @@ impl Rule {
         let expr = check::condition(&tree, scope)?;
         let reads = Reads::of(&expr, scope);
         let code = lower::lower(expr);
-        let is_told_by_predicates = reads.private.is_empty() && code.rest.is_none();
-        let about = RuleProperties::new(text, (!is_told_by_predicates).then_some(reads));
+        let is_covered_by_predicates = reads.private.is_empty() && code.rest.is_none();
+        let about = RuleProperties::new(text, (!is_covered_by_predicates).then_some(reads));
         Ok(Rule(Arc::new(CompiledExpr { code, about })))
     }
 
@@ -313,7 +313,7 @@ impl Rule {
 
     /// Whether the rule tests for absence, as `!has(t.x)` and `!owns('x')` do. That can't be decided for an unreadable customer.
     #[inline]
-    pub fn asks_for_gaps(&self) -> bool {
+    pub fn tests_for_absence(&self) -> bool {
         let mut asks =
             self.reads_history() || self.predicates().iter().any(|one| matches!(one.test, Test::AbsentOr(_)));
         let mut see = |part: &expr::Expr| asks |= matches!(part, expr::Expr::HasTag(_));

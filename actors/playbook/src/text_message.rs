@@ -89,13 +89,13 @@ pub fn is_text_message(channel: &str) -> bool {
 }
 
 /// What a text message says: what stands under `text`; where nothing does, all there is.
-pub fn text_message(content: &Value, mut told: impl FnMut(&str) -> String) -> String {
+pub fn text_message(content: &Value, mut render: impl FnMut(&str) -> String) -> String {
     if let Some(text) = content.at("text").and_then(Value::as_text) {
-        return told(text);
+        return render(text);
     }
     let mut texts = Vec::new();
     texts_of(content, &mut texts);
-    texts.into_iter().map(told).collect::<Vec<_>>().join("\n")
+    texts.into_iter().map(render).collect::<Vec<_>>().join("\n")
 }
 
 /// All texts of a content.

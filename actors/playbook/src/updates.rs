@@ -15,9 +15,7 @@ pub enum Derived {
         fold: WindowFold,
     },
     /// The mean over the last `window_ms`.
-    Mean {
-        window_ms: i64,
-    },
+    Mean { window_ms: i64 },
     /// Exponentially weighted: what was added halves every `half_life_ms`.
     Ewma {
         /// Time in which a value halves.

@@ -5,7 +5,7 @@
 
 use crate::base::command_error::CommandError;
 use crate::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState};
-use crate::base::nearest::{nearest, slip_of};
+use crate::base::nearest::{nearest, typo_of};
 use crate::base::question::DecisionRequest;
 use crate::base::spelling::{is_same_word, word_key};
 use crate::base::value::Name;
@@ -136,7 +136,7 @@ impl Vocabulary {
     }
 
     /// The error for a grant with an unknown purpose or channel.
-    pub fn objection_to(&self, said: &ConsentRecord) -> Option<CommandError> {
+    pub fn grant_error(&self, said: &ConsentRecord) -> Option<CommandError> {
         if said.state != ConsentState::Granted {
             None
         } else if self.purposes.lacks(&said.purpose) {
@@ -174,7 +174,7 @@ impl Vocabulary {
 
     /// A typo resolves to one purpose. Any other unknown name could mean every messaging purpose.
     fn purposes_meant(&self, written: &str, beside: &[ConsentRecord]) -> Vec<Name> {
-        if let Some(slip) = slip_of(written, PURPOSES) {
+        if let Some(slip) = typo_of(written, PURPOSES) {
             return vec![slip.into()];
         }
         let is_named = |one: &&Name| beside.iter().any(|other| is_same_word(&other.purpose, one));
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn what_names_nothing_is_told_with_the_word_that_may_be_meant() {
+    fn an_unknown_word_gets_the_nearest_as_a_suggestion() {
         let words = WordList::of(["sms", "app", ""]);
         assert_eq!(words.suggestion("SMSS"), "did you mean sms?");
         assert_eq!(words.suggestion("letter"), "known values are app, sms");

@@ -5,7 +5,7 @@
 
 use super::{PlaybookError, PlaybookFiles, Playbooks};
 use crate::yaml_edit::is_same;
-use compiler::compile::proposal::{SoundProposal, is_in_force, propose};
+use compiler::compile::proposal::{ValidProposal, is_published, propose};
 use compiler::source::Source;
 use node_api::playbook_edit::ItemEdit;
 use node_api::proposal::PARTNER_KEYS;
@@ -89,7 +89,7 @@ impl Playbooks {
         partner: &str,
         files: PlaybookFiles,
         in_force: &Playbook,
-    ) -> Result<(Proposal, SoundProposal), PlaybookError> {
+    ) -> Result<(Proposal, ValidProposal), PlaybookError> {
         let (name, sent) = (partner.to_owned(), files.clone());
         let dictionary = Arc::clone(&in_force.dictionary);
         let tried = self.with_source(&in_force.id, move |source| propose(&name, source, &sent, &dictionary));
@@ -109,9 +109,9 @@ impl Playbooks {
     ) -> Result<Option<(Proposal, bool)>, PlaybookError> {
         let Some(proposal) = self.proposal_document(partner).get().await? else { return Ok(None) };
         let (name, files) = (partner.to_owned(), proposal.files.clone());
-        let compare = move |source: Source| is_in_force(&name, &source, &files);
-        let is_in_force = self.with_source(&in_force.id, compare).await?;
-        Ok(Some((proposal, is_in_force)))
+        let compare = move |source: Source| is_published(&name, &source, &files);
+        let is_published = self.with_source(&in_force.id, compare).await?;
+        Ok(Some((proposal, is_published)))
     }
 
     /// Says why a proposal is not taken. Whether there is one.

@@ -10,7 +10,7 @@ mod playbook;
 use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
 use crate::output::{Shape, Table, format_count, format_number, print, print_json};
-use ::playbook::statistics::off_policy::{PolicyValue, WeighedRow, judge};
+use ::playbook::statistics::off_policy::{PolicyValue, WeightedRow, judge};
 use clap::Args;
 use node_api::backtest::EstimateAnswer;
 use serde_json::{Map, Value, json};
@@ -183,7 +183,7 @@ fn read_log(path: &Path, policy: &Policy) -> Result<Vec<LogRow>, Failure> {
 }
 
 /// Each row under the policy, with what is guessed of rewards: as the policy says, else as the log does.
-fn weighed(rows: &[LogRow], policy: &Policy) -> Vec<WeighedRow> {
+fn weighed(rows: &[LogRow], policy: &Policy) -> Vec<WeightedRow> {
     let mean = rows.iter().map(|row| row.reward).sum::<f64>() / rows.len().max(1) as f64;
     let mut seen: HashMap<(usize, usize), (f64, f64)> = HashMap::new();
     for row in rows {
@@ -206,7 +206,7 @@ fn weighed(rows: &[LogRow], policy: &Policy) -> Vec<WeighedRow> {
     let row = |row: &LogRow| {
         let place = (row.context, row.arm);
         let chosen = policy.choices.get(&place).map_or(0.0, |choice| choice.probability);
-        WeighedRow {
+        WeightedRow {
             weight: chosen / row.probability,
             reward: row.reward,
             guess: guess(place),

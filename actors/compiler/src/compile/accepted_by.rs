@@ -1,7 +1,7 @@
 //! `accepted_by` of an offer: the events that accept it.
 
 use super::look_up::LookUp;
-use super::offers::OfferSurroundings;
+use super::offers::OfferDependencies;
 use super::orders;
 use crate::source::{Offer as WrittenOffer, Text, extras as written};
 use crate::text::nearest;
@@ -15,7 +15,7 @@ use std::collections::HashMap;
 /// Compiles the key, if the offer has it.
 pub fn accepted_by(
     extras: &written::Extras,
-    around: &OfferSurroundings<'_>,
+    around: &OfferDependencies<'_>,
     about: &str,
     look_up: &mut LookUp<'_>,
 ) -> Option<Box<AcceptedBy>> {

@@ -32,21 +32,21 @@ pub fn compile_with_added(
     // Uses an empty dictionary: the stored one grows, and a replay must skip the same offers.
     let (_, strictly) = sieve.compile(&mut source, &Dictionary::default(), Findings::default());
     sieve.note(&strictly.diagnostics);
-    let mut mistakes = Vec::new();
+    let mut diagnostics = Vec::new();
     for round in 1..=ROUNDS_MAX {
         let (playbook, findings) = sieve.compile(&mut source, dictionary, Findings::of_stored());
         if let Some(playbook) = playbook.filter(|_| !findings.has_errors()) {
             return Ok(Playbook { added: sieve.finish(), ..playbook });
         }
-        mistakes = findings.diagnostics;
-        sieve.note(&mistakes);
+        diagnostics = findings.diagnostics;
+        sieve.note(&diagnostics);
         // For example a cycle of relations, which may be reported at one of the playbook's own offers.
-        for mistake in errors(&mistakes) {
-            let named: HashSet<&str> = mistake.what.split([' ', ':', ',']).collect();
-            sieve.leave_out(|id| named.contains(id) || round + 1 == ROUNDS_MAX, &reason(mistake));
+        for diagnostic in errors(&diagnostics) {
+            let named: HashSet<&str> = diagnostic.what.split([' ', ':', ',']).collect();
+            sieve.leave_out(|id| named.contains(id) || round + 1 == ROUNDS_MAX, &reason(diagnostic));
         }
     }
-    Err(mistakes)
+    Err(diagnostics)
 }
 
 struct OfferSieve {
@@ -63,7 +63,7 @@ impl OfferSieve {
         );
         let node = |kind| Node { at: FilePosition::default(), kind };
         let file = node(NodeKind::Map(vec![("offers".to_owned(), node(NodeKind::List(nodes)))]));
-        let findings = RefCell::new(Findings::default().sifting(&FILES));
+        let findings = RefCell::new(Findings::default().errors_only(&FILES));
         source.offers.extend(source::read(&[file], &findings).offers);
         source.sort();
         self.note(&findings.into_inner().diagnostics);
@@ -77,16 +77,16 @@ impl OfferSieve {
     ) -> (Option<Playbook>, Findings) {
         let is_left_out = |id: &source::Text| id.at.file == ADDED && self.left_out.contains_key(&*id.value);
         source.offers.retain(|offer| !is_left_out(&offer.id));
-        let mut findings = findings.sifting(&FILES);
+        let mut findings = findings.errors_only(&FILES);
         let dictionary = tags::dictionary(source, dictionary, &mut findings);
         (dictionary.map(|dictionary| compiled(source, dictionary, &mut findings)), findings)
     }
 
     /// Excludes the offers in which these errors occur.
-    fn note(&mut self, mistakes: &[Diagnostic]) {
-        for mistake in errors(mistakes).filter(|mistake| mistake.file == FILES[ADDED as usize]) {
-            if let Some(id) = self.ids.get(mistake.line) {
-                self.left_out.entry(Name::clone(id)).or_insert_with(|| reason(mistake));
+    fn note(&mut self, diagnostics: &[Diagnostic]) {
+        for diagnostic in errors(diagnostics).filter(|diagnostic| diagnostic.file == FILES[ADDED as usize]) {
+            if let Some(id) = self.ids.get(diagnostic.line) {
+                self.left_out.entry(Name::clone(id)).or_insert_with(|| reason(diagnostic));
             }
         }
     }
@@ -103,10 +103,10 @@ impl OfferSieve {
     }
 }
 
-fn errors(mistakes: &[Diagnostic]) -> impl Iterator<Item = &Diagnostic> {
-    mistakes.iter().filter(|mistake| mistake.severity == Severity::Error)
+fn errors(diagnostics: &[Diagnostic]) -> impl Iterator<Item = &Diagnostic> {
+    diagnostics.iter().filter(|diagnostic| diagnostic.severity == Severity::Error)
 }
 
-fn reason(mistake: &Diagnostic) -> String {
-    format!("{}; {}", mistake.what, mistake.fix)
+fn reason(diagnostic: &Diagnostic) -> String {
+    format!("{}; {}", diagnostic.what, diagnostic.fix)
 }

@@ -103,7 +103,7 @@ mod tests {
     use playbook::Dictionary;
 
     #[test]
-    fn exclusive_campaigns_over_the_same_days_and_people_are_told() {
+    fn overlapping_exclusive_campaigns_get_a_warning() {
         let check = |one: &str, other: &str, meets: bool| {
             let text = format!(
                 "tags: [{{id: age, type: int}}, {{id: kind, type: enum, values: [a, b, c]}}, {{id: fan, type: bool}}, {{id: city, type: string}}]\n\

@@ -2,7 +2,7 @@
 
 use super::look_up::LookUp;
 use super::orders::channels_for_orders;
-use super::rule_words::Whose;
+use super::rule_words::ContactOrigin;
 use crate::source::{Channel as Written, Feed as WrittenFeed, Source, Text};
 use crate::text::FilePosition;
 use playbook::TagKind;
@@ -377,7 +377,7 @@ pub fn off_limits(source: &Source, look_up: &mut LookUp<'_>) -> Option<OffLimits
     let about = "off_limits";
     let default = Text { value: "c.kind == 'external'".to_owned(), at: written.lasts.at };
     let text = written.matches.as_ref().unwrap_or(&default);
-    let matches = look_up.rule_about(Whose::Anybodys, text, about);
+    let matches = look_up.rule_about(ContactOrigin::Any, text, about);
     if let Some(rule) = &matches
         && (rule.reads_tags().next().is_some()
             || rule.reads_history()

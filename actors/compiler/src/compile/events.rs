@@ -18,7 +18,7 @@ pub struct TagOrigin {
     /// The way it is derived, if its value is made of more than its last change.
     pub derived: Option<Derived>,
     /// Events accumulate into it and none sets it.
-    pub counted_on: bool,
+    pub is_accumulated: bool,
 }
 
 /// Compiles the event types. Also returns the origin of each tag that they update.
@@ -31,7 +31,7 @@ pub fn events(
         source.events.iter().map(|event| (event.id.value.as_str(), data(event, look_up))).collect();
     let groups =
         source.fences.iter().filter_map(|fence| Some(fence.group.as_ref()?.value.as_str())).collect();
-    let mut ways = Ways::default();
+    let mut ways = UpdateKinds::default();
     let mut causes: Vec<(&str, Update)> = Vec::new();
     let mut events: HashMap<Name, EventType> = HashMap::new();
     for event in &source.events {
@@ -55,7 +55,7 @@ pub fn events(
 
 /// The kinds of update applied to each tag.
 #[derive(Default)]
-struct Ways {
+struct UpdateKinds {
     derived: HashMap<TagNumber, Option<Derived>>,
     plain: HashMap<TagNumber, BTreeSet<PlainChange>>,
 }
@@ -67,7 +67,7 @@ enum PlainChange {
     Fold(Folding),
 }
 
-impl Ways {
+impl UpdateKinds {
     /// Updates of a single kind commute, except for `take`, which saturates at zero.
     fn settled(self) -> HashMap<TagNumber, TagOrigin> {
         let mut all: HashMap<TagNumber, TagOrigin> = HashMap::new();
@@ -76,12 +76,12 @@ impl Ways {
             let ordered = folds && (changes.len() > 1 || changes.contains(&PlainChange::Fold(Folding::Take)));
             all.insert(
                 tag,
-                TagOrigin { derived: ordered.then_some(Derived::Ledger), counted_on: folds && !ordered },
+                TagOrigin { derived: ordered.then_some(Derived::Ledger), is_accumulated: folds && !ordered },
             );
         }
         for (tag, derived) in self.derived {
             if derived.is_some() {
-                all.insert(tag, TagOrigin { derived, counted_on: false });
+                all.insert(tag, TagOrigin { derived, is_accumulated: false });
             }
         }
         all
@@ -119,7 +119,7 @@ impl<'a> UpdateSource<'a> {
     fn update(
         &self,
         look_up: &mut LookUp<'_>,
-        ways: &mut Ways,
+        ways: &mut UpdateKinds,
         causes: &mut Vec<(&'a str, Update)>,
     ) -> Option<Update> {
         let when = self.when(look_up);
@@ -136,7 +136,7 @@ impl<'a> UpdateSource<'a> {
     fn change(
         &self,
         look_up: &mut LookUp<'_>,
-        ways: &mut Ways,
+        ways: &mut UpdateKinds,
         causes: &mut Vec<(&'a str, Update)>,
     ) -> Option<EventChange> {
         let place = self.written.place.at;
@@ -187,7 +187,7 @@ impl<'a> UpdateSource<'a> {
         &self,
         tag: &Tag,
         how: Option<&Derived>,
-        ways: &mut Ways,
+        ways: &mut UpdateKinds,
         look_up: &mut LookUp<'_>,
         at: FilePosition,
     ) -> Option<()> {

@@ -195,9 +195,11 @@ fn budget(
         return None;
     }
     // Tolerance for floating-point error when rounding to budget parts.
-    const HAIR: f64 = 1e-6;
-    let parts = (money / part + HAIR).min(f64::from(u32::MAX)) as u32;
-    let of_contact = costs.iter().map(|(name, cost)| (Name::clone(name), (cost / part - HAIR).ceil() as u32));
+    const ROUNDING_TOLERANCE: f64 = 1e-6;
+    let parts = (money / part + ROUNDING_TOLERANCE).min(f64::from(u32::MAX)) as u32;
+    let of_contact = costs
+        .iter()
+        .map(|(name, cost)| (Name::clone(name), (cost / part - ROUNDING_TOLERANCE).ceil() as u32));
     Some(Some(ContactBudget { parts, of_contact: of_contact.collect() }))
 }
 

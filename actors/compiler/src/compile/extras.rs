@@ -4,7 +4,7 @@
 
 use super::accepted_by::accepted_by;
 use super::look_up::LookUp;
-use super::offers::{OfferSurroundings, contents, names_of};
+use super::offers::{OfferDependencies, contents, names_of};
 use super::texts::{Names, check_texts, check_title, content_key};
 use super::times::{DAYS, date, span};
 use super::{orders, price_plans};
@@ -108,7 +108,7 @@ pub(super) fn use_case(
 /// The optional parts of an offer, its relations as written.
 pub fn extras(
     offer: &WrittenOffer,
-    around: &OfferSurroundings<'_>,
+    around: &OfferDependencies<'_>,
     about: &str,
     look_up: &mut LookUp<'_>,
 ) -> Option<Box<Extras>> {

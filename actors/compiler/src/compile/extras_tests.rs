@@ -33,7 +33,7 @@ fn offers(lines: &[&str]) -> String {
 }
 
 #[test]
-fn relations_do_not_go_in_circles_nor_against_each_other() {
+fn cyclic_and_contradictory_relations_are_rejected() {
     check(&offers(&["id: a, requires: [b]", "id: b, follows: [c]", "id: c, components: [d]", "id: d"]), "");
     check(
         &offers(&["id: a, requires: [b]", "id: b, follows: [c]", "id: c, components: [a]"]),
@@ -62,7 +62,7 @@ fn relations_do_not_go_in_circles_nor_against_each_other() {
 }
 
 #[test]
-fn a_chain_of_thousands_of_offers_is_walked() {
+fn a_long_relation_chain_does_not_overflow_the_stack() {
     let chain: String = (0..3_000)
         .map(|n| format!("  - {{id: o{n}, kind: info, value: {{clv: 1}}, requires: [o{}]}}\n", n + 1))
         .collect();

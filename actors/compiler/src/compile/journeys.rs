@@ -32,14 +32,14 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 const JOURNEYS_MAX: usize = 256;
 const STEPS_MAX: usize = 64;
 /// Default time for which an offer step waits for a response.
-const HELD_OUT_MS: i64 = 90 * DAY_MS;
+const OFFER_STEP_TIMEOUT_MS: i64 = 90 * DAY_MS;
 /// Default maximum age of an event, so that importing old events starts no journeys.
 const WITHIN_MS: i64 = DAY_MS;
 /// Text of a message at most, bytes of its longest part.
 const CONTENT_BYTES_MAX: usize = 4_096;
 
 /// The compiled sections that journeys depend on.
-pub struct JourneySurroundings<'a> {
+pub struct JourneyDependencies<'a> {
     /// The declared events.
     pub events: &'a HashMap<Name, EventType>,
     /// The tenant's zone.
@@ -59,7 +59,7 @@ pub struct JourneySurroundings<'a> {
 /// All journeys.
 pub fn journeys(
     source: &Source,
-    known: &JourneySurroundings<'_>,
+    known: &JourneyDependencies<'_>,
     look_up: &mut LookUp<'_>,
 ) -> JourneyCatalogue {
     look_up.unique(source.journeys.iter().map(|journey| &journey.id), "journey");
@@ -79,12 +79,12 @@ pub fn journeys(
     }
     let run = source.journeys.iter().filter(|journey| !journey.path.is_empty());
     let list: Vec<Journey> = run.filter_map(|journey| one(journey, &around, look_up)).collect();
-    lonely_offers(source, &list, look_up);
+    report_unused_offers(source, &list, look_up);
     JourneyCatalogue::of(list)
 }
 
 /// Reports journey-only offers that no journey uses.
-fn lonely_offers(source: &Source, list: &[Journey], look_up: &mut LookUp<'_>) {
+fn report_unused_offers(source: &Source, list: &[Journey], look_up: &mut LookUp<'_>) {
     let offered = |id: &str| {
         list.iter().flat_map(|journey| &journey.steps).any(|step| match &step.action {
             Action::Offer(step) => *step.offer == *id,
@@ -113,7 +113,7 @@ struct JourneyScope<'a> {
     offers: BTreeSet<&'a str>,
     derived: BTreeSet<&'a str>,
     stage: Option<&'a str>,
-    known: &'a JourneySurroundings<'a>,
+    known: &'a JourneyDependencies<'a>,
 }
 
 /// One journey and where it stands.
@@ -167,7 +167,7 @@ fn one(journey: &written::Journey, around: &JourneyScope<'_>, look_up: &mut Look
     }
     let steps: Vec<JourneyStep> = steps.into_iter().collect::<Option<_>>()?;
     let compiled = Journey {
-        told_fields: told_fields(&steps, around.known.orders),
+        saved_event_fields: saved_event_fields(&steps, around.known.orders),
         id: journey.id.value.as_str().into(),
         version: version(journey),
         entry: entry?,
@@ -188,7 +188,7 @@ fn one(journey: &written::Journey, around: &JourneyScope<'_>, look_up: &mut Look
 }
 
 /// The fields of events that the journey's messages and orders name.
-fn told_fields(steps: &[JourneyStep], orders: &OrderCatalogue) -> Vec<Name> {
+fn saved_event_fields(steps: &[JourneyStep], orders: &OrderCatalogue) -> Vec<Name> {
     let mut named = BTreeSet::new();
     for step in steps {
         match &step.action {
@@ -429,7 +429,7 @@ impl JourneySource<'_, '_> {
                     format!("{about} has no next step for customers who do not respond"),
                     fix,
                 );
-                Some(Ignored { after_ms: HELD_OUT_MS, then: None, times_max: None })
+                Some(Ignored { after_ms: OFFER_STEP_TIMEOUT_MS, then: None, times_max: None })
             }
         };
         let capped = self.later(step.on_capped.as_ref(), about, look_up);

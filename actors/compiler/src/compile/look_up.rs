@@ -1,10 +1,10 @@
 //! Name resolution and rule compilation, shared by all sections. Failed look-ups are recorded as diagnostics.
 
-use super::rule_words::{RuleWords, Whose};
+use super::rule_words::{ContactOrigin, RuleWords};
 use super::times::duration;
 use crate::parallel::in_halves;
 use crate::source::{Located, Source, Text};
-use crate::text::{FilePosition, Findings, nearest, slip_of};
+use crate::text::{FilePosition, Findings, nearest, typo_of};
 use playbook::base::spelling::is_same_word;
 use playbook::base::value::Name;
 use playbook::rules::{Fault, Scope};
@@ -109,8 +109,8 @@ impl<'a> LookUp<'a> {
     }
 
     /// Whether only errors are of interest.
-    pub fn is_sifting(&self) -> bool {
-        self.findings.is_sifting()
+    pub fn is_errors_only(&self) -> bool {
+        self.findings.is_errors_only()
     }
 
     /// The declared tag whose id is nearly this.
@@ -120,11 +120,11 @@ impl<'a> LookUp<'a> {
 
     /// A condition outside events.
     pub fn rule(&mut self, text: &Text, about: impl Display) -> Option<Rule> {
-        self.rule_about(Whose::Ours, text, about)
+        self.rule_about(ContactOrigin::Ours, text, about)
     }
 
     /// A condition on contacts. Catalogues repeat themselves, so each text is compiled once.
-    pub fn rule_about(&mut self, whose: Whose, text: &Text, about: impl Display) -> Option<Rule> {
+    pub fn rule_about(&mut self, whose: ContactOrigin, text: &Text, about: impl Display) -> Option<Rule> {
         let compiled = match self.rules.get(&text.value) {
             Some(compiled) => compiled.clone(),
             None if self.findings.is_full() => return None,
@@ -148,12 +148,12 @@ impl<'a> LookUp<'a> {
     ) -> Option<Rule> {
         let compiled = Rule::compile(&text.value, &self.scope.with_data(data));
         let rule = self.sound(compiled, text.at, &about)?;
-        self.check_words(&rule, Whose::Ours, text.at, about);
+        self.check_words(&rule, ContactOrigin::Ours, text.at, about);
         Some(rule)
     }
 
     /// Reports unknown names in a rule.
-    fn check_words(&mut self, rule: &Rule, whose: Whose, at: FilePosition, about: impl Display) {
+    fn check_words(&mut self, rule: &Rule, whose: ContactOrigin, at: FilePosition, about: impl Display) {
         let Some(expr) = rule.rest().filter(|_| !rule.reads_context().is_empty()) else { return };
         for fault in self.rule_words.faults(expr, whose) {
             self.findings.unknown_word(at, format!("{about}: {}", fault.what), fault.fix);
@@ -168,7 +168,7 @@ impl<'a> LookUp<'a> {
     /// A purpose as the playbook writes it. A misspelt one would slip past consent and caps.
     pub fn purpose(&mut self, text: &Text, about: impl Display) -> Name {
         let is_known = PURPOSES.iter().any(|known| is_same_word(known, &text.value));
-        if let Some(near) = slip_of(&text.value, PURPOSES).filter(|_| !is_known) {
+        if let Some(near) = typo_of(&text.value, PURPOSES).filter(|_| !is_known) {
             let what = format!("{about}: {} is not a known purpose", text.value);
             self.unknown_word(text.at, what, format!("did you mean {near}?"));
         }
@@ -248,7 +248,7 @@ impl<'a> LookUp<'a> {
         };
         let formula = self.sound(compiled, text.at, &about)?;
         if !formula.reads_context().is_empty() {
-            for fault in self.rule_words.faults(formula.expr(), Whose::Ours) {
+            for fault in self.rule_words.faults(formula.expr(), ContactOrigin::Ours) {
                 self.findings.unknown_word(text.at, format!("{about}: {}", fault.what), fault.fix);
             }
         }
@@ -260,7 +260,7 @@ impl<'a> LookUp<'a> {
         let compiled = Formula::thing(&text.value, &self.scope.with_data(data));
         let formula = self.sound(compiled, text.at, about)?;
         self.serve_all_purposes(formula.reads_tags(), text.at, about);
-        for fault in self.rule_words.faults(formula.expr(), Whose::Ours) {
+        for fault in self.rule_words.faults(formula.expr(), ContactOrigin::Ours) {
             self.findings.unknown_word(text.at, format!("{about}: {}", fault.what), fault.fix);
         }
         Some(formula)

@@ -65,7 +65,7 @@ pub fn kpi(source: &Source, kpis: &BTreeMap<&str, usize>, look_up: &mut LookUp<'
 }
 
 /// The compiled sections that offers depend on.
-pub struct OfferSurroundings<'a> {
+pub struct OfferDependencies<'a> {
     /// The active KPI.
     pub kpi: &'a str,
     /// The tenant's zone.
@@ -91,7 +91,7 @@ pub struct OfferSurroundings<'a> {
 /// All offers, sorted by id, and the affinities of each.
 pub fn offers(
     source: &Source,
-    around: &OfferSurroundings<'_>,
+    around: &OfferDependencies<'_>,
     look_up: &mut LookUp<'_>,
 ) -> (Vec<Offer>, Vec<Vec<Affinity>>) {
     look_up.unique(source.offers.iter().map(|offer| &offer.id), "offer");
@@ -120,11 +120,11 @@ pub fn offers(
 
 fn offer(
     written: &WrittenOffer,
-    around: &OfferSurroundings<'_>,
+    around: &OfferDependencies<'_>,
     calendar: &BTreeSet<&str>,
     look_up: &mut LookUp<'_>,
 ) -> Offer {
-    let OfferSurroundings { kpi, zone, .. } = *around;
+    let OfferDependencies { kpi, zone, .. } = *around;
     let id = written.id.value.as_str();
     let about = format!("offer {id}");
     let valid = validity(written, zone, &about, look_up);

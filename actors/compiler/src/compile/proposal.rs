@@ -14,7 +14,7 @@ const ACTIVE_PLAYBOOK: &str = "the active playbook";
 
 /// A proposal that passed validation.
 #[derive(Debug)]
-pub struct SoundProposal {
+pub struct ValidProposal {
     /// Its offers.
     pub offers: Vec<Name>,
     /// Warnings about the proposal.
@@ -24,10 +24,10 @@ pub struct SoundProposal {
 /// Compiles the active playbook with the partner's offers replaced by those in `files`.
 pub fn propose(
     partner: &str,
-    mut in_force: Source,
+    mut active: Source,
     files: &[(String, String)],
     dictionary: &Dictionary,
-) -> Result<SoundProposal, Vec<Diagnostic>> {
+) -> Result<ValidProposal, Vec<Diagnostic>> {
     let mut findings = Findings::of_stored();
     findings.file(ACTIVE_PLAYBOOK);
     let nodes = text::read_all(files, &mut findings);
@@ -49,29 +49,29 @@ pub fn propose(
         findings.error(offer.id.at, what, format!("write `owner: {owner}`"));
     }
     let offers: Vec<Name> = proposed.iter().map(|offer| offer.id.value.as_str().into()).collect();
-    in_force.offers.retain(|offer| !is_of(offer, &owner));
-    in_force.offers.extend(proposed);
-    in_force.sort();
+    active.offers.retain(|offer| !is_of(offer, &owner));
+    active.offers.extend(proposed);
+    active.sort();
     if !findings.has_errors()
-        && let Some(dictionary) = tags::dictionary(&in_force, dictionary, &mut findings)
+        && let Some(dictionary) = tags::dictionary(&active, dictionary, &mut findings)
     {
-        compiled(&in_force, dictionary, &mut findings);
+        compiled(&active, dictionary, &mut findings);
     }
     // What the rest of the playbook could do better is not the partner's business.
     let has_errors = findings.has_errors();
     let is_own = |found: &Diagnostic| found.file != ACTIVE_PLAYBOOK || found.severity == Severity::Error;
     let told: Vec<Diagnostic> = findings.diagnostics.into_iter().filter(is_own).collect();
-    if has_errors { Err(told) } else { Ok(SoundProposal { offers, warnings: told }) }
+    if has_errors { Err(told) } else { Ok(ValidProposal { offers, warnings: told }) }
 }
 
 /// Whether the offers of a partner in a playbook are these, whatever their order.
-pub fn is_in_force(partner: &str, in_force: &Source, files: &[(String, String)]) -> bool {
+pub fn is_published(partner: &str, active: &Source, files: &[(String, String)]) -> bool {
     let mut findings = Findings::of_stored();
     let nodes = text::read_all(files, &mut findings);
     let mut proposed = source::read(&nodes, &RefCell::new(findings));
     proposed.sort();
     let owner = format!("partner:{partner}");
-    let own: Vec<&Offer> = in_force.offers.iter().filter(|offer| is_of(offer, &owner)).collect();
+    let own: Vec<&Offer> = active.offers.iter().filter(|offer| is_of(offer, &owner)).collect();
     let bytes = |offers: &[&Offer]| msgpack::to_vec_named(offers);
     bytes(&own) == bytes(&proposed.offers.iter().collect::<Vec<_>>())
 }
@@ -108,10 +108,10 @@ offers:
             let files = [("beans.yaml".to_owned(), text.to_owned())];
             let told = match propose("beans", source(), &files, &compiled.playbook.dictionary) {
                 Ok(sound) => sound.offers.join(" "),
-                Err(mistakes) => mistakes.iter().map(ToString::to_string).collect(),
+                Err(diagnostics) => diagnostics.iter().map(ToString::to_string).collect(),
             };
             assert!(told.contains(expected), "{text}: {told}");
-            is_in_force("beans", &source(), &files)
+            is_published("beans", &source(), &files)
         };
         let offer =
             |more: &str| format!("offers: [{{id: tea, owner: \"partner:beans\", value: {{clv: 2}}{more}}}]");

@@ -18,12 +18,12 @@ pub fn link(source: &Source, offers: &mut [Offer], look_up: &mut LookUp<'_>) {
     }
     let known: BTreeSet<&str> = source.offers.iter().map(|offer| offer.id.value.as_str()).collect();
     for (offer, written) in &related {
-        if !look_up.is_sifting() {
+        if !look_up.is_errors_only() {
             names(offer, written, &known, look_up);
         }
         contradictions(offer, written, look_up);
     }
-    if !circles(&related, look_up) {
+    if !report_cycles(&related, look_up) {
         complete(offers);
     }
 }
@@ -54,7 +54,7 @@ fn contradictions(offer: &WrittenOffer, written: &Written, look_up: &mut LookUp<
 }
 
 /// Reports cycles: requiring, following and containing another offer must form a DAG.
-fn circles(related: &[(&WrittenOffer, &Written)], look_up: &mut LookUp<'_>) -> bool {
+fn report_cycles(related: &[(&WrittenOffer, &Written)], look_up: &mut LookUp<'_>) -> bool {
     let edges: BTreeMap<&str, Vec<&Text>> = related
         .iter()
         .map(|(offer, written)| {

@@ -4,7 +4,7 @@
 //! the request context and are not declared.
 
 use crate::source::{Source, Text};
-use crate::text::slip_of;
+use crate::text::typo_of;
 use playbook::base::question::Direction;
 use playbook::base::spelling::is_same_word;
 use playbook::fields::{EXTERNAL, MESSAGE, TEXT_FIELDS};
@@ -29,11 +29,11 @@ pub struct RuleWords<'a> {
 
 /// Whose contacts a rule is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Whose {
+pub enum ContactOrigin {
     /// Ours: their offers and owners are declared.
     Ours,
     /// Those of other tools as well, whose campaigns nobody declares.
-    Anybodys,
+    Any,
 }
 
 impl<'a> RuleWords<'a> {
@@ -55,9 +55,9 @@ impl<'a> RuleWords<'a> {
     }
 
     /// What is wrong with the words of an expression that reads these fields of `c.`.
-    pub fn faults(&self, expr: &Expr, whose: Whose) -> Vec<Fault> {
+    pub fn faults(&self, expr: &Expr, whose: ContactOrigin) -> Vec<Fault> {
         let mut faults = Vec::new();
-        let is_foreign = whose == Whose::Anybodys || speaks_of_other_tools(expr);
+        let is_foreign = whose == ContactOrigin::Any || speaks_of_other_tools(expr);
         expr.visit(&mut |part| {
             if let Expr::Context(path) | Expr::HasContext(path) = part {
                 faults.extend(misspelt_field(path));
@@ -158,7 +158,7 @@ fn misspelt_field(path: &str) -> Option<Fault> {
     if TEXT_FIELDS.contains(&path) {
         return None;
     }
-    let near = slip_of(path, TEXT_FIELDS)?;
+    let near = typo_of(path, TEXT_FIELDS)?;
     let fix = format!(
         "did you mean c.{near}? A field of your own context needs a name less like it, such as c.session.{path}"
     );
@@ -184,10 +184,10 @@ mod tests {
     }
 
     #[test]
-    fn a_word_that_names_nothing_is_a_mistake_with_the_right_one() {
+    fn an_unknown_name_in_a_rule_is_an_error_with_a_suggestion() {
         let check = |rule: &str, what: &str, fix: &str| {
-            let mistakes = compiled(rule).expect_err(rule);
-            let found: Vec<String> = mistakes
+            let diagnostics = compiled(rule).expect_err(rule);
+            let found: Vec<String> = diagnostics
                 .iter()
                 .filter(|one| one.what.starts_with("cap month4: "))
                 .map(ToString::to_string)
@@ -213,13 +213,14 @@ mod tests {
     }
 
     #[test]
-    fn a_pause_of_a_purpose_that_nothing_has_is_a_mistake() {
+    fn a_pause_of_an_unknown_purpose_is_an_error() {
         let check = |purpose: &str, expected: Option<&str>| {
             let pauses = format!("pauses: [{{id: calm, when: \"t.age > 90\", purposes: [{purpose}]}}]\n");
             let files = [files("true"), vec![("pauses.yaml".to_owned(), pauses)]].concat();
             let compiled = compile(&files, &Dictionary::default());
-            let found =
-                compiled.err().map(|mistakes| mistakes.iter().map(ToString::to_string).collect::<String>());
+            let found = compiled
+                .err()
+                .map(|diagnostics| diagnostics.iter().map(ToString::to_string).collect::<String>());
             assert_eq!(found.is_some(), expected.is_some(), "{purpose}: {found:?}");
             assert!(found.unwrap_or_default().contains(expected.unwrap_or_default()), "{purpose}");
         };
@@ -228,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn spelling_and_names_that_nobody_declares_are_no_mistakes() {
+    fn spelling_variants_and_free_form_names_are_accepted() {
         for rule in [
             "c.Purpose == ' Marketing'",
             "c.channel in ['SMS', 'App']",

@@ -167,7 +167,7 @@ mod tests {
     use playbook::Dictionary;
 
     #[test]
-    fn a_text_that_is_not_there_is_told_before_customers_read_its_name() {
+    fn a_reference_to_an_unknown_shared_text_is_reported() {
         let check = |content: &str, expected: &[&str]| {
             let text = format!(
                 "tags: [{{id: mb, type: int}}]\nevents: [{{type: e}}]\nchannels: {{sms: {{kind: file, path: s}}, app: {{kind: inbound}}}}\n\

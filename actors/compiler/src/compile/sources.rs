@@ -250,7 +250,7 @@ offers: [{id: a, kind: info, channels: [app], value: {clv: \"1\"}}]
     }
 
     #[test]
-    fn mistakes_are_named_with_their_fix() {
+    fn invalid_sources_are_reported_with_a_fix() {
         let check = |sources: &str, expected: &str| match read(sources) {
             Ok(_) => panic!("{sources}"),
             Err(found) => assert!(found.iter().any(|one| one.contains(expected)), "{sources}: {found:?}"),

@@ -3,7 +3,7 @@
 use super::tests::{EVENTS, OFFERS, TAGS};
 use super::*;
 
-fn mistakes(text: &str) -> Vec<String> {
+fn diagnostics(text: &str) -> Vec<String> {
     let tags = TAGS.replace(
         "tags:\n",
         "tags:\n  - {id: stage, type: enum, values: [new, active]}\n  - {id: shop, type: string}\n",
@@ -14,20 +14,20 @@ fn mistakes(text: &str) -> Vec<String> {
         files.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned())).collect();
     let found = match compile(&files, &Dictionary::default()) {
         Ok(compiled) => compiled.warnings,
-        Err(mistakes) => mistakes,
+        Err(diagnostics) => diagnostics,
     };
     found.iter().map(ToString::to_string).filter(|line| line.starts_with("x.yaml")).collect()
 }
 
 fn check(text: &str, expected: &str) {
-    let found = mistakes(text);
+    let found = diagnostics(text);
     assert!(found.iter().any(|line| line.starts_with(expected)), "{text}\n{expected}\n{found:#?}");
 }
 
 #[test]
-fn mistakes_in_fences_are_named() {
+fn invalid_geofences_are_reported() {
     let fence = |changes: &str| format!("fences:\n  - {{id: a, {changes}}}\n");
-    assert_eq!(mistakes(&fence("lat: 52, lon: 13, radius_m: 100, group: shops")), Vec::<String>::new());
+    assert_eq!(diagnostics(&fence("lat: 52, lon: 13, radius_m: 100, group: shops")), Vec::<String>::new());
     check(&fence("lat: 86, lon: 13, radius_m: 100"), "x.yaml:2: lat of fence a is 86");
     check(&fence("lat: 52, lon: 181, radius_m: 100"), "x.yaml:2: lon of fence a is 181");
     check(&fence("lat: 52, lon: 13, radius_m: 50001"), "x.yaml:2: radius_m of fence a is 50001");
@@ -70,11 +70,11 @@ fn mistakes_in_fences_are_named() {
 }
 
 #[test]
-fn mistakes_in_a_life_cycle_are_named() {
+fn an_invalid_life_cycle_is_reported() {
     let cycle =
         |moves: &str| format!("lifecycle:\n  tag: stage\n  stages: [new, active]\n  moves:\n    - {moves}\n");
     let sound = "{from: new, to: active, when: \"t.age > 18\"}";
-    assert_eq!(mistakes(&cycle(sound)), Vec::<String>::new());
+    assert_eq!(diagnostics(&cycle(sound)), Vec::<String>::new());
     check(
         &cycle("{from: neww, to: active, when: \"true\"}"),
         "x.yaml:5: lifecycle: unknown stage neww; did you mean new?",
@@ -120,7 +120,7 @@ fn mistakes_in_a_life_cycle_are_named() {
 }
 
 #[test]
-fn mistakes_in_pauses_are_named() {
+fn invalid_pauses_are_reported() {
     check("pauses: [{id: a}]\n", "x.yaml:1: pause a lacks when");
     check("pauses: [{when: \"true\"}]\n", "x.yaml:1: pause lacks id");
     check("pauses: [{id: a, when: \"t.agee > 1\"}]\n", "x.yaml:1: pause a: unknown tag t.agee");

@@ -100,7 +100,7 @@ pub fn declared(
             reason,
             translations,
             derived: None,
-            counted_on: false,
+            is_accumulated: false,
         });
     }
     tags

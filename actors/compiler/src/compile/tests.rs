@@ -258,7 +258,7 @@ fn numbers_of_an_earlier_playbook_stay() {
 }
 
 #[test]
-fn a_count_of_responses_that_is_never_reached_is_told() {
+fn an_unreachable_suppression_count_is_reported() {
     let check = |count: u32, expected: &str| {
         let rules = format!("suppress: [{{on: ignored, count: {count}, scope: offer, then: 30d}}]\n");
         let offers = "offers: [{id: a, value: {clv: \"1\"}}]\nkpi: {active: clv}\n";
@@ -277,7 +277,7 @@ fn a_count_of_responses_that_is_never_reached_is_told() {
 }
 
 #[test]
-fn every_mistake_of_three_files_is_found_in_one_run() {
+fn every_error_in_three_files_is_found_in_one_run() {
     let tags = "tenant: {zone: Europe/Berlinn}
 kpi: {active: clvv}
 tags:
@@ -438,7 +438,7 @@ fn feeds_are_sorted_and_a_playbook_without_them_keeps_its_id() {
 }
 
 #[test]
-fn a_broken_file_hides_no_mistake_of_another() {
+fn a_malformed_file_hides_no_error_in_another() {
     let found = mistakes(&[
         ("broken.yaml", "offers: [{id: a}\n"),
         ("tags.yaml", "tags: [{id: age, type: itn}]\n"),
@@ -486,7 +486,7 @@ fn json_is_read_as_well() {
 }
 
 #[test]
-fn all_mistakes_of_a_journey_are_found_at_once() {
+fn all_errors_in_a_journey_are_found_at_once() {
     let journeys = |steps: &str| {
         format!(
             "journeys:\n  - id: j\n    entry: {{when: \"t.age > 10\", reentry: never}}\n    steps:\n{steps}"
@@ -597,7 +597,7 @@ fn learning_is_on_unless_it_is_switched_off() {
 }
 
 #[test]
-fn every_mistake_in_how_a_tag_is_derived_is_named_with_its_fix() {
+fn invalid_derived_tags_are_reported_with_a_fix() {
     let check = |update: &str, expected: &str| {
         let events = format!(
             "events:\n  - type: e\n    data: {{mb: number, cell: string}}\n    updates:\n      - {update}\n  - type: f\n    data: {{mb: number}}\n"
@@ -651,7 +651,7 @@ fn a_number_that_is_set_and_counted_on_is_replayed_in_order() {
         let texts = files(&[("tags.yaml", TAGS), ("events.yaml", &events), ("offers.yaml", OFFERS)]);
         let playbook = compile(&texts, &Dictionary::default()).expect("sound").playbook;
         let tag = playbook.tag("recent_mb").expect("declared");
-        (tag.derived == Some(Derived::Ledger), tag.counted_on)
+        (tag.derived == Some(Derived::Ledger), tag.is_accumulated)
     };
     let (add, set) = ("{tag: recent_mb, add: data.mb}", "{tag: recent_mb, set: data.mb}");
     assert_eq!(how(add), (false, true));

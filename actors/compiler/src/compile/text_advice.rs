@@ -2,7 +2,7 @@
 //!
 //! They need declared channels. For placeholder errors, see [`super::texts`].
 
-use super::journeys::JourneySurroundings;
+use super::journeys::JourneyDependencies;
 use super::look_up::LookUp;
 use crate::source::{Located, Offer as WrittenOffer, journeys as written};
 use playbook::base::value::{Name, Value};
@@ -42,12 +42,13 @@ pub fn advise_offer(written: &WrittenOffer, offer: &Offer, channels: &Channels, 
     }
     let about = format!("offer {}", offer.id);
     let is_for = |name: &Name| offer.channels.is_empty() || offer.channels.contains(name);
-    let is_told = |name: &Name| offer.content.get(name).or_else(|| offer.content.get(ANY_CHANNEL)).is_some();
+    let has_content =
+        |name: &Name| offer.content.get(name).or_else(|| offer.content.get(ANY_CHANNEL)).is_some();
     let speaking = channels.iter().filter(|(_, channel)| !channel.orders_only).map(|(name, _)| name);
-    let untold = speaking.filter(|name| is_for(name) && !is_told(name));
-    let untold: Vec<&str> = untold.map(|name| &**name).collect();
-    if written.title.is_none() && !untold.is_empty() {
-        let what = format!("{about} has no title, and no text for {}", untold.join(", "));
+    let without_content = speaking.filter(|name| is_for(name) && !has_content(name));
+    let without_content: Vec<&str> = without_content.map(|name| &**name).collect();
+    if written.title.is_none() && !without_content.is_empty() {
+        let what = format!("{about} has no title, and no text for {}", without_content.join(", "));
         look_up.advise(
             written.id.at,
             what,
@@ -79,7 +80,7 @@ pub fn advise_journey(
     written: &written::Journey,
     journey: &Journey,
     events: &[&EventType],
-    known: &JourneySurroundings<'_>,
+    known: &JourneyDependencies<'_>,
     look_up: &mut LookUp<'_>,
 ) {
     let (channels, preferred) = (known.channels, known.preferred_channel);
@@ -252,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn where_and_to_whom_an_offer_cant_be_told_is_warned_of() {
+    fn an_offer_that_cannot_be_presented_gets_a_warning() {
         let check = |offer: &str, expected: &[&str]| assert_eq!(said(offer), expected, "{offer}");
         check("title: A", &[]);
         check("channels: [sms, app]", &["offer a has no title, and no text for app, sms"]);

@@ -14,7 +14,7 @@ const POOLS_MAX: usize = 1_000;
 /// Default low-stock threshold: enough for an hour or two of a campaign.
 const WARN_BELOW: i64 = 100;
 /// Codes are requested one at a time, in order.
-const PATIENCE: Adapter = Adapter {
+const POOL_ADAPTER: Adapter = Adapter {
     reach: None,
     timeout_ms: 5_000,
     in_flight_max: 1,
@@ -54,7 +54,7 @@ fn compiled(pool: &Written, source: &Source, look_up: &mut LookUp<'_>) -> Vouche
         let fix = format!("add an order: {{id: .., voucher: {}}}", pool.id.value);
         look_up.advise(pool.id.at, format!("{about}: no order issues its codes"), fix);
     }
-    VoucherPool { warn_below: u64::try_from(warn_below).unwrap_or(0), adapter: PATIENCE.clone() }
+    VoucherPool { warn_below: u64::try_from(warn_below).unwrap_or(0), adapter: POOL_ADAPTER.clone() }
 }
 
 /// A pool that an order names.

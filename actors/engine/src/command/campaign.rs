@@ -128,7 +128,7 @@ impl Customer {
         let Some(hold) = holds.on_run(&terms.run).filter(|_| turn.now < deferred.give_up_at) else {
             return Some(deferred);
         };
-        let next_at = hold.looks_again_at(self.id(), turn.now).min(deferred.give_up_at);
+        let next_at = hold.next_check_at(self.id(), turn.now).min(deferred.give_up_at);
         self.outbox.defer(Deferred { next_at, ..deferred });
         None
     }

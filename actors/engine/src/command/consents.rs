@@ -132,7 +132,7 @@ pub(super) fn opt_out_time(at: Timestamp, now: Timestamp) -> Timestamp {
 
 /// Why a grant can't be recorded. The error includes its index.
 fn unknown((place, record): (usize, &ConsentRecord), words: &Vocabulary) -> Option<CommandError> {
-    let refusal = words.objection_to(record)?;
+    let refusal = words.grant_error(record)?;
     let detail = format!(
         "[{place}]: {}. No consent of this request is granted; its opt-outs are recorded",
         refusal.detail

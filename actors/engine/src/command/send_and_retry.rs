@@ -215,7 +215,7 @@ impl Customer {
                 let others = channels[place + 1..].to_vec();
                 if let Some(hold) = hold_against(&contact, self, playbook, &turn.active.holds) {
                     let next_evaluation_at =
-                        hold.looks_again_at(&id, turn.now).max(rests_until.unwrap_or(turn.now));
+                        hold.next_check_at(&id, turn.now).max(rests_until.unwrap_or(turn.now));
                     held.get_or_insert((contact, adapter, next_evaluation_at, others, taken));
                     continue;
                 }
@@ -352,7 +352,7 @@ impl Customer {
         }
         let hold = hold_against(contact, self, playbook, &turn.active.holds);
         if let Some(hold) = hold.filter(|_| objections.is_empty()) {
-            let next_evaluation_at = hold.looks_again_at(contact_id, turn.now);
+            let next_evaluation_at = hold.next_check_at(contact_id, turn.now);
             if let Some(message) = self.outbox.message_mut(contact_id) {
                 message.next_at = next_evaluation_at.min(message.give_up_at);
                 message.last_error = Some(shortened(&hold.told()));
@@ -432,7 +432,7 @@ impl Customer {
         let mut moment = self.moment(turn);
         let (request, decided) = self.decide_in_turn(&question, turn, &mut moment);
         if let Some(hold) = decided.decision.held.first().filter(|_| decided.decision.items.is_empty()) {
-            let next_at = hold.looks_again_at(self.id(), turn.now).min(give_up_at);
+            let next_at = hold.next_check_at(self.id(), turn.now).min(give_up_at);
             return self.outbox.defer(Deferred {
                 question,
                 since,

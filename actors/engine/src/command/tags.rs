@@ -101,7 +101,7 @@ impl Customer {
         }
         let Some(derived) = &tag.derived else {
             let written = self.tags.write(tag.number, value, as_of, source);
-            match (written, tag.counted_on) {
+            match (written, tag.is_accumulated) {
                 (TagWrite::Kept, _) => {}
                 (_, true) => {
                     self.derivations.marks.begin(tag.number, as_of);
@@ -157,7 +157,11 @@ impl Customer {
                 }
                 noted
             }
-            None if self.tags.get(tag.number).is_some_and(|entry| entry.as_of > at && !tag.counted_on) => {
+            None if self
+                .tags
+                .get(tag.number)
+                .is_some_and(|entry| entry.as_of > at && !tag.is_accumulated) =>
+            {
                 false
             }
             None => {

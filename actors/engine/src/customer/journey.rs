@@ -126,7 +126,7 @@ impl JourneyInstance {
 
     /// Stores the event fields that the journey's messages reference. Absent fields keep their earlier values.
     pub(crate) fn remember_event(&mut self, journey: &Journey, data: &Value) {
-        for field in &journey.told_fields {
+        for field in &journey.saved_event_fields {
             let Some(value) = data.at(field).filter(|value| is_short(value)) else { continue };
             self.remember(field, value.clone());
         }

@@ -186,7 +186,7 @@ impl Refusals {
         self.responses.push(CountedResponse { kind, subject: subject.clone(), at, by });
         self.put_in_order();
         let mut news = Vec::new();
-        for rule in rules.iter().filter(|rule| rule.on == kind && rule.hears(by)) {
+        for rule in rules.iter().filter(|rule| rule.on == kind && rule.counts_responses_by(by)) {
             let Some((first, last)) = self.reached(said, subject, rule) else { continue };
             let id = subject.id(rule.scope);
             let until = rule.for_ms.map(|for_ms| last.plus_ms(for_ms));
@@ -266,7 +266,7 @@ impl Refusals {
         let id = subject.id(rule.scope);
         let counts = |heard: &&CountedResponse| {
             let is_it = || is_same_id(rule.scope, &heard.subject.id(rule.scope), &id);
-            heard.kind == said.kind && rule.hears(heard.by) && is_it()
+            heard.kind == said.kind && rule.counts_responses_by(heard.by) && is_it()
         };
         let times: Vec<Timestamp> = self.responses.iter().filter(counts).map(|heard| heard.at).collect();
         let reaching = times.windows(rule.count as usize).filter_map(|run| {

@@ -9,7 +9,7 @@ use crate::decision::price_plan::PlanFacts;
 use crate::decision::reason::ExclusionReason;
 use crate::decision::{CapUse, place, relations};
 use learning::pace::RESCORED_MAX;
-use playbook::arms::{drawn_any, tie_break};
+use playbook::arms::{sample_offer_index, tie_break};
 use playbook::base::limits::ITEMS_MAX;
 use playbook::base::question::Direction;
 use playbook::base::value::Name;
@@ -183,7 +183,7 @@ impl<'a> Arrangement<'a> {
 
 /// Which of so many offers, in the order of the playbook, is the one that this decision may try.
 pub fn any_of(case: &Case<'_>, offers: usize) -> Option<usize> {
-    (offers > 0 && case.learned().is_some()).then(|| drawn_any(case.decision_id(), offers))
+    (offers > 0 && case.learned().is_some()).then(|| sample_offer_index(case.decision_id(), offers))
 }
 
 /// Reranks the base tier's best offers by the learned model, if any; the rest keep their order. `again` scores an offer with that

@@ -13,7 +13,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::question::Delivery;
 use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
-use playbook::statistics::off_policy::{PolicyValue, WeighedRow, judge_against};
+use playbook::statistics::off_policy::{PolicyValue, WeightedRow, judge_against};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -22,8 +22,8 @@ pub struct Backtest {
     /// The baseline and the candidate.
     playbooks: [Active; 2],
     outcome: BacktestResult,
-    acceptances: Vec<[WeighedRow; 2]>,
-    values: Vec<[WeighedRow; 2]>,
+    acceptances: Vec<[WeightedRow; 2]>,
+    values: Vec<[WeightedRow; 2]>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -105,7 +105,7 @@ impl Backtest {
 }
 
 /// A logged choice under one playbook: as an acceptance, and as a value in that playbook's KPI.
-fn weigh(active: &Active, shown: &Item, taken: &Decision, accepted: bool) -> (WeighedRow, WeighedRow) {
+fn weigh(active: &Active, shown: &Item, taken: &Decision, accepted: bool) -> (WeightedRow, WeightedRow) {
     let chances = chances(active, taken);
     let again = taken.items.iter().position(|item| item.offer == shown.offer);
     let weight = again.map_or(0.0, |place| chances[place]) / shown.shown_probability.max(f64::MIN_POSITIVE);
@@ -115,7 +115,7 @@ fn weigh(active: &Active, shown: &Item, taken: &Decision, accepted: bool) -> (We
         let policy_guess =
             chances.iter().zip(&taken.items).map(|(chance, item)| chance * expected(item)).sum();
         let reward = if accepted { value(same) } else { 0.0 };
-        WeighedRow { weight, reward, guess: expected(same), policy_guess }
+        WeightedRow { weight, reward, guess: expected(same), policy_guess }
     };
     (row(|_| 1.0), row(|item| item.value))
 }

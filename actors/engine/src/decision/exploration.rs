@@ -65,7 +65,8 @@ impl Draw {
     pub(crate) fn any(&self, decision_id: &str, selection: &Selection) -> Option<usize> {
         match self {
             Draw::Weighted { share, .. }
-                if arms::explores(decision_id, *share) && arms::drawn_for_any(decision_id) < ANY_SHARE =>
+                if arms::explores(decision_id, *share)
+                    && arms::uniform_exploration_sample(decision_id) < ANY_SHARE =>
             {
                 selection.any
             }
@@ -84,7 +85,7 @@ impl Draw {
                 if let Some(place) = any.and_then(|any| list.iter().position(|one| one.ix == any)) {
                     return Some(place);
                 }
-                let mut left = arms::drawn_place(decision_id) * (1.0 - ANY_SHARE);
+                let mut left = arms::rank_sample(decision_id) * (1.0 - ANY_SHARE);
                 let mut passed = |chance: &f64| {
                     left -= chance - each_beyond;
                     left >= 0.0

@@ -114,12 +114,12 @@ fn find_presented<'a>(case: &Case<'a>) -> Option<LeadingOffer<'a>> {
 /// Whether an offer that passes all stages for a customer without a past passes them for any other as well: it does not ask
 /// what the customer lacks, and no pause may be on that keeps it away.
 fn holds_for_anybody(offer: &Offer, playbook: &Playbook) -> bool {
-    let asks_for_gaps = |layer: &Layer| layer.rule(offer).is_some_and(|rule| rule.asks_for_gaps());
+    let tests_for_absence = |layer: &Layer| layer.rule(offer).is_some_and(|rule| rule.tests_for_absence());
     let asks_what_is_owned = offer.extras.as_ref().is_some_and(|extras| {
         let relations = &extras.relations;
         [&relations.excludes, &relations.components, &relations.bundles].iter().any(|ids| !ids.is_empty())
     });
-    !Layer::ALL.iter().any(asks_for_gaps)
+    !Layer::ALL.iter().any(tests_for_absence)
         && !asks_what_is_owned
         && !playbook.pauses.iter().any(|pause| pause.rests(&offer.purpose))
 }

@@ -111,7 +111,7 @@ pub fn teaching_tags(customer: &Customer, playbook: &Playbook, now: Timestamp) -
     let tag = |entry: &TagEntry| {
         let value = customer.fresh_tag(entry.number, playbook, now)?;
         let is_long = matches!(value, TagValue::Text(text) if text.len() > TEXT_BYTES_MAX);
-        (playbook.teaches(entry.number) && !is_long).then(|| (entry.number, value.clone()))
+        (playbook.is_learnable(entry.number) && !is_long).then(|| (entry.number, value.clone()))
     };
     customer.tags.iter().filter_map(tag).collect()
 }
@@ -119,6 +119,6 @@ pub fn teaching_tags(customer: &Customer, playbook: &Playbook, now: Timestamp) -
 impl CaseFacts<'_> {
     /// A tag as learned models see it. One used in training may have been excluded from learning since.
     pub(super) fn teaching_tag(&self, tag: TagNumber) -> Option<&TagValue> {
-        self.tag(tag).filter(|_| self.playbook.teaches(tag))
+        self.tag(tag).filter(|_| self.playbook.is_learnable(tag))
     }
 }

@@ -133,7 +133,7 @@ impl<'a> Case<'a> {
         let blocks = by_hand(OverrideAction::Block).collect();
         let holds = Some(&moment.holds).filter(|holds| outbound && !holds.is_empty());
         let holds = holds.map(|holds| match request.delivery.leaves() {
-            true => Arc::new(holds.against_choosing()),
+            true => Arc::new(holds.blocking_selection()),
             false => Arc::clone(holds),
         });
         let holds = holds.filter(|holds| !holds.is_empty());

@@ -102,7 +102,7 @@ impl Hold {
 
     /// When to recheck a held message: after a quarter of the hold's age, so that sending resumes soon after a short hold and a
     /// long one is cheap. `key` seeds the jitter.
-    pub fn looks_again_at(&self, key: &str, now: Timestamp) -> Timestamp {
+    pub fn next_check_at(&self, key: &str, now: Timestamp) -> Timestamp {
         let after_ms = (now.since_ms(self.at) / 4).clamp(RECHECK_AFTER_MS_MIN, RECHECK_AFTER_MS_MAX);
         let draw = xxhash_rust::xxh3::xxh3_64_with_seed(key.as_bytes(), now.ms() as u64);
         now.plus_ms(after_ms + (draw % (after_ms as u64 / 4 + 1)) as i64)
@@ -264,7 +264,7 @@ impl Holds {
 
     /// The holds that exclude an offer from decisions that the outbox sends. Consent-import holds do not: the offer is selected
     /// and waits in the outbox.
-    pub fn against_choosing(&self) -> Holds {
+    pub fn blocking_selection(&self) -> Holds {
         Holds::of(self.all.iter().filter(|hold| !hold.of_marketing).cloned().collect())
     }
 
@@ -350,7 +350,7 @@ mod tests {
         let holds = Holds::decode(&Holds::of(vec![import]).encode()).expect("whole");
         let marks = |needs_consent| HoldMarks { needs_consent, ..HoldMarks::of_channel(&"sms".into()) };
         assert!(holds.against(&marks(true)).is_some() && holds.against(&marks(false)).is_none());
-        assert!(holds.against_choosing().is_empty());
+        assert!(holds.blocking_selection().is_empty());
     }
 
     #[test]
@@ -386,10 +386,10 @@ mod tests {
     }
 
     #[test]
-    fn what_is_held_looks_again_soon_after_a_short_hold_and_seldom_in_a_long_one() {
+    fn the_recheck_interval_grows_with_the_age_of_a_hold() {
         let check = |held_ms: i64, least_ms: i64| {
             let now = Timestamp::from_ms(held_ms);
-            let after_ms = hold(HoldScope::All, "").looks_again_at("m-1", now).since_ms(now);
+            let after_ms = hold(HoldScope::All, "").next_check_at("m-1", now).since_ms(now);
             assert!((least_ms..=least_ms * 5 / 4).contains(&after_ms), "{held_ms}: {after_ms}");
         };
         check(-HOUR_MS, 1_000);

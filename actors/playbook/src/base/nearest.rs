@@ -24,7 +24,7 @@ pub fn or_nearest<'a>(written: &str, words: impl IntoIterator<Item = &'a str>) -
 
 /// The word of which `written` is almost certainly a typo. In short words an insertion, deletion or transposition counts, but not
 /// a substitution: `link` is not `line`.
-pub fn slip_of<'a>(written: &str, words: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub fn typo_of<'a>(written: &str, words: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let length = written.chars().count();
     let far_max = if length < 7 { 1 } else { 2 };
     let is_slip = |word: &&str| {
@@ -82,10 +82,10 @@ mod tests {
     }
 
     #[test]
-    fn a_slip_is_nearer_than_a_word_that_may_be_meant() {
+    fn a_typo_needs_a_closer_match_than_a_suggestion() {
         let check = |written: &str, expected: Option<&str>| {
             let words = ["purpose", "channel", "line", "kind", "owner", "offer"];
-            assert_eq!(slip_of(written, words), expected, "{written}");
+            assert_eq!(typo_of(written, words), expected, "{written}");
         };
         check("purpos", Some("purpose"));
         check("prupose", Some("purpose"));

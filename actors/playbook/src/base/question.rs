@@ -172,7 +172,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_question_about_all_offers_is_written_as_before_there_was_a_choice() {
+    fn a_request_without_an_offer_filter_keeps_its_encoding() {
         let plain = DecisionRequest::plain("sms", Direction::Outbound);
         let about = Some(OfferChoice::Offers(vec!["a".into()]));
         let chosen = DecisionRequest { about, ..plain.clone() };

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::sync::OnceLock;
 
 /// The database installed at start-up.
-static BROUGHT: OnceLock<ZoneDatabase> = OnceLock::new();
+static INSTALLED: OnceLock<ZoneDatabase> = OnceLock::new();
 
 #[derive(Debug)]
 struct ZoneDatabase {
@@ -25,7 +25,7 @@ pub fn built_in_zones() -> &'static str {
 
 /// The version of the database that counts.
 pub fn zones_in_use() -> &'static str {
-    BROUGHT.get().map_or(built_in_zones(), |brought| &brought.version)
+    INSTALLED.get().map_or(built_in_zones(), |brought| &brought.version)
 }
 
 /// Uses another database from now on: each zone's name with its compiled file (TZif, RFC 9636). To be called when a process starts; only the
@@ -38,7 +38,7 @@ pub fn use_zones(version: String, compiled: &[(String, Vec<u8>)]) -> usize {
     let count = zones.len();
     if count > 0 {
         // The first call wins.
-        let _ = BROUGHT.set(ZoneDatabase { version, zones });
+        let _ = INSTALLED.set(ZoneDatabase { version, zones });
     }
     count
 }
@@ -52,7 +52,7 @@ pub fn find_zone(name: &str) -> Option<TimeZone> {
 
 /// One that the database lacks is taken from the one built in.
 fn zone_named(name: &str) -> Option<TimeZone> {
-    let brought = BROUGHT.get().and_then(|brought| brought.zones.get(&name.to_ascii_lowercase()));
+    let brought = INSTALLED.get().and_then(|brought| brought.zones.get(&name.to_ascii_lowercase()));
     brought.cloned().or_else(|| TimeZone::get(name).ok())
 }
 

@@ -4,7 +4,7 @@
 //! an offer's term is weight times strength. Both forms hold quantised weights, so sums must allow for the rounding error. Exact
 //! weights are stored alongside the rows.
 
-use super::short::{Cut, Weighed};
+use super::short::{BitSplit, PackedTerms};
 use super::slots::TagSlots;
 use crate::affinity::{PROBABILITY_MIN, logit, number, strength};
 use crate::base::sort::SharedSort;
@@ -40,7 +40,7 @@ pub struct AffinityIndex {
 #[derive(Debug, Default)]
 pub struct PostingLists {
     /// The bit layout of the entries.
-    pub cut: Cut,
+    pub cut: BitSplit,
     starts: Box<[u32]>,
     steps: Box<[f32]>,
     words: Box<[u32]>,
@@ -49,7 +49,7 @@ pub struct PostingLists {
 impl PostingLists {
     /// Quantises concatenated lists, given their start offsets. Indices are below `count`.
     fn of(count: usize, starts: Vec<u32>, terms: &[(u32, f64)]) -> PostingLists {
-        let cut = Cut::below(count);
+        let cut = BitSplit::below(count);
         let mut words = Vec::with_capacity(terms.len());
         let steps = starts.windows(2).map(|range| {
             let list = &terms[range[0] as usize..range[1] as usize];
@@ -62,8 +62,8 @@ impl PostingLists {
     }
 
     #[inline]
-    pub fn list(&self, ix: u32) -> Weighed<'_> {
-        Weighed { words: &self.words[self.range(ix)], step: self.steps[ix as usize] }
+    pub fn list(&self, ix: u32) -> PackedTerms<'_> {
+        PackedTerms { words: &self.words[self.range(ix)], step: self.steps[ix as usize] }
     }
 
     /// How many terms all of them have together.
@@ -198,8 +198,8 @@ impl AffinityIndex {
         for (number, feature) in features.iter().enumerate() {
             slots.add_feature(feature.tag, number as u32);
         }
-        let (posting_starts, turned) = turned(&starts, &terms, features.len());
-        let postings = PostingLists::of(offers.len(), posting_starts, &turned);
+        let (posting_starts, transposed) = transposed(&starts, &terms, features.len());
+        let postings = PostingLists::of(offers.len(), posting_starts, &transposed);
         let row_weights = terms.iter().map(|(_, weight)| *weight).collect();
         let rows = PostingLists::of(features.len(), starts, &terms);
         let slack = slack(&features, &rows, &postings, &terms);
@@ -270,7 +270,7 @@ fn by_tag(features: &[Feature], terms: &mut [(u32, f64)]) -> Vec<Feature> {
 }
 
 /// Transposes rows into postings. Returns each feature's start offset, and the entries.
-fn turned(row_starts: &[u32], terms: &[(u32, f64)], features: usize) -> (Vec<u32>, Vec<(u32, f64)>) {
+fn transposed(row_starts: &[u32], terms: &[(u32, f64)], features: usize) -> (Vec<u32>, Vec<(u32, f64)>) {
     let mut starts = vec![0u32; features + 1];
     for (feature, _) in terms {
         starts[*feature as usize + 1] += 1;
@@ -357,7 +357,7 @@ mod tests {
         strengths: &[f64],
     ) -> [f64; 3] {
         let added = |lists: &PostingLists, ix: u32, number: u32| {
-            let Weighed { words, step } = lists.list(ix);
+            let PackedTerms { words, step } = lists.list(ix);
             let found = words.iter().filter(|word| lists.cut.number(**word) == number);
             found.map(|word| f64::from(lists.cut.steps(*word)) * f64::from(step)).sum::<f64>()
         };
@@ -372,7 +372,7 @@ mod tests {
     proptest! {
         /// Even with 8-bit weights, rounding must not drop a top candidate.
         #[test]
-        fn no_short_sum_is_further_off_than_its_slack(
+        fn quantised_sums_stay_within_their_error_bound(
             offers in prop::collection::vec(prop::collection::vec((0..3u32, -1000.0..1000.0f64), 0..6), 1..20),
             shares in prop::collection::vec(-1.0..1.0f64, 3),
         ) {
@@ -382,7 +382,7 @@ mod tests {
             let terms = offers.concat();
             let starts = offers.iter().scan(0, |end, terms| { *end += terms.len() as u32; Some(*end) });
             let starts: Vec<u32> = std::iter::once(0).chain(starts).collect();
-            let (posting_starts, postings) = turned(&starts, &terms, features.len());
+            let (posting_starts, postings) = transposed(&starts, &terms, features.len());
             let (rows, postings) = (PostingLists::of(1 << 24, starts, &terms), PostingLists::of(1 << 24, posting_starts, &postings));
             let slack = slack(&features, &rows, &postings, &terms);
             for (offer, slack) in (0..).zip(&slack) {
@@ -409,7 +409,7 @@ mod tests {
                 }
             }
             for (feature, expected) in postings.iter().enumerate() {
-                let Weighed { words, step } = index.postings.list(feature as u32);
+                let PackedTerms { words, step } = index.postings.list(feature as u32);
                 prop_assert_eq!(words.len(), expected.len());
                 for (word, (offer, weight)) in words.iter().zip(expected) {
                     prop_assert_eq!(index.postings.cut.number(*word), *offer);

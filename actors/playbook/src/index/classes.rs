@@ -80,13 +80,13 @@ enum FieldUse {
 
 /// The offer fields and values that a set of rules depends on.
 #[derive(Debug)]
-pub struct RuleSight([(&'static str, FieldUse); 5]);
+pub struct OfferProjection([(&'static str, FieldUse); 5]);
 
-impl RuleSight {
+impl OfferProjection {
     /// What these rules see.
     #[inline]
-    pub fn of(rules: &[&Rule]) -> RuleSight {
-        RuleSight(["owner", "offer", "family", "group", "kind"].map(|path| {
+    pub fn of(rules: &[&Rule]) -> OfferProjection {
+        OfferProjection(["owner", "offer", "family", "group", "kind"].map(|path| {
             let mut look = FieldUse::Among(BTreeSet::new());
             for expr in rules.iter().filter_map(|rule| rule.rest()) {
                 record_field_use(expr, path, &mut look);
@@ -262,7 +262,7 @@ mod tests {
 
     fn sees(text: &str, path: &str) -> FieldUse {
         let rule = Rule::compile(text, &Scope::new(&Dictionary::default())).expect("a rule");
-        let RuleSight(looks) = RuleSight::of(&[&rule]);
+        let OfferProjection(looks) = OfferProjection::of(&[&rule]);
         looks.into_iter().find(|(seen, _)| *seen == path).expect("a field").1
     }
 

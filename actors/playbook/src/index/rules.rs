@@ -30,7 +30,7 @@ pub struct RuleIndex {
     /// By layer: whether some rule is indexed here. No offer fails in the others.
     pub asked: [bool; 3],
     /// Offers evaluated individually up to and including their rules, because these read the offer itself or it has extras.
-    pub walked: Bits,
+    pub unindexed: Bits,
 }
 
 /// An expression that rules of one layer have as a part.
@@ -80,12 +80,12 @@ impl RuleIndex {
     /// Indexes the offers, and registers each tag's groups in `slots`.
     pub fn of(offers: &[Offer], slots: &mut TagSlots) -> RuleIndex {
         let mut draft = Draft::default();
-        let mut walked = Bits::none(offers.len());
+        let mut unindexed = Bits::none(offers.len());
         for (ix, offer) in offers.iter().enumerate() {
             let rules = || Layer::ALL.into_iter().filter_map(|layer| Some((layer, layer.rule(offer)?)));
-            let asked = offer.extras.as_ref().is_some_and(|extras| extras.are_asked());
+            let asked = offer.extras.as_ref().is_some_and(|extras| extras.need_screening());
             if asked || rules().any(|(_, rule)| reads_the_offer(rule.reads_context())) {
-                walked.insert(ix as u32);
+                unindexed.insert(ix as u32);
                 continue;
             }
             for (layer, rule) in rules() {
@@ -101,7 +101,7 @@ impl RuleIndex {
                 }
             }
         }
-        draft.finish(offers.len(), slots, walked)
+        draft.finish(offers.len(), slots, unindexed)
     }
 
     /// Offers that fail in each layer because the customer owns the product.
@@ -185,7 +185,7 @@ impl Draft {
         known.or_insert_with(|| (part.clone(), Vec::new())).1.push(offer);
     }
 
-    fn finish(self, offers: usize, slots: &mut TagSlots, walked: Bits) -> RuleIndex {
+    fn finish(self, offers: usize, slots: &mut TagSlots, unindexed: Bits) -> RuleIndex {
         let members = |mut list: Vec<u32>| {
             list.sort_unstable();
             list.dedup();
@@ -225,7 +225,7 @@ impl Draft {
             asked,
             owned: self.owned.into_iter().map(|(product, lists)| (product, lists.map(members))).collect(),
             shared: shared.collect(),
-            walked,
+            unindexed,
         }
     }
 }

@@ -7,24 +7,24 @@ const WEIGHT_BITS_MAX: u32 = 24;
 
 /// The split of a word into index bits and weight bits.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Cut {
+pub struct BitSplit {
     number_bits: u32,
 }
 
 /// Packed entries that share a step size.
 #[derive(Clone, Copy, Debug)]
-pub struct Weighed<'a> {
+pub struct PackedTerms<'a> {
     /// Each number with its weight.
     pub words: &'a [u32],
     /// How large a step is.
     pub step: f32,
 }
 
-impl Cut {
+impl BitSplit {
     /// For numbers below a count.
-    pub fn below(count: usize) -> Cut {
+    pub fn below(count: usize) -> BitSplit {
         let largest = u32::try_from(count.saturating_sub(1)).expect("numbers have 32 bits");
-        Cut { number_bits: u32::BITS - largest.leading_zeros() }
+        BitSplit { number_bits: u32::BITS - largest.leading_zeros() }
     }
 
     /// The smallest step in which weights up to `largest` can be counted.
@@ -77,7 +77,7 @@ mod tests {
             weight in prop_oneof![Just(0.0), -5.0..5.0f64],
             larger in 0.0..3.0f64,
         ) {
-            let cut = Cut::below(count);
+            let cut = BitSplit::below(count);
             let step = cut.step(weight.abs() + larger);
             let number = (place * count as f64) as u32;
             let word = cut.pack(number, weight, step);

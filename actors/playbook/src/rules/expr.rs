@@ -129,7 +129,7 @@ impl Comparison {
     }
 
     /// The equivalent comparison with swapped operands.
-    pub fn turned(self) -> Comparison {
+    pub fn mirrored(self) -> Comparison {
         match self {
             Comparison::Less => Comparison::Greater,
             Comparison::LessOrEqual => Comparison::GreaterOrEqual,

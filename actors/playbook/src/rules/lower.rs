@@ -91,7 +91,7 @@ fn predicate(part: &Expr) -> Option<Predicate> {
                 (*tag, Test::Compare(*comparison, literal.clone()))
             }
             (Expr::Literal(literal), Expr::Tag(tag, _)) => {
-                (*tag, Test::Compare(comparison.turned(), literal.clone()))
+                (*tag, Test::Compare(comparison.mirrored(), literal.clone()))
             }
             _ => return None,
         },

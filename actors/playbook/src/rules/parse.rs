@@ -70,9 +70,8 @@ pub fn parse(text: &str) -> Result<RuleTree, Fault> {
     let whole = reader.any()?;
     match reader.words.next() {
         None => Ok(whole.tree),
-        Some(word) => {
-            Err(reader.broken(&format!("found {} where an operator or the end was expected", told(&word))))
-        }
+        Some(word) => Err(reader
+            .broken(&format!("found {} where an operator or the end was expected", describe_token(&word)))),
     }
 }
 
@@ -263,7 +262,9 @@ impl Reader<'_> {
                 _ if self.take("(") => self.inside(|reader| reader.call(name)),
                 _ => Ok(leaf(RuleTree::Path(vec![name]))),
             },
-            Some(word) => Err(self.broken(&format!("found {} where a value was expected", told(&word)))),
+            Some(word) => {
+                Err(self.broken(&format!("found {} where a value was expected", describe_token(&word))))
+            }
             None => Err(self.broken("it ends where a value was expected")),
         }
     }
@@ -373,7 +374,7 @@ fn bounded(height: usize, tree: RuleTree) -> ParseResult {
 }
 
 /// Describes a token for error messages.
-fn told(word: &Token) -> String {
+fn describe_token(word: &Token) -> String {
     match word {
         Token::Name(name) => format!("`{name}`"),
         Token::Int(int) => format!("`{int}`"),

@@ -1,7 +1,7 @@
 //! Compares two groups: lift, confidence interval and sequential verdict.
 
 use super::means::Amounts;
-use super::sequence::{in_balance, reach};
+use super::sequence::{effective_sample_size, reach};
 use super::shares::{Share, difference_interval};
 use super::{Interval, Z_95};
 
@@ -89,7 +89,7 @@ pub fn of_shares(group: Share, other: Share, how: Comparison) -> Option<Differen
     let variance = |share: Share| share.rate() * (1.0 - share.rate()) / share.all as f64;
     // Laplace smoothing keeps the variance above zero.
     let together = Share { count: group.count + other.count + 1, all: group.all + other.all + 2 }.rate();
-    let customers = in_balance(group.all, other.all);
+    let customers = effective_sample_size(group.all, other.all);
     let seen = Seen {
         means: [group.rate(), other.rate()],
         interval: difference_interval(group, other),
@@ -105,7 +105,7 @@ pub fn of_means(group: Amounts, other: Amounts, how: Comparison) -> Option<Diffe
     if group.customers == 0 || other.customers == 0 {
         return None;
     }
-    let customers = in_balance(group.customers, other.customers);
+    let customers = effective_sample_size(group.customers, other.customers);
     let own = group.error().hypot(other.error());
     let together = Amounts {
         customers: group.customers + other.customers,
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn a_difference_is_told_when_it_is_sure_and_not_before() {
+    fn a_difference_is_reported_only_once_significant() {
         use GroupVerdict::{Better, Same, TooEarly, Worse};
         let check = |group, other, expected| {
             assert_eq!(verdict(group, other, Wanted::More), expected, "{group:?} {other:?}");

@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lopsided_deal_is_seen_and_a_fair_one_is_not() {
+    fn only_a_skewed_split_is_a_sample_ratio_mismatch() {
         let size =
             |customers: u64, chance: f64| GroupSize { customers, inverse_chances: customers as f64 / chance };
         let fair = check(size(1_020, 0.1), size(8_980, 0.9)).expect("two groups");

@@ -13,7 +13,7 @@ const REWARDED_MIN: usize = 5;
 
 /// One row of a log under another policy.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct WeighedRow {
+pub struct WeightedRow {
     /// The importance weight: target probability over logging probability.
     pub weight: f64,
     pub reward: f64,
@@ -23,7 +23,7 @@ pub struct WeighedRow {
     pub policy_guess: f64,
 }
 
-impl WeighedRow {
+impl WeightedRow {
     fn doubly_robust(&self) -> f64 {
         self.policy_guess + self.weight * (self.reward - self.guess)
     }
@@ -77,12 +77,13 @@ pub struct PolicyValue {
 }
 
 /// Judges a policy; `None`: there are no rows.
-pub fn judge(rows: &[WeighedRow]) -> Option<PolicyValue> {
+pub fn judge(rows: &[WeightedRow]) -> Option<PolicyValue> {
     if rows.is_empty() {
         return None;
     }
     let n = rows.len() as f64;
-    let each = |value: &dyn Fn(&WeighedRow) -> f64| Estimate::of(&rows.iter().map(value).collect::<Vec<_>>());
+    let each =
+        |value: &dyn Fn(&WeightedRow) -> f64| Estimate::of(&rows.iter().map(value).collect::<Vec<_>>());
     let weights: f64 = rows.iter().map(|row| row.weight).sum();
     let squares: f64 = rows.iter().map(|row| row.weight * row.weight).sum();
     let mean = weights / n;
@@ -100,7 +101,7 @@ pub fn judge(rows: &[WeighedRow]) -> Option<PolicyValue> {
         logged: each(&|row| row.reward),
         ips: each(&|row| row.weight * row.reward),
         snips,
-        doubly_robust: each(&WeighedRow::doubly_robust),
+        doubly_robust: each(&WeightedRow::doubly_robust),
         direct: each(&|row| row.policy_guess),
         gain: each(&|row| row.doubly_robust() - row.reward),
         rows: rows.len(),
@@ -112,7 +113,7 @@ pub fn judge(rows: &[WeighedRow]) -> Option<PolicyValue> {
 }
 
 /// Judges a policy against a baseline policy. Each pair is one row of the log, under the baseline and under the policy.
-pub fn judge_against(pairs: &[[WeighedRow; 2]]) -> Option<PolicyValue> {
+pub fn judge_against(pairs: &[[WeightedRow; 2]]) -> Option<PolicyValue> {
     let value = judge(&Vec::from_iter(pairs.iter().map(|[_, row]| *row)))?;
     let gains = pairs.iter().map(|[baseline, row]| row.doubly_robust() - baseline.doubly_robust());
     Some(PolicyValue { gain: Estimate::of(&Vec::from_iter(gains)), ..value })
@@ -139,7 +140,7 @@ mod tests {
     /// Four rows by hand: two arms shown with 1/2 each, and a policy that shows the first one with 3/4.
     #[test]
     fn estimates_are_those_worked_out_by_hand() {
-        let row = |weight: f64, reward: f64| WeighedRow { weight, reward, guess: 0.5, policy_guess: 0.5 };
+        let row = |weight: f64, reward: f64| WeightedRow { weight, reward, guess: 0.5, policy_guess: 0.5 };
         let value = judge(&[row(1.5, 1.0), row(1.5, 0.0), row(0.5, 0.0), row(0.5, 1.0)]).expect("rows");
         near(value.logged.value, 0.5);
         near(value.ips.value, 0.5);
@@ -156,7 +157,7 @@ mod tests {
 
     #[test]
     fn a_policy_that_the_log_never_followed_is_not_judged() {
-        let row = WeighedRow { weight: 0.0, reward: 1.0, guess: 0.9, policy_guess: 0.9 };
+        let row = WeightedRow { weight: 0.0, reward: 1.0, guess: 0.9, policy_guess: 0.9 };
         let value = judge(&vec![row; 1_000]).expect("rows");
         assert!(!value.is_enough);
         near(value.ips.value, 0.0);

@@ -6,7 +6,7 @@
 /// The sample size at which the bound is tightest. It is small because the bound widens slowly above it and fast below.
 const NARROWEST_AT: f64 = 20.0;
 
-/// The half-width in standard errors at level `alpha`. `customers` is the effective size of both groups, from [`in_balance`].
+/// The half-width in standard errors at level `alpha`. `customers` is the effective size of both groups, from [`effective_sample_size`].
 pub fn reach(customers: f64, alpha: f64) -> f64 {
     if customers <= 0.0 {
         return f64::INFINITY;
@@ -16,7 +16,7 @@ pub fn reach(customers: f64, alpha: f64) -> f64 {
 }
 
 /// The effective sample size of two groups, dominated by the smaller.
-pub fn in_balance(one: u64, other: u64) -> f64 {
+pub fn effective_sample_size(one: u64, other: u64) -> f64 {
     if one == 0 || other == 0 { 0.0 } else { 1.0 / (1.0 / one as f64 + 1.0 / other as f64) }
 }
 
@@ -25,11 +25,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_wider_than_one_look_needs_and_widens_slowly() {
+    fn the_bound_exceeds_the_fixed_horizon_one_and_grows_slowly() {
         let at = |customers| reach(customers, 0.05);
         assert!(at(100.0) > 3.0 && at(100.0) < 3.1, "{}", at(100.0));
         assert!(at(1e6) < 4.2 && at(1e6) > at(1e4), "{}", at(1e6));
         assert!(at(2.0) > 6.0 && at(0.0).is_infinite());
-        assert!((in_balance(100, 100) - 50.0).abs() < 1e-9 && in_balance(0, 9) == 0.0);
+        assert!((effective_sample_size(100, 100) - 50.0).abs() < 1e-9 && effective_sample_size(0, 9) == 0.0);
     }
 }

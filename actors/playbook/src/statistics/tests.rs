@@ -11,9 +11,9 @@ const CUSTOMERS: u64 = 150;
 const RATE: f64 = 0.1;
 
 /// A fixed stream of numbers in [0, 1).
-struct Draws(u64);
+struct TestRng(u64);
 
-impl Draws {
+impl TestRng {
     fn next(&mut self) -> f64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;
@@ -41,7 +41,7 @@ struct Tally {
 
 /// Two groups that grow from look to look; a verdict stands once it is said.
 fn compare(lift: f64, customers: u64, seed: u64) -> Tally {
-    let (mut tally, mut draws) = (Tally::default(), Draws(seed));
+    let (mut tally, mut draws) = (Tally::default(), TestRng(seed));
     for _ in 0..RUNS {
         let (mut group, mut control) = (Share::default(), Share::default());
         let (mut said, mut last) = (None, None);
@@ -73,7 +73,7 @@ fn visible(customers: u64) -> f64 {
 }
 
 #[test]
-fn intervals_hold_the_truth_in_95_of_100_comparisons() {
+fn intervals_have_95_percent_coverage() {
     for (lift, seed) in [(0.0, 1), (0.02, 2), (-0.02, 3)] {
         let tally = compare(lift, CUSTOMERS, seed);
         assert!((RUNS * 92 / 100..=RUNS * 98 / 100).contains(&tally.covered), "{lift}: {tally:?}");
@@ -81,7 +81,7 @@ fn intervals_hold_the_truth_in_95_of_100_comparisons() {
 }
 
 #[test]
-fn equals_are_rarely_told_apart_though_looked_at_thirty_times() {
+fn false_positives_stay_rare_over_thirty_interim_analyses() {
     let tally = compare(0.0, CUSTOMERS, 4);
     assert!(tally.better + tally.worse <= RUNS / 20, "{tally:?}");
     // Rare events in few customers are the hardest.
@@ -90,7 +90,7 @@ fn equals_are_rarely_told_apart_though_looked_at_thirty_times() {
 }
 
 #[test]
-fn a_gain_and_a_harm_of_twice_what_is_visible_are_found() {
+fn twice_the_minimum_detectable_effect_is_found_in_both_directions() {
     let twice = 2.0 * visible(CUSTOMERS);
     let gain = compare(twice, CUSTOMERS, 6);
     assert!(gain.better >= RUNS * 8 / 10 && gain.worse == 0, "{gain:?}");
@@ -99,7 +99,7 @@ fn a_gain_and_a_harm_of_twice_what_is_visible_are_found() {
 }
 
 #[test]
-fn what_is_called_visible_is_found_about_as_often_as_it_says() {
+fn the_minimum_detectable_effect_has_the_stated_power() {
     let tally = compare(visible(CUSTOMERS), CUSTOMERS, 8);
     assert!(tally.better >= RUNS * 7 / 10, "{tally:?}");
     assert_eq!(tally.same, 0, "a visible difference is never called none: {tally:?}");
@@ -107,8 +107,8 @@ fn what_is_called_visible_is_found_about_as_often_as_it_says() {
 
 /// Few spend much: the hardest case for means.
 #[test]
-fn money_without_a_difference_is_rarely_told_apart() {
-    let (mut wrong, mut draws) = (0, Draws(9));
+fn false_positives_stay_rare_for_skewed_amounts() {
+    let (mut wrong, mut draws) = (0, TestRng(9));
     for _ in 0..RUNS {
         let mut groups = [Amounts::default(); 2];
         let mut said = false;

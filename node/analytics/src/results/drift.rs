@@ -5,7 +5,7 @@
 use crate::results::counts::{Activity, ActivityCounts};
 use node_api::report::DriftAnswer;
 use playbook::base::day::Day;
-use playbook::statistics::sequence::{in_balance, reach};
+use playbook::statistics::sequence::{effective_sample_size, reach};
 use playbook::statistics::shares::Share;
 
 /// Days that are new, and days before them that they are held against.
@@ -54,7 +54,7 @@ const RATES: [(&str, Counted); 2] =
     [("click_rate", |counts| counts.clicked), ("acceptance_rate", |counts| counts.accepted)];
 
 fn has_moved(before: Share, now: Share) -> bool {
-    let customers = in_balance(before.all, now.all);
+    let customers = effective_sample_size(before.all, now.all);
     if customers == 0.0 {
         return false;
     }

@@ -182,7 +182,7 @@ impl LaneSender {
         let holds = self.context.router.node().holds();
         if let Some(hold) = marks.as_ref().map_or_else(|| of_recovery(&holds), |marks| holds.against(marks)) {
             metrics::count_message("held");
-            let not_before = Some(hold.looks_again_at(contact_id, now));
+            let not_before = Some(hold.next_check_at(contact_id, now));
             return self.report(queued, DispatchResult::NotSent { why: hold.told(), not_before }, now).await;
         }
         if now >= queued.message.begin_by {

@@ -97,12 +97,12 @@ pub async fn list(core: web::Data<Core>, caller: Caller) -> ApiResult<ProposalsA
     let (playbooks, mut proposals, mut offers) = (core.state::<Playbooks>(), Vec::new(), Vec::new());
     for partner in playbook.partners.iter().filter(|partner| caller.speaks_for(&partner.id)) {
         let view = PartnerView { playbook: &playbook, partner };
-        if let Some((proposal, is_in_force)) = playbooks.proposal(&partner.id, &playbook).await? {
-            let edits = match caller.may(Right::SeePlaybooks) && !is_in_force && proposal.refused.is_none() {
+        if let Some((proposal, is_published)) = playbooks.proposal(&partner.id, &playbook).await? {
+            let edits = match caller.may(Right::SeePlaybooks) && !is_published && proposal.refused.is_none() {
                 true => edits(&core, view, proposal.files.clone()).await?,
                 false => Vec::new(),
             };
-            proposals.push(ProposalAnswer { edits, ..answer(partner, proposal, is_in_force) });
+            proposals.push(ProposalAnswer { edits, ..answer(partner, proposal, is_published) });
         }
         let single = playbooks.offer_proposals(&partner.id).await?;
         offers.extend(single.iter().map(|(id, one)| partner_offers::answer(view, id, None, Some(one))));
@@ -123,7 +123,7 @@ pub async fn refuse(
     limits::check_name("reason", &body.reason, 256)?;
     core.state::<Playbooks>().refuse_proposal(&partner.id, &body.reason).await?;
     match core.state::<Playbooks>().proposal(&partner.id, &playbook).await? {
-        Some((proposal, is_in_force)) => Ok(reply::json(&answer(partner, proposal, is_in_force))),
+        Some((proposal, is_published)) => Ok(reply::json(&answer(partner, proposal, is_published))),
         None => Err(Problem::missing("unknown_proposal", format!("{} proposes nothing", partner.id))),
     }
 }
@@ -193,8 +193,8 @@ fn partner<'p>(id: &str, playbook: &'p Playbook, caller: &Caller) -> Result<&'p 
     })
 }
 
-fn answer(partner: &Partner, proposal: Proposal, is_in_force: bool) -> ProposalAnswer {
-    let state = match (&proposal.refused, is_in_force) {
+fn answer(partner: &Partner, proposal: Proposal, is_published: bool) -> ProposalAnswer {
+    let state = match (&proposal.refused, is_published) {
         (_, true) => ProposalState::InForce,
         (Some(_), false) => ProposalState::Refused,
         (None, false) => ProposalState::Waiting,

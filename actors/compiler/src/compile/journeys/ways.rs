@@ -8,16 +8,16 @@ use std::collections::BTreeSet;
 
 /// Reports unreachable steps, and cycles without a wait.
 pub fn check(journey: &Journey, written: &written::Journey, look_up: &mut LookUp<'_>) {
-    let reached = reached_from(0, journey, every_way);
+    let reached = reached_from(0, journey, all_transitions);
     for (ix, step) in journey.steps.iter().enumerate().filter(|(ix, _)| !reached.contains(ix)) {
         let what = format!("journey {}: step {} is unreachable", journey.id, step.id);
         look_up.warning(place_of(written, ix), what, "add a transition to it, or remove it");
     }
     for (ix, step) in journey.steps.iter().enumerate() {
-        let comes_back = ways_without_waiting(step)
+        let comes_back = immediate_transitions(step)
             .into_iter()
             .flatten()
-            .any(|next| next == ix || reached_from(next, journey, ways_without_waiting).contains(&ix));
+            .any(|next| next == ix || reached_from(next, journey, immediate_transitions).contains(&ix));
         if comes_back {
             let what = format!("journey {}: step {} is in a loop that never waits", journey.id, step.id);
             look_up.error(place_of(written, ix), what, "put a step with wait: {for: ..} in the loop");
@@ -42,7 +42,7 @@ fn reached_from(
     reached
 }
 
-fn every_way(step: &JourneyStep) -> Vec<StepTarget> {
+fn all_transitions(step: &JourneyStep) -> Vec<StepTarget> {
     match &step.action {
         Action::Wait(wait) => vec![wait.then, wait.otherwise],
         Action::Branch(ways) => ways.iter().map(|(_, then)| *then).collect(),
@@ -61,7 +61,7 @@ fn every_way(step: &JourneyStep) -> Vec<StepTarget> {
 
 /// The transitions that a step can take in the turn that enters it: a time may have passed, a condition may hold, an offer may
 /// already be refused, an order may complete or fail.
-fn ways_without_waiting(step: &JourneyStep) -> Vec<StepTarget> {
+fn immediate_transitions(step: &JourneyStep) -> Vec<StepTarget> {
     match &step.action {
         Action::Wait(wait) => match wait.awaits {
             Awaits::MomentIn(_) => vec![wait.then, wait.otherwise],
@@ -71,6 +71,6 @@ fn ways_without_waiting(step: &JourneyStep) -> Vec<StepTarget> {
         Action::Offer(offer) => vec![offer.reject],
         Action::Message(message) => vec![message.then, message.otherwise],
         // A file takes an order before anybody has looked.
-        _ => every_way(step),
+        _ => all_transitions(step),
     }
 }

@@ -91,7 +91,7 @@ impl Customer {
         }
         let marks = marks_of_offer(offer, &request.channel, self);
         if let Some(hold) = turn.active.holds.against(&marks) {
-            return NextAttempt::At(hold.looks_again_at(self.id(), turn.now));
+            return NextAttempt::At(hold.next_check_at(self.id(), turn.now));
         }
         if let Some(capped) = step.capped.filter(|_| self.is_capped(offer, turn)) {
             return NextAttempt::WhenThereIsRoom { goes_on_at: turn.now.plus_ms(capped.after_ms) };

@@ -30,7 +30,7 @@ pub fn screen(case: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch, withhe
         let unknown = scratch.survivors.subtract(&scratch.unknown[layer as usize]);
         withheld.record_lasting(ExclusionReason::MissingTag(layer), unknown);
     }
-    for ix in index.rules.walked.iter() {
+    for ix in index.rules.unindexed.iter() {
         let offer = &offers[ix as usize];
         let meant = case.passes_validity_and_consent(offer).and_then(|()| case.passes_choice(offer));
         match meant.and_then(|()| case.passes_rules(offer)) {

@@ -6,7 +6,7 @@
 use super::{ActiveFeature, Scratch, SumForm};
 use playbook::index::OfferIndex;
 use playbook::index::affinity::PostingLists;
-use playbook::index::short::{Cut, Weighed};
+use playbook::index::short::{BitSplit, PackedTerms};
 use smallvec::SmallVec;
 
 /// What a term costs in each form, in the same unit: benches/decision.rs measures it. Only their ratio matters.
@@ -69,7 +69,7 @@ fn fetch_rows(rows: &PostingLists, offers: &[u32]) {
 }
 
 /// Uses several accumulators to hide the latency of additions.
-fn sum_of(row: Weighed<'_>, cut: Cut, strengths: &[f32]) -> f32 {
+fn sum_of(row: PackedTerms<'_>, cut: BitSplit, strengths: &[f32]) -> f32 {
     // One bounds check for the row instead of one for each term.
     let strengths = &strengths[..cut.numbers()];
     let term = |word: &u32| cut.steps(*word) * strengths[*word as usize & (strengths.len() - 1)];
@@ -87,7 +87,7 @@ fn from_postings(index: &OfferIndex, scratch: &mut Scratch) {
     scratch.sums.fill(0.0);
     let postings = &index.affinity.postings;
     for ActiveFeature { feature, strength } in &scratch.active {
-        let Weighed { words, step } = postings.list(*feature);
+        let PackedTerms { words, step } = postings.list(*feature);
         let strength = strength * step;
         for word in words {
             scratch.sums[postings.cut.number(*word) as usize] += postings.cut.steps(*word) * strength;

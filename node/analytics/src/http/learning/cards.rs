@@ -37,7 +37,7 @@ pub async fn show(core: web::Data<Core>, ModelPath(id): ModelPath) -> ApiResult<
 /// The tags that these questions are about, as far as they are still answered.
 pub(super) fn tags_asked(playbook: &Playbook, traits: &[Trait]) -> Vec<Name> {
     let tag = |one: &Trait| match one {
-        Trait::Tag(tag, _) if playbook.teaches(*tag) => Some(*tag),
+        Trait::Tag(tag, _) if playbook.is_learnable(*tag) => Some(*tag),
         _ => None,
     };
     tag_ids(playbook, traits.iter().filter_map(tag))
@@ -121,7 +121,7 @@ pub(super) fn tier_gate(table: &InteractionTable, tier: ModelChoice) -> (ModelGa
 /// Leaves out tags that were closed to learning since.
 pub(super) fn importance(playbook: &Playbook, shares: &[(TagNumber, f64)]) -> Vec<TagImportance> {
     let named = |(tag, share): &(TagNumber, f64)| {
-        let tag = playbook.tags.get(tag).filter(|tag| tag.teaches())?;
+        let tag = playbook.tags.get(tag).filter(|tag| tag.is_learnable())?;
         Some(TagImportance { tag: Name::clone(&tag.id), share: *share })
     };
     shares.iter().filter_map(named).collect()

@@ -69,7 +69,7 @@ async fn showing(
         Objective::Acceptance => Some(Marketing::offer(offer, &playbook, decision.at).treated_share()),
         Objective::Incremental { .. } => row.trial.as_ref().map(|trial| trial.probability),
     };
-    let open = row.features(&id, &playbook)?.into_iter().filter(|(tag, _)| in_force.teaches(*tag));
+    let open = row.features(&id, &playbook)?.into_iter().filter(|(tag, _)| in_force.is_learnable(*tag));
     let features = open.map(|(tag, value)| {
         (playbook.tags[&tag].id.to_string(), to_json(&outside_value(&playbook, tag, &value)))
     });

@@ -3,7 +3,7 @@
 //! A library splits on the number in a column. What that number is for a customer depends on how the column was made from a tag
 //! ([`Encoding`]), so each split is translated by asking where the library would send each value.
 
-use playbook::models::{LEVELS_MAX, TreePoint};
+use playbook::models::{LEVELS_MAX, ModelTreeNode};
 use std::collections::HashMap;
 
 /// Splits, leaves and listed categories of all trees: with more the model's file exceeds what a playbook may hold.
@@ -109,7 +109,7 @@ impl<'a> Translator<'a> {
         while let Some((at, depth)) = next.pop() {
             visited += 1;
             let point = match nodes.get(at as usize).filter(|_| visited <= nodes.len()).ok_or(DAMAGED)? {
-                Node::Leaf(value) if value.is_finite() => TreePoint::Leaf(*value),
+                Node::Leaf(value) if value.is_finite() => ModelTreeNode::Leaf(*value),
                 Node::Leaf(_) => return Err(DAMAGED.to_owned()),
                 Node::Split(split, [left, right]) => {
                     let (point, is_swapped) = self.split(split)?;
@@ -120,7 +120,7 @@ impl<'a> Translator<'a> {
                 }
             };
             deepest = deepest.max(depth);
-            self.points += if let TreePoint::AnyOf { inputs, .. } = &point { inputs.len() } else { 1 };
+            self.points += if let ModelTreeNode::AnyOf { inputs, .. } = &point { inputs.len() } else { 1 };
             if self.points > POINTS_MAX || self.steps > STEPS_MAX {
                 return Err(too_large());
             }
@@ -135,20 +135,20 @@ impl<'a> Translator<'a> {
     }
 
     /// The point, and whether its left side is the split's right one.
-    fn split(&mut self, split: &Split) -> Result<(TreePoint, bool), String> {
+    fn split(&mut self, split: &Split) -> Result<(ModelTreeNode, bool), String> {
         let &Split { feature, missing_left, zero_missing, .. } = split;
         let (input, features) = (feature as usize, self.features);
         let binary = |zero_left: bool, one_left: bool, missing_left: bool| {
             let most = if zero_left == one_left { f64::INFINITY } else { 0.5 };
             let missing_left = missing_left == zero_left;
-            (TreePoint::Split { input, most, missing_left, zero_missing: false }, !zero_left)
+            (ModelTreeNode::Split { input, most, missing_left, zero_missing: false }, !zero_left)
         };
         let (zero_left, one_left) = (split.leads_left(0), split.leads_left(1));
         // The codes that lead to one side; all other values lead to the other.
         let (codes, are_left): (Vec<u32>, bool) =
             match (&features.get(input).ok_or(DAMAGED)?.encoding, &split.test) {
                 (Encoding::Number, &Test::AtMost(most)) => {
-                    return Ok((TreePoint::Split { input, most, missing_left, zero_missing }, false));
+                    return Ok((ModelTreeNode::Split { input, most, missing_left, zero_missing }, false));
                 }
                 (Encoding::OneHot(_), _) if !self.knows_missing => {
                     return Ok(binary(zero_left, one_left, zero_left));
@@ -172,7 +172,7 @@ impl<'a> Translator<'a> {
             return Ok(binary(!are_left, !are_left, missing_left));
         }
         let inputs = codes.into_iter().map(|code| self.category_input(feature, code)).collect();
-        Ok((TreePoint::AnyOf { inputs, missing_left: missing_left == are_left }, !are_left))
+        Ok((ModelTreeNode::AnyOf { inputs, missing_left: missing_left == are_left }, !are_left))
     }
 
     fn category_input(&mut self, feature: u32, code: u32) -> u32 {
