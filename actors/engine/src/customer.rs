@@ -217,7 +217,7 @@ impl Customer {
         if !self.exposures.is_empty() {
             self.exposures.forget_old(now);
         }
-        if self.overrides.in_force(now).count() < self.overrides.all().len() {
+        if self.overrides.in_effect(now).count() < self.overrides.all().len() {
             self.overrides.forget_old(now);
         }
         if self.targets.has_old(now) {

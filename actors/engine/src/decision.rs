@@ -72,7 +72,7 @@ use playbook::contact_rules::OnQuiet;
 use playbook::offer::Offer;
 use playbook::{Playbook, TagNumber};
 
-use crate::customer::standing::{PresentedOffer, Question, StandingOffer};
+use crate::customer::standing::{PresentedOffer, StandingKey, StandingOffer};
 use crate::decision::item::ItemWriter;
 use crate::decision::offer_checks::Case;
 use crate::decision::reserve::reserve;
@@ -474,7 +474,7 @@ pub(crate) struct LeadingOffer<'a> {
 impl<'a> LeadingOffer<'a> {
     /// In order of precedence: a pin, a presented offer, the current top recommendation, the head of a marketer's own list. All
     /// but a presented offer must pass the checks and have a positive value.
-    pub(crate) fn of(case: &Case<'a>, question: &Question<'_>) -> Self {
+    pub(crate) fn of(case: &Case<'a>, question: &StandingKey<'_>) -> Self {
         let is_worth = |offer| arbitration::value(case, offer).is_ok_and(|value| value > 0.0);
         let may_be_shown = |id: &Name| {
             let offer = case.facts.playbook.offer(id);
@@ -511,9 +511,9 @@ impl<'a> LeadingOffer<'a> {
 }
 
 /// The request attributes that a top recommendation must match to be repeated.
-pub(crate) fn question<'a>(case: &Case<'a>) -> Question<'a> {
+pub(crate) fn question<'a>(case: &Case<'a>) -> StandingKey<'a> {
     let facts = &case.facts;
-    Question {
+    StandingKey {
         playbook: &facts.playbook.id,
         purpose: facts.request.purpose.as_ref(),
         moment_mark: arbitration::moment_mark(facts),
@@ -522,7 +522,7 @@ pub(crate) fn question<'a>(case: &Case<'a>) -> Question<'a> {
 }
 
 /// The current top recommendation for this request.
-pub(crate) fn standing_for<'a>(case: &Case<'a>, question: &Question<'_>) -> Option<&'a StandingOffer> {
+pub(crate) fn standing_for<'a>(case: &Case<'a>, question: &StandingKey<'_>) -> Option<&'a StandingOffer> {
     case.facts.customer.standing.iter().find(|standing| standing.answers(question))
 }
 
@@ -536,7 +536,7 @@ fn lineage(case: &Case<'_>, standing: &StandingOffer, told: Option<&PresentedOff
     }
 }
 
-fn stand(question: &Question<'_>, decision: &Decision, until: Timestamp) -> Option<StandingOffer> {
+fn stand(question: &StandingKey<'_>, decision: &Decision, until: Timestamp) -> Option<StandingOffer> {
     let first = decision.items.first()?;
     Some(StandingOffer {
         decision_id: decision.decision_id.clone(),

@@ -114,7 +114,7 @@ fn any_life() -> impl Strategy<Value = Vec<(Step, bool)>> {
 
 /// A message, or an offer in the app, that the customer has seen.
 #[derive(Clone, Debug)]
-struct InHand {
+struct ReceivedMessage {
     /// Names it in an answer.
     named: Response,
     offer: String,
@@ -129,7 +129,7 @@ struct World<'a> {
     playbooks: &'a [Arc<Playbook>],
     on_the_way: Vec<OutboundMessage>,
     reports: Vec<DispatchReport>,
-    in_hand: Vec<InHand>,
+    in_hand: Vec<ReceivedMessage>,
     /// Offers that were answered for good.
     answered: BTreeSet<String>,
     stopped: BTreeSet<String>,
@@ -277,17 +277,17 @@ impl World<'_> {
 
     fn take(&mut self, named: Response, offer: &str, channel: &str) {
         let (offer, channel, at) = (offer.to_owned(), channel.to_owned(), self.ann.now);
-        self.in_hand.push(InHand { named, offer, channel, at, was_answered: false });
+        self.in_hand.push(ReceivedMessage { named, offer, channel, at, was_answered: false });
     }
 
     /// A gateway reports a failure only of what was answered before: it takes nothing back.
     fn receipt(&mut self, which: usize, kind: ResponseKind, dies: bool) -> Result<(), TestCaseError> {
-        let fits = |one: &&InHand| {
+        let fits = |one: &&ReceivedMessage| {
             !one.channel.is_empty()
                 && (kind != ResponseKind::Failed || one.was_answered)
                 && self.is_known(one)
         };
-        let messages: Vec<InHand> = self.in_hand.iter().filter(fits).cloned().collect();
+        let messages: Vec<ReceivedMessage> = self.in_hand.iter().filter(fits).cloned().collect();
         let Some(message) = messages.get(which % messages.len().max(1)) else { return Ok(()) };
         let receipt = Response { kind, at: Some(self.ann.now), ..message.named.clone() };
         self.apply(&Command::Respond(receipt), dies)?;
@@ -296,7 +296,7 @@ impl World<'_> {
 
     /// YES and NO are about the last offer that came by the channel.
     fn write(&mut self, channel: &str, kind: ResponseKind, dies: bool) -> Result<(), TestCaseError> {
-        let is_offer = |one: &InHand| one.offer != "hello" && one.offer != "goodbye";
+        let is_offer = |one: &ReceivedMessage| one.offer != "hello" && one.offer != "goodbye";
         let last = self.in_hand.iter().rposition(|one| one.channel == channel && is_offer(one));
         let Some(last) = last.filter(|last| self.is_known(&self.in_hand[*last])) else { return Ok(()) };
         let word = if kind == ResponseKind::Accepted { "yes" } else { "no" };
@@ -311,7 +311,7 @@ impl World<'_> {
         if heard.applied {
             self.answered.extend(about.map(|contact| contact.offer.to_string()));
         }
-        let same = |one: &&mut InHand| one.named.contact_id == heard.contact_id;
+        let same = |one: &&mut ReceivedMessage| one.named.contact_id == heard.contact_id;
         self.in_hand.iter_mut().filter(same).for_each(|one| one.was_answered = true);
         Ok(())
     }
@@ -359,7 +359,7 @@ impl World<'_> {
         Ok(())
     }
 
-    fn is_known(&self, one: &InHand) -> bool {
+    fn is_known(&self, one: &ReceivedMessage) -> bool {
         self.ann.now.since_ms(one.at) < REMEMBERED_MS
     }
 

@@ -31,7 +31,7 @@ fn playbook() -> Arc<Playbook> {
     playbook_of(&format!("{PLAYBOOK}{BILLING}"))
 }
 
-fn in_force(playbook: Arc<Playbook>) -> Active {
+fn activated(playbook: Arc<Playbook>) -> Active {
     Active::new(playbook, at("2026-01-01T00:00:00Z"))
 }
 
@@ -69,7 +69,7 @@ fn report(ann: &mut Subject, dispatch: &OutboundMessage, result: DispatchResult)
     ann.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at: ann.now }))
 }
 
-fn wake(ann: &mut Subject) -> Outcome {
+fn fire_timer(ann: &mut Subject) -> Outcome {
     let due = ann.customer().next_due().expect("something is due");
     ann.now = ann.now.max(due);
     ann.apply(&Command::Wake(due))
@@ -85,7 +85,7 @@ fn only(outcome: &Outcome) -> &OutboundMessage {
 }
 
 #[test]
-fn an_acceptance_tells_billing_in_its_own_turn_and_a_cancellation_waits_for_it() {
+fn an_acceptance_notifies_billing_in_its_turn_and_a_cancellation_queues_behind_it() {
     let mut ann = ann();
     let accepted = accept(&mut ann);
     let issued = only(&accepted).clone();
@@ -105,7 +105,7 @@ fn an_acceptance_tells_billing_in_its_own_turn_and_a_cancellation_waits_for_it()
 }
 
 #[test]
-fn what_billing_refuses_is_kept_and_told_again() {
+fn rejected_billing_instructions_are_retried() {
     let mut ann = ann();
     let accepted = accept(&mut ann);
     let mut dispatch = only(&accepted).clone();
@@ -116,14 +116,14 @@ fn what_billing_refuses_is_kept_and_told_again() {
         let state = ann.customer().billing.state();
         assert_eq!((state.waiting, state.attempts), (1, attempt));
         assert!(state.last_error.is_some_and(|why| why.contains("422")));
-        let woken = wake(&mut ann);
+        let woken = fire_timer(&mut ann);
         assert_eq!(only(&woken).contact_id, dispatch.contact_id, "one key");
         dispatch = only(&woken).clone();
     }
 }
 
 #[test]
-fn with_too_many_waiting_no_plan_is_issued_until_billing_has_heard_some() {
+fn no_plan_is_issued_while_the_billing_queue_is_full() {
     let mut ann = ann();
     let first = only(&accept(&mut ann)).clone();
     let mut entries = 1;
@@ -145,29 +145,29 @@ fn with_too_many_waiting_no_plan_is_issued_until_billing_has_heard_some() {
 }
 
 #[test]
-fn without_billing_nothing_waits_and_what_waited_is_told_when_it_comes_back() {
+fn without_billing_nothing_is_queued_and_the_backlog_is_sent_when_it_returns() {
     let mut ann = Subject::consenting(playbook_of(PLAYBOOK));
     ann.event("used", &[("gb", Value::Number(2.0))]);
     let accepted = accept(&mut ann);
     assert_eq!((accepted.plans.len(), accepted.dispatches.len()), (1, 0));
     assert!(ann.customer().billing.is_empty());
-    ann.active = in_force(playbook());
+    ann.active = activated(playbook());
     let told = only(&accept(&mut ann)).clone();
-    ann.active = in_force(playbook_of(PLAYBOOK));
-    assert!(wake(&mut ann).dispatches.is_empty());
+    ann.active = activated(playbook_of(PLAYBOOK));
+    assert!(fire_timer(&mut ann).dispatches.is_empty());
     assert!(ann.customer().next_due().is_some_and(|next| next.since_ms(ann.now) == HOUR_MS));
-    ann.active = in_force(playbook());
-    assert_eq!(only(&wake(&mut ann)).contact_id, told.contact_id);
+    ann.active = activated(playbook());
+    assert_eq!(only(&fire_timer(&mut ann)).contact_id, told.contact_id);
 }
 
 /// A model of the billing system, which deduplicates entries by key.
 #[derive(Default)]
-struct Heard {
+struct BillingModel {
     keys: BTreeMap<String, LedgerEntry>,
     order: Vec<LedgerEntry>,
 }
 
-impl Heard {
+impl BillingModel {
     fn record(&mut self, dispatch: &OutboundMessage) {
         let entry = entry_of(dispatch);
         match self.keys.get(&dispatch.contact_id) {
@@ -210,11 +210,11 @@ fn step() -> impl Strategy<Value = Step> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(60))]
     #[test]
-    fn billing_hears_the_ledger_in_its_order_whatever_is_lost_or_doubled(
+    fn billing_receives_the_ledger_in_order_despite_losses_and_duplicates(
         steps in prop::collection::vec(step(), 1..40)
     ) {
         let mut ann = ann();
-        let (mut ledger, mut handed, mut heard) = (Vec::new(), Vec::<OutboundMessage>::new(), Heard::default());
+        let (mut ledger, mut handed, mut heard) = (Vec::new(), Vec::<OutboundMessage>::new(), BillingModel::default());
         for step in &steps {
             let newest = handed.last().cloned();
             let outcome = match (step, newest) {
@@ -236,7 +236,7 @@ proptest! {
                     heard.record(&handed[place % handed.len()].clone());
                     continue;
                 }
-                (Step::Wake, _) if ann.customer().next_due().is_some() => wake(&mut ann),
+                (Step::Wake, _) if ann.customer().next_due().is_some() => fire_timer(&mut ann),
                 _ => continue,
             };
             ledger.extend(outcome.plans);
@@ -246,7 +246,7 @@ proptest! {
         let until: Timestamp = ann.now.plus_ms(30 * DAY_MS);
         while !ann.customer().billing.is_empty() {
             prop_assert!(ann.now < until, "it is told in the end");
-            let mut next = wake(&mut ann).dispatches;
+            let mut next = fire_timer(&mut ann).dispatches;
             while let Some(dispatch) = next.pop() {
                 heard.record(&dispatch);
                 next.extend(report(&mut ann, &dispatch, DispatchResult::Sent).dispatches);

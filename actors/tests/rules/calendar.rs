@@ -66,7 +66,7 @@ fn it_holds_outbound_as_well_and_the_answer_names_it() {
 }
 
 #[test]
-fn who_is_not_of_the_segment_is_not_meant_nor_is_who_may_not_be_told_to_be() {
+fn exclusivity_skips_customers_outside_the_segment_or_not_known_to_be_in_it() {
     let mut bob = prepaid();
     bob.now = at(BEGINS).plus_ms(DAY_MS);
     bob.tag("contract", Value::Text("postpaid".into()));

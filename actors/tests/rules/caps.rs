@@ -51,7 +51,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
     #[test]
-    fn at_the_time_that_is_told_something_may_really_be_sent(
+    fn sending_is_possible_at_the_reported_time(
         start_min in 0..60 * 24 * 60i64,
         steps in prop::collection::vec((0..3_000i64, any::<bool>()), 1..24)
     ) {

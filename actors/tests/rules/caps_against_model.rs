@@ -158,7 +158,7 @@ impl Both {
                 self.receipt(*contact, *kind, *percent, *times);
             }
         }
-        self.tell_time();
+        self.sync_clock();
         if self.kept != Kept::AsUsual {
             let mut customer = self.code.customer();
             customer.contacts.pack(1);
@@ -177,7 +177,7 @@ impl Both {
         Ok(())
     }
 
-    fn tell_time(&mut self) {
+    fn sync_clock(&mut self) {
         self.code.now = self.true_time.plus_ms(self.clock_off_ms);
     }
 
@@ -188,7 +188,7 @@ impl Both {
         line: usize,
         repeated: bool,
     ) -> Result<(), TestCaseError> {
-        self.tell_time();
+        self.sync_clock();
         let channel = ["sms", "email", "chat", "miniapp", "app"][channel];
         let direction = if channel == "app" { Direction::Inbound } else { Direction::Outbound };
         self.requests += 1;
@@ -282,7 +282,7 @@ impl Both {
     /// when they like, in any order, and more than once.
     fn receipt(&mut self, contact: usize, kind: ResponseKind, percent: i64, times: usize) {
         use ResponseKind::{Cancelled, Expired, Failed};
-        self.tell_time();
+        self.sync_clock();
         let newest_first = self.model.contacts.len().checked_sub(contact + 1);
         let Some(place) = newest_first else { return };
         let now = self.code.now;

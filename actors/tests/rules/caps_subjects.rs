@@ -78,7 +78,7 @@ fn a_channel_without_a_provider_stands_for_itself() {
 }
 
 #[test]
-fn a_partners_offers_are_told_by_their_owner() {
+fn a_partners_offers_are_identified_by_their_owner() {
     let mut ann = with_cap("customer", "c.owner == 'partner:cafe'", 1);
     assert_eq!(possible(&mut ann, &[None; 3], "sms"), 1);
 }

@@ -99,7 +99,7 @@ fn where_nobody_tires_the_policy_gets_no_say() {
 }
 
 #[test]
-fn silence_is_tried_as_often_as_is_told_and_only_with_marketing_that_we_begin() {
+fn silence_is_explored_at_the_stated_rate_and_only_for_outbound_marketing() {
     let check = |model: &str, purpose: &str, direction: Direction, expected: f64| {
         let active = world(model, purpose, 0.5);
         let items: Vec<_> =

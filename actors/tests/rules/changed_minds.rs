@@ -40,7 +40,7 @@ fn waits(ann: &mut Subject, outcome: &Outcome) -> OutboundMessage {
     message.clone()
 }
 
-fn wake(ann: &mut Subject) -> Outcome {
+fn fire_timer(ann: &mut Subject) -> Outcome {
     let due = ann.customer().next_due().expect("something waits");
     ann.now = due;
     ann.apply(&Command::Wake(due))
@@ -49,7 +49,7 @@ fn wake(ann: &mut Subject) -> Outcome {
 /// The message is cancelled, gives its slot back, and its record says why.
 #[track_caller]
 fn check_cancelled(ann: &mut Subject, message: &OutboundMessage, code: &str) {
-    assert_eq!(wake(ann).dispatches, [], "{code}");
+    assert_eq!(fire_timer(ann).dispatches, [], "{code}");
     let customer = ann.customer();
     let contact = customer.contacts.get(&message.contact_id).expect("known");
     assert_eq!((contact.state(ann.now), contact.holds_slot()), ("cancelled", false), "{code}");
@@ -91,7 +91,7 @@ fn what_a_rule_can_not_read_at_the_dispatch_holds_nothing_back() {
     let outcome = ann.apply(&Command::Decide(Box::new(to_deliver("sms"))));
     waits(&mut ann, &outcome);
     ann.active.playbook = at_stage("scale", &[("rules: {eligible: \"t.age >= 18\"}", rule)]);
-    assert_eq!(wake(&mut ann).dispatches.len(), 1);
+    assert_eq!(fire_timer(&mut ann).dispatches.len(), 1);
 }
 
 #[test]

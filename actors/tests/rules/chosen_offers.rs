@@ -74,7 +74,7 @@ fn what_quiet_hours_hold_back_is_decided_again_among_the_same_offers() {
 }
 
 #[test]
-fn a_reach_tells_who_could_who_would_and_who_does() {
+fn reach_reports_who_could_would_and_does_get_a_message() {
     let active = aged(20).active;
     let count = |subjects: &[Subject], question: &DecisionRequest| {
         let mut reach = Reach::default();

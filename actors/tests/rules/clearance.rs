@@ -250,7 +250,7 @@ proptest! {
     }
 
     #[test]
-    fn no_contact_leaves_without_a_consent_in_force(records in any_records()) {
+    fn no_contact_is_sent_without_valid_consent(records in any_records()) {
         dispatch_agrees(&records, Flaw::None)?;
     }
 }

@@ -66,7 +66,7 @@ fn not_sent() -> DispatchResult {
 }
 
 /// Advances to the customer's next timer and fires it.
-fn wake(subject: &mut Subject) -> Outcome {
+fn fire_timer(subject: &mut Subject) -> Outcome {
     let due = subject.customer().next_due().expect("something is due");
     subject.now = subject.now.max(due);
     subject.apply(&Command::Wake(due))
@@ -84,7 +84,7 @@ fn unsent(subject: &Subject) -> Vec<(String, bool)> {
 }
 
 #[test]
-fn a_delivered_decision_leaves_in_the_same_turn_and_is_told_once() {
+fn a_delivered_decision_is_dispatched_in_the_same_turn_and_reported_once() {
     let mut ann = ann();
     let outcome = deliver(&mut ann, "sms");
     let Reply::Decision(decision) = &outcome.reply else { panic!("{outcome:?}") };
@@ -109,13 +109,13 @@ fn the_same_request_leaves_once() {
 }
 
 #[test]
-fn an_attempt_nobody_heard_of_is_repeated_under_the_same_key_ever_more_slowly() {
+fn an_unanswered_attempt_is_retried_under_the_same_key_with_backoff() {
     let mut ann = ann();
     let first = sent_out(&deliver(&mut ann, "sms")).clone();
     let mut last_at = ann.now;
     let mut waits = Vec::new();
     for attempt in 2..9 {
-        let outcome = wake(&mut ann);
+        let outcome = fire_timer(&mut ann);
         let again = sent_out(&outcome);
         assert_eq!((&again.contact_id, again.attempt), (&first.contact_id, attempt));
         waits.push(ann.now.since_ms(last_at));
@@ -136,7 +136,7 @@ fn what_was_certainly_not_sent_gives_its_slot_back_and_what_may_have_been_does_n
         }
         ann.consent("marketing", "any", ConsentState::Withdrawn);
         if ann.customer().next_due().is_some() {
-            assert!(wake(&mut ann).dispatches.is_empty(), "nothing leaves without consent");
+            assert!(fire_timer(&mut ann).dispatches.is_empty(), "nothing leaves without consent");
         }
         assert_eq!(unsent(&ann), [(expected_code.to_owned(), doubtful)]);
         assert_eq!(state(&ann, &dispatch.contact_id).1, doubtful, "{expected_code}");
@@ -155,7 +155,7 @@ fn a_gateway_that_is_down_for_an_hour_loses_nothing() {
     let back_at = ann.now.plus_ms(HOUR_MS);
     while ann.now < back_at {
         report(&mut ann, &dispatch, not_sent());
-        dispatch = sent_out(&wake(&mut ann)).clone();
+        dispatch = sent_out(&fire_timer(&mut ann)).clone();
     }
     report(&mut ann, &dispatch, DispatchResult::Sent);
     assert_eq!(state(&ann, &dispatch.contact_id), ("sent", true));
@@ -171,7 +171,7 @@ fn what_was_not_sent_in_its_time_is_given_up_with_the_reason() {
     let mut dispatch = sent_out(&deliver(&mut ann, "sms")).clone();
     loop {
         report(&mut ann, &dispatch, not_sent());
-        let outcome = wake(&mut ann);
+        let outcome = fire_timer(&mut ann);
         match outcome.dispatches.into_iter().next() {
             Some(next) => dispatch = next,
             None => break,
@@ -196,7 +196,7 @@ fn a_receipt_that_comes_before_the_adapters_word_ends_the_attempts() {
     let mut ann = ann();
     let dispatch = sent_out(&deliver(&mut ann, "sms")).clone();
     ann.receipt(&dispatch.contact_id, ResponseKind::Delivered);
-    assert!(wake(&mut ann).dispatches.is_empty());
+    assert!(fire_timer(&mut ann).dispatches.is_empty());
     assert_eq!(ann.customer().next_due(), None);
     assert_eq!(unsent(&ann), []);
 }
@@ -215,7 +215,7 @@ fn an_offer_refused_meanwhile_is_not_sent() {
         offer: Some(shown.items[0].offer.to_string()),
         ..response(ResponseKind::Rejected)
     });
-    assert!(wake(&mut ann).dispatches.is_empty());
+    assert!(fire_timer(&mut ann).dispatches.is_empty());
     assert_eq!(unsent(&ann), [("refused".to_owned(), false)]);
 }
 
@@ -229,7 +229,7 @@ fn a_deferred_contact_is_decided_again_on_waking() {
     assert_eq!(ann.customer().next_due(), Some(at("2026-11-11T07:00:00Z")));
     // The night has changed what fits.
     ann.tag("age", Value::Int(12));
-    let woken = wake(&mut ann);
+    let woken = fire_timer(&mut ann);
     let decision = woken.decisions[0].decision.clone();
     assert_eq!(&*decision.items[0].offer, "coupon");
     assert_eq!(sent_out(&woken).contact_id, decision.items[0].contact_id.clone().unwrap());
@@ -245,7 +245,7 @@ fn a_deferred_contact_is_not_sent_without_consent_in_the_morning() {
     ann.now = at("2026-11-10T22:00:00Z");
     deliver(&mut ann, "sms");
     ann.consent("marketing", "any", ConsentState::Withdrawn);
-    assert!(wake(&mut ann).dispatches.is_empty());
+    assert!(fire_timer(&mut ann).dispatches.is_empty());
     assert_eq!(ann.customer().next_due(), None);
 }
 
@@ -256,9 +256,9 @@ fn quiet_hours_that_come_before_it_left_give_the_slot_back_and_ask_again() {
     let dispatch = sent_out(&deliver(&mut ann, "sms")).clone();
     let not_before = Some(ann.now.plus_ms(HOUR_MS));
     report(&mut ann, &dispatch, DispatchResult::NotSent { why: "busy".into(), not_before });
-    assert!(wake(&mut ann).dispatches.is_empty());
+    assert!(fire_timer(&mut ann).dispatches.is_empty());
     assert_eq!(state(&ann, &dispatch.contact_id), ("cancelled", false));
-    let morning = wake(&mut ann);
+    let morning = fire_timer(&mut ann);
     assert_eq!(ann.now, at("2026-11-11T07:00:00Z"));
     assert_ne!(sent_out(&morning).contact_id, dispatch.contact_id);
 }
@@ -268,8 +268,8 @@ fn what_may_have_been_sent_waits_for_the_morning_under_its_own_key() {
     let mut ann = ann();
     ann.now = at("2026-11-10T19:59:50Z");
     let dispatch = sent_out(&deliver(&mut ann, "sms")).clone();
-    assert!(wake(&mut ann).dispatches.is_empty());
-    let morning = wake(&mut ann);
+    assert!(fire_timer(&mut ann).dispatches.is_empty());
+    let morning = fire_timer(&mut ann);
     assert_eq!(ann.now, at("2026-11-11T07:00:00Z"));
     assert_eq!(sent_out(&morning).contact_id, dispatch.contact_id);
 }
@@ -360,7 +360,7 @@ fn what_fails_in_the_preferred_channel_goes_by_the_next_that_may_and_counts_once
     let first = sent_out(&deliver(&mut ann, "preferred")).clone();
     report(&mut ann, &first, DispatchResult::Doubtful { why: "reset".into() });
     while ann.customer().next_due().is_some() {
-        let again = wake(&mut ann);
+        let again = fire_timer(&mut ann);
         assert!(again.dispatches.iter().all(|one| one.channel == first.channel), "it may have been sent");
     }
 }
@@ -446,7 +446,7 @@ fn a_message_in_quiet_hours_leaves_when_they_end() {
         content: Value::Null,
     };
     assert!(ann.send(&message).expect("deferred").dispatches.is_empty());
-    let outcome = wake(&mut ann);
+    let outcome = fire_timer(&mut ann);
     assert_eq!((ann.now, sent_out(&outcome).attempt), (at("2026-11-11T07:00:00Z"), 1));
 }
 

@@ -74,7 +74,7 @@ impl World {
                 };
                 self.apply(&Command::Decide(Box::new(request)));
             }
-            1 => self.wake(),
+            1 => self.fire_timer(),
             2 | 3 => self.gateway(draw),
             4 if !self.reports.is_empty() => {
                 // The report stays in the list, so it may arrive again.
@@ -107,7 +107,7 @@ impl World {
         }
     }
 
-    fn wake(&mut self) {
+    fn fire_timer(&mut self) {
         if let Some(due) = self.ann.customer().next_due().filter(|due| *due <= self.ann.now) {
             self.apply(&Command::Wake(due));
             let next = self.ann.customer().next_due();
@@ -168,7 +168,7 @@ impl World {
             }
             let Some(due) = self.ann.customer().next_due() else { return };
             self.ann.now = self.ann.now.max(due);
-            self.wake();
+            self.fire_timer();
         }
         panic!("the outbox never comes to rest");
     }

@@ -193,7 +193,7 @@ proptest! {
 }
 
 /// A customer with the common billing day who receives these events in order.
-fn who_heard(name: &str, events: &[Event], now: Timestamp) -> Subject {
+fn with_events(name: &str, events: &[Event], now: Timestamp) -> Subject {
     let mut subject = Subject::named(name, playbook());
     subject.now = now.plus_ms(-HOUR_MS);
     subject.tag("bill_day", Value::Int(12));
@@ -239,8 +239,8 @@ proptest! {
             events.iter().filter(|(_, anns)| *anns == who).map(|(event, _)| event.clone()).collect()
         };
         let all: Vec<Event> = events.iter().map(|(event, _)| event.clone()).collect();
-        let (mut one, mut ann) = (who_heard("all", &all, now), who_heard("ann", &heard_by(true), now));
-        let (mut alone, bob) = (who_heard("ann", &heard_by(true), now), who_heard("bob", &heard_by(false), now));
+        let (mut one, mut ann) = (with_events("all", &all, now), with_events("ann", &heard_by(true), now));
+        let (mut alone, bob) = (with_events("ann", &heard_by(true), now), with_events("bob", &heard_by(false), now));
         let proof = ann.absorb(&bob);
         let together = ann.snapshot.clone();
         // Thresholds that only both together reach are crossed with the next event.
@@ -261,7 +261,7 @@ fn a_merge_that_does_not_add_up_is_seen() {
     let used =
         |n: usize| event(n, &Happening::Used(80, n as u8), now.plus_ms(n as i64 * MINUTE_MS - HOUR_MS));
     let (mut both, mut newer) =
-        (who_heard("all", &[used(1), used(2)], now), who_heard("bob", &[used(2)], now));
+        (with_events("all", &[used(1), used(2)], now), with_events("bob", &[used(2)], now));
     let seen = differences(&values(&mut newer), &values(&mut both));
     for tag in ["mb_30d", "mb_ever", "mb_month", "mb_recent", "cells_30d"] {
         assert!(seen.iter().any(|difference| difference.starts_with(tag)), "{tag}: {seen:?}");
@@ -273,7 +273,7 @@ fn a_merge_that_does_not_add_up_is_seen() {
 fn a_removal_counts_for_what_is_merged() {
     let now = at("2026-11-20T12:00:00Z");
     let used = |n: usize, ago_ms: i64| event(n, &Happening::Used(80, 1), now.plus_ms(-ago_ms));
-    let mut ann = who_heard("ann", &[used(1, 9 * DAY_MS)], now);
+    let mut ann = with_events("ann", &[used(1, 9 * DAY_MS)], now);
     let unset = TagPatch {
         source: "crm".into(),
         as_of: Some(now.plus_ms(-5 * DAY_MS)),
@@ -282,7 +282,7 @@ fn a_removal_counts_for_what_is_merged() {
     };
     ann.apply(&Command::PatchTags(unset));
     ann.record(used(2, DAY_MS));
-    let bob = who_heard("bob", &[used(3, 8 * DAY_MS), used(4, 2 * DAY_MS)], now);
+    let bob = with_events("bob", &[used(3, 8 * DAY_MS), used(4, 2 * DAY_MS)], now);
     ann.absorb(&bob);
     assert_eq!(tag(&mut ann, "mb_30d"), Some(Value::Number(20.0)), "two of ten since the removal");
 }

@@ -45,7 +45,7 @@ fn customer() -> Subject {
 }
 
 #[test]
-fn each_change_is_told_once() {
+fn each_change_emits_one_fact() {
     let mut subject = customer();
     let decision = subject.decide("sms", Direction::Outbound);
     let contact = decision.items[0].contact_id.clone().expect("a contact");
@@ -61,7 +61,7 @@ fn each_change_is_told_once() {
 }
 
 #[test]
-fn consents_and_what_is_decided_by_hand_are_told() {
+fn consents_and_overrides_emit_facts() {
     let mut subject = customer();
     let consent = |state| ConsentRecord {
         purpose: "marketing".into(),
@@ -93,7 +93,7 @@ fn consents_and_what_is_decided_by_hand_are_told() {
 }
 
 #[test]
-fn what_only_shows_or_counts_tells_nothing() {
+fn commands_that_only_show_or_count_emit_no_facts() {
     let mut subject = customer();
     for command in [Command::View, Command::Plans, Command::Wake(subject.now)] {
         assert!(subject.apply(&command).facts.is_empty(), "{command:?}");

@@ -52,7 +52,7 @@ fn adult(changes: &[(&str, &str)]) -> Subject {
 }
 
 #[test]
-fn what_was_told_last_is_told_again_and_nothing_new_but_service() {
+fn a_fallback_repeats_the_last_recommendation_and_adds_only_service() {
     let mut ann = adult(&[]);
     assert_eq!(
         offers(&fall_back(&ann, Reading::Saved, Direction::Inbound)),

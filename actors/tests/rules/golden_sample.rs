@@ -145,11 +145,11 @@ fn hold_a_plan(ann: &mut Subject) {
         accept_until: ann.now.plus_ms(7 * DAY_MS),
     };
     let mut customer = ann.customer();
-    customer.plans.tell(&terms("p-1"), "d-1", "own");
+    customer.plans.mark_presented(&terms("p-1"), "d-1", "own");
     customer.plans.accept("d-1", "own", &ann.id, ann.now, ResponseBy::Customer);
     let (instance, at) = ("p-1".into(), ann.now.plus_ms(DAY_MS));
     customer.plans.cancel(Cancelled { instance, at, reason: Some("moved".into()), by: ResponseBy::Agent });
-    customer.plans.tell(&terms("p-2"), "d-2", "own");
+    customer.plans.mark_presented(&terms("p-2"), "d-2", "own");
     customer.overrides.put(Override {
         offer: "coupon".into(),
         action: OverrideAction::Block,

@@ -422,7 +422,7 @@ async fn moved(bench: &mut Bench, shard: ShardId) {
 }
 
 #[actix::test]
-async fn a_row_under_an_alias_wakes_a_customer_of_another_node() {
+async fn a_timer_under_an_alias_fires_for_a_customer_on_another_node() {
     let mut bench = Bench::new();
     let (ann, alias) = ("ann", elsewhere("ann"));
     moved(&mut bench, shard_of(ann)).await;

@@ -52,7 +52,7 @@ fn stopped(subject: &mut Subject, message: &OutboundMessage) {
     subject.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at }));
 }
 
-fn wake(subject: &mut Subject) -> Outcome {
+fn fire_timer(subject: &mut Subject) -> Outcome {
     let due = subject.customer().next_due().expect("something is due");
     subject.now = subject.now.max(due);
     subject.apply(&Command::Wake(due))
@@ -75,13 +75,13 @@ fn a_held_message_keeps_its_slot_and_leaves_once_it_is_released() {
     let held_until = ann.now.plus_ms(2 * HOUR_MS);
     let mut looks = 0;
     while ann.now < held_until {
-        assert!(wake(&mut ann).dispatches.is_empty(), "nothing leaves");
+        assert!(fire_timer(&mut ann).dispatches.is_empty(), "nothing leaves");
         assert!(holds_slot(&ann, &message.contact_id));
         looks += 1;
     }
     assert!(looks < 60, "it looks seldom: {looks}");
     release(&mut ann);
-    let [sent] = &wake(&mut ann).dispatches[..] else { panic!("released") };
+    let [sent] = &fire_timer(&mut ann).dispatches[..] else { panic!("released") };
     assert_eq!(
         (&sent.contact_id, sent.attempt),
         (&message.contact_id, 2),
@@ -95,10 +95,10 @@ fn what_changed_while_it_was_held_counts_when_it_is_released() {
     let message = deliver(&mut ann);
     hold(&mut ann, &[(HoldScope::All, "")]);
     stopped(&mut ann, &message);
-    wake(&mut ann);
+    fire_timer(&mut ann);
     ann.consent("marketing", "any", ConsentState::Withdrawn);
     release(&mut ann);
-    assert!(wake(&mut ann).dispatches.is_empty());
+    assert!(fire_timer(&mut ann).dispatches.is_empty());
     assert!(!holds_slot(&ann, &message.contact_id));
     assert_eq!(&*ann.customer().outbox.unsent()[0].code, "consent");
 }
@@ -113,14 +113,14 @@ fn a_held_message_is_given_up_when_its_time_is_over() {
     hold(&mut ann, &[(HoldScope::All, "")]);
     stopped(&mut ann, &message);
     while ann.customer().next_due().is_some() {
-        assert!(wake(&mut ann).dispatches.is_empty());
+        assert!(fire_timer(&mut ann).dispatches.is_empty());
     }
     assert_eq!(&*ann.customer().outbox.unsent()[0].code, "expired");
     assert!(!holds_slot(&ann, &message.contact_id));
 }
 
 #[test]
-fn outbound_questions_are_told_what_is_held_and_why_and_inbound_ones_go_on() {
+fn outbound_decisions_report_holds_and_inbound_ones_are_unaffected() {
     let check = |holds: &[(HoldScope, &str)],
                  channel: &str,
                  direction,
@@ -182,11 +182,11 @@ fn what_waited_for_the_morning_waits_on_while_it_is_held() {
     ann.now = at("2026-11-10T22:00:00Z");
     ann.apply(&Command::Decide(Box::new(to_deliver("sms"))));
     hold(&mut ann, &[(HoldScope::Channel, "sms")]);
-    let morning = wake(&mut ann);
+    let morning = fire_timer(&mut ann);
     assert!(morning.dispatches.is_empty() && morning.decisions.is_empty(), "{morning:?}");
     assert_eq!(ann.customer().contacts.iter().count(), 0);
     release(&mut ann);
-    assert_eq!(wake(&mut ann).dispatches.len(), 1);
+    assert_eq!(fire_timer(&mut ann).dispatches.len(), 1);
 }
 
 #[test]
@@ -202,13 +202,13 @@ fn a_journeys_message_takes_its_slot_and_waits_until_it_is_released() {
     };
     let sent = ann.send(&message).expect("it waits");
     assert!(sent.dispatches.is_empty() && sent.contacts[0].holds_slot());
-    assert!(wake(&mut ann).dispatches.is_empty());
+    assert!(fire_timer(&mut ann).dispatches.is_empty());
     release(&mut ann);
-    assert_eq!(wake(&mut ann).dispatches.len(), 1);
+    assert_eq!(fire_timer(&mut ann).dispatches.len(), 1);
 }
 
 #[test]
-fn whoever_sends_by_himself_hears_of_a_hold_when_he_asks_for_the_clearance() {
+fn clearance_reports_a_hold_to_external_senders() {
     let mut ann = ann();
     let mut question = request("sms", Direction::Outbound);
     question.purpose = Some("marketing".into());
@@ -221,7 +221,7 @@ fn whoever_sends_by_himself_hears_of_a_hold_when_he_asks_for_the_clearance() {
 }
 
 #[test]
-fn what_was_given_up_is_not_sent_anew_into_a_hold() {
+fn an_abandoned_message_is_not_resent_during_a_hold() {
     let mut ann = ann();
     let message = deliver(&mut ann);
     let (contact_id, attempt, at) = (message.contact_id.clone(), message.attempt, ann.now);

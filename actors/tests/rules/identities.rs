@@ -61,13 +61,13 @@ impl World {
     /// Records a new event and returns the customer that received it.
     pub async fn record(&self, customer: &str) -> Result<CustomerId, TurnError> {
         self.events.set(self.events.get() + 1);
-        self.hear_again(customer, self.events.get()).await.map(|(heard_by, outcome)| {
+        self.record_again(customer, self.events.get()).await.map(|(heard_by, outcome)| {
             assert_eq!(outcome, EventOutcome::Accepted);
             heard_by
         })
     }
 
-    pub async fn hear_again(
+    pub async fn record_again(
         &self,
         customer: &str,
         event: u64,
@@ -208,7 +208,7 @@ async fn an_id_is_one_customers_alias_and_no_customer_of_its_own() {
 }
 
 #[actix::test]
-async fn an_erased_customer_leaves_no_alias_and_its_ids_begin_anew() {
+async fn an_erased_customer_leaves_no_alias_and_its_ids_start_empty() {
     let world = World::new();
     world.record("ann").await.expect("heard");
     for alias in ["x", "y"] {
@@ -300,11 +300,11 @@ async fn follow(history: Vec<(Op, Option<(u32, Dies)>)>) {
                 // The event is always recorded: after a crash it is retried with the same id.
                 world.events.set(world.events.get() + 1);
                 let event = world.events.get();
-                let first = world.hear_again(NAMES[name], event).await;
+                let first = world.record_again(NAMES[name], event).await;
                 world.die_in(None);
                 let (by, _) = match first {
                     Ok(heard) => heard,
-                    Err(_) => world.hear_again(NAMES[name], event).await.expect("heard"),
+                    Err(_) => world.record_again(NAMES[name], event).await.expect("heard"),
                 };
                 *heard.entry(by).or_default() += 1;
                 continue;
@@ -353,7 +353,7 @@ async fn follow(history: Vec<(Op, Option<(u32, Dies)>)>) {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
     #[test]
-    fn who_is_who_stays_true_whoever_dies_between_two_steps(history in ops()) {
+    fn identities_stay_consistent_across_crashes_between_steps(history in ops()) {
         actix::System::new().block_on(follow(history));
     }
 }

@@ -242,7 +242,7 @@ fn a_rule_that_time_alone_makes_true_is_waited_for() {
 }
 
 #[test]
-fn a_journey_that_finds_no_room_is_told_of() {
+fn a_journey_missed_at_the_instance_limit_is_reported() {
     let mut ann = consenting(JOURNEYS);
     let trip = |ann: &mut Subject, n: usize| {
         let outcome = ann.apply(&Command::Events(vec![engine::command::event::Event {
@@ -346,7 +346,7 @@ fn a_customer_keeps_the_version_it_entered_until_it_is_led_out() {
 }
 
 #[test]
-fn who_is_asked_to_move_goes_on_in_the_version_in_force_once() {
+fn a_migrated_customer_continues_in_the_active_version_once() {
     let mut ann = consenting(JOURNEYS);
     watched(&mut ann);
     let changed =
@@ -402,7 +402,7 @@ fn a_version_that_nobody_knows_any_more_ends() {
 }
 
 #[test]
-fn a_repeated_wake_changes_nothing() {
+fn a_repeated_timer_changes_nothing() {
     let mut ann = consenting(JOURNEYS);
     watched(&mut ann);
     pass(&mut ann, 14 * DAY_MS);

@@ -128,7 +128,7 @@ fn mended(from: &str, to: &str) -> String {
     TALKS.replace(from, to)
 }
 
-fn wake(ann: &mut Subject) -> Outcome {
+fn fire_timer(ann: &mut Subject) -> Outcome {
     let due = ann.customer().next_due().expect("something is due");
     ann.now = ann.now.max(due);
     ann.apply(&Command::Wake(due))
@@ -139,36 +139,36 @@ fn contents(outcome: &Outcome) -> Vec<String> {
 }
 
 #[test]
-fn a_mended_text_reaches_those_who_wait() {
+fn a_corrected_text_reaches_waiting_customers() {
     let mut ann = talks();
     ann.event("began", &[("order", text("A-1"))]);
     switch(&mut ann, &mended("old words", "new words"));
     ann.now = ann.now.plus_ms(30 * DAY_MS);
-    let told = wake(&mut ann);
+    let told = fire_timer(&mut ann);
     assert_eq!(contents(&told), [format!("{:?}", text("new words"))]);
 }
 
 #[test]
-fn a_text_that_is_mended_overnight_is_sent_in_the_morning() {
+fn a_text_corrected_overnight_is_sent_in_the_morning() {
     let mut ann = talks();
     ann.event("began", &[("order", text("A-1"))]);
     ann.now = at("2026-12-10T22:00:00Z");
-    assert!(wake(&mut ann).dispatches.is_empty(), "it is night");
+    assert!(fire_timer(&mut ann).dispatches.is_empty(), "it is night");
     switch(&mut ann, &mended("old words", "Hello {{ t.first_name | 'there' }}"));
     ann.tag("first_name", text("Ann"));
-    assert_eq!(contents(&wake(&mut ann)), [format!("{:?}", text("Hello Ann"))]);
+    assert_eq!(contents(&fire_timer(&mut ann)), [format!("{:?}", text("Hello Ann"))]);
 
     let mut bob = talks();
     bob.event("began", &[("order", text("A-1"))]);
     bob.now = at("2026-12-10T22:00:00Z");
-    wake(&mut bob);
+    fire_timer(&mut bob);
     switch(&mut bob, &mended("old words", "Order {{ event.order }}"));
-    assert!(wake(&mut bob).dispatches.is_empty(), "nothing leaves half");
+    assert!(fire_timer(&mut bob).dispatches.is_empty(), "nothing leaves half");
     assert_eq!(&*bob.customer().outbox.unsent()[0].code, "no_text");
 }
 
 #[test]
-fn an_offer_that_was_held_for_its_text_leaves_with_the_mended_one() {
+fn an_offer_held_for_its_text_is_sent_with_the_corrected_one() {
     let mut ann = talks();
     let question = DecisionRequest {
         delivery: Delivery::Outbox,
@@ -193,10 +193,10 @@ fn an_offer_that_was_held_for_its_text_leaves_with_the_mended_one() {
     let (contact_id, attempt, at) = (sent.contact_id.clone(), sent.attempt, ann.now);
     let report = engine::command::dispatch_report::DispatchReport { contact_id, attempt, result, at };
     ann.apply(&Command::Dispatched(report));
-    assert!(wake(&mut ann).dispatches.is_empty());
+    assert!(fire_timer(&mut ann).dispatches.is_empty());
     switch(&mut ann, &mended("text: old}", "text: new}"));
     ann.active.holds = Arc::default();
-    let left = wake(&mut ann);
+    let left = fire_timer(&mut ann);
     assert_eq!(contents(&left), [format!("{:?}", crate::fixture::map(&[("text", text("new"))]))]);
     let customer = ann.customer();
     assert_eq!(customer.contacts.iter().filter(|contact| contact.holds_slot()).count(), 1, "counted once");
@@ -245,7 +245,7 @@ fn a_wait_that_is_migrated_has_lasted_since_it_began() {
 fn who_is_migrated_is_not_sent_the_same_offer_again() {
     let mut ann = talks();
     ann.event("wants_to_leave", &[]);
-    assert_eq!(wake(&mut ann).dispatches.len(), 1);
+    assert_eq!(fire_timer(&mut ann).dispatches.len(), 1);
     pass(&mut ann, 2 * DAY_MS);
     switch(&mut ann, &mended("after: 9d", "after: 8d"));
     let steps = [("keep".into(), "keep".into())].into_iter().collect();
@@ -269,7 +269,7 @@ fn who_accepted_to_stay_is_no_longer_leaving_and_gets_no_second_discount() {
     ann.event("wants_to_leave", &[]);
     ann.tag("asked_at", text("2026-11-10T12:00:00Z"));
     assert!(offered(&mut ann));
-    let sent = wake(&mut ann).dispatches.remove(0);
+    let sent = fire_timer(&mut ann).dispatches.remove(0);
     ann.wait(HOUR_MS);
     ann.receipt(&sent.contact_id, playbook::base::response::ResponseKind::Accepted);
     assert_eq!((tag(&ann, "stage"), tag(&ann, "asked_at")), (Some(text("active")), None));

@@ -146,7 +146,7 @@ fn agree(seed: u64, offers: u64, lives: (u64, u64)) -> Result<(), TestCaseError>
 proptest! {
     #![proptest_config(ProptestConfig { cases: 50 * crate::fixture::effort() as u32, max_shrink_iters: 40, ..ProptestConfig::default() })]
     #[test]
-    fn the_kernel_decides_what_the_walk_decides(seed: u64, offers in 1..40u64) {
+    fn the_kernel_matches_the_scan_on_random_playbooks(seed: u64, offers in 1..40u64) {
         agree(seed, offers, (4, 5))?;
     }
 }
@@ -154,13 +154,13 @@ proptest! {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 8, max_shrink_iters: 4, ..ProptestConfig::default() })]
     #[test]
-    fn the_kernel_decides_what_the_walk_decides_of_many_offers(seed: u64, offers in 150..700u64) {
+    fn the_kernel_matches_the_scan_with_many_offers(seed: u64, offers in 150..700u64) {
         agree(seed, offers, (4, 4))?;
     }
 }
 
 #[test]
-fn the_kernel_ranks_by_effect_as_the_walk_does() {
+fn the_kernel_ranks_by_effect_as_the_scan_does() {
     let (mut effects, mut silences) = (0, 0);
     for seed in 0..12 {
         let mut draw = Draw::seeded(seed);

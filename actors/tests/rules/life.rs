@@ -79,7 +79,7 @@ const NEXT_DOOR: (f64, f64) = (52.52316, 13.4132);
 const ELSEWHERE: (f64, f64) = (52.53, 13.40);
 
 #[test]
-fn a_stay_in_a_fence_is_told_with_its_beginning() {
+fn a_stay_in_a_fence_is_reported_with_its_start() {
     let mut ann = Subject::consenting(playbook());
     let begun = ann.now;
     seen(&mut ann, ALEX.0, ALEX.1);

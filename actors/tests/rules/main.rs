@@ -7,11 +7,11 @@
 //! | consent: a record each with its proof, only ever added to | `consents::the_history_of_consent_is_only_ever_added_to_with_its_proof` |
 //! | words: every spelling decides as the right one; what names nothing is refused, or counts for all that it could mean | `spelling` |
 //! | consent: unknown denies everything but service and notices | `consents::what_is_unknown_is_a_no_to_everything_but_service_and_notices`, `consents::without_consent_only_service_remains` |
-//! | consent: the latest record by event time, at decision and at dispatch | `clearance::the_latest_word_counts_in_whatever_order_words_arrive_and_of_two_at_once_the_no`, `clearance::no_contact_leaves_without_a_consent_in_force`, `clearance::a_consent_withdrawn_between_decision_and_dispatch_stops_the_contact`, `consents::a_withdrawal_counts_at_the_very_next_decision` |
+//! | consent: the latest record by event time, at decision and at dispatch | `clearance::the_latest_word_counts_in_whatever_order_words_arrive_and_of_two_at_once_the_no`, `clearance::no_contact_is_sent_without_valid_consent`, `clearance::a_consent_withdrawn_between_decision_and_dispatch_stops_the_contact`, `consents::a_withdrawal_counts_at_the_very_next_decision` |
 //! | profiling denied: channel, place, time and owned products alone | `consents::without_profiling_no_personal_tag_changes_the_answer`, `consents::without_profiling_the_moment_and_what_is_owned_still_count` |
 //! | telesales: opted in, so many a week, at hours at which one may call | `telesales` |
 //! | tags with a lawful basis of their own: refused, not noted, not used, forgotten without it | `lawful` |
-//! | contacts: the slot is taken in the turn that decides, receipts in any order and repeated | `caps::the_fifth_contact_of_a_month_is_refused_with_the_time_it_becomes_possible`, `responses::receipts_repeated_and_in_any_order_leave_the_same_contact`, `responses::a_receipt_is_heard_once` |
+//! | contacts: the slot is taken in the turn that decides, receipts in any order and repeated | `caps::the_fifth_contact_of_a_month_is_refused_with_the_time_it_becomes_possible`, `responses::receipts_repeated_and_in_any_order_leave_the_same_contact`, `responses::a_receipt_is_recorded_once` |
 //! | contacts: failed, expired and cancelled give the slot back, silence keeps it | `caps::a_failed_contact_gives_its_slot_back_and_a_late_delivery_takes_it_again`, `caps::a_contact_that_expired_gives_its_slot_back_and_the_group_without_contacts_takes_none`, `caps::a_silent_contact_fills_a_quarter_cap_to_its_end` |
 //! | caps: all must pass, each full one is named with its use and its end | `caps::every_full_cap_is_named_and_the_last_to_end_says_when` |
 //! | caps: a calendar in the customer's zone, else the tenant's; month ends, leap years, changes of clocks | `clocks::a_month_of_four_contacts_ends_when_the_customers_own_clock_says_so`, `clocks::a_week_begins_on_the_customers_monday_and_a_quarter_on_its_first_day`, `clocks::no_month_of_any_zone_holds_a_fifth_contact`, unit tests of `decision/windows` |
@@ -31,7 +31,7 @@
 //! | quiet hours: defer, drop, switch the channel; a deferred contact is decided again, never sent blind | `delivery::a_deferred_contact_is_decided_again_on_waking`, `delivery::quiet_hours_of_one_channel_switch_to_the_next_that_may`, `delivery::quiet_hours_that_outlast_what_a_deferred_contact_may_wait_end_it` |
 //! | messages of a customer leave in order in each channel, service first, and what is pointless is dropped | `sending_order` |
 //! | journeys follow dates, texts and versions, and end a stage of life | `journeys_keep_up` |
-//! | sending is possible at the reported time | `caps::at_the_time_that_is_told_something_may_really_be_sent`, `best_hour` |
+//! | sending is possible at the reported time | `caps::sending_is_possible_at_the_reported_time`, `best_hour` |
 //! | identities: merged and unmerged without loss, impressions known to both | `identities`, `merges`, unit tests of `customer/exposure.rs` |
 //! | expiring rows loses nothing that a rule needs | `kept::what_rules_need_outlives_the_rows` |
 //! | eligible, applicable, suitable; missing and stale tags | `decisions::every_drop_has_its_code_and_words`, `decisions::a_stale_tag_is_a_missing_tag`, `stages` |

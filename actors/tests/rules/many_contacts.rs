@@ -95,7 +95,7 @@ fn the_row_of_a_decision_is_as_large_with_thousands_of_contacts_as_with_few() {
 }
 
 #[test]
-fn what_a_customer_heard_and_has_waiting_is_no_part_of_a_decision() {
+fn recent_ids_and_the_outbox_are_not_logged_with_a_decision() {
     let row = |events: usize| {
         let mut ann = Subject::consenting(playbook());
         let mut customer = ann.customer();

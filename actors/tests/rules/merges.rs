@@ -131,14 +131,14 @@ async fn two_merged_customers_are_one_under_both_ids() {
         world.consenting(name).await;
     }
     world.refuse("bob", "data-xl").await.expect("refused");
-    world.hear_again("bob", 900).await.expect("heard");
+    world.record_again("bob", 900).await.expect("heard");
     add_alias(&world, &id("bob"), &id("msisdn:1"), None).await.expect("added").expect("not refused");
     let (ours, theirs) = (world.protection("ann").await, world.protection("bob").await);
     assert_eq!(world.merge("ann", "bob", "m1").await, Ok("done".into()));
     for name in ["ann", "bob", "msisdn:1"] {
         assert_eq!(world.view(name).await.customer, id("ann"), "{name}");
         assert!(world.protection(name).await.is_superset(&(&ours | &theirs)), "{name}");
-        let again = world.hear_again(name, 900).await.expect("heard");
+        let again = world.record_again(name, 900).await.expect("heard");
         assert_eq!(again, (id("ann"), EventOutcome::Duplicate), "{name}: one event has one effect");
     }
     assert_eq!(world.merge("ann", "bob", "m1").await, Ok("done".into()), "repeated");
@@ -409,7 +409,7 @@ async fn follow(history: Vec<(Op, Option<(u32, Dies)>)>) {
         for attempt in 0..2 {
             world.die_in(death.filter(|_| attempt == 0));
             let done = match &op {
-                Op::Hear(name) => world.hear_again(NAMES[*name], event).await.map(|_| "heard".to_owned()),
+                Op::Hear(name) => world.record_again(NAMES[*name], event).await.map(|_| "heard".to_owned()),
                 Op::Refuse(name, offer) => {
                     world.refuse(NAMES[*name], OFFERS[*offer]).await.map(|()| "refused".into())
                 }
@@ -445,7 +445,7 @@ async fn follow(history: Vec<(Op, Option<(u32, Dies)>)>) {
     }
     for (ix, events) in &promised.events {
         for event in events {
-            let (_, outcome) = world.hear_again(NAMES[*ix], *event).await.expect("heard");
+            let (_, outcome) = world.record_again(NAMES[*ix], *event).await.expect("heard");
             assert_eq!(outcome, EventOutcome::Duplicate, "event {event} again by {}", NAMES[*ix]);
         }
     }
@@ -454,7 +454,7 @@ async fn follow(history: Vec<(Op, Option<(u32, Dies)>)>) {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
     #[test]
-    fn merging_and_parting_lose_nothing_that_protects_whoever_dies_between_two_steps(history in histories()) {
+    fn merge_and_unmerge_keep_protections_across_crashes_between_steps(history in histories()) {
         actix::System::new().block_on(follow(history));
     }
 }

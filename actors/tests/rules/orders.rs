@@ -94,7 +94,7 @@ fn report(ann: &mut Subject, order_id: &str, is_done: bool, at: Option<Timestamp
     }))
 }
 
-fn wake(ann: &mut Subject) -> Outcome {
+fn fire_timer(ann: &mut Subject) -> Outcome {
     let due = ann.customer().next_due().expect("something is due");
     ann.now = ann.now.max(due);
     ann.apply(&Command::Wake(due))
@@ -170,7 +170,7 @@ fn an_order_is_handed_out_under_one_key_until_it_is_taken() {
     ];
     for (attempt, result) in (2..).zip(results) {
         assert!(dispatched(&mut ann, &dispatch, result).changed);
-        let woken = wake(&mut ann);
+        let woken = fire_timer(&mut ann);
         let next = only(&woken).clone();
         assert_eq!((&next.contact_id, next.attempt), (&dispatch.contact_id, attempt));
         assert_eq!(next.order.as_ref().map(|order| order.data.len()), Some(5), "told whole");
@@ -198,7 +198,7 @@ fn what_is_refused_or_never_taken_or_never_reported_has_failed_for_all_to_see() 
     accept(&mut ann);
     let (made_at, mut attempts) = (ann.now, 1);
     while last(&ann).state == OrderState::Waiting {
-        attempts += wake(&mut ann).dispatches.len();
+        attempts += fire_timer(&mut ann).dispatches.len();
         assert!(attempts < 20, "it ends");
     }
     let late_ms = ann.now.since_ms(made_at);
@@ -211,7 +211,7 @@ fn what_is_refused_or_never_taken_or_never_reported_has_failed_for_all_to_see() 
     let taken = only(&accept(&mut ann)).clone();
     dispatched(&mut ann, &taken, DispatchResult::Sent);
     let taken_at = ann.now;
-    wake(&mut ann);
+    fire_timer(&mut ann);
     assert_eq!((ann.now.since_ms(taken_at), last(&ann).state), (7 * DAY_MS, OrderState::Failed));
     assert_eq!(last(&ann).reason.as_deref(), Some("no result was reported in time"));
     let late = report(&mut ann, &taken.contact_id, true, Some(taken_at));
@@ -254,7 +254,7 @@ fn a_journey_goes_on_by_what_became_of_its_order() {
     assert_eq!(told(&mut ann), Some(Value::Text("done".into())));
     assert_eq!(ann.customer().journeys.under_way().count(), 1, "the other one waits for its own");
     while ann.customer().journeys.under_way().count() > 0 {
-        wake(&mut ann);
+        fire_timer(&mut ann);
     }
     assert_eq!(told(&mut ann), Some(Value::Text("failed".into())), "nothing was heard of {}", second.key);
 }
@@ -312,7 +312,7 @@ fn a_merge_takes_orders_over_and_loses_none() {
 }
 
 #[test]
-fn mistakes_are_told_and_so_is_an_offer_that_leads_nowhere() {
+fn order_errors_and_offers_without_fulfilment_are_reported() {
     let check = |from: &str, to: &str, expected: &[&str]| {
         assert!(PLAYBOOK.contains(from), "{from}");
         let files = [("p.yaml".to_owned(), PLAYBOOK.replace(from, to))];
@@ -377,7 +377,7 @@ fn mistakes_are_told_and_so_is_an_offer_that_leads_nowhere() {
 }
 
 #[test]
-fn a_code_is_ordered_from_its_pool_and_told() {
+fn a_code_is_ordered_from_its_pool_and_sent() {
     let mut ann = Subject::consenting(playbook_of(VOUCHERS));
     ann.event("films", &[]);
     let ordered = last(&ann);

@@ -261,7 +261,7 @@ fn a_price_below_the_floor_is_the_floor_where_the_plan_says_so() {
 
 /// The terms of the top recommendation are fixed: neither the channel nor time-dependent tags change them.
 #[test]
-fn every_channel_tells_the_same_terms_while_the_decision_stands() {
+fn every_channel_presents_the_same_terms_while_the_decision_stands() {
     let mut subject = light_user();
     let (first, terms) = told(&mut subject, "app");
     subject.wait(5 * 3_600_000);
@@ -284,7 +284,7 @@ fn every_channel_tells_the_same_terms_while_the_decision_stands() {
 
 /// A new month begins while the decision stands. The formulas would now give other terms, but the presented ones stay.
 #[test]
-fn a_new_month_does_not_change_what_was_told() {
+fn a_new_month_does_not_change_presented_terms() {
     let mut subject = light_user();
     subject.event("used", &[("gb", Value::Number(0.5))]);
     subject.now = at("2026-11-30T20:00:00Z");
@@ -295,7 +295,7 @@ fn a_new_month_does_not_change_what_was_told() {
 }
 
 #[test]
-fn an_accepted_plan_is_issued_once_as_it_was_told() {
+fn an_accepted_plan_is_issued_once_as_presented() {
     let mut subject = light_user();
     let mut ledger = Ledger::default();
     let (decision_id, terms) = told(&mut subject, "app");
@@ -369,7 +369,7 @@ fn an_outbound_plan_is_accepted_by_its_contact() {
 }
 
 #[test]
-fn nothing_is_issued_for_what_was_not_told_or_told_too_long_ago() {
+fn unpresented_and_expired_plans_are_not_issued() {
     let mut subject = light_user();
     let mut ledger = Ledger::default();
     let (decision_id, terms) = told(&mut subject, "app");
@@ -392,7 +392,7 @@ fn nothing_is_issued_for_what_was_not_told_or_told_too_long_ago() {
 }
 
 #[test]
-fn billing_hears_which_plan_counts_at_any_moment() {
+fn billing_can_determine_the_applicable_plan_at_any_time() {
     let mut subject = light_user();
     let mut ledger = Ledger::default();
     let start = subject.now;
@@ -571,7 +571,7 @@ const SAME_PLAN: &str = "  - {id: plain, value: {clv: 1}}
 suppress: [{on: rejected, count: 1, scope: offer, then: forever}]";
 
 /// A customer who was sent an SMS with a plan that two offers share. Also returns the contact and the terms.
-fn told_by_text() -> (Subject, String, PlanTerms) {
+fn presented_by_text() -> (Subject, String, PlanTerms) {
     let two = playbook_with("  - {id: plain, value: {clv: 1}}", SAME_PLAN);
     let mut subject = with_months(two, &[2.2, 2.3, 2.4]);
     let decision = subject.decide("sms", Direction::Outbound);
@@ -582,8 +582,8 @@ fn told_by_text() -> (Subject, String, PlanTerms) {
 }
 
 #[test]
-fn a_plan_told_once_is_the_same_plan_with_every_offer_that_makes_it() {
-    let (mut subject, contact, terms) = told_by_text();
+fn a_presented_plan_is_the_same_for_every_offer_that_makes_it() {
+    let (mut subject, contact, terms) = presented_by_text();
     subject.tag("base", Value::Number(9.0));
     let desk = subject.decide("desk", Direction::Inbound);
     let plans: Vec<_> = desk.items.iter().filter_map(|item| item.plan.as_ref()).collect();
@@ -604,7 +604,7 @@ fn a_plan_told_once_is_the_same_plan_with_every_offer_that_makes_it() {
 
 #[test]
 fn a_plan_refused_with_one_offer_is_refused_with_all_that_make_it() {
-    let (mut subject, contact, _) = told_by_text();
+    let (mut subject, contact, _) = presented_by_text();
     subject.receipt(&contact, ResponseKind::Rejected);
     for channel in ["app", "desk"] {
         let decision = subject.decide(channel, Direction::Inbound);

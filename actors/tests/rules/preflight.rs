@@ -56,7 +56,7 @@ fn what_fits_none_of_some_customers_may_fit_others() {
 }
 
 #[test]
-fn a_score_that_is_no_number_is_counted_and_told() {
+fn a_score_that_is_not_a_number_is_counted_and_reported() {
     let report = look(200, Extent::Some);
     let by_zero = report.offers.iter().find(|(offer, _)| &**offer == "by-zero").expect("counted").1;
     assert_eq!((by_zero.audience, by_zero.not_finite), (200, 20));

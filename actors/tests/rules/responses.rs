@@ -93,7 +93,7 @@ fn a_refused_offer_that_returns_is_seen() {
 }
 
 #[test]
-fn a_receipt_is_heard_once() {
+fn a_receipt_is_recorded_once() {
     let mut ann = adult();
     let contact = ann.decide("sms", Direction::Outbound).items[0].contact_id.clone().expect("reserved");
     assert!(ann.receipt(&contact, ResponseKind::Delivered).applied);

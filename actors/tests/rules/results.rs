@@ -24,7 +24,7 @@ const OUTCOMES: &str = "outcomes:
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-struct Told {
+struct CountEntry {
     outcome: Option<String>,
     amount: Option<f64>,
     counts: Vec<Count>,
@@ -48,9 +48,9 @@ struct Count {
     chance: Option<f64>,
 }
 
-fn told(facts: &[Fact]) -> Vec<Told> {
+fn told(facts: &[Fact]) -> Vec<CountEntry> {
     let (bodies, personal) = encode(facts);
-    decode::<Told>(&bodies, &personal).expect("readable").into_iter().map(|fact| fact.body).collect()
+    decode::<CountEntry>(&bodies, &personal).expect("readable").into_iter().map(|fact| fact.body).collect()
 }
 
 /// Each count as `kind id group what`, a `+` behind the customer's first.
@@ -249,7 +249,7 @@ fn a_stopped_experiment_takes_nobody_and_its_decisions_replay() {
 }
 
 #[test]
-fn facts_say_by_what_figures_tell_them_apart_and_what_is_owed() {
+fn facts_carry_report_dimensions_and_amounts_owed() {
     let segments = "segments: [{id: grown, match: t.age >= 30}, {id: young, match: t.age < 30}]";
     let changed = format!("holdouts: []\n{EXPERIMENT}\n{segments}\n{OUTCOMES}");
     let playbook = playbook_with(&[

@@ -103,7 +103,7 @@ fn learned(
 }
 
 #[test]
-fn what_is_told_is_true_after_twenty_thousand_outcomes() {
+fn predictions_are_calibrated_after_twenty_thousand_outcomes() {
     let table = learned(&world(OFFERS, "", 0.1), 20_000, Standing::default(), UpperRungs::default());
     for (model, scorer) in
         [("interactions", Scorer::Interactions), ("touchpoint", Scorer::Touchpoint), ("trees", Scorer::Trees)]
@@ -126,7 +126,7 @@ fn what_is_told_is_true_after_twenty_thousand_outcomes() {
 
 /// Inverse propensity weights of impressions sum to the number of decisions, for every offer regardless of its rank.
 #[test]
-fn every_offer_is_shown_as_often_as_is_told() {
+fn every_offer_is_shown_with_its_logged_probability() {
     const DECISIONS: usize = 6_000;
     let playbook = world(30, "model: touchpoint", 1.0);
     let table = learned(&playbook, 2_000, Standing::default(), UpperRungs::default());
@@ -178,7 +178,7 @@ fn an_offer_with_few_outcomes_is_drawn_more_often_and_an_earlier_table_draws_as_
 }
 
 #[test]
-fn upper_rungs_that_were_stored_without_outcomes_of_offers_are_read() {
+fn upper_tiers_stored_without_offer_outcomes_are_readable() {
     let table = learned(&world(OFFERS, "", 0.1), 600, Standing::default(), UpperRungs::default());
     let UpperRungs { touchpoints, forest, standings, central, calibration, calibration_of, .. } =
         &table.upper;
@@ -203,7 +203,7 @@ pub fn moment(active: &Active, now: Timestamp, decision_id: String) -> Moment {
 }
 
 #[test]
-fn whoever_fails_is_replaced_and_comes_back() {
+fn a_failing_tier_is_replaced_and_recovers() {
     let playbook = world(OFFERS, "", 0.1);
     let well = learned(&playbook, 600, Standing::default(), UpperRungs::default());
     let drifts = |trees| {
@@ -246,7 +246,7 @@ fn whoever_fails_is_replaced_and_comes_back() {
 }
 
 #[test]
-fn the_playbook_chooses_a_rung_by_hand() {
+fn the_playbook_can_pin_a_tier() {
     let playbook = world(OFFERS, "", 0.1);
     let table = learned(&playbook, 600, Standing::default(), UpperRungs::default());
     let bare = InteractionTable::freeze(table.body.clone(), UpperRungs::default());

@@ -141,7 +141,7 @@ proptest! {
 }
 
 /// A customer who was sent Data XL in a message, and the decision.
-fn told_by_sms(playbook: std::sync::Arc<Playbook>) -> (Subject, Decision) {
+fn presented_by_sms(playbook: std::sync::Arc<Playbook>) -> (Subject, Decision) {
     let mut ann = adult(playbook, "ann");
     let told = ann.decide("sms", Direction::Outbound);
     assert_eq!(&*told.items[0].offer, "data-xl");
@@ -204,11 +204,11 @@ fn end() -> impl Strategy<Value = End> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(150))]
     #[test]
-    fn whoever_was_told_an_offer_hears_it_unchanged_everywhere_until_it_ends(
+    fn a_presented_offer_is_the_same_in_every_channel_until_it_ends(
         days in proptest::collection::vec(happening(), 1..14),
         end in end(),
     ) {
-        let (mut ann, told) = told_by_sms(playbook());
+        let (mut ann, told) = presented_by_sms(playbook());
         let mut over_at = ann.now.plus_ms(14 * DAY_MS);
         let others = [("price: 29.9", "price: 39.9"), ("clv: \"240\"", "clv: \"1\"")];
         for happening in days {
@@ -274,8 +274,8 @@ proptest! {
 }
 
 #[test]
-fn a_message_asked_for_again_tells_the_same_and_counts_as_a_contact() {
-    let (mut ann, told) = told_by_sms(playbook());
+fn a_repeated_message_presents_the_same_offer_and_counts_as_a_contact() {
+    let (mut ann, told) = presented_by_sms(playbook());
     ann.wait(2 * DAY_MS);
     for channel in ["sms", "email"] {
         let again = ann.decide(channel, Direction::Outbound);
@@ -284,8 +284,8 @@ fn a_message_asked_for_again_tells_the_same_and_counts_as_a_contact() {
 }
 
 #[test]
-fn the_script_says_when_and_where_it_was_told() {
-    let (mut ann, _) = told_by_sms(playbook());
+fn the_script_says_when_and_where_the_offer_was_presented() {
+    let (mut ann, _) = presented_by_sms(playbook());
     ann.wait(DAY_MS);
     let script = ann.decide("desk", Direction::Inbound).items[0].script.clone();
     assert!(script.ends_with(" Already told: sms, 2026-11-10 13:00."), "{script}");
@@ -314,8 +314,8 @@ fn what_was_read_out_at_the_desk_stands_and_what_was_only_shown_does_not() {
 }
 
 #[test]
-fn a_message_that_did_not_arrive_told_nothing() {
-    let (mut ann, told) = told_by_sms(playbook());
+fn an_undelivered_message_is_not_a_presentation() {
+    let (mut ann, told) = presented_by_sms(playbook());
     ann.receipt(told.items[0].contact_id.as_deref().expect("a contact"), ResponseKind::Failed);
     ann.event("usage", &[("mb", Value::Int(1))]);
     assert_eq!(ann.decide("app", Direction::Inbound).lineage, None);
@@ -325,7 +325,7 @@ fn a_message_that_did_not_arrive_told_nothing() {
 fn only_what_protects_keeps_it_away_and_it_comes_back() {
     let pause =
         ("family_max: 3", "family_max: 3\npauses: [{id: complaint, when: \"t.open_complaints > 0\"}]");
-    let (mut ann, told) = told_by_sms(playbook_with(&[pause]));
+    let (mut ann, told) = presented_by_sms(playbook_with(&[pause]));
     ann.tag("open_complaints", Value::Int(1));
     assert_eq!(ann.number_one("desk"), "bill-help");
     ann.tag("open_complaints", Value::Int(0));
@@ -334,7 +334,7 @@ fn only_what_protects_keeps_it_away_and_it_comes_back() {
 
 #[test]
 fn an_offer_that_is_gone_is_shown_no_more_and_can_still_be_taken() {
-    let (mut ann, told) = told_by_sms(playbook());
+    let (mut ann, told) = presented_by_sms(playbook());
     activate(&mut ann, &[("id: data-xl", "id: data-xxl")]);
     assert!(!repeats(&ann.decide("desk", Direction::Inbound), &told));
     let contact_id = told.items[0].contact_id.as_deref().expect("a contact");

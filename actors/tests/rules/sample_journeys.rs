@@ -97,7 +97,7 @@ impl Play {
     }
 
     /// What was sent since the last look: about what, and by which channel.
-    fn hears(&mut self) -> Vec<(String, String)> {
+    fn receives(&mut self) -> Vec<(String, String)> {
         self.sent.drain(..).map(|one| (one.offer.to_string(), one.channel.to_string())).collect()
     }
 
@@ -109,7 +109,7 @@ impl Play {
     }
 
     /// The system reports what became of the last order.
-    fn is_told(&mut self, is_done: bool) {
+    fn report_result(&mut self, is_done: bool) {
         let order_id = self.who.customer().orders().all().last().expect("an order").key.to_string();
         self.apply(&Command::ReportOrder(OrderReport {
             order_id,
@@ -157,7 +157,7 @@ fn with_three_months_of(mb: i64) -> Play {
         ann.uses(mb, false);
     }
     ann.goes_to("2026-11-11");
-    ann.hears();
+    ann.receives();
     ann.uses(4100, false);
     ann
 }
@@ -165,26 +165,26 @@ fn with_three_months_of(mb: i64) -> Play {
 #[test]
 fn bill_shock_an_exception_gets_a_little_more_data_once() {
     let mut ann = with_three_months_of(1000);
-    assert_eq!(ann.hears(), pairs(&[("bill-shock", "sms"), ("shock-top-up", "sms")]));
+    assert_eq!(ann.receives(), pairs(&[("bill-shock", "sms"), ("shock-top-up", "sms")]));
     at_step(&ann.who, "bill-shock", "top-up");
     ann.says("shock-top-up", ResponseKind::Accepted);
     assert_eq!(ann.reached("bill-shock"), ["no-bill-shock"]);
     assert_eq!(ann.orders(), pairs(&[("add-data", "charging")]));
     ann.uses(1000, false);
-    assert_eq!(ann.hears(), pairs(&[("data-used-up", "sms")]), "at 100 %");
+    assert_eq!(ann.receives(), pairs(&[("data-used-up", "sms")]), "at 100 %");
     ann.uses(1000, false);
-    assert_eq!(ann.hears(), [], "told once a month");
+    assert_eq!(ann.receives(), [], "told once a month");
     ann.goes_to("2026-12-05");
     ann.uses(4200, false);
-    assert_eq!(ann.hears()[0].0, "bill-shock", "another month, another warning");
+    assert_eq!(ann.receives()[0].0, "bill-shock", "another month, another warning");
 }
 
 #[test]
 fn bill_shock_as_a_rule_gets_a_plan_and_a_no_leads_to_the_top_up() {
     let mut ann = with_three_months_of(5200);
-    assert_eq!(ann.hears(), pairs(&[("bill-shock", "sms"), ("shock-next-size", "sms")]));
+    assert_eq!(ann.receives(), pairs(&[("bill-shock", "sms"), ("shock-next-size", "sms")]));
     ann.says("shock-next-size", ResponseKind::Rejected);
-    assert_eq!(ann.hears(), pairs(&[("shock-top-up", "sms")]));
+    assert_eq!(ann.receives(), pairs(&[("shock-top-up", "sms")]));
     ann.says("shock-top-up", ResponseKind::Rejected);
     assert_eq!(stands(&ann.who), []);
 }
@@ -194,9 +194,9 @@ fn bill_shock_without_consent_warns_and_sells_nothing() {
     let mut ann = Play::on("2026-11-10", &[("data_allowance_mb", Value::Int(5000))]);
     ann.who.consent("marketing", "any", ConsentState::Withdrawn);
     ann.uses(4100, false);
-    assert_eq!(ann.hears(), pairs(&[("bill-shock", "sms")]));
+    assert_eq!(ann.receives(), pairs(&[("bill-shock", "sms")]));
     ann.passes(6 * DAY_MS);
-    assert_eq!(ann.hears(), [], "asked again each day, in vain");
+    assert_eq!(ann.receives(), [], "asked again each day, in vain");
     assert_eq!(ended(&ann.who), pairs(&[("bill-shock", "end")]));
 }
 
@@ -215,9 +215,9 @@ fn roaming_welcome_goes_by_how_long_journeys_were_before() {
             often.happens("telco.roaming.ended", &[("country", text("TR"))]);
         }
         often.goes_to("2026-11-11");
-        often.hears();
+        often.receives();
         lands(&mut often, "world");
-        assert_eq!(often.hears(), pairs(&[("roaming-welcome", "sms"), (pass, "sms")]), "{days} days");
+        assert_eq!(often.receives(), pairs(&[("roaming-welcome", "sms"), (pass, "sms")]), "{days} days");
         often
     };
     check(1, "welcome-pass-small");
@@ -230,19 +230,19 @@ fn roaming_welcome_goes_by_how_long_journeys_were_before() {
     often.happens("telco.roaming.ended", &[("country", text("TR"))]);
     often.passes(2 * DAY_MS);
     lands(&mut often, "world");
-    assert_eq!(often.hears(), pairs(&[("roaming-welcome", "sms")]), "who has a pass is sold none");
+    assert_eq!(often.receives(), pairs(&[("roaming-welcome", "sms")]), "who has a pass is sold none");
 
     let mut first = Play::on("2026-11-10", &[]);
     lands(&mut first, "world");
-    assert_eq!(first.hears(), pairs(&[("roaming-welcome", "sms")]), "prices first, nothing sold");
+    assert_eq!(first.receives(), pairs(&[("roaming-welcome", "sms")]), "prices first, nothing sold");
     first.passes(2 * HOUR_MS);
     first.uses(25, true);
-    assert_eq!(first.hears(), pairs(&[("welcome-pass-small", "sms")]));
+    assert_eq!(first.receives(), pairs(&[("welcome-pass-small", "sms")]));
 
     let mut near = Play::on("2026-11-10", &[]);
     lands(&mut near, "eu");
     near.uses(25, true);
-    assert_eq!(near.hears(), pairs(&[("roaming-welcome", "sms")]));
+    assert_eq!(near.receives(), pairs(&[("roaming-welcome", "sms")]));
     assert_eq!(stands(&near.who), []);
 }
 
@@ -260,23 +260,23 @@ fn walks_past(ann: &mut Play) {
 fn a_coupon_nearby_needs_the_place_its_hours_and_consent() {
     let mut ann = Play::on("2026-11-10", &[]);
     walks_past(&mut ann);
-    assert_eq!(ann.hears(), pairs(&[("near-coffee", "push")]));
+    assert_eq!(ann.receives(), pairs(&[("near-coffee", "push")]));
     ann.says("near-coffee", ResponseKind::Accepted);
     assert_eq!(ann.reached("coffee-nearby"), ["coupon-used"]);
     walks_past(&mut ann);
-    assert_eq!(ann.hears(), [], "once a day");
+    assert_eq!(ann.receives(), [], "once a day");
 
     let mut late = Play::on("2026-11-10", &[]);
     late.passes(7 * HOUR_MS);
     walks_past(&mut late);
     late.passes(3 * HOUR_MS);
-    assert_eq!(late.hears(), [], "closed");
+    assert_eq!(late.receives(), [], "closed");
     assert_eq!(ended(&late.who), pairs(&[("coffee-nearby", "end")]));
 
     let mut private = Play::on("2026-11-10", &[]);
     private.who.consent("location", "any", ConsentState::Withdrawn);
     walks_past(&mut private);
-    assert_eq!((private.hears(), stands(&private.who)), (vec![], vec![]));
+    assert_eq!((private.receives(), stands(&private.who)), (vec![], vec![]));
 }
 
 fn loses_three_calls(ann: &mut Play) {
@@ -293,11 +293,11 @@ fn rests(ann: &mut Play) -> bool {
 }
 
 #[test]
-fn dropped_calls_are_told_first_and_nothing_is_sold_for_a_week() {
+fn dropped_calls_are_addressed_first_and_nothing_is_sold_for_a_week() {
     let mut ann = Play::on("2026-11-10", &[]);
     assert!(!rests(&mut ann));
     loses_three_calls(&mut ann);
-    assert_eq!(ann.hears(), pairs(&[("dropped-calls", "sms")]));
+    assert_eq!(ann.receives(), pairs(&[("dropped-calls", "sms")]));
     assert!(rests(&mut ann));
     ann.passes(6 * DAY_MS);
     assert!(rests(&mut ann));
@@ -318,7 +318,7 @@ fn buys_a_phone() -> Play {
     ann.happens("telco.purchase.completed", &phone);
     at_step(&ann.who, "new-phone", "enjoy");
     ann.passes(2 * DAY_MS);
-    assert_eq!(ann.hears(), pairs(&[("new-phone-insurance", "email")]));
+    assert_eq!(ann.receives(), pairs(&[("new-phone-insurance", "email")]));
     ann
 }
 
@@ -327,7 +327,7 @@ fn a_new_phone_is_insured_then_asked_about_and_the_answer_is_remembered() {
     let mut ann = buys_a_phone();
     ann.says("new-phone-insurance", ResponseKind::Accepted);
     ann.passes(10 * DAY_MS);
-    assert_eq!(ann.hears(), pairs(&[("new-phone-survey", "email")]));
+    assert_eq!(ann.receives(), pairs(&[("new-phone-survey", "email")]));
     ann.says("new-phone-survey", ResponseKind::Accepted);
     ann.happens("telco.nps.answered", &[("score", Value::Int(10))]);
     assert_eq!(tag(&ann.who, "new_phone_fan"), Some(Value::Bool(true)));
@@ -340,10 +340,10 @@ fn a_new_phone_that_disappoints_is_called_about() {
     let mut ann = buys_a_phone();
     ann.says("new-phone-insurance", ResponseKind::Rejected);
     ann.passes(10 * DAY_MS);
-    assert_eq!(ann.hears(), pairs(&[("new-phone-survey", "email")]));
+    assert_eq!(ann.receives(), pairs(&[("new-phone-survey", "email")]));
     ann.happens("telco.nps.answered", &[("score", Value::Int(3))]);
     ann.says("new-phone-survey", ResponseKind::Accepted);
-    assert_eq!(ann.hears(), pairs(&[("new-phone", "sms")]), "we call back");
+    assert_eq!(ann.receives(), pairs(&[("new-phone", "sms")]), "we call back");
     assert_eq!(tag(&ann.who, "new_phone_fan"), None);
 }
 
@@ -351,11 +351,11 @@ fn a_new_phone_that_disappoints_is_called_about() {
 fn from_the_first_4g_to_a_heavy_user_goal_by_goal() {
     let mut ann = Play::on("2026-08-10", &[]);
     ann.happens("telco.network.first_4g", &[]);
-    assert_eq!(ann.hears(), pairs(&[("first-4g", "sms")]));
+    assert_eq!(ann.receives(), pairs(&[("first-4g", "sms")]));
     at_step(&ann.who, "first-4g", "tries");
     ann.passes(3 * DAY_MS);
     ann.uses(700, false);
-    assert_eq!(ann.hears(), pairs(&[("fast-video-month", "push")]));
+    assert_eq!(ann.receives(), pairs(&[("fast-video-month", "push")]));
     ann.says("fast-video-month", ResponseKind::Accepted);
     at_step(&ann.who, "first-4g", "grows");
     ann.passes(5 * DAY_MS);
@@ -365,9 +365,9 @@ fn from_the_first_4g_to_a_heavy_user_goal_by_goal() {
 
     let mut shy = Play::on("2026-08-10", &[]);
     shy.happens("telco.network.first_4g", &[]);
-    shy.hears();
+    shy.receives();
     shy.passes(22 * DAY_MS);
-    assert_eq!(shy.hears(), pairs(&[("fast-free-weekend", "push")]));
+    assert_eq!(shy.receives(), pairs(&[("fast-free-weekend", "push")]));
     shy.passes(90 * DAY_MS);
     assert_eq!(ended(&shy.who), pairs(&[("first-4g", "stays-light")]));
 }
@@ -381,15 +381,15 @@ fn asks_to_leave(ann: &mut Play) {
 }
 
 #[test]
-fn who_stays_too_late_is_not_told_that_the_number_stays() {
+fn staying_too_late_sends_no_confirmation_that_the_number_stays() {
     let mut ann = wants_to_leave();
     asks_to_leave(&mut ann);
     ann.says("port-out-half-price", ResponseKind::Accepted);
-    ann.hears();
+    ann.receives();
     ann.orders();
-    ann.is_told(false);
+    ann.report_result(false);
     assert_eq!(ann.orders(), pairs(&[("call-about-number", "crm")]));
-    assert_eq!(ann.hears(), pairs(&[("port-out", "sms")]), "one of us calls");
+    assert_eq!(ann.receives(), pairs(&[("port-out", "sms")]), "one of us calls");
     assert!(ann.reached("port-out").is_empty());
 }
 
@@ -397,14 +397,14 @@ fn who_stays_too_late_is_not_told_that_the_number_stays() {
 fn who_wants_to_leave_is_kept_within_the_budget_and_else_asked_why() {
     let mut ann = wants_to_leave();
     asks_to_leave(&mut ann);
-    assert_eq!(ann.hears(), pairs(&[("port-out-half-price", "sms")]));
+    assert_eq!(ann.receives(), pairs(&[("port-out-half-price", "sms")]));
     let contact = ann.who.customer().contacts.iter().next().expect("a contact").clone();
     let budget = contact.units_held().next().expect("it takes of the budget").name();
     ann.says("port-out-half-price", ResponseKind::Accepted);
     assert_eq!(ann.orders(), pairs(&[("keep-number", "crm")]));
-    assert_eq!(ann.hears(), [], "nobody says that the number stays before it does");
-    ann.is_told(true);
-    assert_eq!(ann.hears(), pairs(&[("port-out", "sms")]), "thanks");
+    assert_eq!(ann.receives(), [], "nobody says that the number stays before it does");
+    ann.report_result(true);
+    assert_eq!(ann.receives(), pairs(&[("port-out", "sms")]), "thanks");
     assert_eq!(ann.reached("port-out"), ["stays"]);
     assert_eq!(tag(&ann.who, "life_stage"), Some(text("active")));
     let desk = ann.who.decide("desk", Direction::Inbound);
@@ -414,9 +414,9 @@ fn who_wants_to_leave_is_kept_within_the_budget_and_else_asked_why() {
     let mut next = wants_to_leave();
     next.who.left = vec![UnitsLeft { name: budget, units: 0 }];
     asks_to_leave(&mut next);
-    assert_eq!(next.hears(), [], "nothing left of the budget");
+    assert_eq!(next.receives(), [], "nothing left of the budget");
     next.passes(2 * HOUR_MS);
-    assert_eq!(next.hears(), pairs(&[("port-out", "sms")]), "asked why");
+    assert_eq!(next.receives(), pairs(&[("port-out", "sms")]), "asked why");
     at_step(&next.who, "port-out", "answer");
     next.happens("telco.survey.answered", &[("survey", text("exit")), ("answer", text("too dear"))]);
     assert_eq!(next.reached("port-out"), ["told-us-why"]);
@@ -440,7 +440,7 @@ fn a_plan_of_the_right_size_is_made_for_who_pays_for_twice_as_much() {
     ann.happens("telco.bill.issued", &bill);
     let told = ann.sent.last().expect("told").content.clone();
     assert!(format!("{told:?}").contains("2.3 GB for 8.8"), "{told:?}");
-    assert_eq!(ann.hears(), pairs(&[("fits-own-size", "sms")]));
+    assert_eq!(ann.receives(), pairs(&[("fits-own-size", "sms")]));
     ann.says("fits-own-size", ResponseKind::Accepted);
     assert_eq!(ann.reached("plan-that-fits"), ["right-size"]);
     let Reply::Plans(plans) = ann.apply(&Command::Plans).reply else { panic!("plans") };
@@ -453,7 +453,7 @@ fn a_plan_of_the_right_size_is_made_for_who_pays_for_twice_as_much() {
     }
     fits.goes_to("2026-11-03");
     fits.happens("telco.bill.issued", &bill);
-    assert_eq!((fits.hears(), stands(&fits.who)), (vec![], vec![]));
+    assert_eq!((fits.receives(), stands(&fits.who)), (vec![], vec![]));
 }
 
 #[test]
@@ -461,9 +461,9 @@ fn at_night_an_offer_of_a_journey_waits_for_the_morning_and_is_decided_then() {
     let mut ann = wants_to_leave();
     ann.passes(10 * HOUR_MS);
     asks_to_leave(&mut ann);
-    assert_eq!(ann.hears(), [], "eleven in the evening");
+    assert_eq!(ann.receives(), [], "eleven in the evening");
     ann.passes(8 * HOUR_MS + 30 * MINUTE_MS);
-    assert_eq!(ann.hears(), [], "half past seven");
+    assert_eq!(ann.receives(), [], "half past seven");
     ann.passes(HOUR_MS);
-    assert_eq!(ann.hears(), pairs(&[("port-out-half-price", "sms")]));
+    assert_eq!(ann.receives(), pairs(&[("port-out-half-price", "sms")]));
 }

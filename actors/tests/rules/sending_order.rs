@@ -31,7 +31,7 @@ fn message(text: &str, purpose: &str, channel: &str) -> MessageToSend {
     }
 }
 
-fn tell(ann: &mut Subject, text: &str, purpose: &str) -> Outcome {
+fn send_text(ann: &mut Subject, text: &str, purpose: &str) -> Outcome {
     ann.send(&message(text, purpose, "sms")).expect("nothing speaks against it")
 }
 
@@ -74,9 +74,9 @@ fn rest(ann: &mut Subject, mut left: Outcome) -> Vec<String> {
 fn what_was_decided_first_leaves_first_however_slow_or_unwilling_the_gateway_is() {
     let check = |results: &[DispatchResult]| {
         let mut ann = ann();
-        let mut left = tell(&mut ann, "packed", "service");
+        let mut left = send_text(&mut ann, "packed", "service");
         ann.wait(1);
-        assert!(tell(&mut ann, "delivered", "service").dispatches.is_empty(), "packed is on its way");
+        assert!(send_text(&mut ann, "delivered", "service").dispatches.is_empty(), "packed is on its way");
         for result in results {
             let sent = left.dispatches.first().expect("packed").clone();
             assert_eq!(text(&sent), "packed");
@@ -97,8 +97,8 @@ fn what_was_decided_first_leaves_first_however_slow_or_unwilling_the_gateway_is(
 fn the_next_one_leaves_as_soon_as_the_first_has_ended() {
     let check = |result: DispatchResult| {
         let mut ann = ann();
-        let first = tell(&mut ann, "first", "service").dispatches.remove(0);
-        tell(&mut ann, "second", "service");
+        let first = send_text(&mut ann, "first", "service").dispatches.remove(0);
+        send_text(&mut ann, "second", "service");
         let next = report(&mut ann, &first, result);
         assert_eq!(next.dispatches.iter().map(text).collect::<Vec<_>>(), ["second"]);
     };
@@ -109,11 +109,11 @@ fn the_next_one_leaves_as_soon_as_the_first_has_ended() {
 #[test]
 fn service_leaves_before_marketing_and_other_channels_wait_for_nobody() {
     let mut ann = ann();
-    let first = tell(&mut ann, "first", "marketing").dispatches.remove(0);
+    let first = send_text(&mut ann, "first", "marketing").dispatches.remove(0);
     ann.wait(1);
-    assert!(tell(&mut ann, "advert", "marketing").dispatches.is_empty());
+    assert!(send_text(&mut ann, "advert", "marketing").dispatches.is_empty());
     ann.wait(1);
-    assert_eq!(tell(&mut ann, "outage", "service").dispatches.len(), 1, "no advert holds it up");
+    assert_eq!(send_text(&mut ann, "outage", "service").dispatches.len(), 1, "no advert holds it up");
     let push = message("elsewhere", "marketing", "push");
     assert_eq!(ann.send(&push).expect("sent").dispatches.len(), 1);
     assert!(report(&mut ann, &first, DispatchResult::Sent).dispatches.is_empty(), "the outage comes first");
@@ -130,7 +130,7 @@ fn what_rested_together_leaves_in_the_order_decided_service_first() {
     ann.apply(&Command::Decide(Box::new(to_deliver("sms"))));
     for (text, purpose) in [("advert", "marketing"), ("bill", "service"), ("outage", "service")] {
         ann.wait(MINUTE_MS);
-        assert!(tell(&mut ann, text, purpose).dispatches.is_empty(), "it is night");
+        assert!(send_text(&mut ann, text, purpose).dispatches.is_empty(), "it is night");
     }
     let due = ann.customer().next_due().expect("the morning");
     ann.now = due;
@@ -141,7 +141,7 @@ fn what_rested_together_leaves_in_the_order_decided_service_first() {
 #[test]
 fn what_somebody_holds_lets_the_others_pass() {
     let mut ann = ann();
-    let first = tell(&mut ann, "first", "service").dispatches.remove(0);
+    let first = send_text(&mut ann, "first", "service").dispatches.remove(0);
     report(&mut ann, &first, not_sent());
     let (subject, reason, by) = ("notice".into(), "wrong text".into(), "ops".into());
     let hold = Hold {
@@ -162,8 +162,8 @@ fn what_somebody_holds_lets_the_others_pass() {
 #[test]
 fn one_message_that_its_gateway_chokes_on_does_not_silence_the_channel() {
     let mut ann = ann();
-    let mut left = tell(&mut ann, "odd", "service");
-    tell(&mut ann, "next", "service");
+    let mut left = send_text(&mut ann, "odd", "service");
+    send_text(&mut ann, "next", "service");
     let begun = ann.now;
     while let Some(sent) = left.dispatches.first().filter(|sent| text(sent) == "odd").cloned() {
         left = report(&mut ann, &sent, DispatchResult::Doubtful { why: "500".into() });
@@ -178,11 +178,11 @@ fn one_message_that_its_gateway_chokes_on_does_not_silence_the_channel() {
 }
 
 #[test]
-fn who_asks_why_a_message_waits_hears_that_another_comes_first() {
+fn the_wait_reason_shows_that_another_message_comes_first() {
     let mut ann = ann();
-    tell(&mut ann, "first", "service");
+    send_text(&mut ann, "first", "service");
     ann.wait(1);
-    tell(&mut ann, "second", "service");
+    send_text(&mut ann, "second", "service");
     let waiting = ann.customer().pending_dispatches(&ann.active.playbook, ann.now);
     let reasons: Vec<_> = waiting.iter().map(|one| one.reason).collect();
     assert_eq!(reasons, [WaitReason::InHand, WaitReason::InOrder]);

@@ -16,7 +16,7 @@ use storage::faulty::{Fault, Operation};
 use tokio::time::Instant;
 
 /// The revision and event outcomes returned to a sender.
-type Heard = Result<(u64, Vec<EventOutcome>), TurnError>;
+type SenderResult = Result<(u64, Vec<EventOutcome>), TurnError>;
 
 /// On the test's own thread, all calls stand in line before the first is served.
 fn bench() -> Bench {
@@ -41,7 +41,7 @@ fn body(ids: &str) -> CustomerCall {
     }
 }
 
-async fn send_all(bench: &Bench, calls: Vec<CustomerCall>) -> Vec<Heard> {
+async fn send_all(bench: &Bench, calls: Vec<CustomerCall>) -> Vec<SenderResult> {
     let hear = |call| async {
         let answer = bench.region.call(call).await?;
         let Reply::Events(outcomes) = answer.reply else { panic!("{answer:?}") };
@@ -87,7 +87,7 @@ async fn a_sender_who_has_gone_takes_nobody_along() {
 }
 
 #[actix::test]
-async fn all_who_share_a_failed_turn_hear_the_truth() {
+async fn every_sender_in_a_failed_turn_gets_an_accurate_result() {
     let check = async |fault: Fault, is_told: fn(&TurnError) -> bool, again: EventOutcome| {
         let bench = bench();
         bench.store.queue(Operation::Save, Fault::Pass);

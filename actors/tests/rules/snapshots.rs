@@ -97,7 +97,7 @@ fn check_what_is_new(snapshot: &[u8]) {
     assert_eq!((&*word.offer, word.action, &*word.by), ("coupon", OverrideAction::Block, "desk-7"));
     assert_eq!(customer.addresses.0.first().map(|used| &*used.address), Some("+491701234567"));
     assert_eq!(customer.targets.0.first().map(|target| (target.sum(), target.at_least)), Some((5.0, 15.0)));
-    assert_eq!(customer.hours.by_looks(1).first(), Some(&18));
+    assert_eq!(customer.hours.by_engagement(1).first(), Some(&18));
     let journeys: Vec<_> = customer.journeys.under_way().map(|one| (&*one.journey, &*one.step)).collect();
     assert_eq!(journeys, [("after-call", "rest")]);
     let [instruction] = customer.billing.waiting() else { panic!("{:?}", customer.billing) };

@@ -248,7 +248,7 @@ fn what_is_not_valid_yet_says_from_when_it_is() {
 
 /// Everything that an explanation says in words is read by agents.
 #[test]
-fn no_explanation_names_a_private_tag_or_tells_its_value() {
+fn no_explanation_reveals_a_private_tag_or_its_value() {
     let private = "  - {id: secret, type: number, private: true}\nevents:";
     let plan = |volume: &str| {
         format!(
@@ -368,7 +368,7 @@ fn the_last_place_on_show_is_kept_as_well() {
 }
 
 #[test]
-fn what_a_partner_pays_is_told_beside_its_offer() {
+fn a_partners_payment_is_reported_with_its_offer() {
     let offers = offer("coupon", 90, "owner: \"partner:cafe\", partner_pays: 0.8") + &offer("own", 10, "");
     let mut ann = Subject::consenting(playbook(&offers));
     let decision = ann.ask(inbound());

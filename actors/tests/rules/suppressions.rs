@@ -120,7 +120,7 @@ fn any_words() -> impl Strategy<Value = Vec<Word>> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(512))]
     #[test]
-    fn what_is_suppressed_follows_from_when_things_were_said_not_from_when_they_were_heard(words in any_words()) {
+    fn suppression_depends_on_event_time_not_arrival_order(words in any_words()) {
         agree(&words, Flaw::None)?;
     }
 }

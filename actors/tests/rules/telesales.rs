@@ -151,7 +151,7 @@ fn a_call_decided_in_time_is_not_made_at_night_nor_without_the_consent() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
     #[test]
-    fn a_call_is_decided_only_while_an_opt_in_to_calls_is_in_force(
+    fn a_call_requires_a_valid_opt_in_to_calls(
         said in proptest::collection::vec(
             (0..20i64, select(vec!["telesales", "marketing", "profiling"]), select(vec!["any", "desk", "sms"]),
              select(vec![ConsentState::Granted, ConsentState::Granted, ConsentState::Denied, ConsentState::Withdrawn, ConsentState::Unknown])),

@@ -29,7 +29,7 @@ fn sent(content: &str, tags: &[(&str, Value)]) -> Result<Value, Vec<String>> {
 }
 
 #[test]
-fn what_is_sent_is_told_whole_or_not_at_all() {
+fn a_message_is_fully_rendered_or_not_sent() {
     let calls = ("calls", Value::Int(7));
     let check =
         |content: &str, tags: &[(&str, Value)], expected: Option<&str>| match (sent(content, tags), expected)
@@ -116,7 +116,7 @@ fn a_title_is_filled_where_a_customer_sees_it() {
 }
 
 #[test]
-fn a_journeys_message_tells_what_the_event_said_or_is_not_sent() {
+fn a_journeys_message_includes_its_event_fields_or_is_not_sent() {
     let playbook = "tags: [{id: first_name, type: string}]\nevents: [{type: ordered, data: {order: \"string?\", parts: int}}]\n\
          offers: [{id: a, value: {clv: 1}}]\nchannels: {sms: {kind: file, path: sms}}\njourneys:\n  - id: thanks\n    \
          entry: {on: ordered, reentry: never}\n    steps:\n      - {id: rest, wait: {for: 1h}, then: tell}\n      \

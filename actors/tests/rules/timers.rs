@@ -122,7 +122,7 @@ fn bench() -> Bench {
 }
 
 #[actix::test]
-async fn a_row_wakes_its_customer_when_it_is_due_and_goes() {
+async fn a_timer_row_fires_when_due_and_is_deleted() {
     let bench = bench();
     bench.put("ann", noon().plus_ms(-5)).await;
     bench.put("bob", noon().plus_ms(60_000)).await;
@@ -147,7 +147,7 @@ async fn being_woken_for_nothing_changes_nothing() {
 }
 
 #[actix::test]
-async fn a_wake_that_fails_comes_again() {
+async fn a_failed_timer_fires_again() {
     let bench = bench();
     bench.put("ann", noon()).await;
     let away = || Fault::FailBefore(StoreError::Unavailable("switched off".into()));
@@ -197,7 +197,7 @@ impl Entries for Alone<'_> {
 }
 
 #[actix::test]
-async fn a_wake_that_is_stuck_holds_up_no_other() {
+async fn a_stuck_timer_blocks_no_other() {
     let bench = bench();
     let later = noon().plus_ms(60_000);
     bench.put("ann", noon()).await;
@@ -218,7 +218,7 @@ async fn a_wake_that_is_stuck_holds_up_no_other() {
 }
 
 #[actix::test]
-async fn without_a_lease_nobody_is_woken_and_the_next_owner_wakes() {
+async fn no_timer_fires_without_a_lease_and_the_next_owner_fires_them() {
     let stored: Arc<dyn Store> = Arc::new(Memory::default());
     let former = Bench::over(Arc::clone(&stored), playbook(), noon(), Epoch(1));
     former.put("ann", noon()).await;

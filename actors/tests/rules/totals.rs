@@ -81,7 +81,7 @@ fn an_empty_total_holds_back_its_offers_and_says_until_when() {
 }
 
 #[test]
-fn a_decision_replays_with_what_it_was_told_of_totals() {
+fn a_decision_replays_with_its_recorded_global_cap_units() {
     let mut ann = with_total("", "reserved");
     for units in [0, 1, 0] {
         ann.left = vec![UnitsLeft { name: "stock@".into(), units }];

@@ -25,9 +25,9 @@ const CUSTOMERS: u64 = 40;
 
 /// One number after another from a seed (a linear congruence, as in Knuth's MMIX).
 #[derive(Clone)]
-struct Draws(u64);
+struct SeededRng(u64);
 
-impl Draws {
+impl SeededRng {
     fn below(&mut self, bound: u64) -> u64 {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) % bound
@@ -40,7 +40,7 @@ struct World {
     faulty: Arc<Faulty>,
     region: Region,
     epoch: u64,
-    draws: Draws,
+    draws: SeededRng,
     faults_percent: u64,
     contacts: Vec<(u64, String)>,
     requests: u64,
@@ -66,7 +66,7 @@ impl World {
     async fn new(seed: u64, faults_percent: u64) -> World {
         let store = Arc::new(Memory::new());
         let (faulty, region) = start(&store, 1);
-        let draws = Draws(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
+        let draws = SeededRng(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
         let (contacts, requests) = (Vec::new(), 0);
         let world = World { store, faulty, region, epoch: 1, draws, faults_percent, contacts, requests };
         for customer in 0..CUSTOMERS {

@@ -159,7 +159,7 @@ async fn a_turn_that_may_be_saved_has_one_effect_when_it_is_repeated() {
 }
 
 #[actix::test]
-async fn what_waits_behind_a_failed_save_is_told_so_and_was_not_begun() {
+async fn commands_queued_behind_a_failed_save_are_reported_as_not_started() {
     let bench = bench();
     bench.record("ann", "e0").await.expect("heard");
     let gate = storage::faulty::Gate::new();
@@ -271,7 +271,7 @@ async fn a_mass_import_does_not_push_out_those_in_use() {
 }
 
 #[actix::test]
-async fn draining_answers_what_is_in_hand_and_takes_nothing_more() {
+async fn draining_finishes_in_flight_calls_and_accepts_no_more() {
     let bench = bench();
     let gate = storage::faulty::Gate::new();
     bench.store.queue(Operation::Save, Fault::HoldBefore(gate.clone()));

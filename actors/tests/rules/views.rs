@@ -52,7 +52,7 @@ fn a_journeys_message_is_kept_with_its_text_channel_and_time() {
 }
 
 #[test]
-fn answers_are_told_as_such_and_what_was_taken_is_no_refusal() {
+fn the_view_shows_responses_and_an_acceptance_is_not_a_refusal() {
     let taken = "- {on: rejected, count: 1, scope: offer, then: forever}";
     let both = "- {on: rejected, count: 1, scope: offer, then: forever}\n  - {on: accepted, count: 1, scope: offer, then: 90d}";
     let mut ann = Subject::consenting(playbook_with(&[
@@ -90,7 +90,7 @@ fn answers_are_told_as_such_and_what_was_taken_is_no_refusal() {
 }
 
 #[test]
-fn why_an_offer_is_right_is_told_by_reasons_then_by_what_its_rules_found() {
+fn an_offer_is_explained_by_its_reasons_then_by_its_rule_matches() {
     let check = |offer: &str, expected: &[&str]| {
         let mut ann = Subject::consenting(playbook_of(&format!(
             "tags:\n  - {{id: mb, type: int, text: MB used}}\n  - {{id: calls, type: int, text: calls}}\n  \

@@ -10,7 +10,7 @@ use crate::understood::UnderstoodWord;
 use crate::words::{ArmWord, BasisWord, OfferKindWord, Word};
 use crate::{strict, value};
 use engine::command::look::LOOK_ID_PREFIX;
-use engine::customer::standing::Telling;
+use engine::customer::standing::ChannelPresentation;
 use engine::decision::{Decision, Item, Lineage, ReasonText, Treatment, Withheld, holds};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::hold::Hold;
@@ -426,7 +426,7 @@ impl WithheldAnswer {
 
 impl EarlierContactAnswer {
     /// As JSON.
-    pub fn of(telling: &Telling) -> Self {
+    pub fn of(telling: &ChannelPresentation) -> Self {
         EarlierContactAnswer { channel: telling.channel.clone(), at: Time(telling.at) }
     }
 }

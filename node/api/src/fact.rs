@@ -5,7 +5,7 @@ use crate::limits::FieldError;
 use crate::strict;
 use crate::time::Time;
 use crate::words::Word;
-use engine::customer::fact::{FactKind, ToldFact, decode};
+use engine::customer::fact::{DecodedFact, FactKind, decode};
 use playbook::base::unreadable::Unreadable;
 use playbook::feeds::JOURNAL_KINDS;
 use playbook::{Name, Timestamp};
@@ -180,10 +180,10 @@ pub fn lines_of(
     wanted: &WantedFacts,
     lines_max: usize,
 ) -> Result<Vec<FactAnswer>, Unreadable> {
-    let facts: Vec<ToldFact<serde_json::Map<String, Json>>> = decode(&turn.body, &turn.personal)?;
+    let facts: Vec<DecodedFact<serde_json::Map<String, Json>>> = decode(&turn.body, &turn.personal)?;
     let read = from.filter(|from| from.place == turn.place).map_or(0, |from| from.read);
     let count = facts.len();
-    let answer = |(index, fact): (usize, ToldFact<serde_json::Map<String, Json>>)| {
+    let answer = |(index, fact): (usize, DecodedFact<serde_json::Map<String, Json>>)| {
         let mut data = fact.body;
         data.extend(fact.personal.unwrap_or_default());
         let read = if index + 1 == count { 0 } else { index + 1 };

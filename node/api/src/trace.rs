@@ -115,7 +115,9 @@ impl TraceStepAnswer {
         steps.sort_by_key(|step| step.at.map(|at| at.0));
         let Some(contact) = contact else { return steps };
         for kind in TraceEvent::responses() {
-            if contact.has_heard(kind) && !noted.iter().any(|step| step.event == TraceEvent::Response(kind)) {
+            if contact.has_received(kind)
+                && !noted.iter().any(|step| step.event == TraceEvent::Response(kind))
+            {
                 let at = contact.sent_at.filter(|_| kind == ResponseKind::Sent).map(Time);
                 steps.push(TraceStepAnswer { event: kind.word().into(), at, times: 1, detail: None });
             }

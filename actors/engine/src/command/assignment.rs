@@ -11,7 +11,9 @@ use crate::command::send_and_retry::PendingRequest;
 use crate::customer::Customer;
 use crate::customer::fact::{Fact, FactFields};
 use crate::customer::journey::JourneyInstance;
-use crate::customer::results::{AssignedGroup, Coming, FOLLOW_UP, Happening, OPTIMISED, ReportKind, TEST};
+use crate::customer::results::{
+    AssignedGroup, ExposureContext, FOLLOW_UP, OPTIMISED, ReportKind, ReportOutcome, TEST,
+};
 use crate::decision::context::CaseFacts;
 use crate::decision::holdout::{Marketing, in_order};
 use crate::decision::reference::{History, best_offer, eligible_offers};
@@ -88,7 +90,7 @@ impl Customer {
         let mut counts = self.come_to(&[dealt], &decision.channel, decision.at, turn);
         let place = self.trials.results.places_mut().find(|place| place.kind == kind && place.id == *id);
         if let Some(place) = place.filter(|place| !decision.items.is_empty() && place.count(OFFERED) == 0) {
-            counts.push(place.credit(Happening::of(&OFFERED.into())));
+            counts.push(place.credit(ReportOutcome::of(&OFFERED.into())));
         }
         counts
     }
@@ -381,8 +383,19 @@ fn marketing_of<'a>(
     journey.steps.iter().filter_map(move |step| Marketing::of_action(journey, &step.action, playbook, now))
 }
 
-fn coming<'a>(at: Timestamp, channel: &'a Name, segments: &'a [Name], playbook: &'a Playbook) -> Coming<'a> {
-    Coming { at, channel, zone: &playbook.tenant.zone, gap_ms: playbook.results.within_ms_min(), segments }
+fn coming<'a>(
+    at: Timestamp,
+    channel: &'a Name,
+    segments: &'a [Name],
+    playbook: &'a Playbook,
+) -> ExposureContext<'a> {
+    ExposureContext {
+        at,
+        channel,
+        zone: &playbook.tenant.zone,
+        gap_ms: playbook.results.within_ms_min(),
+        segments,
+    }
 }
 
 /// The run that asks, and its round: its requests are named `campaign:RUN:CUSTOMER`, later `campaign:RUN:ROUND:CUSTOMER`.

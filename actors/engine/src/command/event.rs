@@ -8,7 +8,7 @@ use crate::customer::derived_tags::dwell::{FENCES_MAX, Sighting};
 use crate::customer::derived_tags::ledger::LedgerStep;
 use crate::customer::derived_tags::levels::LevelMeasure;
 use crate::customer::derived_tags::near::NearSide;
-use crate::customer::derived_tags::{LocalNow, TagInput, thing_hash};
+use crate::customer::derived_tags::{LocalNow, TagInput, value_hash};
 use crate::customer::tags::TagWrite;
 use playbook::base::command_error::CommandError;
 use playbook::base::limits::FUTURE_MAX_MS;
@@ -100,7 +100,7 @@ impl Customer {
             return;
         }
         let number_of = |formula: &Formula| formula.value(&heard.facts(self));
-        let hash_of = |formula: &Formula| formula.scalar(&heard.facts(self)).map(thing_hash);
+        let hash_of = |formula: &Formula| formula.scalar(&heard.facts(self)).map(value_hash);
         match &update.change {
             EventChange::Set(tag, formula) => {
                 if let Some(value) = self.value_for(*tag, formula, heard) {

@@ -12,7 +12,7 @@ use crate::command::respond::ResponseTarget;
 use crate::command::send_and_retry::OutboundMessage;
 use crate::command::tags::plausible_time;
 use crate::customer::Customer;
-use crate::customer::orders::{JourneyWay, Order, OrderState};
+use crate::customer::orders::{JourneyRef, Order, OrderState};
 use crate::customer::outbox::patience_ms;
 use crate::customer::targets::Target;
 use crate::decision::blocklists::NO_ADDRESS;
@@ -88,7 +88,7 @@ pub(super) struct OrderCause<'a> {
     /// The price presented to the customer.
     pub price: Option<f64>,
     /// The journey that orders.
-    pub journey: Option<JourneyWay>,
+    pub journey: Option<JourneyRef>,
     /// The data of the events that led to it.
     pub event: &'a [(Name, Value)],
     /// The target, where events accepted the offer.

@@ -77,7 +77,7 @@ impl Customer {
         // The best last: of one list the lowest is the oldest.
         for item in decision.items.iter().rev() {
             if let Some(terms) = &item.plan {
-                self.plans.tell(terms, &decision.decision_id, &item.offer);
+                self.plans.mark_presented(terms, &decision.decision_id, &item.offer);
             }
         }
         let (standing, contacts) = (&self.standing, &self.contacts);
@@ -93,7 +93,7 @@ impl Customer {
             let mut sent = contacts.about(is_ours).filter(|one| one.progress.holds_slot());
             sent.any(|one| told.tellings().any(|(decision_id, _)| one.is_of(decision_id)))
         };
-        self.plans.let_surplus_go(|told| stands(told) || was_sent(told));
+        self.plans.evict_surplus(|told| stands(told) || was_sent(told));
     }
 
     /// Applies an acceptance to the plan presented with the offer, if any.

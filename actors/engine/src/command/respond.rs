@@ -125,7 +125,7 @@ impl Customer {
         }
         let decision_id = self.decision_answered(response, &target).filter(|_| is_yes).map(str::to_owned);
         let order = decision_id.as_deref().and_then(|id| self.order_accepted(&target, id, reached, turn));
-        let news = hearing != ReceiptEffect::HeardBefore;
+        let news = hearing != ReceiptEffect::Duplicate;
         let moved = moved.filter(|_| news);
         // The same response to the same contact counts once, whatever its timestamp.
         let suppressed = match hearing {
@@ -133,7 +133,7 @@ impl Customer {
                 let said = SuppressionInput { kind: response.kind, by: response.by, at };
                 self.refusals.record(said, &target.subject, &playbook.suppress)
             }
-            ReceiptEffect::EarlierThanKnown | ReceiptEffect::HeardBefore => Vec::new(),
+            ReceiptEffect::EarlierThanKnown | ReceiptEffect::Duplicate => Vec::new(),
         };
         let looks =
             matches!(response.kind, ResponseKind::Seen | ResponseKind::Clicked | ResponseKind::Accepted);

@@ -11,7 +11,7 @@ use crate::command::respond::Response;
 use crate::customer::Customer;
 use crate::customer::contact_history::{Contact, MESSAGE};
 use crate::customer::fact::{Fact, FactFields};
-use crate::customer::results::{CountedPlace, Happening, LISTED, ReportKind};
+use crate::customer::results::{CountedPlace, LISTED, ReportKind, ReportOutcome};
 use crate::decision::context::CaseFacts;
 use crate::decision::holdout::Marketing;
 use crate::decision::{Basis, arbitration};
@@ -77,20 +77,25 @@ impl Customer {
         }
         for stage in &stages {
             let cost = playbook.results.contact_costs.get(channel).filter(|_| **stage == *"sent");
-            let happening = Happening { worth: cost.map_or(0.0, |cost| -cost), ..Happening::of(stage) };
+            let happening =
+                ReportOutcome { worth: cost.map_or(0.0, |cost| -cost), ..ReportOutcome::of(stage) };
             counts.extend(self.credit_response(about, happening, turn));
         }
         if is_counted {
             let accepted = offer.filter(|_| response.kind == ResponseKind::Accepted);
             let worth = accepted.and_then(|offer| offer.extras.as_ref()?.cost).map_or(0.0, |cost| -cost);
             let what = response.kind.word().into();
-            counts.extend(self.credit_response(about, Happening { worth, ..Happening::of(&what) }, turn));
+            counts.extend(self.credit_response(
+                about,
+                ReportOutcome { worth, ..ReportOutcome::of(&what) },
+                turn,
+            ));
             let amount = accepted.and_then(|offer| self.value_of(offer, channel, turn)).filter(is_plausible);
             if amount.is_some() {
                 let what = format!("kpi:{}", playbook.kpi).into();
                 counts.extend(self.credit_response(
                     about,
-                    Happening { amount, ..Happening::of(&what) },
+                    ReportOutcome { amount, ..ReportOutcome::of(&what) },
                     turn,
                 ));
             }
@@ -101,7 +106,7 @@ impl Customer {
     fn credit_response(
         &mut self,
         about: Responded<'_>,
-        happening: Happening<'_>,
+        happening: ReportOutcome<'_>,
         turn: Turn<'_>,
     ) -> Vec<FactFields> {
         let playbook = &*turn.active.playbook;
@@ -141,7 +146,7 @@ impl Customer {
         let credit = |place: &mut CountedPlace| {
             // Costs are set against the gains of the same window.
             let is_late = about.at.since_ms(place.since) > window_ms;
-            place.credit(if is_late { Happening { worth: 0.0, ..happening } } else { happening })
+            place.credit(if is_late { ReportOutcome { worth: 0.0, ..happening } } else { happening })
         };
         let mut counts: Vec<_> = self.trials.results.places_mut().filter(is_meant).map(credit).collect();
         counts.extend(self.trials.results.credit_programme(&holdouts, days(about.at, turn), happening));
@@ -167,11 +172,11 @@ impl Customer {
                 value(&rule.amount).map(|amount| rule.score.map_or(amount, |score| score.of(amount)));
             let worth = value(&rule.worth);
             let named = format!("{}\n{}\n{}", rule.id, event.source, event.id);
-            if !self.trials.results.hear(xxhash_rust::xxh3::xxh3_64(named.as_bytes())) {
+            if !self.trials.results.record_event(xxhash_rust::xxh3::xxh3_64(named.as_bytes())) {
                 continue;
             }
             let (what, is_score) = (format!("outcome:{}", rule.id).into(), rule.score.is_some());
-            let happening = Happening { what: &what, amount, is_score, worth: worth.unwrap_or(0.0) };
+            let happening = ReportOutcome { what: &what, amount, is_score, worth: worth.unwrap_or(0.0) };
             let mut counts = self.assign_to_programme(turn);
             // A survey without an answer has no respondent.
             if !is_score || amount.is_some() {
@@ -199,7 +204,7 @@ impl Customer {
         let what = format!("goal:{goal}").into();
         let places = self.trials.results.places_mut();
         let of_journey = places.filter(|place| place.kind == ReportKind::Journey && place.id == *journey);
-        of_journey.map(|place| place.credit(Happening::of(&what))).collect()
+        of_journey.map(|place| place.credit(ReportOutcome::of(&what))).collect()
     }
 
     /// What an offer is worth in the active KPI.
@@ -221,7 +226,7 @@ fn stages_reached(message: &Contact, kind: ResponseKind) -> Vec<Name> {
     const PROOFS: [ResponseKind; 7] = [Sent, Ignored, Delivered, Seen, Clicked, Accepted, Rejected];
     let is_first_proof = |(_, least): &(&str, ResponseKind)| {
         let proofs = PROOFS.into_iter().skip_while(|proof| proof != least);
-        proofs.filter(|proof| message.has_heard(*proof)).eq([kind])
+        proofs.filter(|proof| message.has_received(*proof)).eq([kind])
     };
     let stages = [("sent", Sent), ("delivered", Delivered), ("opened", Seen)];
     stages.into_iter().filter(is_first_proof).map(|(stage, _)| stage.into()).collect()

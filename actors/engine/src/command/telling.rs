@@ -6,7 +6,7 @@
 use crate::command::outcome::Turn;
 use crate::command::respond::{Response, ResponseTarget};
 use crate::customer::Customer;
-use crate::customer::standing::{PresentedOffer, StandingOffer, Telling};
+use crate::customer::standing::{ChannelPresentation, PresentedOffer, StandingOffer};
 use crate::customer::suppression::Subject;
 use playbook::arms::Arm;
 use playbook::base::question::Direction;
@@ -17,7 +17,7 @@ use playbook::base::value::Name;
 /// The presentation that a response refers to.
 struct PresentationSource {
     decision_id: String,
-    telling: Telling,
+    telling: ChannelPresentation,
     was_sent: bool,
     holds_unit: bool,
 }
@@ -38,7 +38,7 @@ impl Customer {
         match response.kind {
             Accepted | Rejected | Ignored => {
                 let answered = self.decision_answered(response, target);
-                let plan = answered.and_then(|decision| self.plans.told_by(decision, offer));
+                let plan = answered.and_then(|decision| self.plans.presented_by(decision, offer));
                 let plan = plan.map(|plan| Name::clone(&plan.instance));
                 let is_same_plan = |one: &PresentedOffer| {
                     one.first.plan.as_ref().is_some_and(|told| Some(&told.instance) == plan.as_ref())
@@ -57,8 +57,8 @@ impl Customer {
                 }
             }
             Sent | Delivered | Seen | Clicked => {
-                if let Some((told, was_sent)) = self.told_by(response, target, turn) {
-                    self.standing.tell(told, was_sent, turn.now);
+                if let Some((told, was_sent)) = self.presented_by(response, target, turn) {
+                    self.standing.mark_presented(told, was_sent, turn.now);
                 }
             }
         }
@@ -73,7 +73,7 @@ impl Customer {
     }
 
     /// The offer as presented; `None`: not presented, already recorded, answered or expired.
-    fn told_by(
+    fn presented_by(
         &self,
         response: &Response,
         target: &ResponseTarget,
@@ -82,11 +82,11 @@ impl Customer {
         let (offer, playbook) = (&target.subject.offer, &turn.active.playbook);
         let by = self.telling(response, target, turn)?;
         let mut known = self.standing.told(turn.now).filter(|one| one.first.offer == *offer);
-        if known.any(|one| one.told_by(&by.telling.channel).is_some_and(|at| at >= by.telling.at)) {
+        if known.any(|one| one.presented_by(&by.telling.channel).is_some_and(|at| at >= by.telling.at)) {
             return None;
         }
         let time = self.time_to_answer(response, target, playbook)?;
-        let plan = self.plans.told_by(&by.decision_id, offer).cloned();
+        let plan = self.plans.presented_by(&by.decision_id, offer).cloned();
         let until = plan.as_ref().map_or(time.until, |plan| time.until.min(plan.accept_until));
         if turn.now >= until || self.has_answered(offer, time.from) {
             return None;
@@ -132,7 +132,7 @@ impl Customer {
             let decision_id = response.decision_id.clone()?;
             return read_out(&channel).then_some(PresentationSource {
                 decision_id,
-                telling: Telling { channel, at },
+                telling: ChannelPresentation { channel, at },
                 was_sent: false,
                 holds_unit: false,
             });
@@ -144,7 +144,7 @@ impl Customer {
             && (was_sent || read_out(&contact.channel));
         is_told.then(|| PresentationSource {
             decision_id: contact.decision_id.clone(),
-            telling: Telling {
+            telling: ChannelPresentation {
                 channel: Name::clone(&contact.channel),
                 at: contact.sent_at.filter(|_| was_sent).unwrap_or(at),
             },

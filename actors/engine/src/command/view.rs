@@ -8,7 +8,7 @@ use crate::customer::journey::{JourneyInstance, MissedJourney};
 use crate::customer::orders::Order;
 use crate::customer::outbox::Outbox;
 use crate::customer::overrides::Override;
-use crate::customer::standing::{StandingOffer, Telling};
+use crate::customer::standing::{ChannelPresentation, StandingOffer};
 use crate::customer::suppression::Suppressed;
 use crate::customer::tags::TagEntry;
 use crate::customer::trace::{TraceEvent, TraceStep};
@@ -175,7 +175,7 @@ pub struct OpenDecision {
     pub title: Option<Name>,
     /// When each channel last presented it; empty: it was only listed.
     #[serde(default)]
-    pub told: Vec<Telling>,
+    pub told: Vec<ChannelPresentation>,
 }
 
 impl Customer {
@@ -219,7 +219,7 @@ impl Customer {
                 .map(|cap| cap_use(cap, &self.contacts, slot))
                 .collect(),
             refusals: self.refusals.iter().filter(|one| one.lasts_at(now)).map(refusal).collect(),
-            overrides: self.overrides.in_force(now).cloned().collect(),
+            overrides: self.overrides.in_effect(now).cloned().collect(),
             feedback: self.feedback.all().to_vec(),
             open_decisions: self.open_decisions(now, title),
             products: self.products.iter().cloned().collect(),
@@ -246,7 +246,7 @@ impl Customer {
             |one: &&StandingOffer| now < one.expires_at && !self.standing.has_presented(&one.offer);
         let shown = self.standing.iter().filter(is_shown).map(|one| (one, Vec::new()));
         let told = self.standing.told(now).map(|one| (&one.first, one.tellings.clone()));
-        let open = |(standing, told): (&StandingOffer, Vec<Telling>)| OpenDecision {
+        let open = |(standing, told): (&StandingOffer, Vec<ChannelPresentation>)| OpenDecision {
             title: title(&standing.offer),
             told,
             ..OpenDecision::from(standing)

@@ -254,14 +254,14 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_asked_is_not_allowed() {
+    fn consent_fails_closed_without_a_record() {
         check(&[], 10, false);
         check(&[record("sms", ConsentState::Unknown, 1, None)], 10, false);
         check(&[record("email", ConsentState::Granted, 1, None)], 10, false);
     }
 
     #[test]
-    fn the_latest_word_counts_whenever_it_arrives() {
+    fn the_latest_consent_wins_in_any_arrival_order() {
         use ConsentState::{Denied, Granted, Withdrawn};
         check(&[record("sms", Granted, 1, None)], 10, true);
         check(&[record("sms", Withdrawn, 5, None), record("sms", Granted, 1, None)], 10, false);
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn a_no_counts_however_channel_and_purpose_are_written() {
+    fn an_opt_out_applies_in_any_spelling_of_channel_and_purpose() {
         let shouted = |channel: &str| ConsentRecord {
             purpose: "Marketing".into(),
             ..record(channel, ConsentState::Withdrawn, 5, None)

@@ -145,7 +145,7 @@ pub enum ReceiptEffect {
     /// A duplicate that moves the send time earlier.
     EarlierThanKnown,
     /// A duplicate without effect.
-    HeardBefore,
+    Duplicate,
 }
 
 /// The parameters of a new contact.
@@ -238,7 +238,7 @@ impl Contact {
         match (first, earlier) {
             (true, _) => ReceiptEffect::First,
             (false, true) => ReceiptEffect::EarlierThanKnown,
-            (false, false) => ReceiptEffect::HeardBefore,
+            (false, false) => ReceiptEffect::Duplicate,
         }
     }
 
@@ -267,7 +267,7 @@ impl Contact {
         self.progress().holds_slot()
     }
 
-    pub fn has_heard(&self, kind: ResponseKind) -> bool {
+    pub fn has_received(&self, kind: ResponseKind) -> bool {
         self.heard.has(kind)
     }
 
@@ -448,7 +448,7 @@ mod tests {
         for (ix, kind) in receipts.iter().enumerate() {
             forwards.record(*kind, Timestamp::from_ms(ix as i64));
             let again = forwards.record(*kind, Timestamp::from_ms(ix as i64));
-            assert_eq!(again, ReceiptEffect::HeardBefore, "a repeated receipt is no news");
+            assert_eq!(again, ReceiptEffect::Duplicate, "a repeated receipt is no news");
         }
         for (ix, kind) in receipts.iter().enumerate().rev() {
             backwards.record(*kind, Timestamp::from_ms(ix as i64));
@@ -458,7 +458,7 @@ mod tests {
     }
 
     #[test]
-    fn the_state_follows_from_what_was_heard_in_any_order() {
+    fn contact_state_is_independent_of_receipt_order() {
         check(&[], "reserved", true);
         check(&[Sent], "sent", true);
         check(&[Sent, Delivered, Seen, Clicked], "clicked", true);

@@ -405,7 +405,7 @@ mod tests {
     }
 
     #[test]
-    fn an_id_is_told_from_the_same_one_with_other_contents() {
+    fn reuse_of_an_id_with_other_contents_is_detected() {
         let now = Timestamp::from_ms(0);
         let (id, said) = (IdHash::response("r-1"), |text: &str| CallContents::of(&[text]));
         let mut ids = RecentIds::default();

@@ -35,7 +35,7 @@ use playbook::base::value::Name;
 use playbook::{Derived, Scalar, TagNumber, WindowFold};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use window::{FadingSum, Mean, SlidingWindow, WindowEnd};
+use window::{DecayingSum, Mean, SlidingWindow, WindowEnd};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The aggregation state of all derived tags.
@@ -94,7 +94,7 @@ enum DerivationState {
     #[serde(rename = "a")]
     Mean(Mean),
     #[serde(rename = "f")]
-    Fading(FadingSum),
+    Fading(DecayingSum),
     #[serde(rename = "d")]
     Distinct(Distinct),
     #[serde(rename = "m")]
@@ -260,7 +260,7 @@ impl Derivations {
 }
 
 /// Hashes a value for comparison. Numerically equal values have the same hash.
-pub fn thing_hash(thing: Scalar<'_>) -> u64 {
+pub fn value_hash(thing: Scalar<'_>) -> u64 {
     let number = |number: f64| xxh3_64(&[b"n".as_slice(), &(number + 0.0).to_bits().to_le_bytes()].concat());
     match thing {
         Scalar::Bool(bool) => xxh3_64(if bool { b"true" } else { b"false" }),
@@ -284,7 +284,7 @@ impl DerivationState {
             }
             Derived::Window { window_ms, .. } => DerivationState::Extreme(SlidingWindow::new(*window_ms, at)),
             Derived::Mean { window_ms } => DerivationState::Mean(Mean::new(*window_ms, at)),
-            Derived::Ewma { .. } => DerivationState::Fading(FadingSum::new(at)),
+            Derived::Ewma { .. } => DerivationState::Fading(DecayingSum::new(at)),
             Derived::Distinct { window_ms } => DerivationState::Distinct(Distinct::new(*window_ms, at)),
             Derived::Months(_) => DerivationState::Months(Months::new(at, &present.calendar)),
             Derived::Crosses { .. } => DerivationState::Levels(Levels::new(at)),
@@ -485,7 +485,7 @@ impl Default for DerivationState {
 #[derive(Deserialize)]
 pub(super) struct DerivationsOfVersion1 {
     windows: BTreeMap<TagNumber, SlidingWindow>,
-    fading: BTreeMap<TagNumber, FadingSum>,
+    fading: BTreeMap<TagNumber, DecayingSum>,
 }
 
 impl From<DerivationsOfVersion1> for Derivations {

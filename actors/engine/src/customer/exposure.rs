@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_one_shown_again_within_a_day_is_one_showing() {
+    fn repeats_within_a_day_are_one_impression() {
         let mut exposures = Exposures::default();
         let mut check = |offer: &str, channel: &str, decision: &str, hours: i64, expected: u64| {
             assert_eq!(shown(&mut exposures, offer, channel, decision, hours), expected, "{decision}");
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_word_about_a_showing_counts_once_in_the_channel_that_showed_it() {
+    fn a_response_counts_once_in_the_channel_of_its_impression() {
         let mut exposures = Exposures::default();
         shown(&mut exposures, "xl", "app", "d1", 0);
         shown(&mut exposures, "xl", "web", "d2", 1);
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn showings_of_two_who_are_one_customer_are_known_to_it_and_none_counts_twice() {
+    fn a_merge_keeps_impressions_and_counts_none_twice() {
         let (mut ann, mut bob) = (Exposures::default(), Exposures::default());
         shown(&mut ann, "xl", "app", "d1", 0);
         shown(&mut ann, "s", "web", "d2", 3);

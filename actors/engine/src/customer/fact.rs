@@ -280,7 +280,7 @@ pub fn outcome_changes(bodies: &[u8]) -> Result<Vec<OutcomeChange>, Unreadable> 
 
 /// A decoded fact. `Fields` is the reader's map type.
 #[derive(Clone, Debug, PartialEq)]
-pub struct ToldFact<Fields> {
+pub struct DecodedFact<Fields> {
     /// The name of a [`FactKind`], possibly from a newer release.
     pub kind: String,
     pub at: Timestamp,
@@ -294,7 +294,7 @@ pub struct ToldFact<Fields> {
 pub fn decode<Fields: for<'de> Deserialize<'de>>(
     bodies: &[u8],
     personal: &[u8],
-) -> Result<Vec<ToldFact<Fields>>, Unreadable> {
+) -> Result<Vec<DecodedFact<Fields>>, Unreadable> {
     let wrong = |error| Unreadable::new("facts", error);
     let (bodies, personal) =
         (unpacked(bodies, packed::unpack_bodies)?, unpacked(personal, packed::unpack_personal)?);
@@ -305,7 +305,7 @@ pub fn decode<Fields: for<'de> Deserialize<'de>>(
     };
     personal.resize_with(bodies.len(), || None);
     let facts = bodies.into_iter().zip(personal);
-    Ok(facts.map(|((kind, at, body), personal)| ToldFact { kind, at, body, personal }).collect())
+    Ok(facts.map(|((kind, at, body), personal)| DecodedFact { kind, at, body, personal }).collect())
 }
 
 fn unpacked(

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 
 /// The total at which all counts are halved: about a year of one engagement a day.
-const LOOKS_MAX: u32 = 400;
+const ENGAGEMENTS_MAX: u32 = 400;
 const HOURS: usize = 24;
 
 /// Engagements by hour, omitting hours without any.
@@ -31,7 +31,7 @@ impl Hours {
 
     /// The hours with engagements, best first; empty if the total is below `looks_min`. Counts are smoothed with a 1-2-1 kernel,
     /// since habits are inexact. Ties go to the earlier hour.
-    pub fn by_looks(&self, looks_min: u32) -> Vec<u8> {
+    pub fn by_engagement(&self, looks_min: u32) -> Vec<u8> {
         if self.looks.is_empty() || self.count() < looks_min {
             return Vec::new();
         }
@@ -63,7 +63,7 @@ impl Hours {
     }
 
     fn fade(&mut self) {
-        while self.count() > LOOKS_MAX {
+        while self.count() > ENGAGEMENTS_MAX {
             self.looks.iter_mut().for_each(|(_, looks)| *looks /= 2);
             self.looks.retain(|(_, looks)| *looks > 0);
         }
@@ -83,9 +83,9 @@ mod tests {
     }
 
     #[test]
-    fn the_best_hour_is_where_most_looks_are_and_around_midnight_too() {
+    fn the_best_hour_has_most_engagement_even_across_midnight() {
         let check = |looks: &[(u8, u16)], expected: &[u8]| {
-            assert_eq!(hours(looks).by_looks(5), expected, "{looks:?}");
+            assert_eq!(hours(looks).by_engagement(5), expected, "{looks:?}");
         };
         check(&[], &[]);
         check(&[(18, 4)], &[]);
@@ -98,14 +98,14 @@ mod tests {
     #[test]
     fn counts_stay_bounded_and_new_habits_win() {
         let mut hours = hours(&[(8, 2_000)]);
-        assert!(hours.count() <= LOOKS_MAX);
+        assert!(hours.count() <= ENGAGEMENTS_MAX);
         for _ in 0..600 {
             hours.note(20);
         }
-        assert_eq!(hours.by_looks(5).first(), Some(&20));
+        assert_eq!(hours.by_engagement(5).first(), Some(&20));
         for _ in 0..50_000 {
             hours.note(3);
-            assert!(hours.count() <= LOOKS_MAX);
+            assert!(hours.count() <= ENGAGEMENTS_MAX);
         }
         assert_eq!(hours.looks.iter().map(|(hour, _)| *hour).collect::<Vec<_>>().last(), Some(&3));
     }

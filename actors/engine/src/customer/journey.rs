@@ -162,7 +162,7 @@ impl JourneyInstance {
         }
     }
 
-    fn is_same_way(&self, other: &JourneyInstance) -> bool {
+    fn is_same_instance(&self, other: &JourneyInstance) -> bool {
         self.journey == other.journey && self.key == other.key
     }
 }
@@ -237,7 +237,7 @@ impl Journeys {
             self.remember(past.clone());
         }
         for instance in &other.under_way {
-            let is_known = self.under_way.iter().any(|one| one.is_same_way(instance))
+            let is_known = self.under_way.iter().any(|one| one.is_same_instance(instance))
                 || self.last_entry(&instance.journey, instance.key.as_ref()).is_some();
             let is_full = self.under_way.len() >= INSTANCES_MAX;
             let in_group =

@@ -181,7 +181,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn moves_heard_late_take_their_place(
+        fn late_transitions_apply_in_event_time_order(
             moves in proptest::collection::vec(0..3i32, 1..MOVES_MAX - 1), seed in any::<u64>()
         ) {
             let in_time: Vec<(i64, i32)> = (1..).zip(moves).collect();

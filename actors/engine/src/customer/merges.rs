@@ -1,6 +1,6 @@
 //! Merges as the survivor remembers them.
 
-use crate::customer::union::TakenOver;
+use crate::customer::union::MergeUndo;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{Elsewhere, Link, LinkState, MergeRef, Pointer, Unfinished, UnfinishedStage};
 use playbook::base::timestamp::Timestamp;
@@ -19,7 +19,7 @@ pub(crate) struct Merge {
     pub since: Timestamp,
     pub stage: MergeStage,
     pub(crate) depth: u32,
-    pub(crate) over: TakenOver,
+    pub(crate) over: MergeUndo,
     pub(crate) lost: Vec<Name>,
     /// An anonymous visitor was merged at a sign-in.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

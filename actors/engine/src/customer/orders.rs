@@ -39,7 +39,7 @@ pub struct Order {
     pub decision_id: Option<Name>,
     /// The journey that ordered it, or waits for its result.
     #[serde(default)]
-    pub journey: Option<JourneyWay>,
+    pub journey: Option<JourneyRef>,
     #[serde(default)]
     pub line: Option<Name>,
     /// Additional payload; cleared once the order is taken.
@@ -98,7 +98,7 @@ impl OrderState {
 
 /// Identifies a journey instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct JourneyWay {
+pub struct JourneyRef {
     /// The journey's id.
     pub journey: Name,
     /// Distinguishes instances of the same journey.
@@ -107,9 +107,9 @@ pub struct JourneyWay {
     pub entered_at: Timestamp,
 }
 
-impl From<&JourneyInstance> for JourneyWay {
+impl From<&JourneyInstance> for JourneyRef {
     fn from(instance: &JourneyInstance) -> Self {
-        JourneyWay {
+        JourneyRef {
             journey: Name::clone(&instance.journey),
             key: instance.key.clone(),
             entered_at: instance.entered_at,
@@ -168,7 +168,7 @@ impl Orders {
     }
 
     /// The last order of this kind that a journey made or waits for.
-    pub fn of_journey(&self, way: &JourneyWay, order: &str) -> Option<&Order> {
+    pub fn of_journey(&self, way: &JourneyRef, order: &str) -> Option<&Order> {
         self.0.iter().rfind(|one| one.journey.as_ref() == Some(way) && *one.order == *order)
     }
 

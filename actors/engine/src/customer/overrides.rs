@@ -54,7 +54,7 @@ impl Overrides {
     }
 
     /// The unexpired overrides.
-    pub fn in_force(&self, now: Timestamp) -> impl Iterator<Item = &Override> {
+    pub fn in_effect(&self, now: Timestamp) -> impl Iterator<Item = &Override> {
         self.0.iter().filter(move |one| now < one.expires_at)
     }
 

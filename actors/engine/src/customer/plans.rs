@@ -19,9 +19,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Maximum presented plans per customer; the newest are kept. A decision presents at most 13, and usually none.
-const TOLD_MAX: usize = 16;
+const PRESENTED_MAX: usize = 16;
 /// Decisions kept per presented plan: the first, which a message may have carried, and the newest 15.
-const TELLINGS_MAX: usize = 16;
+const PRESENTATIONS_MAX: usize = 16;
 /// Issued plans kept with the customer, about 300 bytes each: two years of monthly plans. Older ones are in the ledger.
 pub const ISSUED_MAX: usize = 24;
 /// How late an acceptance may arrive.
@@ -244,13 +244,13 @@ impl Plans {
     }
 
     /// Records that a decision presented a plan with an offer. A repeated plan becomes the newest.
-    pub fn tell(&mut self, terms: &PlanTerms, decision_id: &str, offer: &str) {
+    pub fn mark_presented(&mut self, terms: &PlanTerms, decision_id: &str, offer: &str) {
         let known = self.told.iter().position(|told| told.terms.instance == terms.instance);
         let mut told = match known {
             Some(place) => self.told.remove(place),
             None => OfferedPlan { terms: terms.clone(), decisions: Vec::new() },
         };
-        if told.decisions.len() >= TELLINGS_MAX {
+        if told.decisions.len() >= PRESENTATIONS_MAX {
             told.decisions.remove(1);
         }
         told.decisions.push(match *offer == *terms.offer {
@@ -261,8 +261,8 @@ impl Plans {
     }
 
     /// Evicts excess presented plans: the oldest that is not held, or else the oldest.
-    pub(crate) fn let_surplus_go(&mut self, is_held: impl Fn(&OfferedPlan) -> bool) {
-        while self.told.len() > TOLD_MAX {
+    pub(crate) fn evict_surplus(&mut self, is_held: impl Fn(&OfferedPlan) -> bool) {
+        while self.told.len() > PRESENTED_MAX {
             let gone = self.told.iter().position(|told| !is_held(told)).unwrap_or(0);
             self.told.remove(gone);
         }
@@ -270,7 +270,7 @@ impl Plans {
 
     /// Whether the plan presented with this decision and offer is issued; `None` if no such plan is known.
     pub fn acceptance(&self, decision_id: &str, offer: &str) -> Option<Acceptance> {
-        let terms = self.told_by(decision_id, offer)?;
+        let terms = self.presented_by(decision_id, offer)?;
         let issued = self.issued_for(terms);
         let instance = Name::clone(&issued.map_or(terms, |issued| &issued.terms).instance);
         Some(Acceptance { instance: Some(instance), issued: issued.is_some(), reason: None })
@@ -289,7 +289,7 @@ impl Plans {
 
     /// The acceptance deadline of the plan presented with this decision and offer.
     pub fn accept_until(&self, decision_id: &str, offer: &str) -> Option<Timestamp> {
-        Some(self.told_by(decision_id, offer)?.accept_until)
+        Some(self.presented_by(decision_id, offer)?.accept_until)
     }
 
     /// Issues the plan presented with this decision and offer, unless it is issued already.
@@ -302,7 +302,9 @@ impl Plans {
         by: ResponseBy,
     ) -> (Acceptance, Option<LedgerEntry>) {
         let refused = |instance, reason| (Acceptance { instance, issued: false, reason: Some(reason) }, None);
-        let Some(terms) = self.told_by(decision_id, offer).cloned() else { return refused(None, "not_told") };
+        let Some(terms) = self.presented_by(decision_id, offer).cloned() else {
+            return refused(None, "not_told");
+        };
         let accepted = |instance| Acceptance { instance: Some(instance), issued: true, reason: None };
         if let Some(issued) = self.issued_for(&terms) {
             return (accepted(Name::clone(&issued.terms.instance)), None);
@@ -351,7 +353,7 @@ impl Plans {
         self.told.shared_sort_by(|a, b| {
             (a.terms.valid_from, &a.terms.instance).cmp(&(b.terms.valid_from, &b.terms.instance))
         });
-        let surplus = self.told.len().saturating_sub(TOLD_MAX);
+        let surplus = self.told.len().saturating_sub(PRESENTED_MAX);
         self.told.drain(..surplus);
     }
 
@@ -366,7 +368,7 @@ impl Plans {
     }
 
     /// The plan presented with this decision and offer, while it may be accepted.
-    pub fn told_by(&self, decision_id: &str, offer: &str) -> Option<&PlanTerms> {
+    pub fn presented_by(&self, decision_id: &str, offer: &str) -> Option<&PlanTerms> {
         let told =
             self.told.iter().find(|told| told.tellings().any(|telling| telling == (decision_id, offer)));
         told.map(|told| &told.terms)

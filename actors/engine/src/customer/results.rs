@@ -123,7 +123,7 @@ pub struct Results {
 
 /// When and where a customer is exposed.
 #[derive(Clone, Copy, Debug)]
-pub struct Coming<'a> {
+pub struct ExposureContext<'a> {
     pub at: Timestamp,
     /// Empty if there is no channel.
     pub channel: &'a Name,
@@ -137,7 +137,7 @@ pub struct Coming<'a> {
 
 /// Something that happened after an exposure.
 #[derive(Clone, Copy, Debug)]
-pub struct Happening<'a> {
+pub struct ReportOutcome<'a> {
     /// `accepted`, `clicked`, or the kind and name of something else: `outcome:purchase`.
     pub what: &'a Name,
     /// Its size, in any unit.
@@ -148,10 +148,10 @@ pub struct Happening<'a> {
     pub worth: f64,
 }
 
-impl<'a> Happening<'a> {
+impl<'a> ReportOutcome<'a> {
     /// An outcome without an amount or worth.
     pub fn of(what: &'a Name) -> Self {
-        Happening { what, amount: None, is_score: false, worth: 0.0 }
+        ReportOutcome { what, amount: None, is_score: false, worth: 0.0 }
     }
 }
 
@@ -169,7 +169,7 @@ impl Results {
 
     /// Exposes the customer, and returns what that changes in the counts. Only the first time counts, unless the customer moves from a
     /// group that is never compared to one that is.
-    pub fn come(&mut self, dealt: &AssignedGroup, coming: Coming<'_>) -> Vec<FactFields> {
+    pub fn come(&mut self, dealt: &AssignedGroup, coming: ExposureContext<'_>) -> Vec<FactFields> {
         let known = self.places.iter().position(|place| place.is(dealt.kind, &dealt.id, dealt.round));
         if let Some(known) = known.filter(|ix| !self.places[*ix].gives_way_to(dealt)) {
             self.places[known].come_again(coming);
@@ -231,7 +231,7 @@ impl Results {
     }
 
     /// Records an event. Returns whether it is new.
-    pub fn hear(&mut self, event: u64) -> bool {
+    pub fn record_event(&mut self, event: u64) -> bool {
         if self.events.contains(&event) {
             return false;
         }
@@ -316,7 +316,7 @@ impl Results {
         }
         self.forget_beyond(PLACES_MAX);
         for event in &other.events {
-            self.hear(*event);
+            self.record_event(*event);
         }
         for holdout in &other.diverged {
             self.diverge(holdout, other.baseline_products.iter());
@@ -392,7 +392,8 @@ mod tests {
     fn come(results: &mut Results, id: &str, at: Timestamp) -> bool {
         let dealt = AssignedGroup::new(ReportKind::Offer, &id.into(), OPTIMISED.into(), 0.9);
         let (channel, zone) = ("app".into(), TimeZone::UTC);
-        let coming = Coming { at, channel: &channel, zone: &zone, gap_ms: 30 * DAY_MS, segments: &[] };
+        let coming =
+            ExposureContext { at, channel: &channel, zone: &zone, gap_ms: 30 * DAY_MS, segments: &[] };
         !results.come(&dealt, coming).is_empty()
     }
 
@@ -418,7 +419,7 @@ mod tests {
         assert_eq!(results.places.len(), PLACES_MAX);
         assert_eq!(results.group(ReportKind::Offer, "offer 99").map(|group| &**group), Some("optimised"));
         assert_eq!(results.group(ReportKind::Offer, "offer 35"), None);
-        assert!(results.hear(7) && !results.hear(7));
+        assert!(results.record_event(7) && !results.record_event(7));
     }
 
     #[test]
@@ -434,7 +435,7 @@ mod tests {
         assert_eq!(written, earlier, "a customer without results has the bytes that it had");
         come(&mut both.results, "xl", day(0));
         let what = "outcome:purchase".into();
-        both.results.places[0].credit(Happening { amount: Some(5.0), ..Happening::of(&what) });
+        both.results.places[0].credit(ReportOutcome { amount: Some(5.0), ..ReportOutcome::of(&what) });
         written.clear();
         both.write_form(&mut written);
         assert_eq!(read(&written), Ok(both));

@@ -26,7 +26,7 @@ impl Customer {
             Some(answer) => {
                 Section::unwritten(&mut self.tags).move_to(model.tag, TagValue::Number(answer), now);
             }
-            None => Section::unwritten(&mut self.tags).stand_still(model.tag),
+            None => Section::unwritten(&mut self.tags).clear_moving(model.tag),
         }
         value(self) != before
     }

@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_changed_is_written_anew_and_what_is_empty_takes_no_bytes() {
+    fn modified_sections_are_reencoded_and_empty_ones_take_no_bytes() {
         let mut section = stored(&vec![7, 8]);
         section.push(9);
         assert!(!Section::is_untouched(&section));

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use std::ops::{Deref, DerefMut};
 
 /// Maximum open presented offers per customer.
-const TOLD_MAX: usize = 8;
+const PRESENTED_MAX: usize = 8;
 
 /// The top recommendations that were shown, to which it dereferences, and the presented offers.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -32,7 +32,7 @@ pub struct PresentedOffer {
     /// The original recommendation and its plan. Expires with the response window.
     pub first: StandingOffer,
     /// The latest presentation in each channel.
-    pub tellings: Vec<Telling>,
+    pub tellings: Vec<ChannelPresentation>,
     /// Its price then, where it has no plan.
     pub price: Option<f64>,
     /// Whether a unit of the stock is kept for it.
@@ -41,7 +41,7 @@ pub struct PresentedOffer {
 
 /// When and where an offer was presented.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Telling {
+pub struct ChannelPresentation {
     pub channel: Name,
     pub at: Timestamp,
 }
@@ -74,7 +74,7 @@ pub struct StandingOffer {
 
 /// What a request must match to reuse a standing top recommendation.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Question<'a> {
+pub struct StandingKey<'a> {
     /// The active playbook.
     pub playbook: &'a Name,
     /// The purpose asked for.
@@ -85,7 +85,7 @@ pub struct Question<'a> {
 
 impl StandingOffer {
     /// Whether it applies to the request.
-    pub fn answers(&self, question: &Question<'_>) -> bool {
+    pub fn answers(&self, question: &StandingKey<'_>) -> bool {
         self.playbook == *question.playbook
             && self.asked_purpose.as_ref() == question.purpose
             && self.moment_mark == question.moment_mark
@@ -96,12 +96,12 @@ impl StandingOffer {
 
 impl PresentedOffer {
     /// The latest presentation.
-    pub fn last(&self) -> Option<&Telling> {
+    pub fn last(&self) -> Option<&ChannelPresentation> {
         self.tellings.iter().max_by_key(|one| one.at)
     }
 
     /// When this channel presented it.
-    pub fn told_by(&self, channel: &str) -> Option<Timestamp> {
+    pub fn presented_by(&self, channel: &str) -> Option<Timestamp> {
         self.tellings.iter().find(|one| *one.channel == *channel).map(|one| one.at)
     }
 
@@ -125,14 +125,14 @@ impl StandingOffers {
     }
 
     /// Records a presentation. A sent offer takes precedence; one that was read out displaces none.
-    pub fn tell(&mut self, told: PresentedOffer, was_sent: bool, now: Timestamp) {
+    pub fn mark_presented(&mut self, told: PresentedOffer, was_sent: bool, now: Timestamp) {
         self.told.retain(|one| now < one.first.expires_at);
         match self.told.iter_mut().find(|one| one.first.offer == told.first.offer) {
             Some(known) => known.repeat(told),
             None if was_sent => self.told.insert(0, told),
             None => self.told.push(told),
         }
-        self.told.truncate(TOLD_MAX);
+        self.told.truncate(PRESENTED_MAX);
     }
 
     /// Whether the offer was presented and has not ended.
@@ -156,7 +156,7 @@ impl StandingOffers {
     /// Merges another customer's presented offers.
     pub fn absorb_presented(&mut self, other: &StandingOffers, now: Timestamp) {
         for one in other.told(now) {
-            self.tell(one.clone(), false, now);
+            self.mark_presented(one.clone(), false, now);
         }
         self.told.shared_sort_by_key(|one| std::cmp::Reverse(one.last().map(|telling| telling.at)));
     }
@@ -225,7 +225,7 @@ mod tests {
     }
 
     fn told(offer: &str, channel: &str, at: i64) -> PresentedOffer {
-        let tellings = vec![Telling { channel: channel.into(), at: Timestamp::from_ms(at) }];
+        let tellings = vec![ChannelPresentation { channel: channel.into(), at: Timestamp::from_ms(at) }];
         PresentedOffer { first: standing(offer, 100), tellings, price: Some(9.5), holds_unit: false }
     }
 
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_told_is_kept_where_earlier_releases_pass_it_over() {
+    fn presented_offers_are_stored_after_the_shown_list() {
         let mut offers = StandingOffers::from(vec![standing("phone", 50)]);
         let mut earlier = Vec::new();
         offers.to_vec().write_form(&mut earlier);
@@ -243,7 +243,7 @@ mod tests {
             StandingOffers::read_form(&SectionBytes::new(&all, 0..all.len())).expect("readable")
         };
         assert_eq!(read(&earlier), offers, "as an earlier release wrote it");
-        offers.tell(told("data", "sms", 5), true, Timestamp::from_ms(5));
+        offers.mark_presented(told("data", "sms", 5), true, Timestamp::from_ms(5));
         let mut bytes = Vec::new();
         offers.write_form(&mut bytes);
         assert_eq!(read(&bytes), offers);
@@ -257,11 +257,11 @@ mod tests {
     fn the_last_message_leads_and_what_was_read_out_follows() {
         let mut offers = StandingOffers::default();
         let now = Timestamp::from_ms(9);
-        offers.tell(told("data", "sms", 5), true, now);
-        offers.tell(told("phone", "desk", 6), false, now);
+        offers.mark_presented(told("data", "sms", 5), true, now);
+        offers.mark_presented(told("phone", "desk", 6), false, now);
         assert_eq!(leading(&offers, 9), ["data", "phone"]);
-        offers.tell(told("coupon", "email", 7), true, now);
-        offers.tell(told("data", "desk", 8), false, now);
+        offers.mark_presented(told("coupon", "email", 7), true, now);
+        offers.mark_presented(told("data", "desk", 8), false, now);
         assert_eq!(leading(&offers, 9), ["coupon", "data", "phone"]);
         offers.take_back("data", "sms");
         assert_eq!(leading(&offers, 9), ["coupon", "data", "phone"], "the desk told it as well");

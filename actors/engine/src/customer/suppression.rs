@@ -127,7 +127,7 @@ impl Suppressed {
         is_same_id(self.scope, &self.id, id) || makes_same_plan()
     }
 
-    fn is_in_force(&self, channel: &str, now: Timestamp) -> bool {
+    fn is_in_effect(&self, channel: &str, now: Timestamp) -> bool {
         let is_here = || self.channels.iter().any(|one| is_same_word(one, channel));
         self.lasts_at(now) && (self.channels.is_empty() || is_here())
     }
@@ -145,8 +145,8 @@ impl Refusals {
     }
 
     /// The suppressions active in this channel.
-    pub fn in_force(&self, channel: &str, now: Timestamp) -> impl Iterator<Item = &Suppressed> {
-        self.suppressed.iter().filter(move |one| one.is_in_force(channel, now))
+    pub fn in_effect(&self, channel: &str, now: Timestamp) -> impl Iterator<Item = &Suppressed> {
+        self.suppressed.iter().filter(move |one| one.is_in_effect(channel, now))
     }
 
     /// The suppression that blocks this offer in this channel, preferring a permanent one.
@@ -157,7 +157,7 @@ impl Refusals {
         channel: &str,
         now: Timestamp,
     ) -> Option<&Suppressed> {
-        let reaching = self.in_force(channel, now).filter(|one| one.reaches(offer, playbook));
+        let reaching = self.in_effect(channel, now).filter(|one| one.reaches(offer, playbook));
         reaching.max_by_key(|one| one.until.map_or(i64::MAX, Timestamp::ms))
     }
 
@@ -173,7 +173,7 @@ impl Refusals {
     /// The suppression that now blocks an existing contact.
     pub fn against_subject(&self, subject: &Subject, channel: &str, now: Timestamp) -> Option<&Suppressed> {
         let reaching =
-            self.in_force(channel, now).filter(|one| is_same_id(one.scope, &one.id, &subject.id(one.scope)));
+            self.in_effect(channel, now).filter(|one| is_same_id(one.scope, &one.id, &subject.id(one.scope)));
         reaching.max_by_key(|one| one.until.map_or(i64::MAX, Timestamp::ms))
     }
 

@@ -136,7 +136,7 @@ impl TagVector {
     pub fn put(&mut self, number: TagNumber, value: TagValue, as_of: Timestamp, source: &Name) {
         let is_same = self.kept(number).is_some_and(|there| delta::is_identical(&there.value, &value));
         self.writes.push((number, is_same));
-        let source = self.sources.name_once_more(source);
+        let source = self.sources.acquire(source);
         let entry = TagEntry { number, value, as_of, source };
         let ix = self.block_of(number);
         let Some(block) = self.blocks.get_mut(ix) else {
@@ -144,7 +144,7 @@ impl TagVector {
             return;
         };
         if let Some(replaced) = block.put(entry) {
-            self.sources.name_once_less(replaced.source);
+            self.sources.release(replaced.source);
         }
         if block.len() > BLOCK_TAGS_MAX {
             let is_last = ix + 1 == self.blocks.len();
@@ -173,7 +173,7 @@ impl TagVector {
         if self.get(number).is_none_or(|there| there.as_of > as_of) {
             return false;
         }
-        self.stand_still(number);
+        self.clear_moving(number);
         if self.kept(number).is_none() {
             return true;
         }
@@ -184,7 +184,7 @@ impl TagVector {
             self.blocks.remove(ix);
         }
         if let Some(removed) = &removed {
-            self.sources.name_once_less(removed.source);
+            self.sources.release(removed.source);
         }
         true
     }
@@ -199,7 +199,7 @@ impl TagVector {
     }
 
     /// Clears a time-dependent value.
-    pub fn stand_still(&mut self, number: TagNumber) {
+    pub fn clear_moving(&mut self, number: TagNumber) {
         if let Ok(ix) = self.moving_place(number) {
             self.moving.remove(ix);
         }

@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn attempts_that_fail_in_a_row_are_one_step_and_the_contact_is_told_from_others() {
+    fn consecutive_failed_attempts_are_one_step_per_contact() {
         let mut trace = Trace::default();
         trace.note("c-1", TraceEvent::NotTaken, at(1), Some("nobody listens"));
         trace.note("c-2", TraceEvent::NotTaken, at(2), None);
@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn a_content_is_told_in_one_line() {
+    fn content_is_summarised_on_one_line() {
         let check = |parts: &[(&str, &str)], expected: &str| {
             let value = |(name, text): &(&str, &str)| ((*name).to_owned(), Value::Text((*text).to_owned()));
             assert_eq!(words_of(&Value::Map(parts.iter().map(value).collect())), expected);

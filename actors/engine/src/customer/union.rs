@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 
 impl Customer {
     /// Merges another customer into this one.
-    pub(crate) fn unite(&mut self, other: &Customer, playbook: &Playbook, now: Timestamp) -> TakenOver {
+    pub(crate) fn unite(&mut self, other: &Customer, playbook: &Playbook, now: Timestamp) -> MergeUndo {
         self.protect_like(other);
         let grants = self.consents.absorb(other.consents.history().iter());
         self.unite_plans(other);
@@ -78,7 +78,7 @@ impl Customer {
         if !products.is_empty() {
             self.products.extend(products.iter().cloned());
         }
-        TakenOver {
+        MergeUndo {
             taken: ByteBuf::from(taken.encode()),
             replaced: ByteBuf::from(replaced.encode()),
             products,
@@ -88,7 +88,7 @@ impl Customer {
     }
 
     /// Reverts the merged values that are unchanged since. Returns the other customer's products that were dropped while merged.
-    pub(crate) fn give_up(&mut self, over: &TakenOver, stacked: &mut [&mut TakenOver]) -> Vec<Name> {
+    pub(crate) fn give_up(&mut self, over: &MergeUndo, stacked: &mut [&mut MergeUndo]) -> Vec<Name> {
         self.changed_for_decisions();
         self.consents.give_back(&over.grants);
         let (Some(taken), Some(replaced)) = (over.taken(&self.id), over.replaced(&self.id)) else {
@@ -248,7 +248,7 @@ impl Customer {
 
 /// The undo record of a merge.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct TakenOver {
+pub(crate) struct MergeUndo {
     /// The merged tags, aggregation state and life cycle, encoded as an otherwise empty customer.
     taken: ByteBuf,
     /// The survivor's previous values of the same.
@@ -262,7 +262,7 @@ pub(crate) struct TakenOver {
     grants: Vec<ConsentRecord>,
 }
 
-impl TakenOver {
+impl MergeUndo {
     /// Consents that only the merged customer gave.
     pub(crate) fn grants(&self) -> &[ConsentRecord] {
         &self.grants

@@ -28,7 +28,7 @@ pub fn waits_until(case: &Case<'_>, first: &Offer) -> Option<Timestamp> {
         return None;
     }
     let may_know = facts.basis == Basis::Full;
-    let own = if may_know { facts.customer.hours.by_looks(rule.looks_min) } else { Vec::new() };
+    let own = if may_know { facts.customer.hours.by_engagement(rule.looks_min) } else { Vec::new() };
     let zone = facts.customer.zone(facts.playbook, facts.now());
     let at = own.into_iter().chain(rule.otherwise).find_map(|hour| opens_at(hour, case, first, &zone))?;
     let waits = at > facts.now() && at.since_ms(facts.now()) <= rule.within_ms;

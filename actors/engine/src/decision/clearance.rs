@@ -240,7 +240,7 @@ fn refusal(facts: &SendingFacts<'_>) -> Option<Objection> {
 
 /// An override blocks the offer.
 fn block(facts: &SendingFacts<'_>) -> Option<Objection> {
-    let mut words = facts.customer.overrides.in_force(facts.now);
+    let mut words = facts.customer.overrides.in_effect(facts.now);
     let block = words.find(|one| one.action == OverrideAction::Block && one.offer == facts.contact.offer)?;
     let detail = format!("blocked by {}: {}", block.by, block.reason);
     Some(Objection { code: "blocked", detail, until: Some(block.expires_at), on_hit: None })

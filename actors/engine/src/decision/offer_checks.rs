@@ -127,7 +127,7 @@ impl<'a> Case<'a> {
             .collect();
         let known = CaseFacts { basis: Basis::Full, ..facts };
         let holdout = held_out(&playbook.holdouts, customer.id());
-        let by_hand = |action| customer.overrides.in_force(now).filter(move |one| one.action == action);
+        let by_hand = |action| customer.overrides.in_effect(now).filter(move |one| one.action == action);
         let mut pins: Vec<&Override> = by_hand(OverrideAction::Pin).collect();
         pins.shared_sort_by_key(|pin| std::cmp::Reverse(pin.at));
         let blocks = by_hand(OverrideAction::Block).collect();

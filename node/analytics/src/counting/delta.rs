@@ -6,7 +6,7 @@ use crate::learner::sources::candidates;
 use crate::metrics;
 use crate::results::counts::{Activity, CountedBody};
 use crate::results::rows::{GroupsByDay, Total, groups_partition};
-use engine::customer::fact::{ToldFact, decode, outcome_changes};
+use engine::customer::fact::{DecodedFact, decode, outcome_changes};
 use learning::OutcomeCounts;
 use node_runtime::consumer::Consumer;
 use playbook::base::day::{Day, TimeZone};
@@ -46,7 +46,7 @@ pub struct Delta {
 impl Delta {
     pub(super) fn add_turn(&mut self, turn: &StoredFacts, zone: &TimeZone) {
         let read = decode(&turn.body, &[]).and_then(|facts| Ok((facts, outcome_changes(&turn.body)?)));
-        let (facts, changes): (Vec<ToldFact<CountedBody>>, _) = match read {
+        let (facts, changes): (Vec<DecodedFact<CountedBody>>, _) = match read {
             Ok(read) => read,
             // One row that nobody can read must not end all reports.
             Err(error) => return warn!(%error, "a turn's facts can't be counted"),

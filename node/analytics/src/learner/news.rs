@@ -1,6 +1,6 @@
 //! What learning reads of the log: facts about offers, and the rows of decisions.
 
-use engine::customer::fact::{ToldFact, decode};
+use engine::customer::fact::{DecodedFact, decode};
 use engine::decision::log::LoggedDecision;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::question::Direction;
@@ -119,7 +119,7 @@ pub fn news_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<OfferNews> {
     let facts = decode::<ShowingFact>(&turn.body, &turn.personal);
     let facts =
         facts.inspect_err(|_| debug!("a turn's facts can't be used for training")).unwrap_or_default();
-    let news = |fact: ToldFact<ShowingFact>| match &*fact.kind {
+    let news = |fact: DecodedFact<ShowingFact>| match &*fact.kind {
         "decision" => decided(fact, playbook).map(OfferNews::Decided),
         "contact" | "response" => fact.body.reached(),
         "outcome" => Some(OfferNews::Outcome(OutcomeFact {
@@ -159,7 +159,7 @@ pub(super) async fn turn_at(store: &dyn Store, place: FactPlace) -> Result<Optio
     Ok(page.turns.into_iter().find(|turn| turn.place == place))
 }
 
-fn decided(fact: ToldFact<ShowingFact>, playbook: &Playbook) -> Option<DecidedFact> {
+fn decided(fact: DecodedFact<ShowingFact>, playbook: &Playbook) -> Option<DecidedFact> {
     let direction = fact.body.direction();
     let offer = fact.body.offers.first().and_then(|shown| playbook.offer(&shown.offer));
     let (at, channel) = (fact.at, fact.body.channel?);

@@ -2,7 +2,7 @@
 
 use super::news::{OfferNews, ShowingFact, customer_key, logged, news_of, ripe_at};
 use super::sample::{Candidate, Pointer, Stratum, level_of};
-use engine::customer::fact::{ToldFact, decode, outcome_changes};
+use engine::customer::fact::{DecodedFact, decode, outcome_changes};
 use engine::decision::log::LoggedDecision;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::OutcomeChange;
@@ -90,8 +90,8 @@ async fn candidates_of(
 
 /// The sources of a turn. Their order does not depend on the playbook.
 pub fn sources_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<Source> {
-    let facts: Vec<ToldFact<ShowingFact>> = decode(&turn.body, &turn.personal).unwrap_or_default();
-    let id_of = |fact: &ToldFact<ShowingFact>| fact.personal.as_ref()?.decision_id.clone();
+    let facts: Vec<DecodedFact<ShowingFact>> = decode(&turn.body, &turn.personal).unwrap_or_default();
+    let id_of = |fact: &DecodedFact<ShowingFact>| fact.personal.as_ref()?.decision_id.clone();
     let mut sources = Vec::new();
     for change in outcome_changes(&turn.body).unwrap_or_default() {
         let about_offer = facts.iter().filter(|fact| fact.body.first_offer() == Some(&change.offer));
@@ -115,8 +115,8 @@ pub fn sources_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<Source> {
 
 /// The trials that a turn begins, and those whose first outcome it has, with the time of each trial.
 pub fn trials_of(turn: &StoredFacts) -> Vec<(Stratum, Timestamp)> {
-    let facts: Vec<ToldFact<ShowingFact>> = decode(&turn.body, &turn.personal).unwrap_or_default();
-    let trial = |fact: ToldFact<ShowingFact>| match fact.body.trial.as_deref() {
+    let facts: Vec<DecodedFact<ShowingFact>> = decode(&turn.body, &turn.personal).unwrap_or_default();
+    let trial = |fact: DecodedFact<ShowingFact>| match fact.body.trial.as_deref() {
         Some("treated") => Some((Stratum::Treated, fact.at)),
         Some(_) => Some((Stratum::Untreated, fact.at)),
         None => Some((Stratum::Outcomes, Timestamp::parse(&fact.body.trial_at?)?)),

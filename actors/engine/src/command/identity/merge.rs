@@ -10,7 +10,7 @@ use crate::command::{Command, Reply};
 use crate::customer::Customer;
 use crate::customer::identity::ListedAlias;
 use crate::customer::merges::{MERGES_MAX, Merge, MergeStage};
-use crate::customer::union::TakenOver;
+use crate::customer::union::MergeUndo;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::{IdKind, IdentityReply, MergeRef, ReleasedState, Via};
@@ -72,7 +72,7 @@ impl Customer {
             since: turn.now,
             stage: MergeStage::Open,
             depth: 1,
-            over: TakenOver::default(),
+            over: MergeUndo::default(),
             lost: Vec::new(),
             anonymous,
         };
@@ -147,7 +147,7 @@ impl Customer {
             MergeStage::Released => false,
             MergeStage::Joined => {
                 let mut merges = std::mem::take(&mut self.identity.merges);
-                let mut stacked: Vec<&mut TakenOver> = merges
+                let mut stacked: Vec<&mut MergeUndo> = merges
                     .iter_mut()
                     .filter(|other| other.proof != proof)
                     .map(|other| &mut other.over)

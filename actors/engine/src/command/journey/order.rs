@@ -6,7 +6,7 @@ use crate::command::orders::OrderCause;
 use crate::command::outcome::{Outcome, Turn};
 use crate::customer::Customer;
 use crate::customer::journey::JourneyInstance;
-use crate::customer::orders::{JourneyWay, Order, OrderState};
+use crate::customer::orders::{JourneyRef, Order, OrderState};
 use crate::decision::holdout::Marketing;
 use crate::decision::protection::is_service;
 use playbook::Journey;
@@ -25,7 +25,7 @@ impl Customer {
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) -> NextStep {
-        let way = JourneyWay::from(&*instance);
+        let way = JourneyRef::from(&*instance);
         let is_of_turn = |order: &Order| outcome.orders.iter().any(|one| one.key == order.key);
         let is_taken_up = |order: &&Order| match &order.journey {
             Some(other) => *other == way && order.is_open(),

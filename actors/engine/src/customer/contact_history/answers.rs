@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn a_late_yes_is_remembered_and_no_acceptance() {
+    fn a_late_acceptance_is_recorded_but_does_not_count() {
         let mut contact = contact();
         contact.record(Seen, at(5));
         assert!(contact.record_late_acceptance() && !contact.record_late_acceptance());

@@ -14,7 +14,7 @@ use std::sync::OnceLock;
 
 /// Where the parts of a record lie; numbers are little-endian.
 const KIND: Range<usize> = 0..2;
-const HEARD: Range<usize> = 2..4;
+const RECEIPTS: Range<usize> = 2..4;
 /// Milliseconds since 1970.
 const RESERVED_AT: Range<usize> = 4..10;
 /// Milliseconds from the reservation to the end.
@@ -186,7 +186,7 @@ impl OlderContacts {
                 None => NOT_SENT as i64,
             },
         )?;
-        put(&mut record[HEARD], i64::from(contact.heard.0))?;
+        put(&mut record[RECEIPTS], i64::from(contact.heard.0))?;
         let (id, decision_id) = digits_of(contact);
         let (of_id, rest) = record[DIGITS].split_at_mut(id.len() / 2);
         hex::decode_to_slice(id, of_id).ok()?;
@@ -254,7 +254,7 @@ fn entry<'a>(kinds: &'a [ContactKind], record: &'a Record) -> ContactEntry<'a> {
             reserved_at,
             expires_at: after(number(&record[LIVES_MS])),
             sent_at: sent_after_ms.map(after),
-            heard: ReceivedReceipts(number(&record[HEARD]) as u16),
+            heard: ReceivedReceipts(number(&record[RECEIPTS]) as u16),
         },
         id_digits,
         decision_id_digits: &rest[..kind.decision_id_bytes],

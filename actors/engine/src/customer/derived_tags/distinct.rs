@@ -40,7 +40,7 @@ impl Distinct {
     }
 
     pub fn record(&mut self, hash: u64, at: Timestamp, window_ms: Option<i64>, now: Timestamp) {
-        self.cut_anew(bucket_length(window_ms));
+        self.rebucket(bucket_length(window_ms));
         let bucket = at.ms().div_euclid(self.bucket_ms);
         self.newest = self.newest.max(at);
         match &mut self.seen {
@@ -48,14 +48,14 @@ impl Distinct {
             DistinctCount::Sketch(registers) => see(registers, hash, bucket),
         }
         self.forget_old(window_ms, now);
-        self.stay_small();
+        self.enforce_size_limit();
     }
 
     /// Set union.
     pub fn unite(&mut self, other: &Distinct, window_ms: Option<i64>, now: Timestamp) {
         let mut other = other.clone();
-        other.cut_anew(bucket_length(window_ms));
-        self.cut_anew(bucket_length(window_ms));
+        other.rebucket(bucket_length(window_ms));
+        self.rebucket(bucket_length(window_ms));
         self.newest = self.newest.max(other.newest);
         if let (DistinctCount::Exact(_), DistinctCount::Sketch(_)) = (&self.seen, &other.seen) {
             std::mem::swap(&mut self.seen, &mut other.seen);
@@ -75,11 +75,11 @@ impl Distinct {
             (DistinctCount::Exact(_), DistinctCount::Sketch(_)) => {}
         }
         self.forget_old(window_ms, now);
-        self.stay_small();
+        self.enforce_size_limit();
     }
 
     /// Switches to the sketch once the exact set is too large.
-    fn stay_small(&mut self) {
+    fn enforce_size_limit(&mut self) {
         if let DistinctCount::Exact(items) = &self.seen
             && items.len() > EXACT_MAX
         {
@@ -126,7 +126,7 @@ impl Distinct {
         window_ms.map_or(i64::MIN, |window_ms| first_bucket(window_ms, self.bucket_ms, now))
     }
 
-    fn cut_anew(&mut self, bucket_ms: i64) {
+    fn rebucket(&mut self, bucket_ms: i64) {
         if self.bucket_ms == bucket_ms {
             return;
         }

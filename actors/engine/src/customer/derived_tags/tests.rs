@@ -266,7 +266,7 @@ fn a_window_of_another_length_keeps_what_it_held() {
 }
 
 #[test]
-fn a_tag_that_is_derived_in_another_way_begins_anew() {
+fn changing_a_derivation_resets_the_tag() {
     let mut derivations = Derivations::default();
     derivations.record(TAG, &SUM, TagInput::Amount(5.0), at(0), || None, &present(0));
     let mean = Derived::Mean { window_ms: MONTH_MS };
@@ -314,7 +314,7 @@ fn derivations_read_back_as_written_and_snapshots_of_old_too() {
 
     let mut window = SlidingWindow::new(MONTH_MS, at(0));
     window.record(2.5, at(0), WindowEnd { window_ms: MONTH_MS, now: at(0) }, WindowFold::Sum);
-    let old = (BTreeMap::from([(TAG, window)]), BTreeMap::<TagNumber, FadingSum>::new());
+    let old = (BTreeMap::from([(TAG, window)]), BTreeMap::<TagNumber, DecayingSum>::new());
     let read: DerivationsOfVersion1 =
         rmp_serde::from_slice(&rmp_serde::to_vec(&old).expect("plain")).expect("readable");
     let read = Derivations::from(read);

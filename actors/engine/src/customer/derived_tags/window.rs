@@ -43,20 +43,20 @@ impl SlidingWindow {
 
     /// Records a number, rebucketing first if the window length has changed.
     pub fn record(&mut self, number: f64, at: Timestamp, over: WindowEnd, fold: WindowFold) {
-        self.cut_anew(over.window_ms, fold);
+        self.rebucket(over.window_ms, fold);
         self.put(number, at, fold);
         self.newest = self.newest.max(at);
-        self.stay_small(over);
+        self.enforce_size_limit(over);
     }
 
     pub fn unite(&mut self, other: &SlidingWindow, over: WindowEnd, fold: WindowFold) {
-        self.cut_anew(over.window_ms, fold);
+        self.rebucket(over.window_ms, fold);
         self.put_all(other, fold);
         self.newest = self.newest.max(other.newest);
-        self.stay_small(over);
+        self.enforce_size_limit(over);
     }
 
-    fn cut_anew(&mut self, window_ms: i64, fold: WindowFold) {
+    fn rebucket(&mut self, window_ms: i64, fold: WindowFold) {
         if self.bucket_ms != bucket_ms(window_ms) {
             let old = std::mem::replace(self, SlidingWindow::new(window_ms, self.newest));
             self.put_all(&old, fold);
@@ -69,7 +69,7 @@ impl SlidingWindow {
         }
     }
 
-    fn stay_small(&mut self, over: WindowEnd) {
+    fn enforce_size_limit(&mut self, over: WindowEnd) {
         if self.buckets.len() > BUCKETS_MAX {
             self.forget_old(over.window_ms, over.now);
         }
@@ -164,14 +164,14 @@ impl Mean {
 
 /// An exponentially decaying sum.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub struct FadingSum {
+pub struct DecayingSum {
     sum: f64,
     at: Timestamp,
 }
 
-impl FadingSum {
+impl DecayingSum {
     pub fn new(at: Timestamp) -> Self {
-        FadingSum { sum: 0.0, at }
+        DecayingSum { sum: 0.0, at }
     }
 
     /// Adds an amount. A late one is decayed first.
@@ -184,7 +184,7 @@ impl FadingSum {
         }
     }
 
-    pub fn unite(&mut self, other: &FadingSum, half_life_ms: i64) {
+    pub fn unite(&mut self, other: &DecayingSum, half_life_ms: i64) {
         self.record(other.sum, other.at, half_life_ms);
     }
 

@@ -1,6 +1,6 @@
 //! A customer's membership in one report, and the fact entries that add it to the counts or retract it.
 
-use super::{AssignedGroup, Coming, Happening, ReportKind, UNCOMPARED};
+use super::{AssignedGroup, ExposureContext, ReportKind, ReportOutcome, UNCOMPARED};
 use crate::customer::fact::FactFields;
 use playbook::base::day::Day;
 use playbook::base::timestamp::Timestamp;
@@ -78,7 +78,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 }
 
 impl CountedPlace {
-    pub(super) fn new(dealt: &AssignedGroup, coming: Coming<'_>) -> Self {
+    pub(super) fn new(dealt: &AssignedGroup, coming: ExposureContext<'_>) -> Self {
         CountedPlace {
             kind: dealt.kind,
             id: Name::clone(&dealt.id),
@@ -130,7 +130,7 @@ impl CountedPlace {
         (0..=within_ms).contains(&at.since_ms(self.since)) && self.until.is_none_or(|until| at < until)
     }
 
-    pub(super) fn come_again(&mut self, coming: Coming<'_>) {
+    pub(super) fn come_again(&mut self, coming: ExposureContext<'_>) {
         let ms = coming.at.since_ms(self.since);
         if ms - self.last_ms > coming.gap_ms {
             self.stretch_ms = ms;
@@ -155,8 +155,8 @@ impl CountedPlace {
     }
 
     /// Adds something that happened, and returns what that adds to the counts.
-    pub fn credit(&mut self, happening: Happening<'_>) -> FactFields {
-        let Happening { what, amount, worth, .. } = happening;
+    pub fn credit(&mut self, happening: ReportOutcome<'_>) -> FactFields {
+        let ReportOutcome { what, amount, worth, .. } = happening;
         // Under the earlier rule answers were added up.
         let is_score = happening.is_score && self.rule == RULE;
         let added =

@@ -3,7 +3,7 @@
 //! The whole programme has no exposure: every assigned customer counts, decided for or not. A customer's totals are kept for each month,
 //! quarter and year, because the variance of a longer period can't be derived from shorter ones.
 
-use super::{AssignedGroup, Coming, CountedPlace, Happening, Results};
+use super::{AssignedGroup, CountedPlace, ExposureContext, ReportOutcome, Results};
 use crate::customer::fact::FactFields;
 use playbook::base::day::{Day, Period};
 use playbook::base::value::Name;
@@ -23,7 +23,7 @@ impl Results {
     }
 
     /// Assigns the customer to a side of a universal holdout. Its segments follow its attributes until it is first treated or held out.
-    pub fn assign(&mut self, dealt: &AssignedGroup, coming: Coming<'_>) -> Vec<FactFields> {
+    pub fn assign(&mut self, dealt: &AssignedGroup, coming: ExposureContext<'_>) -> Vec<FactFields> {
         if !self.programme.iter().any(|place| place.id == dealt.id) {
             // The place of the earlier rule ends here.
             self.places.retain(|place| !place.is(dealt.kind, &dealt.id, 0));
@@ -48,7 +48,7 @@ impl Results {
         &mut self,
         holdouts: &[&Name],
         [day, today]: [Day; 2],
-        happening: Happening<'_>,
+        happening: ReportOutcome<'_>,
     ) -> Vec<FactFields> {
         let open_from = today.plus(-LATE_DAYS).number();
         self.programme.retain(|place| place.last_day.is_none_or(|last| last >= open_from));

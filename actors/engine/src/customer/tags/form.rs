@@ -35,8 +35,8 @@ impl SectionFormat for TagVector {
             out.extend_from_slice(name.as_bytes());
             put_unsigned(out, u64::from(*count));
         }
-        match self.is_to_be_cut_anew() {
-            true => put_blocks(out, &self.cut_anew()),
+        match self.needs_repartition() {
+            true => put_blocks(out, &self.repartition()),
             false => put_blocks(out, &self.blocks),
         }
     }
@@ -76,13 +76,13 @@ impl SectionFormat for TagVector {
 
 impl TagVector {
     /// True if every block must be re-encoded anyway, or removals have left too many small ones.
-    fn is_to_be_cut_anew(&self) -> bool {
+    fn needs_repartition(&self) -> bool {
         (!self.has_set_apart && self.blocks.iter().all(Block::is_changed))
             || self.blocks.len() > self.blocks_max()
     }
 
     /// The same tags in blocks of about the same size.
-    fn cut_anew(&self) -> Vec<Block> {
+    fn repartition(&self) -> Vec<Block> {
         let entries: Vec<TagEntry> = self.blocks.iter().flat_map(Block::entries).cloned().collect();
         let block_count = entries.len().div_ceil(BLOCK_TAGS).max(1);
         let block_tags = entries.len().div_ceil(block_count).max(1);

@@ -26,7 +26,7 @@ impl Sources {
     }
 
     /// Interns the name and increments its reference count.
-    pub(super) fn name_once_more(&mut self, name: &Name) -> SourceNumber {
+    pub(super) fn acquire(&mut self, name: &Name) -> SourceNumber {
         let known = self.places.iter().position(|(known, count)| *count > 0 && known == name);
         let free = || self.places.iter().position(|(_, count)| *count == 0);
         let ix = known.or_else(free).unwrap_or(self.places.len());
@@ -42,7 +42,7 @@ impl Sources {
     }
 
     /// Decrements the reference count.
-    pub(super) fn name_once_less(&mut self, source: SourceNumber) {
+    pub(super) fn release(&mut self, source: SourceNumber) {
         let Some(place) = self.places.get_mut(source.0 as usize) else { return };
         place.1 = place.1.saturating_sub(1);
         if place.1 == 0 {

@@ -267,7 +267,7 @@ fn times_are_kept_to_the_millisecond() {
 }
 
 #[test]
-fn values_that_time_moves_stand_before_the_others_and_are_not_written() {
+fn time_dependent_values_shadow_stored_ones_and_are_not_written() {
     let mut tags = TagVector::default();
     for number in [2, 5, 9] {
         tags.put(TagNumber(number), TagValue::Int(0), at(1), &"crm".into());

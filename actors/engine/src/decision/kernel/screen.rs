@@ -127,8 +127,8 @@ fn mark_refused(case: &Case<'_>, index: &OfferIndex, scratch: &mut Scratch) {
     for offer in case.blocked().filter_map(|id| facts.playbook.offer_ix(id)) {
         scratch.marked.insert(offer as u32);
     }
-    let in_force = facts.customer.refusals.in_force(&facts.request.channel, facts.now);
-    for suppressed in in_force {
+    let in_effect = facts.customer.refusals.in_effect(&facts.request.channel, facts.now);
+    for suppressed in in_effect {
         let id = &*suppressed.id;
         let reached = match suppressed.scope {
             SuppressScope::Offer => {

@@ -45,7 +45,7 @@ enum Step {
     Add(usize, Direction),
     /// One of another tool, of so many contacts ago.
     Report(usize),
-    Hear(usize, ResponseKind),
+    Receive(usize, ResponseKind),
     ForgetBefore(usize),
     Pack(usize),
     SaveAndLoad,
@@ -58,7 +58,7 @@ fn any_step() -> impl Strategy<Value = Step> {
             .prop_map(|(offer, direction)| Step::Add(offer, direction)),
         1 => (0..20usize).prop_map(Step::Report),
         4 => (0..40usize, proptest::sample::select(vec![Sent, Failed, Accepted, Rejected]))
-            .prop_map(|(number, kind)| Step::Hear(number, kind)),
+            .prop_map(|(number, kind)| Step::Receive(number, kind)),
         1 => (0..40usize).prop_map(Step::ForgetBefore),
         2 => (0..4usize).prop_map(Step::Pack),
         2 => Just(Step::SaveAndLoad),
@@ -74,7 +74,7 @@ fn loaded(history: &ContactHistory) -> Result<ContactHistory, Unreadable> {
 
 /// All of a history, apart from how it is kept.
 #[derive(Debug, PartialEq)]
-struct Told {
+struct Observed {
     contacts: Vec<Contact>,
     by_id: Vec<[Option<Contact>; 2]>,
     by_offer: Vec<(Option<(Name, Timestamp)>, bool)>,
@@ -82,7 +82,7 @@ struct Told {
     accepted: BTreeSet<Name>,
 }
 
-fn told(history: &ContactHistory, ids: &[(String, String)]) -> Told {
+fn told(history: &ContactHistory, ids: &[(String, String)]) -> Observed {
     let mut contacts: Vec<Contact> = history.iter().cloned().collect();
     assert_eq!(contacts.len(), history.len());
     contacts.sort_by(|a, b| (a.reserved_at, &a.id).cmp(&(b.reserved_at, &b.id)));
@@ -95,7 +95,7 @@ fn told(history: &ContactHistory, ids: &[(String, String)]) -> Told {
     let mut spans: Vec<_> = counted.map(|one| one.progress.span()).collect();
     spans.sort_unstable();
     let accepted = history.accepted_offers().into_iter().cloned().collect();
-    Told { contacts, by_id, by_offer, spans, accepted }
+    Observed { contacts, by_id, by_offer, spans, accepted }
 }
 
 proptest! {
@@ -123,7 +123,7 @@ proptest! {
                     packed.add_at_its_time(late.clone());
                     plain.add_at_its_time(late);
                 }
-                Step::Hear(ago, kind) => {
+                Step::Receive(ago, kind) => {
                     let Some((id, _)) = number.checked_sub(ago + 1).map(|place| &ids[place]) else { continue };
                     let heard = [&mut packed, &mut plain].map(|history| {
                         history.get_mut(id).map(|one| one.record(kind, one.reserved_at.plus_ms(HOUR_MS)))
