@@ -26,7 +26,7 @@ use benches as _;
 use catalogue::{Catalogue, RuleWidth, TagLaw};
 use criterion::{BenchmarkId, Criterion};
 use engine::customer::Customer;
-use engine::decision::full_scan::Walk;
+use engine::decision::full_scan::FullScan;
 use engine::decision::kernel::{Kernel, SumForm};
 use engine::decision::{Moment, decide, decide_by};
 use learning::rungs::Scorer;
@@ -139,7 +139,7 @@ fn workload(criterion: &mut Criterion, name: &str, catalogue: &Catalogue, quick:
     group.finish();
     let moment: &Moment = &catalogue.moment;
     let passing = customers.iter().map(|customer| {
-        let walked = decide_by(&mut Walk, customer, &catalogue.playbook, &catalogue.request, moment);
+        let walked = decide_by(&mut FullScan, customer, &catalogue.playbook, &catalogue.request, moment);
         catalogue.playbook.offers.len() - walked.decision.withheld.iter().map(|it| it.offers).sum::<usize>()
     });
     let passing = passing.sum::<usize>() as f64 / customers.len() as f64;

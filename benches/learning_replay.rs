@@ -15,9 +15,9 @@ use engine::customer::Customer;
 use engine::decision::log::LoggedDecision;
 use learning::active::Active;
 use learning::schedule::{self, BETWEEN_MODELS};
-use learning::training::{Gates, TAGS_MAX, Training, lay_out};
-use learning::upper::UpperRungs;
-use learning::{EvidenceTable, InteractionTable, Lesson, OutcomeChange, OutcomeCounts, Outcomes};
+use learning::training::{ChallengerChecks, TAGS_MAX, Training, lay_out};
+use learning::upper::UpperTiers;
+use learning::{EvidenceTable, InteractionTable, OutcomeChange, OutcomeCounts, Outcomes, TrainingExample};
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::question::{DecisionRequest, Direction};
@@ -35,11 +35,11 @@ struct Node {
     counts: OutcomeCounts,
     /// Decisions that were not learned from yet, and whether they are accepted.
     waiting: VecDeque<(CustomerId, LoggedDecision, bool)>,
-    lessons: Vec<Lesson>,
+    lessons: Vec<TrainingExample>,
     /// A node's sample has an entry for each impression, and another for each acceptance.
     entries: u64,
     outcomes: u64,
-    gates: Gates,
+    gates: ChallengerChecks,
     next_read: Timestamp,
     learned_at: Timestamp,
     pause: Duration,
@@ -65,7 +65,7 @@ fn main() {
         lessons: Vec::new(),
         entries: 0,
         outcomes: 0,
-        gates: Gates::new(None),
+        gates: ChallengerChecks::new(None),
         next_read: start,
         learned_at: start,
         pause: BETWEEN_MODELS,
@@ -166,7 +166,7 @@ impl Node {
         self.lessons.sort_by_cached_key(|lesson| CustomerId::hash_of(&lesson.at.ms().to_string()));
         self.lessons.truncate(TAGS_MAX / self.lessons[0].tags.len().max(1));
         let (lessons, outcomes, before) = (&self.lessons[..], self.outcomes, interactions.as_deref());
-        let table = Training { lessons, outcomes, before, playbook, now, upper: UpperRungs::default() }
+        let table = Training { lessons, outcomes, before, playbook, now, upper: UpperTiers::default() }
             .run(&mut self.gates);
         let took = Duration::from_secs_f64(benches::cpu_seconds() - began);
         (self.learned_at, self.pause) =

@@ -8,13 +8,13 @@
 mod sample;
 
 use actors::serving::tables::Chain;
-use learning::audience::Showing;
+use learning::audience::Impression;
 use learning::drift::Drift;
 use learning::forest::Forest;
 use learning::gate::Standing;
 use learning::schedule::table_is_due;
-use learning::upper::UpperRungs;
-use learning::{EvidenceTable, InteractionTable, Lesson, OutcomeChange, OutcomeCounts, Outcomes};
+use learning::upper::UpperTiers;
+use learning::{EvidenceTable, InteractionTable, OutcomeChange, OutcomeCounts, Outcomes, TrainingExample};
 use playbook::{Playbook, TagNumber, TagValue, Timestamp};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use storage::{EvidenceStore, Memory};
@@ -35,16 +35,16 @@ fn showing(playbook: &Playbook, number: u64, now: Timestamp) -> OutcomeChange {
     let is_open = |channel: &&_| offer.channels.is_empty() || offer.channels.contains(channel);
     let channels: Vec<_> = playbook.channels.keys().filter(is_open).collect();
     let channel = channels[drawn((number, 1)) as usize % channels.len()].clone();
-    let silent_at = offer.answer_within_ms(&channel).map(|within_ms| Showing::silent_at(now, within_ms));
+    let silent_at = offer.answer_within_ms(&channel).map(|within_ms| Impression::silent_at(now, within_ms));
     let answer = drawn((number, 2)) % 100;
     OutcomeChange {
         offer: offer.id.clone(),
         channel,
         outcomes: Outcomes::new(1, i64::from(answer < 10), i64::from(answer < 4)),
-        showing: Showing {
+        showing: Impression {
             lean: (drawn((number, 3)) % 2_000) as f64 / 1_000.0 - 0.5,
             silent_at,
-            ..Showing::default()
+            ..Impression::default()
         },
     }
 }
@@ -78,12 +78,12 @@ fn model_bytes(playbook: &Playbook, outcomes: u64) -> usize {
         let value = |tag: u32| drawn((number, tag, 0)) % 100;
         let tags = (0..40).map(|tag| (TagNumber(tag), TagValue::Int(value(tag) as i64))).collect();
         let accepted = value((drawn(&offer) % 40) as u32) > value(40);
-        Lesson { offer, channel, tags, accepted, ..Lesson::default() }
+        TrainingExample { offer, channel, tags, accepted, ..TrainingExample::default() }
     };
-    let lessons: Vec<Lesson> = (0..outcomes).map(lesson).collect();
-    let lessons: Vec<&Lesson> = lessons.iter().collect();
+    let lessons: Vec<TrainingExample> = (0..outcomes).map(lesson).collect();
+    let lessons: Vec<&TrainingExample> = lessons.iter().collect();
     let upper =
-        UpperRungs { forest: Some(Forest::learn(&lessons, &[], &Drift::default())), ..UpperRungs::default() };
+        UpperTiers { forest: Some(Forest::learn(&lessons, &[], &Drift::default())), ..UpperTiers::default() };
     InteractionTable::learn(&lessons, outcomes, now, Standing::default(), upper).bytes().len()
 }
 

@@ -5,7 +5,7 @@ use engine::command::Command;
 use engine::command::outcome::Turn;
 use engine::command::tags::TagPatch;
 use engine::customer::Customer;
-use engine::decision::full_scan::Walk;
+use engine::decision::full_scan::FullScan;
 use engine::decision::kernel::Kernel;
 use engine::decision::offer_checks::Case;
 use engine::decision::{Moment, Ranker, decide_by};
@@ -100,7 +100,7 @@ fn taken<W: Ranker>(offers: usize, way: impl Fn() -> W) -> usize {
         decide_by(&mut way(), customer, &active.playbook, &request, &moment).decision.items.len()
     };
     // Makes what is made once: words, and what is decoded of the customer.
-    drop(decide_by(&mut Walk, &customer, &active.playbook, &request, &moment));
+    drop(decide_by(&mut FullScan, &customer, &active.playbook, &request, &moment));
     // Makes the thread's memory as large as the catalogue needs, though nothing is known of this one.
     assert_eq!(decided(&newcomer), 0);
     let before = HEAP.current_usage();
@@ -116,7 +116,7 @@ fn a_decision_takes_no_more_memory_where_there_are_more_offers() {
     let [few, many] = [200, 4_000].map(|offers| taken(offers, Kernel::in_this_thread));
     assert!(many.abs_diff(few) <= SLACK_BYTES, "{few} bytes of 200 offers, {many} of 4,000");
     // The reference scan does grow with the number of offers, and the allocator detects it.
-    let [few, many] = [200, 4_000].map(|offers| taken(offers, || Walk));
+    let [few, many] = [200, 4_000].map(|offers| taken(offers, || FullScan));
     assert!(many > few + SLACK_BYTES, "{few} bytes of 200 offers, {many} of 4,000");
 }
 
@@ -136,7 +136,7 @@ fn choosing_among_all_offers_takes_no_memory_once_the_first_decision_has_made_ro
     };
     assert_eq!(taken(&mut || Kernel::in_this_thread().select(&case, None).list.len()), 0);
     assert!(
-        taken(&mut || Walk.select(&case, None).list.len()) > 0,
+        taken(&mut || FullScan.select(&case, None).list.len()) > 0,
         "the allocator sees what the plain walk takes"
     );
 }

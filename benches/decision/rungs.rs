@@ -2,15 +2,15 @@
 
 use crate::catalogue::Catalogue;
 use engine::decision::Moment;
-use engine::decision::lessons::teaching_tags;
+use engine::decision::lessons::training_tags;
 use learning::central::{CentralPolicy, Occasion, STEPS_MIN, Sendable};
 use learning::drift::Drift;
 use learning::forest::Forest;
 use learning::gate::Standing;
-use learning::priors::LearnedRungs;
+use learning::priors::LearnedTiers;
 use learning::rungs::Scorer;
-use learning::upper::UpperRungs;
-use learning::{InteractionTable, Lesson, PriorTable};
+use learning::upper::UpperTiers;
+use learning::{InteractionTable, PriorTable, TrainingExample};
 use std::sync::Arc;
 
 /// The catalogue's moment with each of these scorers, below the central policy.
@@ -18,17 +18,17 @@ pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quic
     let (playbook, now, customers) = (&catalogue.playbook, catalogue.moment.now, catalogue.customers());
     let lesson = |n: usize| {
         let offer = &playbook.offers[n % 397];
-        Lesson {
+        TrainingExample {
             offer: offer.id.clone(),
             family: offer.family.clone(),
             channel: catalogue.request.channel.clone(),
-            tags: teaching_tags(&customers[n % customers.len()], playbook, now),
+            tags: training_tags(&customers[n % customers.len()], playbook, now),
             accepted: n * n % 101 < 30,
-            ..Lesson::default()
+            ..TrainingExample::default()
         }
     };
-    let lessons: Vec<Lesson> = (0..if quick { 20 } else { 5 * STEPS_MIN }).map(lesson).collect();
-    let occasion = |one: &Lesson| {
+    let lessons: Vec<TrainingExample> = (0..if quick { 20 } else { 5 * STEPS_MIN }).map(lesson).collect();
+    let occasion = |one: &TrainingExample| {
         let sent =
             Sendable { offer: one.offer.clone(), family: one.family.clone(), expected: 1.0, priority: 1.0 };
         let (channel, known, reward) = (one.channel.clone(), one.tags.clone(), f64::from(one.accepted));
@@ -46,16 +46,16 @@ pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quic
     let mut central =
         CentralPolicy::learn(occasions.windows(2).map(|two| (&two[0], Some(&two[1]))).collect(), now);
     central.iter_mut().for_each(|policy| policy.leads = true);
-    let lessons: Vec<&Lesson> = lessons.iter().collect();
-    let upper = UpperRungs {
+    let lessons: Vec<&TrainingExample> = lessons.iter().collect();
+    let upper = UpperTiers {
         central,
         forest: Some(Forest::learn(&lessons, &[], &Drift::default())),
-        ..UpperRungs::default()
+        ..UpperTiers::default()
     };
     let table =
         Arc::new(InteractionTable::learn(&lessons, lessons.len() as u64, now, Standing::default(), upper));
     scorers.map(|scorer| {
-        let priors = PriorTable::written(playbook).with_learned(LearnedRungs::new(playbook, &table, scorer));
+        let priors = PriorTable::written(playbook).with_learned(LearnedTiers::new(playbook, &table, scorer));
         Moment { priors: Arc::new(priors), ..catalogue.moment.clone() }
     })
 }

@@ -12,11 +12,11 @@ use engine::command::outcome::Turn;
 use engine::command::tags::TagPatch;
 use engine::customer::Customer;
 use engine::decision::log::LoggedDecision;
-use learning::Lesson;
+use learning::TrainingExample;
 use learning::active::Active;
-use learning::training::{Gates, Training, lay_out};
+use learning::training::{ChallengerChecks, Training, lay_out};
 use learning::uplift::{EffectModel, TrialExample, with_effects};
-use learning::upper::UpperRungs;
+use learning::upper::UpperTiers;
 use playbook::Dictionary;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
@@ -41,8 +41,8 @@ fn main() {
     let mut lines = table.lines().map(|line| line.split('\t').collect::<Vec<_>>());
     let ids = lines.next().expect("a header");
     let (mut waiting, mut gates) =
-        (VecDeque::<(CustomerId, LoggedDecision, bool, f64)>::new(), Gates::new(None));
-    let (mut lessons, mut trials) = (Vec::<Lesson>::new(), Vec::<TrialExample>::new());
+        (VecDeque::<(CustomerId, LoggedDecision, bool, f64)>::new(), ChallengerChecks::new(None));
+    let (mut lessons, mut trials) = (Vec::<TrainingExample>::new(), Vec::<TrialExample>::new());
     for (number, fields) in lines.enumerate() {
         let now = start.plus_ms(number as i64 * MINUTE_MS);
         if waiting.len() == 2 * ROUND {
@@ -57,7 +57,7 @@ fn main() {
                 let trial = logged.trial_example(&id, &playbook).expect("readable");
                 trials.extend(trial.map(|one| TrialExample { worth, has_outcome: worth != 0.0, ..one }));
             }
-            let (outcomes, upper) = (lessons.len() as u64, UpperRungs::default());
+            let (outcomes, upper) = (lessons.len() as u64, UpperTiers::default());
             let table = Training { lessons: &lessons, outcomes, before, playbook: &playbook, now, upper }
                 .run(&mut gates);
             let effects = before.and_then(|table| table.upper.effects.as_ref());

@@ -386,7 +386,7 @@ impl Customer {
                 Outcome::unchanged(Reply::Export(Box::new(self.export(&turn.active.playbook, turn.now))))
             }
             Command::Identity(step) => self.on_identity(step, turn),
-            Command::Wake(_) => self.on_wake(turn),
+            Command::Wake(_) => self.on_timer(turn),
             Command::Journal(_) => unreachable!("the entry writes it before a customer is asked"),
             Command::ClaimAttempt(claim) => self.on_claim(claim),
             Command::Relay(_) => unreachable!("the shard queues it before a customer is read"),

@@ -241,7 +241,7 @@ pub fn decide_by(
         next_free_at = Some(until);
     }
     let held = match withheld.iter().any(|one| *one.code == *holds::CODE) {
-        true => case.holds_told(),
+        true => case.holds_to_log(),
         false => Vec::new(),
     };
     let first_to_end = [leading.standing.map(|it| it.expires_at), pinned.map(|it| it.expires_at)];
@@ -421,8 +421,8 @@ fn choose(
     let pool = best.len();
     let share = if control { 0.0 } else { explore_share(case, moment) };
     let draw = Draw::new(case, best, selection.may_be_shown, share);
-    let drawn_by = drawn_by(leading, case.facts.request, moment);
-    let explored = draw.place(&drawn_by, draw.any(&drawn_by, selection), best);
+    let exploration_seed = exploration_seed(leading, case.facts.request, moment);
+    let explored = draw.place(&exploration_seed, draw.any(&exploration_seed, selection), best);
     let mut order: Vec<usize> = (0..pool).collect();
     if let Some(place) = explored {
         order[..=place].rotate_right(1);
@@ -443,7 +443,7 @@ fn choose(
 /// The exploration seed, normally the decision's id. While the current top recommendation can't be shown here, the seed derives
 /// from it, so that its substitute is stable too, yet independent of how it was sampled itself. A message sent at once appears
 /// nowhere else and may be resampled.
-fn drawn_by(leading: &LeadingOffer<'_>, request: &DecisionRequest, moment: &Moment) -> String {
+fn exploration_seed(leading: &LeadingOffer<'_>, request: &DecisionRequest, moment: &Moment) -> String {
     match leading.standing.filter(|_| request.delivery != Delivery::OutboxNow) {
         Some(standing) => format!("{}/instead", standing.decision_id),
         None => moment.decision_id.clone(),

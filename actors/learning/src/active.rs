@@ -1,7 +1,7 @@
 //! A node's active playbook, with its activation time and the current holds.
 
-use crate::priors::LearnedRungs;
-use crate::rungs::{RungFault, Scorer};
+use crate::priors::LearnedTiers;
+use crate::rungs::{Scorer, TierFault};
 use crate::{EvidenceTable, InteractionTable, OfferModel, PriorTable, pace};
 use parking_lot::{RwLock, RwLockWriteGuard};
 use playbook::base::hold::Holds;
@@ -26,7 +26,7 @@ pub struct Active {
     /// Who likes what, as far as that is known.
     pub interactions: Option<Arc<InteractionTable>>,
     /// What keeps that from deciding.
-    pub fault: Option<RungFault>,
+    pub fault: Option<TierFault>,
     /// Journeys of earlier playbooks, for customers who go by them still.
     pub former: Arc<JourneyVersions>,
     /// Which sending is stopped by hand, whatever the playbook.
@@ -44,8 +44,8 @@ const FORMER_MAX: usize = 4_096;
 impl Active {
     /// A playbook with its priors as they are written.
     pub fn new(playbook: Arc<Playbook>, learning_since: Timestamp) -> Self {
-        let effects_fault = playbook.objective.window_ms().map(|_| RungFault::Missing);
-        let learned = LearnedRungs::default().instead_of(None, effects_fault);
+        let effects_fault = playbook.objective.window_ms().map(|_| TierFault::Missing);
+        let learned = LearnedTiers::default().instead_of(None, effects_fault);
         let priors = Arc::new(PriorTable::written(&playbook).with_learned(learned));
         Active {
             playbook,
@@ -97,7 +97,7 @@ impl Active {
     /// The same playbook while the learned models can't decide.
     #[must_use]
     #[inline]
-    pub fn failing(self, fault: RungFault) -> Self {
+    pub fn failing(self, fault: TierFault) -> Self {
         Active { fault: Some(fault), ..self }.climbed()
     }
 
@@ -111,9 +111,9 @@ impl Active {
         let effects_fault = match table.and_then(|table| table.upper.effects.as_ref()) {
             _ if self.playbook.objective.window_ms().is_none() => None,
             Some(effects) => effects.fault(),
-            None => self.fault.or(Some(RungFault::Missing)),
+            None => self.fault.or(Some(TierFault::Missing)),
         };
-        let learned = table.map(|table| LearnedRungs::new(&self.playbook, table, scorer)).unwrap_or_default();
+        let learned = table.map(|table| LearnedTiers::new(&self.playbook, table, scorer)).unwrap_or_default();
         let priors =
             PriorTable::clone(&self.priors).with_learned(learned.instead_of(fallback, effects_fault));
         Active { priors: Arc::new(priors), ..self }
@@ -172,14 +172,14 @@ impl ActivePlaybook {
             let taught = active.taught(Arc::clone(table));
             let is_slow = |model: &Arc<OfferModel>| pace::measure(model, &taught.playbook) > scoring_max;
             match taught.priors.model().is_some_and(is_slow) {
-                true => taught.failing(RungFault::Slow),
+                true => taught.failing(TierFault::Slow),
                 false => taught,
             }
         });
     }
 
     /// Falls back to the base tier from the next turn on, until a table is available again.
-    pub fn fail(&self, fault: RungFault) {
+    pub fn fail(&self, fault: TierFault) {
         self.change(|active| active.failing(fault));
     }
 

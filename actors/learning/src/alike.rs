@@ -4,7 +4,7 @@
 //! significant. The covered customers are removed, and the search repeats on the rest.
 
 use crate::boosting::{Answers, QUESTIONS_MAX};
-use crate::traits::{Known, TagTest, Trait, held_of, traits_of};
+use crate::traits::{BinaryFeature, Known, TagTest, derive_features, held_of};
 use playbook::{Dictionary, TagNumber, TagValue};
 
 /// A smaller seed set supports no conclusion and could reveal individuals.
@@ -31,7 +31,7 @@ type WantedAnswer = (u16, bool);
 /// Groups of people, each by the answers that all of them give.
 #[derive(Debug)]
 pub struct Likeness {
-    traits: Vec<Trait>,
+    traits: Vec<BinaryFeature>,
     groups: Vec<Vec<WantedAnswer>>,
 }
 
@@ -46,7 +46,7 @@ impl Likeness {
     /// What sets these apart; `None`: nothing but chance.
     pub fn find(people: &[Compared]) -> Option<Likeness> {
         let known: Vec<Known<'_>> = people.iter().map(|one| (None, &one.tags[..])).collect();
-        let mut found = Likeness { traits: traits_of(&known, QUESTIONS_MAX), groups: Vec::new() };
+        let mut found = Likeness { traits: derive_features(&known, QUESTIONS_MAX), groups: Vec::new() };
         let mut rest: Vec<(Answers, bool)> =
             people.iter().map(|one| (found.ask(one), one.is_one_of_these)).collect();
         let everybody = HeadCount::of(&rest);
@@ -71,8 +71,8 @@ impl Likeness {
     pub fn groups(&self) -> impl Iterator<Item = impl Iterator<Item = (TagNumber, &TagTest, bool)>> {
         self.groups.iter().map(|group| {
             group.iter().filter_map(|(question, wanted)| match &self.traits[usize::from(*question)] {
-                Trait::Tag(tag, test) => Some((*tag, test, *wanted)),
-                Trait::Channel(_) => None,
+                BinaryFeature::Tag(tag, test) => Some((*tag, test, *wanted)),
+                BinaryFeature::Channel(_) => None,
             })
         })
     }
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_like_people_drawn_by_chance() {
+    fn a_random_seed_set_has_no_lookalikes() {
         assert!(Likeness::find(&people(|n| n % 10 == 0)).is_none());
     }
 }

@@ -19,7 +19,7 @@ const TIME_STEP_MS_MIN: i64 = 250;
 
 /// The attributes of one impression.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Showing {
+pub struct Impression {
     /// What the customer's affinities add to the log-odds of a yes.
     pub lean: f64,
     /// When the time to answer is over; `None`: silence counts at once.
@@ -30,7 +30,7 @@ pub struct Showing {
     pub is_outbound: bool,
 }
 
-impl Showing {
+impl Impression {
     /// When a missing response starts to count, for an offer shown at `at` with a response window of `within_ms`. An impression
     /// and its later responses get the same value.
     pub fn silent_at(at: Timestamp, within_ms: i64) -> Timestamp {
@@ -50,7 +50,7 @@ pub struct Audience {
 
 impl Audience {
     /// Adds impressions and acceptances with the same attributes. Negative counts subtract.
-    pub fn add(&mut self, showing: Showing, shown: i64, accepted: i64) {
+    pub fn add(&mut self, showing: Impression, shown: i64, accepted: i64) {
         let lean = if showing.lean.is_finite() { showing.lean.clamp(-LEAN_MAX, LEAN_MAX) } else { 0.0 };
         for (power, sum) in (1..).zip(&mut self.leans) {
             *sum = sum.wrapping_add(shown.wrapping_mul((lean.powi(power) * STEPS).round() as i64));
@@ -127,7 +127,7 @@ mod tests {
     fn of(leans: &[(f64, i64)]) -> Audience {
         let mut audience = Audience::default();
         for (lean, shown) in leans {
-            audience.add(Showing { lean: *lean, ..Showing::default() }, *shown, 0);
+            audience.add(Impression { lean: *lean, ..Impression::default() }, *shown, 0);
         }
         audience
     }
@@ -150,10 +150,10 @@ mod tests {
     #[test]
     fn silence_counts_when_the_time_to_answer_is_over() {
         let shown_at = Timestamp::from_ms(10_000);
-        let silent_at = Showing::silent_at(shown_at, 8_000);
+        let silent_at = Impression::silent_at(shown_at, 8_000);
         assert!((18_000..=19_000).contains(&silent_at.ms()), "an eighth later at most: {}", silent_at.ms());
         let mut audience = Audience::default();
-        let showing = Showing { silent_at: Some(silent_at), ..Showing::default() };
+        let showing = Impression { silent_at: Some(silent_at), ..Impression::default() };
         audience.add(showing, 3, 0);
         audience.add(showing, 0, 1);
         assert_eq!((audience.awaited(), audience.next_silence()), ((3, 1), Some(silent_at)));

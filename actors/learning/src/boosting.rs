@@ -196,7 +196,7 @@ mod tests {
 
     /// Question 0 counts only where question 1 is answered with no: a sum of questions can't say that.
     #[test]
-    fn trees_find_what_only_two_answers_together_tell() {
+    fn trees_find_an_interaction_of_two_features() {
         let rows: Vec<Answers> =
             (0..800_u16).map(|n| (0..3).filter(|bit| n >> bit & 1 == 1).collect()).collect();
         let truth = |row: &Answers| if row.has(0) && !row.has(1) { 3.0 } else { -1.0 };

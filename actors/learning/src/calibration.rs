@@ -1,6 +1,6 @@
 //! Calibration: observed outcomes, binned by predicted probability.
 
-use crate::Lesson;
+use crate::TrainingExample;
 use serde::{Deserialize, Serialize};
 
 /// Where bands meet: close together where most offers are.
@@ -23,16 +23,16 @@ pub struct CalibrationBand {
 
 impl Calibration {
     /// Of these outcomes.
-    pub fn of<'a>(lessons: impl Iterator<Item = &'a Lesson>) -> Calibration {
+    pub fn of<'a>(lessons: impl Iterator<Item = &'a TrainingExample>) -> Calibration {
         let mut bands = vec![CalibrationBand::default(); EDGES.len() + 1];
         let mut weights = [0.0; EDGES.len() + 1];
-        for lesson in lessons {
-            let index = EDGES.partition_point(|edge| *edge <= lesson.told);
-            weights[index] += lesson.weight;
-            let (band, share) = (&mut bands[index], lesson.weight / weights[index]);
+        for example in lessons {
+            let index = EDGES.partition_point(|edge| *edge <= example.told);
+            weights[index] += example.weight;
+            let (band, share) = (&mut bands[index], example.weight / weights[index]);
             band.outcomes = weights[index].round() as u64;
-            band.told += (lesson.told - band.told) * share;
-            band.seen += (f64::from(lesson.accepted) - band.seen) * share;
+            band.told += (example.told - band.told) * share;
+            band.seen += (f64::from(example.accepted) - band.seen) * share;
         }
         bands.retain(|band| band.outcomes > 0);
         Calibration(bands)
@@ -51,12 +51,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn outcomes_stand_with_those_of_which_the_like_was_told() {
-        let lessons = [(0.625, true), (0.125, false), (0.75, false)].map(|(told, accepted)| Lesson {
-            told,
-            accepted,
-            ..Lesson::default()
-        });
+    fn outcomes_are_binned_by_predicted_probability() {
+        let lessons = [(0.625, true), (0.125, false), (0.75, false)]
+            .map(|(told, accepted)| TrainingExample { told, accepted, ..TrainingExample::default() });
         let bands: Vec<_> =
             Calibration::of(lessons.iter()).0.iter().map(|it| (it.outcomes, it.told, it.seen)).collect();
         assert_eq!(bands, [(1, 0.125, 0.0), (2, 0.6875, 0.5)]);

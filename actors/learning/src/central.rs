@@ -6,7 +6,7 @@
 
 use crate::boosting::Answers;
 use crate::fitted_q::{ActionValues, Experience, Transition, best};
-use crate::traits::{Trait, held_of, traits_of};
+use crate::traits::{BinaryFeature, derive_features, held_of};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -71,7 +71,7 @@ pub type OccasionPair<'a> = (&'a Occasion, Option<&'a Occasion>);
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CentralPolicy {
     /// What it asks.
-    pub traits: Vec<Trait>,
+    pub traits: Vec<BinaryFeature>,
     families: ActionFamilies,
     /// An action's value beyond what the lower tiers predict.
     later: ActionValues,
@@ -227,11 +227,11 @@ impl ActionFamilies {
 }
 
 /// Those about channel and contacts have places of their own: hundreds of tags would crowd them out.
-fn questions(pairs: &[OccasionPair<'_>]) -> Vec<Trait> {
+fn questions(pairs: &[OccasionPair<'_>]) -> Vec<BinaryFeature> {
     let parts = pairs.iter().map(|(one, _)| {
         let (tags, beside) = one.known.split_at(one.known.partition_point(|(tag, _)| tag.0 < BESIDE_TAGS));
         ((None, tags), (Some(&one.channel), beside))
     });
     let (tags, beside): (Vec<_>, Vec<_>) = parts.unzip();
-    [traits_of(&beside, FEATURES_MAX), traits_of(&tags, FEATURES_MAX)].concat()
+    [derive_features(&beside, FEATURES_MAX), derive_features(&tags, FEATURES_MAX)].concat()
 }

@@ -2,7 +2,7 @@
 //!
 //! Counts form a commutative group, so they can be added in any order.
 
-use crate::audience::{Audience, Showing};
+use crate::audience::{Audience, Impression};
 use playbook::base::msgpack;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
@@ -82,7 +82,7 @@ pub struct OutcomeChange {
     /// What is added; negative where something is taken back.
     pub outcomes: Outcomes,
     /// To whom, and until when an answer is awaited.
-    pub showing: Showing,
+    pub showing: Impression,
 }
 
 /// What is counted of an offer in a channel.
@@ -108,7 +108,7 @@ impl OutcomeCounts {
     pub fn add(&mut self, change: &OutcomeChange) {
         let key = (Name::clone(&change.offer), Name::clone(&change.channel));
         self.changes = self.changes.wrapping_add(1);
-        if change.showing != Showing::default() {
+        if change.showing != Impression::default() {
             let [shown, _, accepted] = change.outcomes.signed();
             let mut audience = Audience::default();
             audience.add(change.showing, shown, accepted);
@@ -268,7 +268,7 @@ mod tests {
             offer: format!("o{offer}").into(),
             channel: format!("c{channel}").into(),
             outcomes: Outcomes::new(shown, 0, accepted),
-            showing: Showing::default(),
+            showing: Impression::default(),
         }
     }
 

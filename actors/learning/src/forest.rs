@@ -4,10 +4,10 @@
 //! generalise to new offers and capture feature interactions. They share no weights with the second tier, and fail independently
 //! of it.
 
-use crate::Lesson;
+use crate::TrainingExample;
 use crate::boosting::{Answers, Growth, QUESTIONS_MAX, Rest, Tree};
 use crate::drift::Drift;
-use crate::traits::{FEATURES_MAX, Trait, held_of, traits_of};
+use crate::traits::{BinaryFeature, FEATURES_MAX, derive_features, held_of};
 use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;
 use playbook::offer::Offer;
@@ -35,7 +35,7 @@ pub enum OfferFeature {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Forest {
     /// What it asks of customers.
-    pub traits: Vec<Trait>,
+    pub traits: Vec<BinaryFeature>,
     /// What it asks of offers; numbered behind the others.
     offers: Vec<OfferFeature>,
     trees: Vec<Tree>,
@@ -48,15 +48,17 @@ pub type OfferAnswers = SmallVec<[u16; 3]>;
 
 impl Forest {
     /// Learns from the features that are known to be relevant, and from some others, which may matter only together.
-    pub fn learn(lessons: &[&Lesson], relevant: &[Trait], drift: &Drift) -> Forest {
-        let known: Vec<_> = lessons.iter().map(|lesson| (Some(&lesson.channel), &lesson.tags[..])).collect();
-        let others = traits_of(&known, OTHERS_MAX).into_iter().filter(|one| !relevant.contains(one));
-        let mut traits: Vec<Trait> = relevant.iter().cloned().chain(others).take(FEATURES_MAX).collect();
-        traits.shared_sort_by_key(|one| if let Trait::Tag(tag, _) = one { Some(*tag) } else { None });
-        let ages = drift.weights(&lessons.iter().map(|lesson| lesson.at).collect::<Vec<_>>());
+    pub fn learn(lessons: &[&TrainingExample], relevant: &[BinaryFeature], drift: &Drift) -> Forest {
+        let known: Vec<_> =
+            lessons.iter().map(|example| (Some(&example.channel), &example.tags[..])).collect();
+        let others = derive_features(&known, OTHERS_MAX).into_iter().filter(|one| !relevant.contains(one));
+        let mut traits: Vec<BinaryFeature> =
+            relevant.iter().cloned().chain(others).take(FEATURES_MAX).collect();
+        traits.shared_sort_by_key(|one| if let BinaryFeature::Tag(tag, _) = one { Some(*tag) } else { None });
+        let ages = drift.weights(&lessons.iter().map(|example| example.at).collect::<Vec<_>>());
         let mut counts: BTreeMap<OfferFeature, usize> = BTreeMap::new();
-        for lesson in lessons {
-            for question in features_of(&lesson.offer, &lesson.family, &lesson.group) {
+        for example in lessons {
+            for question in features_of(&example.offer, &example.family, &example.group) {
                 *counts.entry(question).or_default() += 1;
             }
         }
@@ -66,20 +68,20 @@ impl Forest {
         let offers: Vec<OfferFeature> = most.into_iter().map(|(question, _)| question).collect();
         let mut forest = Forest { traits, offers, trees: Vec::new(), learned_from: lessons.len() as u64 };
         let mut of_offer: BTreeMap<Name, OfferAnswers> = BTreeMap::new();
-        let row = |lesson: &&Lesson| {
-            let held = held_of(&forest.traits, &lesson.channel, &lesson.tags).into_iter();
-            let of_offer = of_offer.entry(Name::clone(&lesson.offer));
+        let row = |example: &&TrainingExample| {
+            let held = held_of(&forest.traits, &example.channel, &example.tags).into_iter();
+            let of_offer = of_offer.entry(Name::clone(&example.offer));
             let of_offer =
-                of_offer.or_insert_with(|| forest.ask(&lesson.offer, &lesson.family, &lesson.group));
+                of_offer.or_insert_with(|| forest.ask(&example.offer, &example.family, &example.group));
             held.chain(of_offer.iter().copied()).collect()
         };
         let rows: Vec<Answers> = lessons.iter().map(row).collect();
-        let mut logits: Vec<f64> = lessons.iter().map(|lesson| lesson.foretold).collect();
+        let mut logits: Vec<f64> = lessons.iter().map(|example| example.foretold).collect();
         for _ in 0..TREES {
-            let rest = |((lesson, logit), age): ((&&Lesson, &f64), &f64)| {
+            let rest = |((example, logit), age): ((&&TrainingExample, &f64), &f64)| {
                 let told = 1.0 / (1.0 + (-logit).exp());
-                let slope = f64::from(u8::from(lesson.accepted)) - told;
-                let weight = lesson.weight * age;
+                let slope = f64::from(u8::from(example.accepted)) - told;
+                let weight = example.weight * age;
                 Rest { slope: weight * slope, curvature: weight * told * (1.0 - told) }
             };
             let rest: Vec<Rest> = lessons.iter().zip(&logits).zip(&ages).map(rest).collect();
@@ -112,7 +114,7 @@ impl Forest {
 
     /// The same in parts: calls `each` with every question about the customer and what
     /// its answer changed. Gives what is owed to the offer and to all.
-    pub fn parts(&self, answers: &Answers, mut each: impl FnMut(&Trait, f64)) -> f64 {
+    pub fn parts(&self, answers: &Answers, mut each: impl FnMut(&BinaryFeature, f64)) -> f64 {
         let mut start = 0.0;
         for tree in &self.trees {
             let mut of_offer = 0.0;
@@ -148,20 +150,20 @@ mod tests {
 
     /// Young prepaid customers accept offer `a`, the others `b`: neither tag alone predicts that.
     #[test]
-    fn trees_tell_who_likes_what_where_two_tags_tell_only_together() {
-        let lesson = |n: usize| {
+    fn trees_predict_preferences_from_interacting_tags() {
+        let example = |n: usize| {
             let (young, prepaid, offer) = (n & 1 == 1, n & 2 == 2, ["a", "b"][n >> 2 & 1]);
             let likes = if young && prepaid { "a" } else { "b" };
-            Lesson {
+            TrainingExample {
                 offer: offer.into(),
                 channel: "app".into(),
                 foretold: -1.0,
                 tags: vec![(TagNumber(1), TagValue::Bool(young)), (TagNumber(2), TagValue::Bool(prepaid))],
                 accepted: (offer == likes) != (n / 8).is_multiple_of(10),
-                ..Lesson::default()
+                ..TrainingExample::default()
             }
         };
-        let lessons: Vec<Lesson> = (0..1_600).map(lesson).collect();
+        let lessons: Vec<TrainingExample> = (0..1_600).map(example).collect();
         let forest = Forest::learn(&lessons.iter().collect::<Vec<_>>(), &[], &Drift::default());
         assert!(forest.is_sound());
         for one in &lessons[..8] {

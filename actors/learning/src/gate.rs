@@ -4,7 +4,7 @@
 //! Without weights the model equals the base tier, so it starts in the lead. If it performs worse, the base tier takes over until
 //! the model predicts as well again. Old outcomes decay, so that drift is detected.
 
-use crate::Lesson;
+use crate::TrainingExample;
 use playbook::affinity::logit;
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
@@ -125,7 +125,7 @@ impl Sums {
 
 /// Evaluates a model by progressive validation: each outcome is predicted before it is trained on.
 #[derive(Clone, Debug)]
-pub struct Gate {
+pub struct ChallengerCheck {
     /// What the latest outcome weighs beside those in the sums.
     unit: f64,
     gains: Sums,
@@ -136,15 +136,22 @@ pub struct Gate {
     leads: bool,
 }
 
-impl Gate {
+impl ChallengerCheck {
     /// Goes on from how it stood.
-    pub fn new(leads: bool) -> Gate {
+    pub fn new(leads: bool) -> ChallengerCheck {
         let (gains, rewards) = (Sums::default(), Sums::default());
-        Gate { unit: 1.0, gains, rewards, constants: BTreeMap::new(), rankings: Default::default(), leads }
+        ChallengerCheck {
+            unit: 1.0,
+            gains,
+            rewards,
+            constants: BTreeMap::new(),
+            rankings: Default::default(),
+            leads,
+        }
     }
 
     /// Records an outcome, with the acceptance probabilities that the two tiers predicted.
-    pub fn judge(&mut self, lesson: &Lesson, first: f64, second: f64) {
+    pub fn judge(&mut self, example: &TrainingExample, first: f64, second: f64) {
         self.unit *= 1.0 + 1.0 / REMEMBERED;
         if self.unit > UNIT_MAX {
             let unit = std::mem::replace(&mut self.unit, 1.0);
@@ -152,20 +159,20 @@ impl Gate {
             all.for_each(|sums| sums.shrink(unit));
             self.rankings.iter_mut().flat_map(|it| it.0.values_mut()).flatten().for_each(|sum| *sum /= unit);
         }
-        let likelihood = |p: f64| if lesson.accepted { p } else { 1.0 - p };
+        let likelihood = |p: f64| if example.accepted { p } else { 1.0 - p };
         let gain = (likelihood(second) / likelihood(first)).ln();
         if !gain.is_finite() {
             return;
         }
-        let reward = if lesson.accepted { lesson.value } else { 0.0 };
+        let reward = if example.accepted { example.value } else { 0.0 };
         self.gains.add(self.unit, 1.0, gain);
         self.rewards.add(self.unit, 1.0, reward);
         for (ranking, predicted) in self.rankings.iter_mut().zip([first, second]) {
-            ranking.add(self.unit, predicted, lesson.accepted);
+            ranking.add(self.unit, predicted, example.accepted);
         }
-        if self.constants.len() < OFFERS_MAX || self.constants.contains_key(&lesson.offer) {
-            let weight = (1.0 / lesson.shown_probability).min(WEIGHT_MAX);
-            self.constants.entry(Name::clone(&lesson.offer)).or_default().add(self.unit, weight, reward);
+        if self.constants.len() < OFFERS_MAX || self.constants.contains_key(&example.offer) {
+            let weight = (1.0 / example.shown_probability).min(WEIGHT_MAX);
+            self.constants.entry(Name::clone(&example.offer)).or_default().add(self.unit, weight, reward);
         }
         self.decide();
     }
@@ -212,22 +219,28 @@ impl Gate {
 mod tests {
     use super::*;
 
-    fn lesson(explores: bool, offer: &str, accepted: bool) -> Lesson {
+    fn example(explores: bool, offer: &str, accepted: bool) -> TrainingExample {
         let shown_probability = if explores { 0.1 } else { 0.9 };
-        Lesson { offer: offer.into(), shown_probability, value: 1.0, accepted, ..Lesson::default() }
+        TrainingExample {
+            offer: offer.into(),
+            shown_probability,
+            value: 1.0,
+            accepted,
+            ..TrainingExample::default()
+        }
     }
 
-    fn after(gate: &mut Gate, outcomes: u32, second: impl Fn(bool) -> f64) -> bool {
+    fn after(gate: &mut ChallengerCheck, outcomes: u32, second: impl Fn(bool) -> f64) -> bool {
         for n in 0..outcomes {
             let accepted = n.is_multiple_of(4);
-            gate.judge(&lesson(n.is_multiple_of(9), "a", accepted), 0.25, second(accepted));
+            gate.judge(&example(n.is_multiple_of(9), "a", accepted), 0.25, second(accepted));
         }
         gate.standing().leads
     }
 
     #[test]
-    fn a_model_that_tells_outcomes_worse_leaves_and_comes_back_when_it_is_well() {
-        let mut gate = Gate::new(true);
+    fn a_worse_model_is_demoted_until_it_recovers() {
+        let mut gate = ChallengerCheck::new(true);
         let drifting = |accepted| if accepted { 0.05 } else { 0.5 };
         assert!(after(&mut gate, 500, drifting), "too few to judge");
         assert!(!after(&mut gate, 3_000, drifting), "it was judged");
@@ -237,13 +250,13 @@ mod tests {
 
     #[test]
     fn the_auc_is_the_share_of_pairs_in_the_right_order() {
-        let mut gate = Gate::new(true);
+        let mut gate = ChallengerCheck::new(true);
         assert_eq!(gate.accuracy(), Accuracy::default());
         // Acceptances get 0.6 three times in four, and rejections once in four.
         for n in 0..4_000u32 {
             let accepted = n.is_multiple_of(2);
             let predicted = if accepted == (n / 2).is_multiple_of(4) { 0.4 } else { 0.6 };
-            gate.judge(&lesson(false, "a", accepted), 0.5, predicted);
+            gate.judge(&example(false, "a", accepted), 0.5, predicted);
         }
         let Accuracy { gain_error, auc, auc_below } = gate.accuracy();
         assert!((auc.unwrap() - 0.75).abs() < 0.005 && (auc_below.unwrap() - 0.5).abs() < 1e-9, "{auc:?}");
@@ -254,13 +267,13 @@ mod tests {
 
     #[test]
     fn a_model_that_one_offer_beats_does_not_lead() {
-        let mut gate = Gate::new(true);
+        let mut gate = ChallengerCheck::new(true);
         for n in 0..6_000u32 {
             // The model shows `a`, of which one in ten is taken, and now and then `b`, of which half are.
             let explores = n.is_multiple_of(10);
             let accepted = if explores { n.is_multiple_of(20) } else { n % 10 == 1 };
             let offer = if explores { "b" } else { "a" };
-            gate.judge(&lesson(explores, offer, accepted), 0.2, 0.2);
+            gate.judge(&example(explores, offer, accepted), 0.2, 0.2);
         }
         let standing = gate.standing();
         assert!(!standing.leads, "{standing:?}");

@@ -3,12 +3,12 @@
 //! Each table is trained from scratch on the latest outcomes. Decisions log its id so that they can be replayed. For scoring, see
 //! [`crate::offer_model`].
 
-use crate::Lesson;
+use crate::TrainingExample;
 use crate::gate::Standing;
 use crate::regression::{Linear, Loss, Regression, Row};
 use crate::table::content_id;
-use crate::traits::{Trait, held_of};
-use crate::upper::{Touchpoint, UpperRungs};
+use crate::traits::{BinaryFeature, held_of};
+use crate::upper::{Touchpoint, UpperTiers};
 use playbook::base::msgpack;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
@@ -31,7 +31,7 @@ pub struct InteractionTable {
     /// What it holds.
     pub body: InteractionBody,
     /// The higher tiers, encoded after the weights.
-    pub upper: UpperRungs,
+    pub upper: UpperTiers,
     bytes: Vec<u8>,
 }
 
@@ -39,7 +39,7 @@ pub struct InteractionTable {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct InteractionBody {
     /// What it asks of customers.
-    pub traits: Vec<Trait>,
+    pub traits: Vec<BinaryFeature>,
     /// Added for every offer.
     pub start: i32,
     /// By question, added for every offer.
@@ -59,20 +59,20 @@ pub struct InteractionBody {
 impl InteractionTable {
     /// Learns the weights alone. A node learns all tiers, by [`Training`](crate::training::Training).
     pub fn learn(
-        lessons: &[&Lesson],
+        lessons: &[&TrainingExample],
         outcomes: u64,
         now: Timestamp,
         standing: Standing,
-        upper: UpperRungs,
+        upper: UpperTiers,
     ) -> InteractionTable {
         let (body, upper) = fit(lessons, outcomes, now, upper);
         InteractionTable::freeze(InteractionBody { standing, ..body }, upper)
     }
 
     /// Encodes the weights and the higher tiers as an immutable table.
-    pub fn freeze(body: InteractionBody, upper: UpperRungs) -> InteractionTable {
+    pub fn freeze(body: InteractionBody, upper: UpperTiers) -> InteractionTable {
         let mut bytes = msgpack::to_vec(&body);
-        if upper != UpperRungs::default() {
+        if upper != UpperTiers::default() {
             msgpack::write(&mut bytes, &upper);
         }
         InteractionTable { id: content_id(&bytes), body, upper, bytes }
@@ -96,7 +96,7 @@ impl InteractionTable {
             return Err(Unreadable::new("table of interactions", "it lacks weights"));
         }
         // Higher tiers written by a newer release are ignored: the weights suffice to decide.
-        let upper = UpperRungs::deserialize(&mut input).unwrap_or_default();
+        let upper = UpperTiers::deserialize(&mut input).unwrap_or_default();
         if !upper.is_sound(body.traits.len()) {
             return Err(Unreadable::new("table of interactions", "its upper model tiers are damaged"));
         }
@@ -116,25 +116,25 @@ impl InteractionTable {
 
 /// One regression gives the weights of all offers, pooled by family, and what each channel adds. Goes on from the drift of `upper`.
 pub(crate) fn fit(
-    lessons: &[&Lesson],
+    lessons: &[&TrainingExample],
     outcomes: u64,
     now: Timestamp,
-    mut upper: UpperRungs,
-) -> (InteractionBody, UpperRungs) {
-    let rows = lessons.iter().map(|lesson| Row {
-        known: (Some(&lesson.channel), &lesson.tags),
-        pools: [Some(&lesson.channel), Some(&lesson.family), Some(&lesson.offer)],
-        offset: lesson.foretold,
-        target: f64::from(lesson.accepted),
-        weight: lesson.weight,
+    mut upper: UpperTiers,
+) -> (InteractionBody, UpperTiers) {
+    let rows = lessons.iter().map(|example| Row {
+        known: (Some(&example.channel), &example.tags),
+        pools: [Some(&example.channel), Some(&example.family), Some(&example.offer)],
+        offset: example.foretold,
+        target: f64::from(example.accepted),
+        weight: example.weight,
     });
-    let times: Vec<Timestamp> = lessons.iter().map(|lesson| lesson.at).collect();
+    let times: Vec<Timestamp> = lessons.iter().map(|example| example.at).collect();
     let (mut model, drift) = upper.drift.fit(&rows.collect::<Vec<_>>(), &times, Loss::Logistic);
     upper.touchpoints = touchpoints(lessons, &mut model);
     // Exploration goes by these counts, so it widens after a change.
     let mut counts: BTreeMap<&Name, (f64, &Name)> = BTreeMap::new();
-    for lesson in lessons {
-        counts.entry(&lesson.offer).or_insert((0.0, &lesson.family)).0 += drift.kept(lesson.at);
+    for example in lessons {
+        counts.entry(&example.offer).or_insert((0.0, &example.family)).0 += drift.kept(example.at);
     }
     let mut most: Vec<_> = counts.into_iter().collect();
     most.shared_sort_by(|(_, (a, _)), (_, (b, _))| b.total_cmp(a));
@@ -161,17 +161,18 @@ pub(crate) fn fit(
 }
 
 /// What each channel with enough outcomes adds. Its average moves into the shared weights, which have to be right without it.
-fn touchpoints(lessons: &[&Lesson], model: &mut Regression) -> BTreeMap<Name, Touchpoint> {
-    let mut by_channel: BTreeMap<&Name, Vec<&Lesson>> = BTreeMap::new();
-    lessons.iter().for_each(|lesson| by_channel.entry(&lesson.channel).or_default().push(lesson));
+fn touchpoints(lessons: &[&TrainingExample], model: &mut Regression) -> BTreeMap<Name, Touchpoint> {
+    let mut by_channel: BTreeMap<&Name, Vec<&TrainingExample>> = BTreeMap::new();
+    lessons.iter().for_each(|example| by_channel.entry(&example.channel).or_default().push(example));
     let mut touchpoints = BTreeMap::new();
     for (channel, lessons) in by_channel {
         let mut own = Linear { start: 0.0, weights: vec![0.0; model.traits.len()] };
         model.pools[0].get(channel).into_iter().for_each(|it| own.add(it));
         if let Some(place) =
-            model.traits.iter().position(|it| matches!(it, Trait::Channel(name) if name == channel))
+            model.traits.iter().position(|it| matches!(it, BinaryFeature::Channel(name) if name == channel))
         {
-            let added = |one: &&Lesson| one.weight * own.value(&held_of(&model.traits, channel, &one.tags));
+            let added =
+                |one: &&TrainingExample| one.weight * own.value(&held_of(&model.traits, channel, &one.tags));
             let mean =
                 lessons.iter().map(added).sum::<f64>() / lessons.iter().map(|one| one.weight).sum::<f64>();
             model.shared.weights[place] += mean;

@@ -6,7 +6,7 @@ use playbook::{TagNumber, TagValue};
 
 /// One matured outcome.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Lesson {
+pub struct TrainingExample {
     /// What was shown first.
     pub offer: Name,
     pub family: Name,
@@ -31,9 +31,9 @@ pub struct Lesson {
     pub at: Timestamp,
 }
 
-impl Default for Lesson {
+impl Default for TrainingExample {
     fn default() -> Self {
-        Lesson {
+        TrainingExample {
             offer: Name::default(),
             family: Name::default(),
             group: Name::default(),

@@ -40,7 +40,7 @@ pub mod lift;
 
 pub use counts::{OutcomeChange, OutcomeCounts, Outcomes, PairCounts};
 pub use interactions::InteractionTable;
-pub use lesson::Lesson;
+pub use lesson::TrainingExample;
 pub use offer_model::OfferModel;
 pub use priors::PriorTable;
 pub use table::EvidenceTable;

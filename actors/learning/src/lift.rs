@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn too_few_acceptances_tell_nothing() {
+    fn too_few_acceptances_give_no_lift() {
         for (one, other) in [(arm(100, 4), arm(100, 50)), (arm(100, 50), arm(100, 4)), (arm(0, 0), arm(0, 0))]
         {
             assert_eq!(Lift::of(&one, &other), None);
@@ -115,7 +115,7 @@ mod tests {
     /// Draws many experiments in which both arms are alike (a fixed stream): the interval holds no gain in about 95 % of them,
     /// and one that is half as wide is seen to hold it far less often.
     #[test]
-    fn about_one_in_twenty_alike_arms_is_told_apart() {
+    fn equal_arms_give_about_five_percent_false_positives() {
         let mut state = 7u64;
         let mut draw = || {
             state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);

@@ -7,7 +7,7 @@ use crate::boosting::Answers;
 use crate::forest::{Forest, OfferAnswers};
 use crate::interactions::{InteractionBody, InteractionTable, log_odds};
 use crate::rungs::Scorer;
-use crate::traits::{ActiveFeatures, Trait, held};
+use crate::traits::{ActiveFeatures, BinaryFeature, held};
 use crate::upper::Touchpoint;
 use playbook::affinity::logit;
 use playbook::base::value::Name;
@@ -108,7 +108,7 @@ impl OfferModel {
 
     /// The answers of somebody who says yes to everything.
     pub(super) fn all_held(&self) -> HeldAnswers {
-        let all = |traits: &[Trait]| 0..traits.len() as u16;
+        let all = |traits: &[BinaryFeature]| 0..traits.len() as u16;
         HeldAnswers {
             held: all(&self.table.body.traits).collect(),
             answers: self.forest().map_or_else(Answers::default, |forest| all(&forest.traits).collect()),
@@ -139,11 +139,12 @@ impl OfferModel {
         if let Some(forest) = self.forest() {
             let mut of_channel = 0.0;
             let start = forest.parts(&self.answers(offer_ix, held), |one, part| {
-                of_channel += if matches!(one, Trait::Channel(_)) { part } else { 0.0 };
+                of_channel += if matches!(one, BinaryFeature::Channel(_)) { part } else { 0.0 };
             });
             return written + start + of_channel;
         }
-        let is_channel = |one: &&u16| matches!(self.table.body.traits[usize::from(**one)], Trait::Channel(_));
+        let is_channel =
+            |one: &&u16| matches!(self.table.body.traits[usize::from(**one)], BinaryFeature::Channel(_));
         // Channels stand before all tags.
         let of_channel = |row: &WeightRow| {
             let weights = held.held.iter().take_while(is_channel);
@@ -162,7 +163,7 @@ impl OfferModel {
         let Some(forest) = self.forest() else { return self.weights(offer_ix, held, each) };
         let mut by_tag: BTreeMap<u32, f64> = BTreeMap::new();
         forest.parts(&self.answers(offer_ix, held), |one, part| {
-            if let Trait::Tag(tag, _) = one {
+            if let BinaryFeature::Tag(tag, _) = one {
                 *by_tag.entry(tag.0).or_default() += part;
             }
         });
@@ -173,7 +174,7 @@ impl OfferModel {
         let row = &self.rows[self.row_of[offer_ix] as usize];
         let touchpoint = held.touchpoint.map(|place| &self.touchpoints[place].1.weights);
         for one in &held.held {
-            if let Trait::Tag(tag, _) = &self.table.body.traits[usize::from(*one)] {
+            if let BinaryFeature::Tag(tag, _) = &self.table.body.traits[usize::from(*one)] {
                 let added = touchpoint.map_or(0.0, |weights| weights[usize::from(*one)]);
                 each(*tag, f64::from(row.weights[usize::from(*one)] + added));
             }

@@ -4,7 +4,7 @@
 //! decision selects its column once.
 
 use crate::central::CentralPolicy;
-use crate::rungs::{Fallback, RungFault, Scorer};
+use crate::rungs::{Fallback, Scorer, TierFault};
 use crate::smoothing::learned_logit;
 use crate::uplift::EffectModel;
 use crate::{EvidenceTable, InteractionTable, OfferModel};
@@ -21,12 +21,12 @@ pub struct PriorTable {
     columns: BTreeMap<Name, Box<[f64]>>,
     /// For channels that no prior and no evidence names.
     other: Box<[f64]>,
-    learned: LearnedRungs,
+    learned: LearnedTiers,
 }
 
 /// The learned tiers in use.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct LearnedRungs {
+pub struct LearnedTiers {
     /// Rescores the best offers; `None`: the base tier decides.
     model: Option<Arc<OfferModel>>,
     /// The table whose central policy has a say.
@@ -34,22 +34,22 @@ pub struct LearnedRungs {
     /// The table whose incremental model ranks marketing.
     effects: Option<Arc<InteractionTable>>,
     /// Why it does not, though the playbook asks for it.
-    effects_fault: Option<RungFault>,
+    effects_fault: Option<TierFault>,
     /// How decisions name them.
     name: Option<Name>,
     /// The first tier that was skipped as unhealthy.
     fallback: Option<Fallback>,
 }
 
-impl LearnedRungs {
+impl LearnedTiers {
     /// Lays out what a table holds for a playbook.
-    pub fn new(playbook: &Playbook, table: &Arc<InteractionTable>, scorer: Scorer) -> LearnedRungs {
+    pub fn new(playbook: &Playbook, table: &Arc<InteractionTable>, scorer: Scorer) -> LearnedTiers {
         let is_learned = scorer != Scorer::Bayes;
         let steers = playbook.learning.model() == ModelChoice::Central
             && table.upper.central.as_ref().is_some_and(|policy| policy.leads);
         let has_effects = playbook.objective.window_ms().is_some()
             && table.upper.effects.as_ref().is_some_and(|model| model.leads);
-        LearnedRungs {
+        LearnedTiers {
             model: is_learned.then(|| Arc::new(OfferModel::new(playbook, Arc::clone(table), scorer))),
             central: steers.then(|| Arc::clone(table)),
             effects: has_effects.then(|| Arc::clone(table)),
@@ -61,8 +61,8 @@ impl LearnedRungs {
 
     /// Records the tier that was skipped as unhealthy, and the incremental model's fault.
     #[must_use]
-    pub fn instead_of(self, fallback: Option<Fallback>, effects_fault: Option<RungFault>) -> LearnedRungs {
-        LearnedRungs { fallback, effects_fault, ..self }
+    pub fn instead_of(self, fallback: Option<Fallback>, effects_fault: Option<TierFault>) -> LearnedTiers {
+        LearnedTiers { fallback, effects_fault, ..self }
     }
 }
 
@@ -77,7 +77,7 @@ impl PriorTable {
             evidence: None,
             columns: channels.into_iter().map(|channel| (Name::clone(channel), column(channel))).collect(),
             other: offers.iter().map(|offer| logit(offer.prior_default)).collect(),
-            learned: LearnedRungs::default(),
+            learned: LearnedTiers::default(),
         }
     }
 
@@ -97,11 +97,11 @@ impl PriorTable {
     }
 
     #[must_use]
-    pub fn with_learned(self, learned: LearnedRungs) -> PriorTable {
+    pub fn with_learned(self, learned: LearnedTiers) -> PriorTable {
         PriorTable { learned, ..self }
     }
 
-    pub fn learned_tiers(&self) -> &LearnedRungs {
+    pub fn learned_tiers(&self) -> &LearnedTiers {
         &self.learned
     }
 
@@ -132,7 +132,7 @@ impl PriorTable {
     }
 
     /// Why it does not, though the playbook asks for it.
-    pub fn effects_fault(&self) -> Option<RungFault> {
+    pub fn effects_fault(&self) -> Option<TierFault> {
         self.learned.effects_fault
     }
 

@@ -11,7 +11,7 @@ mod effect;
 mod features;
 mod solver;
 
-use crate::traits::{Known, Trait};
+use crate::traits::{BinaryFeature, Known};
 use playbook::TagNumber;
 use playbook::base::value::Name;
 use std::collections::BTreeMap;
@@ -56,7 +56,7 @@ pub struct Linear {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Regression {
     /// The selected features: channels first, then by tag. At most [`FEATURES_MAX`](crate::traits::FEATURES_MAX).
-    pub traits: Vec<Trait>,
+    pub traits: Vec<BinaryFeature>,
     /// For all rows.
     pub shared: Linear,
     /// What each pool adds. A coarse pool is left out if it holds all rows, or the same as a finer one.

@@ -23,7 +23,7 @@ pub enum Scorer {
 
 /// Why a tier is unhealthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RungFault {
+pub enum TierFault {
     /// There is no such model.
     Missing,
     /// It can't be read.
@@ -34,17 +34,17 @@ pub enum RungFault {
     Drifting,
 }
 
-impl RungFault {
-    pub const ALL: [RungFault; 4] =
-        [RungFault::Missing, RungFault::Broken, RungFault::Slow, RungFault::Drifting];
+impl TierFault {
+    pub const ALL: [TierFault; 4] =
+        [TierFault::Missing, TierFault::Broken, TierFault::Slow, TierFault::Drifting];
 
     /// The word used in answers and metrics.
     pub fn word(self) -> &'static str {
         match self {
-            RungFault::Missing => "missing",
-            RungFault::Broken => "broken",
-            RungFault::Slow => "slow",
-            RungFault::Drifting => "drifting",
+            TierFault::Missing => "missing",
+            TierFault::Broken => "broken",
+            TierFault::Slow => "slow",
+            TierFault::Drifting => "drifting",
         }
     }
 }
@@ -54,7 +54,7 @@ impl RungFault {
 pub struct Fallback {
     pub rung: ModelChoice,
     /// What is wrong with it.
-    pub fault: RungFault,
+    pub fault: TierFault,
 }
 
 impl Fallback {
@@ -80,7 +80,7 @@ impl Scorer {
     pub fn choose(
         choice: ModelChoice,
         table: Option<&InteractionTable>,
-        fault: Option<RungFault>,
+        fault: Option<TierFault>,
     ) -> (Scorer, Option<Fallback>) {
         let wanted = if choice == ModelChoice::Auto { ModelChoice::Interactions } else { choice };
         let first = |fault| (Scorer::Bayes, Some(Fallback { rung: wanted, fault }));
@@ -89,20 +89,20 @@ impl Scorer {
             (.., Some(fault)) => return first(fault),
             // Nothing is learned yet: that is how it begins.
             (ModelChoice::Auto, None, None) => return (Scorer::Bayes, None),
-            (.., None, None) => return first(RungFault::Missing),
+            (.., None, None) => return first(TierFault::Missing),
             (_, Some(table), None) => table,
         };
         let upper = &table.upper;
         let (has_trees, has_touchpoints) = (upper.forest.is_some(), !upper.touchpoints.is_empty());
         let or_below = |is_there: bool, scorer: Scorer| match is_there {
             true => (scorer, None),
-            false => (Scorer::Interactions, Some(Fallback { rung: choice, fault: RungFault::Missing })),
+            false => (Scorer::Interactions, Some(Fallback { rung: choice, fault: TierFault::Missing })),
         };
         match choice {
             ModelChoice::Central => {
                 let (scorer, below) = Scorer::choose(ModelChoice::Auto, Some(table), None);
-                let fault = upper.central.as_ref().map_or(Some(RungFault::Missing), |policy| {
-                    (!policy.leads).then_some(RungFault::Drifting)
+                let fault = upper.central.as_ref().map_or(Some(TierFault::Missing), |policy| {
+                    (!policy.leads).then_some(TierFault::Drifting)
                 });
                 (scorer, below.or(fault.map(|fault| Fallback { rung: choice, fault })))
             }
@@ -111,7 +111,7 @@ impl Scorer {
             ModelChoice::Interactions | ModelChoice::Bayes => (Scorer::Interactions, None),
             ModelChoice::Auto if !table.body.standing.leads => {
                 let scorer = if upper.standings.trees && has_trees { Scorer::Trees } else { Scorer::Bayes };
-                (scorer, Some(Fallback { rung: ModelChoice::Interactions, fault: RungFault::Drifting }))
+                (scorer, Some(Fallback { rung: ModelChoice::Interactions, fault: TierFault::Drifting }))
             }
             ModelChoice::Auto if upper.standings.touchpoint && has_touchpoints => (Scorer::Touchpoint, None),
             ModelChoice::Auto => (Scorer::Interactions, None),

@@ -54,7 +54,7 @@ fn foretold(prior: f64, customers: [(f64, f64); 2]) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::audience::Showing;
+    use crate::audience::Impression;
     use playbook::base::timestamp::Timestamp;
     use proptest::prelude::*;
 
@@ -84,7 +84,7 @@ mod tests {
     fn affinities_are_not_counted_twice() {
         let learned = |shown: i64, accepted: i64| {
             let mut audience = Audience::default();
-            audience.add(Showing { lean: 1.5, silent_at: None, ..Showing::default() }, shown, accepted);
+            audience.add(Impression { lean: 1.5, silent_at: None, ..Impression::default() }, shown, accepted);
             let counts =
                 PairCounts { outcomes: Outcomes::new(shown, 0, accepted), audience: Some(&audience) };
             told(learned_logit(0.1, 200.0, counts), 1.5)
@@ -94,11 +94,11 @@ mod tests {
     }
 
     #[test]
-    fn silence_waits_and_a_yes_does_not() {
+    fn only_acceptances_count_before_the_window_closes() {
         let rate = |awaited: (i64, i64)| {
             let mut audience = Audience::default();
             let silent_at = Some(Timestamp::from_ms(1));
-            audience.add(Showing { lean: 0.0, silent_at, ..Showing::default() }, awaited.0, awaited.1);
+            audience.add(Impression { lean: 0.0, silent_at, ..Impression::default() }, awaited.0, awaited.1);
             let outcomes = Outcomes::new(100 + awaited.0, 0, 10 + awaited.1);
             let counts = PairCounts { outcomes, audience: Some(&audience) };
             told(learned_logit(0.1, 100.0, counts), 0.0)
@@ -109,14 +109,14 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_told_is_what_was_seen(
+        fn predictions_converge_to_the_observed_rate(
             prior in 0.01..0.9f64, lean in -3.0..3.0f64, other in -3.0..3.0f64, share in 0.1..0.9f64, rate in 0.02..0.98f64,
         ) {
             let shown = 1_000_000;
             let some = (share * shown as f64) as i64;
             let mut audience = Audience::default();
-            audience.add(Showing { lean, silent_at: None, ..Showing::default() }, some, 0);
-            audience.add(Showing { lean: other, silent_at: None, ..Showing::default() }, shown - some, 0);
+            audience.add(Impression { lean, silent_at: None, ..Impression::default() }, some, 0);
+            audience.add(Impression { lean: other, silent_at: None, ..Impression::default() }, shown - some, 0);
             let outcomes = Outcomes::new(shown, 0, (rate * shown as f64) as i64);
             let learned = learned_logit(prior, 200.0, PairCounts { outcomes, audience: Some(&audience) });
             let mean = share * told(learned, lean) + (1.0 - share) * told(learned, other);

@@ -60,7 +60,7 @@ pub fn content_id(bytes: &[u8]) -> Name {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::audience::Showing;
+    use crate::audience::Impression;
     use crate::{OutcomeChange, Outcomes};
 
     fn counts(shown: i64) -> OutcomeCounts {
@@ -69,7 +69,7 @@ mod tests {
             offer: "data-xl".into(),
             channel: "app".into(),
             outcomes: Outcomes::new(shown, 0, 1),
-            showing: Showing::default(),
+            showing: Impression::default(),
         });
         counts
     }

@@ -4,10 +4,10 @@
 
 use crate::calibration::Calibration;
 use crate::forest::Forest;
-use crate::gate::Gate;
+use crate::gate::ChallengerCheck;
 use crate::rungs::Scorer;
-use crate::upper::{UpperRungs, UpperStandings};
-use crate::{InteractionTable, Lesson, OfferModel, interactions};
+use crate::upper::{UpperStandings, UpperTiers};
+use crate::{InteractionTable, OfferModel, TrainingExample, interactions};
 use playbook::Playbook;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -25,7 +25,7 @@ const JUDGED: [Scorer; 3] = [Scorer::Interactions, Scorer::Touchpoint, Scorer::T
 /// What a table is learned from.
 pub struct Training<'a> {
     /// The sample of matured examples.
-    pub lessons: &'a [Lesson],
+    pub lessons: &'a [TrainingExample],
     /// All examples so far, sampled or not.
     pub outcomes: u64,
     /// The last table.
@@ -35,28 +35,28 @@ pub struct Training<'a> {
     /// The time by which the examples had matured.
     pub now: Timestamp,
     /// The models that are learned from other examples.
-    pub upper: UpperRungs,
+    pub upper: UpperTiers,
 }
 
 /// Compares each tier with the one below.
 #[derive(Clone, Debug)]
-pub struct Gates {
-    interactions: Gate,
-    touchpoint: Gate,
-    trees: Gate,
+pub struct ChallengerChecks {
+    interactions: ChallengerCheck,
+    touchpoint: ChallengerCheck,
+    trees: ChallengerCheck,
 }
 
 impl Training<'_> {
     /// Learns the table. After a change in customers' behaviour the gates start over: they have judged models that are gone.
-    pub fn run(self, gates: &mut Gates) -> InteractionTable {
+    pub fn run(self, gates: &mut ChallengerChecks) -> InteractionTable {
         let Training { lessons, outcomes, before, playbook, now, upper } = self;
-        let all: Vec<&Lesson> = lessons.iter().collect();
+        let all: Vec<&TrainingExample> = lessons.iter().collect();
         let known = before.map(|table| table.upper.drift.clone()).unwrap_or_default();
         let (mut body, mut upper) =
-            interactions::fit(&all, outcomes, now, UpperRungs { drift: known.clone(), ..upper });
+            interactions::fit(&all, outcomes, now, UpperTiers { drift: known.clone(), ..upper });
         let has_changed = upper.drift.has_changed_since(&known);
         if has_changed {
-            *gates = Gates::new(None);
+            *gates = ChallengerChecks::new(None);
         }
         // Once examples leave the sample, its size no longer shows how many are new.
         let size = all.len() as u64;
@@ -86,29 +86,30 @@ impl Training<'_> {
             touchpoint_gain: (touchpoint.judged, touchpoint.gain),
             trees_gain: (trees.judged, trees.gain),
         };
-        upper.report.accuracies = [&gates.interactions, &gates.touchpoint, &gates.trees].map(Gate::accuracy);
+        upper.report.accuracies =
+            [&gates.interactions, &gates.touchpoint, &gates.trees].map(ChallengerCheck::accuracy);
         InteractionTable::freeze(body, upper)
     }
 }
 
-impl Gates {
+impl ChallengerChecks {
     /// Goes on from the last table. `interactions` begins as the equal of `bayes`; the others have to prove themselves.
-    pub fn new(table: Option<&InteractionTable>) -> Gates {
+    pub fn new(table: Option<&InteractionTable>) -> ChallengerChecks {
         let upper = table.map_or_else(UpperStandings::default, |table| table.upper.standings);
-        Gates {
-            interactions: Gate::new(table.is_none_or(|table| table.body.standing.leads)),
-            touchpoint: Gate::new(upper.touchpoint),
-            trees: Gate::new(upper.trees),
+        ChallengerChecks {
+            interactions: ChallengerCheck::new(table.is_none_or(|table| table.body.standing.leads)),
+            touchpoint: ChallengerCheck::new(upper.touchpoint),
+            trees: ChallengerCheck::new(upper.trees),
         }
     }
 
     /// Takes an example, with what `bayes` and the tiers of [`lay_out`] predicted for it.
-    pub fn judge(&mut self, lesson: &Lesson, bayes: f64, learned: &[f64]) {
+    pub fn judge(&mut self, example: &TrainingExample, bayes: f64, learned: &[f64]) {
         let [interactions, touchpoint, rest @ ..] = learned else { return };
-        self.interactions.judge(lesson, bayes, *interactions);
-        self.touchpoint.judge(lesson, *interactions, *touchpoint);
+        self.interactions.judge(example, bayes, *interactions);
+        self.touchpoint.judge(example, *interactions, *touchpoint);
         if let [trees] = rest {
-            self.trees.judge(lesson, bayes, *trees);
+            self.trees.judge(example, bayes, *trees);
         }
     }
 }

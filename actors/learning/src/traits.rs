@@ -24,7 +24,7 @@ const STEPS: usize = 8;
 
 /// A question about a customer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Trait {
+pub enum BinaryFeature {
     /// Whether the question came from this channel.
     Channel(Name),
     /// Whether a tag passes a test.
@@ -55,7 +55,7 @@ impl TagTest {
 
 /// Which of these a customer answers with yes. Tags that follow each other are looked up once.
 pub fn held<'a>(
-    traits: &[Trait],
+    traits: &[BinaryFeature],
     channel: &str,
     mut tag: impl FnMut(TagNumber) -> Option<&'a TagValue>,
 ) -> ActiveFeatures {
@@ -63,8 +63,8 @@ pub fn held<'a>(
     let mut last: Option<(TagNumber, Option<&TagValue>)> = None;
     for (ix, one) in traits.iter().enumerate() {
         let holds = match one {
-            Trait::Channel(name) => **name == *channel,
-            Trait::Tag(asked, test) => {
+            BinaryFeature::Channel(name) => **name == *channel,
+            BinaryFeature::Tag(asked, test) => {
                 let value = match last {
                     Some((known, value)) if known == *asked => value,
                     _ => tag(*asked),
@@ -81,7 +81,7 @@ pub fn held<'a>(
 }
 
 /// The same of tags that are sorted by number.
-pub fn held_of(traits: &[Trait], channel: &str, tags: &[(TagNumber, TagValue)]) -> ActiveFeatures {
+pub fn held_of(traits: &[BinaryFeature], channel: &str, tags: &[(TagNumber, TagValue)]) -> ActiveFeatures {
     held(traits, channel, |tag| Some(&tags[tags.binary_search_by_key(&tag, |one| one.0).ok()?].1))
 }
 
@@ -91,7 +91,7 @@ pub type Known<'a> = (Option<&'a Name>, &'a [(TagNumber, TagValue)]);
 /// The channels and the tags' values of a sample of customers.
 pub(crate) struct Survey<'a> {
     pub customers: usize,
-    pub channels: Vec<(usize, Trait)>,
+    pub channels: Vec<(usize, BinaryFeature)>,
     /// Sorted by tag.
     pub values: Vec<(TagNumber, Vec<&'a TagValue>)>,
 }
@@ -114,7 +114,8 @@ pub(crate) fn survey<'a>(customers: &[Known<'a>]) -> Survey<'a> {
             next += 1;
         }
     }
-    let channels = channels.into_iter().map(|(name, count)| (count, Trait::Channel(Name::clone(name))));
+    let channels =
+        channels.into_iter().map(|(name, count)| (count, BinaryFeature::Channel(Name::clone(name))));
     Survey { customers: sample.len(), channels: channels.collect(), values }
 }
 
@@ -124,10 +125,10 @@ pub(crate) fn side_min(customers: usize) -> usize {
 }
 
 /// The features that split these customers most evenly, for models that have no single outcome to select them by.
-pub fn traits_of(customers: &[Known<'_>], traits_max: usize) -> Vec<Trait> {
+pub fn derive_features(customers: &[Known<'_>], traits_max: usize) -> Vec<BinaryFeature> {
     let Survey { customers: all, channels: mut found, values } = survey(customers);
     for (tag, values) in values {
-        let mut add = |count, test| found.push((count, Trait::Tag(tag, test)));
+        let mut add = |count, test| found.push((count, BinaryFeature::Tag(tag, test)));
         add(values.len(), TagTest::Known);
         let numbers: Vec<f64> = values.iter().filter_map(|value| number(value)).collect();
         if numbers.is_empty() {
@@ -187,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn questions_are_made_of_what_customers_have() {
+    fn features_are_derived_from_observed_values() {
         let of = |n: u32| {
             let mut known = vec![
                 (1, TagValue::Enum((n % 2) as u16)),
@@ -202,10 +203,10 @@ mod tests {
         };
         let (app, customers) = (Name::from("app"), (0..80).map(of).collect::<Vec<_>>());
         let known: Vec<Known<'_>> = customers.iter().map(|tags| (Some(&app), &tags[..])).collect();
-        let traits = traits_of(&known, FEATURES_MAX);
+        let traits = derive_features(&known, FEATURES_MAX);
         let of_tag = |tag: u32| -> Vec<&TagTest> {
             let test = |one| match one {
-                &Trait::Tag(TagNumber(number), ref test) if number == tag => Some(test),
+                &BinaryFeature::Tag(TagNumber(number), ref test) if number == tag => Some(test),
                 _ => None,
             };
             traits.iter().filter_map(test).collect()
@@ -222,10 +223,13 @@ mod tests {
     }
 
     #[test]
-    fn of_too_many_equally_good_questions_the_first_are_asked() {
+    fn ties_at_the_feature_limit_keep_the_first() {
         let tags = |n: i64| (0..5).map(|tag| (TagNumber(tag), TagValue::Int(n % 2))).collect::<Vec<_>>();
         let customers: Vec<_> = (0..10).map(tags).collect();
         let known: Vec<Known<'_>> = customers.iter().map(|tags| (None, &tags[..])).collect();
-        assert_eq!(traits_of(&known, 2), [0, 1].map(|tag| Trait::Tag(TagNumber(tag), TagTest::AtLeast(1.0))));
+        assert_eq!(
+            derive_features(&known, 2),
+            [0, 1].map(|tag| BinaryFeature::Tag(TagNumber(tag), TagTest::AtLeast(1.0)))
+        );
     }
 }

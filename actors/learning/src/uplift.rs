@@ -12,8 +12,8 @@ pub use rules::{Pools, Rules};
 
 use crate::interactions::{self, InteractionTable};
 use crate::regression::{Loss, Regression, Row};
-use crate::rungs::RungFault;
-use crate::upper::UpperRungs;
+use crate::rungs::TierFault;
+use crate::upper::UpperTiers;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::Name;
@@ -167,8 +167,8 @@ impl EffectModel {
     }
 
     /// Why it does not decide; `None`: it does.
-    pub fn fault(&self) -> Option<RungFault> {
-        (!self.leads).then(|| if self.gain.is_negative() { RungFault::Drifting } else { RungFault::Missing })
+    pub fn fault(&self) -> Option<TierFault> {
+        (!self.leads).then(|| if self.gain.is_negative() { TierFault::Drifting } else { TierFault::Missing })
     }
 
     /// Whether what came from a store can be used.
@@ -189,9 +189,9 @@ pub fn with_effects(
     }
     let (body, upper) = match base {
         Some(table) => (table.body.clone(), table.upper.clone()),
-        None => interactions::fit(&[], 0, effects.as_ref()?.learned_at, UpperRungs::default()),
+        None => interactions::fit(&[], 0, effects.as_ref()?.learned_at, UpperTiers::default()),
     };
-    Some(InteractionTable::freeze(body, UpperRungs { effects, ..upper }))
+    Some(InteractionTable::freeze(body, UpperTiers { effects, ..upper }))
 }
 
 impl Estimate {

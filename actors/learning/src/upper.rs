@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 /// What stands above the weights that all channels share.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct UpperRungs {
+pub struct UpperTiers {
     /// By channel: what it adds.
     pub touchpoints: BTreeMap<Name, Touchpoint>,
     /// Trees that stand in for the weights.
@@ -75,7 +75,7 @@ pub struct UpperStandings {
     pub trees_gain: (f64, f64),
 }
 
-impl UpperRungs {
+impl UpperTiers {
     /// Whether what came from a store can be used with so many questions.
     pub fn is_sound(&self, questions: usize) -> bool {
         self.touchpoints.values().all(|touchpoint| touchpoint.weights.len() == questions)

@@ -7,8 +7,8 @@ use learning::InteractionTable;
 use learning::active::Active;
 use learning::central::{CentralPolicy, Occasion};
 use learning::gate::Standing;
-use learning::rungs::RungFault;
-use learning::upper::UpperRungs;
+use learning::rungs::TierFault;
+use learning::upper::UpperTiers;
 use playbook::Timestamp;
 use playbook::base::question::Direction;
 use playbook::base::response::ResponseKind;
@@ -63,7 +63,7 @@ fn taught(chances: [f64; 2]) -> Active {
     let histories = play(&world("central", "marketing", 0.6), 200, chances);
     let pairs = histories.iter().flat_map(|own| own.windows(2)).map(|two| (&two[0], Some(&two[1])));
     let upper =
-        UpperRungs { central: CentralPolicy::learn(pairs.collect(), BEGINNING), ..UpperRungs::default() };
+        UpperTiers { central: CentralPolicy::learn(pairs.collect(), BEGINNING), ..UpperTiers::default() };
     let table = InteractionTable::learn(&[], 0, BEGINNING, Standing::default(), upper);
     world("central", "marketing", 0.0).taught(Arc::new(table))
 }
@@ -74,7 +74,7 @@ fn who_tires_is_left_in_peace_and_buys_more() {
     let central = taught(chances);
     let brought =
         |active: &Active| play(active, 20, chances).iter().flatten().map(|one| one.reward).sum::<f64>();
-    let (ours, without) = (brought(&central), brought(&central.clone().failing(RungFault::Broken)));
+    let (ours, without) = (brought(&central), brought(&central.clone().failing(TierFault::Broken)));
     assert!(ours > 3.0 * without, "{ours} beside {without}");
 
     // So many contacts that the log keeps only what was found in them.

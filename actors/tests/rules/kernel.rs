@@ -2,7 +2,7 @@
 
 use crate::catalogue::{Draw, compiled, customer, live_on, playbook_text, question};
 use crate::fixture::{Subject, playbook_of, request};
-use engine::decision::full_scan::Walk;
+use engine::decision::full_scan::FullScan;
 use engine::decision::kernel::{Kernel, SumForm};
 use engine::decision::{DecisionEffects, Moment, Ranker, Withheld, decide_by};
 use learning::active::Active;
@@ -10,10 +10,10 @@ use learning::drift::Drift;
 use learning::forest::Forest;
 use learning::gate::Standing;
 use learning::interactions::InteractionBody;
-use learning::traits::{TagTest, Trait};
+use learning::traits::{BinaryFeature, TagTest};
 use learning::uplift::with_effects;
-use learning::upper::{Touchpoint, UpperRungs, UpperStandings};
-use learning::{InteractionTable, Lesson};
+use learning::upper::{Touchpoint, UpperStandings, UpperTiers};
+use learning::{InteractionTable, TrainingExample};
 use playbook::base::question::{DecisionRequest, Delivery, Direction};
 use playbook::base::value::Value;
 use playbook::{Objective, Playbook, TagValue, Timestamp};
@@ -45,7 +45,7 @@ fn decided(
 
 /// The first difference between the reference scan and any form of the kernel.
 fn difference(subject: &Subject, request: &DecisionRequest) -> Result<DecisionEffects, String> {
-    let (bytes, rest, walked) = decided(&mut Walk, subject, request);
+    let (bytes, rest, walked) = decided(&mut FullScan, subject, request);
     for form in [SumForm::Rows, SumForm::Postings, SumForm::Cheaper] {
         let (other_bytes, other_rest, other) = decided(&mut Kernel::of_form(form), subject, request);
         if bytes != other_bytes || rest != other_rest {
@@ -62,14 +62,15 @@ fn weights(draw: &mut Draw, playbook: &Playbook) -> InteractionTable {
     tags.sort_unstable();
     let tests = tags
         .into_iter()
-        .flat_map(|tag| [TagTest::Known, TagTest::AtLeast(5.0)].map(|test| Trait::Tag(tag, test)));
-    let traits: Vec<Trait> = std::iter::once(Trait::Channel("app".into())).chain(tests).collect();
+        .flat_map(|tag| [TagTest::Known, TagTest::AtLeast(5.0)].map(|test| BinaryFeature::Tag(tag, test)));
+    let traits: Vec<BinaryFeature> =
+        std::iter::once(BinaryFeature::Channel("app".into())).chain(tests).collect();
     let mut own = || (i32::from(weight()), traits.iter().map(|_| weight()).collect::<Vec<i16>>());
     let (start, shared) = own();
     let offers = playbook.offers.iter().step_by(2).map(|offer| (offer.id.clone(), own())).collect();
     let weights = (0..traits.len()).map(|_| (draw.below(400) as i16) - 200).collect();
     let touchpoint = Touchpoint { start: 70, weights, outcomes: 50 };
-    let lessons: Vec<Lesson> = (0..200).map(|_| lesson(draw, playbook)).collect();
+    let lessons: Vec<TrainingExample> = (0..200).map(|_| lesson(draw, playbook)).collect();
     let (leads, standings) = (
         draw.below(3) > 0,
         UpperStandings { touchpoint: draw.below(2) > 0, trees: true, ..UpperStandings::default() },
@@ -84,28 +85,28 @@ fn weights(draw: &mut Draw, playbook: &Playbook) -> InteractionTable {
         standing: Standing { leads, ..Standing::default() },
         traits,
     };
-    let upper = UpperRungs {
+    let upper = UpperTiers {
         touchpoints: [("app".into(), touchpoint)].into(),
         forest: Some(Forest::learn(&lessons.iter().collect::<Vec<_>>(), &[], &Drift::default())),
         standings,
-        ..UpperRungs::default()
+        ..UpperTiers::default()
     };
     InteractionTable::freeze(body, upper)
 }
 
 /// What somebody thought of some offer, for trees.
-fn lesson(draw: &mut Draw, playbook: &Playbook) -> Lesson {
+fn lesson(draw: &mut Draw, playbook: &Playbook) -> TrainingExample {
     let offer = &playbook.offers[draw.below(playbook.offers.len() as u64) as usize];
     let mut tags: Vec<_> = playbook.tags.keys().copied().collect();
     tags.sort_unstable();
-    Lesson {
+    TrainingExample {
         offer: offer.id.clone(),
         family: offer.family.clone(),
         group: offer.group.clone(),
         channel: "app".into(),
         tags: tags.into_iter().map(|tag| (tag, TagValue::Number(draw.below(10) as f64))).collect(),
         accepted: draw.below(2) > 0,
-        ..Lesson::default()
+        ..TrainingExample::default()
     }
 }
 
@@ -322,7 +323,7 @@ fn both_ways_know_which_offers_have_a_text_to_send() {
             DecisionRequest { delivery: Delivery::Outbox, ..request(channel, Direction::Outbound) };
         let (customer, moment) =
             (subject.customer(), crate::rungs::moment(&subject.active, subject.now, "d".into()));
-        let walked = decide_by(&mut Walk, &customer, &playbook, &question, &moment).decision;
+        let walked = decide_by(&mut FullScan, &customer, &playbook, &question, &moment).decision;
         assert_eq!(&*walked.withheld[0].code, "no_text");
         assert_eq!(
             decide_by(&mut Kernel::in_this_thread(), &customer, &playbook, &question, &moment).decision,

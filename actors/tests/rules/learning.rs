@@ -14,11 +14,13 @@ use engine::command::{Command, Reply};
 use engine::decision::Decision;
 use engine::decision::log::LoggedDecision;
 use learning::active::{Active, ActivePlaybook};
-use learning::audience::Showing;
+use learning::audience::Impression;
 use learning::gate::Standing;
 use learning::interactions::InteractionBody;
-use learning::upper::UpperRungs;
-use learning::{EvidenceTable, InteractionTable, Lesson, OutcomeChange, OutcomeCounts, Outcomes, PriorTable};
+use learning::upper::UpperTiers;
+use learning::{
+    EvidenceTable, InteractionTable, OutcomeChange, OutcomeCounts, Outcomes, PriorTable, TrainingExample,
+};
 use proptest::prelude::*;
 use std::sync::Arc;
 
@@ -147,7 +149,7 @@ fn table(pairs: &[(&str, &str, i64, i64)]) -> Arc<EvidenceTable> {
             offer: (*offer).into(),
             channel: (*channel).into(),
             outcomes,
-            showing: Showing::default(),
+            showing: Impression::default(),
         });
     }
     Arc::new(EvidenceTable::freeze(counts))
@@ -217,7 +219,7 @@ proptest! {
 fn taught() -> Arc<InteractionTable> {
     let playbook = learning();
     let age = playbook.tag("age").expect("declared").number;
-    let lesson = |n: i64| Lesson {
+    let lesson = |n: i64| TrainingExample {
         offer: if n % 2 == 0 { "data-s" } else { "data-xl" }.into(),
         channel: "app".into(),
         foretold: -3.0,
@@ -225,16 +227,16 @@ fn taught() -> Arc<InteractionTable> {
         shown_probability: 0.5,
         value: 1.0,
         accepted: n % 2 == 0 && n % 60 > 30,
-        ..Lesson::default()
+        ..TrainingExample::default()
     };
-    let lessons: Vec<Lesson> = (0..1_200).map(lesson).collect();
-    let lessons: Vec<&Lesson> = lessons.iter().collect();
+    let lessons: Vec<TrainingExample> = (0..1_200).map(lesson).collect();
+    let lessons: Vec<&TrainingExample> = lessons.iter().collect();
     Arc::new(InteractionTable::learn(
         &lessons,
         1_200,
         Timestamp::from_ms(0),
         Standing::default(),
-        UpperRungs::default(),
+        UpperTiers::default(),
     ))
 }
 
@@ -277,7 +279,7 @@ fn the_playbook_or_its_standing_keep_a_model_from_deciding() {
             InteractionBody { standing: Standing { leads, ..Standing::default() }, ..taught().body.clone() };
         let active = Active::new(playbook, Timestamp::from_ms(0));
         active
-            .taught(Arc::new(InteractionTable::freeze(body, UpperRungs::default())))
+            .taught(Arc::new(InteractionTable::freeze(body, UpperTiers::default())))
             .priors
             .model()
             .is_some()

@@ -8,9 +8,9 @@ use engine::decision::{Moment, decide};
 use learning::active::{Active, ActivePlaybook};
 use learning::forest::Forest;
 use learning::gate::Standing;
-use learning::rungs::{RungFault, Scorer};
-use learning::upper::{Report, UpperRungs, UpperStandings};
-use learning::{InteractionTable, Lesson};
+use learning::rungs::{Scorer, TierFault};
+use learning::upper::{Report, UpperStandings, UpperTiers};
+use learning::{InteractionTable, TrainingExample};
 use playbook::affinity::logit;
 use playbook::arms::tie_break;
 use playbook::base::question::Direction;
@@ -70,11 +70,11 @@ fn tags(playbook: &Playbook, [plan, usage, young]: [f64; 3]) -> Vec<(TagNumber, 
     tags
 }
 
-fn lessons(playbook: &Playbook, count: usize) -> Vec<Lesson> {
+fn lessons(playbook: &Playbook, count: usize) -> Vec<TrainingExample> {
     let lesson = |n: usize| {
         let known = [(draw("plan", n) * 3.0).floor(), draw("usage", n), draw("young", n).round()];
         let offer = (draw("offer", n) * OFFERS as f64) as usize;
-        Lesson {
+        TrainingExample {
             offer: playbook.offers[offer].id.clone(),
             group: playbook.offers[offer].group.clone(),
             channel: "app".into(),
@@ -83,7 +83,7 @@ fn lessons(playbook: &Playbook, count: usize) -> Vec<Lesson> {
             shown_probability: 1.0 / OFFERS as f64,
             value: 1.0,
             accepted: draw("accepts", n) < truth(offer, known),
-            ..Lesson::default()
+            ..TrainingExample::default()
         }
     };
     (0..count).map(lesson).collect()
@@ -93,18 +93,18 @@ fn learned(
     playbook: &Playbook,
     count: usize,
     standing: Standing,
-    upper: UpperRungs,
+    upper: UpperTiers,
 ) -> Arc<InteractionTable> {
     let lessons = lessons(playbook, count);
-    let lessons: Vec<&Lesson> = lessons.iter().collect();
+    let lessons: Vec<&TrainingExample> = lessons.iter().collect();
     let table = InteractionTable::learn(&lessons, count as u64, Timestamp::from_ms(0), standing, upper);
     let forest = Some(Forest::learn(&lessons, &table.body.traits, &table.upper.drift));
-    Arc::new(InteractionTable::freeze(table.body, UpperRungs { forest, ..table.upper }))
+    Arc::new(InteractionTable::freeze(table.body, UpperTiers { forest, ..table.upper }))
 }
 
 #[test]
 fn predictions_are_calibrated_after_twenty_thousand_outcomes() {
-    let table = learned(&world(OFFERS, "", 0.1), 20_000, Standing::default(), UpperRungs::default());
+    let table = learned(&world(OFFERS, "", 0.1), 20_000, Standing::default(), UpperTiers::default());
     for (model, scorer) in
         [("interactions", Scorer::Interactions), ("touchpoint", Scorer::Touchpoint), ("trees", Scorer::Trees)]
     {
@@ -129,7 +129,7 @@ fn predictions_are_calibrated_after_twenty_thousand_outcomes() {
 fn every_offer_is_shown_with_its_logged_probability() {
     const DECISIONS: usize = 6_000;
     let playbook = world(30, "model: touchpoint", 1.0);
-    let table = learned(&playbook, 2_000, Standing::default(), UpperRungs::default());
+    let table = learned(&playbook, 2_000, Standing::default(), UpperTiers::default());
     let (mut subject, _) = somebody(&playbook, 1);
     subject.active = subject.active.clone().taught(table);
     let (mut customer, question) = (subject.customer(), request("app", Direction::Inbound));
@@ -154,10 +154,10 @@ fn every_offer_is_shown_with_its_logged_probability() {
 #[test]
 fn an_offer_with_few_outcomes_is_drawn_more_often_and_an_earlier_table_draws_as_it_did() {
     let playbook = world(OFFERS, "model: interactions", 1.0);
-    let table = learned(&playbook, 20_000, Standing::default(), UpperRungs::default());
+    let table = learned(&playbook, 20_000, Standing::default(), UpperTiers::default());
     assert_eq!(table.upper.outcomes_of.iter().sum::<u32>(), 20_000);
     let of_others = |outcomes_of: Vec<u32>| {
-        let upper = UpperRungs { outcomes_of, ..UpperRungs::default() };
+        let upper = UpperTiers { outcomes_of, ..UpperTiers::default() };
         let (mut subject, _) = somebody(&playbook, 1);
         subject.active =
             subject.active.clone().taught(Arc::new(InteractionTable::freeze(table.body.clone(), upper)));
@@ -179,14 +179,14 @@ fn an_offer_with_few_outcomes_is_drawn_more_often_and_an_earlier_table_draws_as_
 
 #[test]
 fn upper_tiers_stored_without_offer_outcomes_are_readable() {
-    let table = learned(&world(OFFERS, "", 0.1), 600, Standing::default(), UpperRungs::default());
-    let UpperRungs { touchpoints, forest, standings, central, calibration, calibration_of, .. } =
+    let table = learned(&world(OFFERS, "", 0.1), 600, Standing::default(), UpperTiers::default());
+    let UpperTiers { touchpoints, forest, standings, central, calibration, calibration_of, .. } =
         &table.upper;
     let stored = rmp_serde::to_vec(&(touchpoints, forest, standings, central, calibration, calibration_of));
-    let read: UpperRungs = rmp_serde::from_slice(&stored.expect("plain data")).expect("readable");
+    let read: UpperTiers = rmp_serde::from_slice(&stored.expect("plain data")).expect("readable");
     assert_eq!(
         read,
-        UpperRungs { outcomes_of: Vec::new(), report: Report::default(), ..table.upper.clone() }
+        UpperTiers { outcomes_of: Vec::new(), report: Report::default(), ..table.upper.clone() }
     );
 }
 
@@ -205,14 +205,14 @@ pub fn moment(active: &Active, now: Timestamp, decision_id: String) -> Moment {
 #[test]
 fn a_failing_tier_is_replaced_and_recovers() {
     let playbook = world(OFFERS, "", 0.1);
-    let well = learned(&playbook, 600, Standing::default(), UpperRungs::default());
+    let well = learned(&playbook, 600, Standing::default(), UpperTiers::default());
     let drifts = |trees| {
         let standing = Standing { leads: false, ..Standing::default() };
         let standings = UpperStandings { trees, ..UpperStandings::default() };
-        learned(&playbook, 600, standing, UpperRungs { standings, ..UpperRungs::default() })
+        learned(&playbook, 600, standing, UpperTiers { standings, ..UpperTiers::default() })
     };
     let active = ActivePlaybook::new(Active::new(Arc::clone(&playbook), Timestamp::from_ms(0)));
-    let check = |scorer: Scorer, fault: Option<RungFault>| {
+    let check = |scorer: Scorer, fault: Option<TierFault>| {
         let now = active.current();
         let decides = now.priors.model().map_or(Scorer::Bayes, |model| model.scorer());
         assert_eq!((decides, now.priors.fallback().map(|one| one.fault)), (scorer, fault));
@@ -229,18 +229,18 @@ fn a_failing_tier_is_replaced_and_recovers() {
     };
     let limit = Duration::from_secs(60);
     check(Scorer::Bayes, None);
-    for fault in [RungFault::Missing, RungFault::Broken] {
+    for fault in [TierFault::Missing, TierFault::Broken] {
         active.fail(fault);
         check(Scorer::Bayes, Some(fault));
         active.teach(&well, limit);
         check(Scorer::Interactions, None);
     }
     active.teach(&well, Duration::ZERO);
-    check(Scorer::Bayes, Some(RungFault::Slow));
+    check(Scorer::Bayes, Some(TierFault::Slow));
     active.teach(&drifts(false), limit);
-    check(Scorer::Bayes, Some(RungFault::Drifting));
+    check(Scorer::Bayes, Some(TierFault::Drifting));
     active.teach(&drifts(true), limit);
-    check(Scorer::Trees, Some(RungFault::Drifting));
+    check(Scorer::Trees, Some(TierFault::Drifting));
     active.teach(&well, limit);
     check(Scorer::Interactions, None);
 }
@@ -248,9 +248,9 @@ fn a_failing_tier_is_replaced_and_recovers() {
 #[test]
 fn the_playbook_can_pin_a_tier() {
     let playbook = world(OFFERS, "", 0.1);
-    let table = learned(&playbook, 600, Standing::default(), UpperRungs::default());
-    let bare = InteractionTable::freeze(table.body.clone(), UpperRungs::default());
-    let check = |model: &str, table: &InteractionTable, scorer: Scorer, fault: Option<RungFault>| {
+    let table = learned(&playbook, 600, Standing::default(), UpperTiers::default());
+    let bare = InteractionTable::freeze(table.body.clone(), UpperTiers::default());
+    let check = |model: &str, table: &InteractionTable, scorer: Scorer, fault: Option<TierFault>| {
         let active = Active::new(world(OFFERS, &format!("model: {model}"), 0.1), Timestamp::from_ms(0));
         let priors = active.taught(Arc::new(table.clone())).priors;
         let decides = priors.model().map_or(Scorer::Bayes, |model| model.scorer());
@@ -260,7 +260,7 @@ fn the_playbook_can_pin_a_tier() {
     check("interactions", &table, Scorer::Interactions, None);
     check("touchpoint", &table, Scorer::Touchpoint, None);
     check("trees", &table, Scorer::Trees, None);
-    check("trees", &bare, Scorer::Interactions, Some(RungFault::Missing));
+    check("trees", &bare, Scorer::Interactions, Some(TierFault::Missing));
 }
 
 #[test]

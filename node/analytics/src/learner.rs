@@ -23,11 +23,11 @@ use histories::Histories;
 use learning::InteractionTable;
 use learning::active::Active;
 use learning::rungs::Fallback;
-use learning::rungs::RungFault;
+use learning::rungs::TierFault;
 use learning::schedule::{self, BETWEEN_MODELS, MANY_EXAMPLES};
-use learning::training::{Gates, Training, lay_out};
+use learning::training::{ChallengerChecks, Training, lay_out};
 use learning::uplift::with_effects;
-use learning::upper::UpperRungs;
+use learning::upper::UpperTiers;
 use node_runtime::jobs::{Job, JobContext};
 use node_runtime::routing::NodeState;
 use node_runtime::store::kv::Revision;
@@ -111,7 +111,7 @@ impl Learner {
                 None => info!("all model tiers are healthy again"),
             }
         }
-        if active.fault == Some(RungFault::Slow) && tried_at.get().elapsed() >= SLOW_TRIED_EVERY {
+        if active.fault == Some(TierFault::Slow) && tried_at.get().elapsed() >= SLOW_TRIED_EVERY {
             tried_at.set(Instant::now());
             if let Some(table) = active.interactions {
                 drop(self.teach(table).await);
@@ -180,7 +180,7 @@ struct Learning<'a> {
     trials: Trials,
     /// For which playbook and since when those three have read.
     cached: Option<(Arc<Playbook>, Instant)>,
-    gates: Gates,
+    gates: ChallengerChecks,
     learned_at: Instant,
     /// How long to wait for the next table.
     pause: Duration,
@@ -203,7 +203,7 @@ impl<'a> Learning<'a> {
             histories: Histories::default(),
             trials: Trials::default(),
             cached: None,
-            gates: Gates::new(table.as_deref()),
+            gates: ChallengerChecks::new(table.as_deref()),
             learned_at: Instant::now(),
             pause: BETWEEN_MODELS,
         })
@@ -302,7 +302,7 @@ impl<'a> Learning<'a> {
             if is_whole { 0 } else { table.body.outcomes + new.count() as u64 }
         });
         let (outcomes, playbook) = (outcomes.max(lessons.len() as u64), Arc::clone(&active.playbook));
-        let upper = UpperRungs { central, ..UpperRungs::default() };
+        let upper = UpperTiers { central, ..UpperTiers::default() };
         let (mut gates, last) = (self.gates.clone(), before.clone());
         let (table, gates) = apart(move || {
             let (lessons, before) = (&lessons[..], last.as_deref());

@@ -1,7 +1,7 @@
 //! Metrics of reports and learning.
 
 use learning::PriorTable;
-use learning::rungs::RungFault;
+use learning::rungs::TierFault;
 use metrics::{counter, describe_counter, describe_gauge, gauge};
 use playbook::ModelChoice;
 
@@ -52,7 +52,7 @@ pub(crate) fn set_learning_rungs(priors: &PriorTable) {
         gauge!(LEARNING_RUNG, "rung" => rung.word()).set(f64::from(u8::from(priors.decides_by(rung))));
     }
     gauge!(LEARNING_RUNG, "rung" => "incremental").set(f64::from(u8::from(priors.effects().is_some())));
-    for fault in RungFault::ALL {
+    for fault in TierFault::ALL {
         let is_on = priors.fallback().is_some_and(|fallback| fallback.fault == fault)
             || priors.effects_fault() == Some(fault);
         gauge!(LEARNING_FAULT, "fault" => fault.word()).set(f64::from(u8::from(is_on)));

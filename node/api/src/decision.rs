@@ -9,7 +9,7 @@ use crate::time::Time;
 use crate::understood::UnderstoodWord;
 use crate::words::{ArmWord, BasisWord, OfferKindWord, Word};
 use crate::{strict, value};
-use engine::command::look::LOOK_ID_PREFIX;
+use engine::command::look::DRY_RUN_ID_PREFIX;
 use engine::customer::standing::ChannelPresentation;
 use engine::decision::{Decision, Item, Lineage, ReasonText, Treatment, Withheld, holds};
 use playbook::base::customer_id::CustomerId;
@@ -369,7 +369,7 @@ impl DecisionAnswer {
     /// The same as a look: nobody took the decision, so it names nothing that could be answered.
     #[must_use]
     pub fn into_look(mut self) -> Self {
-        self.decision_id = format!("{LOOK_ID_PREFIX}{}", self.decision_id.trim_start_matches("d-"));
+        self.decision_id = format!("{DRY_RUN_ID_PREFIX}{}", self.decision_id.trim_start_matches("d-"));
         self.items.iter_mut().for_each(|item| item.contact_id = None);
         self
     }

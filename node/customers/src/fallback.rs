@@ -9,7 +9,7 @@ use crate::metrics;
 use actix_web::http::StatusCode;
 use actix_web::{rt, web};
 use engine::command::Command;
-use engine::command::look::LOOK_ID_PREFIX;
+use engine::command::look::DRY_RUN_ID_PREFIX;
 use engine::command::respond::Response;
 use engine::decision::fallback::FALLBACK_ID_PREFIX;
 use node_api::decision::DecisionAnswer;
@@ -92,7 +92,7 @@ async fn give_back(core: &Core, customer: &CustomerId, late: &DecisionReply) {
 
 /// Refuses responses to, and questions about, a decision that nobody remembers.
 pub fn check_remembered(decision_id: &str) -> Result<(), Problem> {
-    if decision_id.starts_with(LOOK_ID_PREFIX) {
+    if decision_id.starts_with(DRY_RUN_ID_PREFIX) {
         let detail = format!(
             "{decision_id} was only a preview, and nothing was decided: repeat the request without look"
         );

@@ -7,7 +7,7 @@ use engine::command::view::CustomerView;
 use engine::customer::trace::view_of_row;
 use engine::decision::log::LoggedDecision;
 use learning::PriorTable;
-use learning::priors::LearnedRungs;
+use learning::priors::LearnedTiers;
 use learning::rungs::Scorer;
 use node_api::cursor::write_row_cursor;
 use node_api::customer::ContactAnswer;
@@ -113,10 +113,10 @@ async fn load_priors(
         Some(id) => PriorTable::learned(playbook, &evidence_table(&*core.store, id).await?),
     };
     let learned = match logged.interactions.as_deref() {
-        None => LearnedRungs::default(),
+        None => LearnedTiers::default(),
         Some(name) => {
             let (id, scorer) = Scorer::read(name);
-            LearnedRungs::new(playbook, &Arc::new(read_table(&*core.store, id).await?), scorer)
+            LearnedTiers::new(playbook, &Arc::new(read_table(&*core.store, id).await?), scorer)
         }
     };
     Ok(Arc::new(priors.with_learned(learned)))

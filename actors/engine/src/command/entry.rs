@@ -70,7 +70,7 @@ impl StoredEntry {
                 };
                 if let Command::Wake(row) = command {
                     let next_at = if outcome.changed { customer.next_due() } else { agenda.next_at() };
-                    outcome.due = outcome.due.woken_by(*row, next_at);
+                    outcome.due = outcome.due.fired_by(*row, next_at);
                 }
                 (outcome, after)
             }
@@ -89,7 +89,7 @@ impl StoredEntry {
                 };
                 outcome.due = DueMoves::between(before, next_at);
                 if let Command::Wake(row) = command {
-                    outcome.due = outcome.due.woken_by(*row, next_at);
+                    outcome.due = outcome.due.fired_by(*row, next_at);
                 }
                 (outcome, after)
             }

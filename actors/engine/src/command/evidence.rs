@@ -6,7 +6,7 @@ use crate::decision::context::CaseFacts;
 use crate::decision::open_experiment::{is_open, stopped};
 use crate::decision::propensity::affinities;
 use crate::decision::{Basis, Decision};
-use learning::audience::Showing;
+use learning::audience::Impression;
 use learning::{OutcomeChange, Outcomes};
 use playbook::Playbook;
 use playbook::arms::takes_part;
@@ -32,7 +32,7 @@ impl Customer {
         }
         let outcomes =
             self.exposures.show(&first.offer, &decision.channel, &decision.decision_id, decision.at);
-        let showing = Showing {
+        let showing = Impression {
             lean: self.lean(&first.offer, &decision.channel, playbook, decision.at),
             silent_at: silent_at(playbook, &first.offer, &decision.channel, decision.at),
             decided_at: Some(decision.at),
@@ -81,7 +81,7 @@ pub(crate) fn learns_in(playbook: &Playbook, channel: &str) -> bool {
 
 /// When a missing response to an inbound impression starts to count; `None`: at once, as there is no response window.
 pub(super) fn silent_at(playbook: &Playbook, offer: &str, channel: &str, at: Timestamp) -> Option<Timestamp> {
-    Some(Showing::silent_at(at, playbook.offer(offer)?.answer_within_ms(channel)?))
+    Some(Impression::silent_at(at, playbook.offer(offer)?.answer_within_ms(channel)?))
 }
 
 pub(crate) fn change(offer: &Name, channel: &Name, outcomes: Outcomes) -> Option<OutcomeChange> {
@@ -89,7 +89,7 @@ pub(crate) fn change(offer: &Name, channel: &Name, outcomes: Outcomes) -> Option
         offer: Name::clone(offer),
         channel: Name::clone(channel),
         outcomes,
-        showing: Showing::default(),
+        showing: Impression::default(),
     };
     (!outcomes.is_zero()).then(change)
 }

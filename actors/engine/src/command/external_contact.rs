@@ -51,7 +51,7 @@ impl Customer {
         self.contacts.add_at_its_time(contact.clone());
         self.changed_for_decisions();
         let mut outcome = Outcome::changed(reply(true));
-        outcome.tell(facts::of_contact(&contact, "sent", told.at));
+        outcome.emit(facts::of_contact(&contact, "sent", told.at));
         outcome.contacts.push(contact);
         outcome
     }

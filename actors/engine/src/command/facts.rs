@@ -22,7 +22,7 @@ use playbook::outcomes::CountedEvent;
 
 impl Outcome {
     /// Emits a fact, which also makes the turn save.
-    pub(crate) fn tell(&mut self, fact: Fact) {
+    pub(crate) fn emit(&mut self, fact: Fact) {
         self.changed = true;
         self.facts.push(fact);
     }

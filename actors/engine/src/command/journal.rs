@@ -110,7 +110,7 @@ impl JournalRecord {
                 .with("hashes", it.hashes.clone()),
         };
         let mut outcome = Outcome::unchanged(Reply::Identity(IdentityReply::Done));
-        outcome.tell(fact(self.kind(), turn.now, body));
+        outcome.emit(fact(self.kind(), turn.now, body));
         (outcome, EntryAfter::Kept(kept))
     }
 }

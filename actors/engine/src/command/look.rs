@@ -10,7 +10,7 @@ use crate::decision::totals::UnitMoves;
 use playbook::base::question::DecisionRequest;
 
 /// The id prefix of dry runs. Decisions use `d-`.
-pub const LOOK_ID_PREFIX: &str = "look-";
+pub const DRY_RUN_ID_PREFIX: &str = "look-";
 
 impl Customer {
     /// Checks global caps as a decision does, so that exhausted offers are hidden. The units are released at once.

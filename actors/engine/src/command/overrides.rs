@@ -30,7 +30,7 @@ impl Customer {
         *self.overrides = overrides;
         self.changed_for_decisions();
         let mut outcome = Outcome::changed(Reply::Overridden { applied: true });
-        outcome.tell(told);
+        outcome.emit(told);
         outcome
     }
 
@@ -41,7 +41,7 @@ impl Customer {
         self.overrides.remove(offer);
         self.changed_for_decisions();
         let mut outcome = Outcome::changed(Reply::Overridden { applied: true });
-        outcome.tell(facts::of_override_removed(offer, turn.now));
+        outcome.emit(facts::of_override_removed(offer, turn.now));
         outcome
     }
 }

@@ -106,7 +106,7 @@ mod tests {
     use playbook::base::question::Direction;
 
     #[test]
-    fn a_question_is_the_same_whatever_time_it_tells() {
+    fn a_request_fingerprint_ignores_timestamps() {
         let ask = |key: &str, value: Value| DecisionRequest {
             context: Value::Map([(key.to_owned(), value)].into()),
             ..DecisionRequest::plain("app", Direction::Inbound)

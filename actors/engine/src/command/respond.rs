@@ -23,7 +23,7 @@ use crate::customer::suppression::{Subject, SuppressionInput};
 use crate::customer::targets::Target;
 use crate::decision::best_hour::local_hour;
 use crate::decision::totals::UnitMoves;
-use learning::audience::Showing;
+use learning::audience::Impression;
 use learning::{OutcomeChange, Outcomes};
 use playbook::Playbook;
 use playbook::base::command_error::CommandError;
@@ -86,14 +86,14 @@ impl Customer {
             .iter()
             .any(|one| turn.left.iter().any(|told| told.units == 0 && told.name == one.unit.name()))
         {
-            return self.on_void_yes(response, &target, at, OUT_OF_STOCK, turn);
+            return self.on_void_acceptance(response, &target, at, OUT_OF_STOCK, turn);
         }
         if let Some(hash) = by_id {
             self.recent.record_response(hash, turn.now);
             self.recent.record_contents(hash, said, turn.now);
         }
         if let Some(flaw) = flaw.filter(|_| response.kind == ResponseKind::Accepted) {
-            return self.on_void_yes(response, &target, at, flaw, turn);
+            return self.on_void_acceptance(response, &target, at, flaw, turn);
         }
         if let Some(hash) = by_content {
             self.recent.record_response(hash, turn.now);
@@ -184,14 +184,14 @@ impl Customer {
             let offer = &target.subject.offer;
             let told =
                 self.count_response(response, (offer, &shown_in), outcome.contacts.first(), code, turn);
-            outcome.tell(told);
+            outcome.emit(told);
             self.advance_journeys_on_response(&target.subject.offer, response.kind, turn, &mut outcome);
         }
         outcome
     }
 
     /// A duplicate, late or out-of-stock acceptance only proves that the message arrived.
-    fn on_void_yes(
+    fn on_void_acceptance(
         &mut self,
         response: &Response,
         target: &ResponseTarget,
@@ -226,7 +226,7 @@ impl Customer {
             if let Some(seen) = outcome.facts.pop() {
                 told.body = told.body.with_those_of(seen.body, &[REACHED, "counts"]);
             }
-            outcome.tell(told);
+            outcome.emit(told);
             outcome.contacts = vec![late.clone()];
         }
         let plan = self.accepted_before(response, target).filter(|_| flaw != OUT_OF_STOCK);
@@ -307,8 +307,12 @@ impl Customer {
                 0 => 0.0,
                 _ => self.lean(&contact.offer, &contact.channel, playbook, contact.reserved_at),
             };
-            let showing =
-                Showing { lean, silent_at: None, decided_at: Some(contact.reserved_at), is_outbound: true };
+            let showing = Impression {
+                lean,
+                silent_at: None,
+                decided_at: Some(contact.reserved_at),
+                is_outbound: true,
+            };
             return Some(OutcomeChange { showing, ..change });
         }
         let of_contact = contact.map(|(contact, _)| contact.decision_id.as_str());
@@ -321,7 +325,7 @@ impl Customer {
         let shown_at = self.exposures.shown_at(offer, decision_id)?;
         let (channel, outcomes) = self.exposures.record(offer, decision_id, response.kind)?;
         let silent_at = silent_at(playbook, offer, &channel, shown_at);
-        let showing = Showing { lean: 0.0, silent_at, decided_at: Some(shown_at), is_outbound: false };
+        let showing = Impression { lean: 0.0, silent_at, decided_at: Some(shown_at), is_outbound: false };
         let change = change(offer, &channel, outcomes).filter(|_| learns_in(playbook, &channel))?;
         Some(OutcomeChange { showing, ..change })
     }

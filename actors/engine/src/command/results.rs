@@ -192,7 +192,7 @@ impl Customer {
                     .body
                     .with_some("trial_at", self.trials.results.follow_trial(heard.at, rule.within_ms));
             }
-            outcome.tell(fact.counting(counts));
+            outcome.emit(fact.counting(counts));
         }
     }
 

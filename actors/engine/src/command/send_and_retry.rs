@@ -288,7 +288,7 @@ impl Customer {
         });
         self.contacts.add(contact.clone());
         let mut outcome = Outcome::changed(Reply::Woken { next_at: None });
-        outcome.tell(facts::of_contact(&contact, "reserved", turn.now));
+        outcome.emit(facts::of_contact(&contact, "reserved", turn.now));
         outcome.contacts.push(contact);
         outcome
     }

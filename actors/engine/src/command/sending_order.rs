@@ -18,7 +18,7 @@ use playbook::base::timestamp::Timestamp;
 /// silence the channel for its customer.
 const DOUBTFUL_ATTEMPTS_MAX: u32 = 5;
 /// Bounds the checks in one turn: each message may trigger a recheck of all others.
-const LOOKS_MAX: usize = OUTBOX_MAX * OUTBOX_MAX;
+const CHECKS_MAX: usize = OUTBOX_MAX * OUTBOX_MAX;
 
 /// Where a message stands in its channel: marketing or not, when it was decided, its place in the outbox.
 type SendingRank = (bool, Timestamp, usize);
@@ -26,7 +26,7 @@ type SendingRank = (bool, Timestamp, usize);
 impl Customer {
     /// Hands out every message whose time and turn have come. With nothing due it does nothing.
     pub fn send_due_messages(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
-        for _ in 0..LOOKS_MAX {
+        for _ in 0..CHECKS_MAX {
             let Some(contact_id) = self.first_due(turn.now) else { return };
             outcome.changed = true;
             match self.waits_in_line_until(&contact_id, turn) {

@@ -138,11 +138,11 @@ impl Customer {
             });
         };
         let was_sent = contact.direction == Direction::Outbound;
-        let is_told = !contact.decision_id.is_empty()
+        let is_presented = !contact.decision_id.is_empty()
             && contact.holds_slot()
             && contact.answer().is_none()
             && (was_sent || read_out(&contact.channel));
-        is_told.then(|| PresentationSource {
+        is_presented.then(|| PresentationSource {
             decision_id: contact.decision_id.clone(),
             telling: ChannelPresentation {
                 channel: Name::clone(&contact.channel),

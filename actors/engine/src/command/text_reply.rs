@@ -132,7 +132,7 @@ impl Customer {
         let found = self.contacts.iter().filter(|contact| self.may_be_meant(contact, text, means, at));
         // STOP is about what was sent for certain, where there is any.
         let is_sure = |contact: &Contact| means != Meaning::Stop || contact.sent_at.is_some();
-        found.max_by_key(|contact| (is_sure(contact), self.told_at(contact), &contact.id)).cloned()
+        found.max_by_key(|contact| (is_sure(contact), self.presented_at(contact), &contact.id)).cloned()
     }
 
     /// Beside the contact that a text is taken to answer: the last one that was certainly sent, and those that may have come
@@ -159,8 +159,10 @@ impl Customer {
         let is_said = !answers || !contact.decision_id.is_empty();
         let same_line = contact.line.is_none() || text.line.is_none() || contact.line == text.line;
         // Allow for gateway clock skew.
-        let told_at = self.told_at(contact).filter(|told_at| told_at.since_ms(at) <= FUTURE_MAX_MS);
-        let is_fresh = told_at.is_some_and(|told_at| answers || at.since_ms(told_at) <= ANSWERS_FOR_MS);
+        let presented_at =
+            self.presented_at(contact).filter(|presented_at| presented_at.since_ms(at) <= FUTURE_MAX_MS);
+        let is_fresh =
+            presented_at.is_some_and(|presented_at| answers || at.since_ms(presented_at) <= ANSWERS_FOR_MS);
         is_same_word(&contact.channel, &text.channel)
             && contact.direction == Direction::Outbound
             && contact.holds_slot()
@@ -170,7 +172,7 @@ impl Customer {
     }
 
     /// Since when the customer may have it; `None`: certainly not yet.
-    fn told_at(&self, contact: &Contact) -> Option<Timestamp> {
+    fn presented_at(&self, contact: &Contact) -> Option<Timestamp> {
         let handed_at = || (!self.outbox.holds_back(&contact.id)).then_some(contact.reserved_at);
         contact.sent_at.or_else(handed_at)
     }

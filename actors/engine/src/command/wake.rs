@@ -28,7 +28,7 @@ impl DueMoves {
 
     /// Also deletes the row that fired, unless the same time is due again.
     #[must_use]
-    pub fn woken_by(mut self, row: Timestamp, after: Option<Timestamp>) -> Self {
+    pub fn fired_by(mut self, row: Timestamp, after: Option<Timestamp>) -> Self {
         if after != Some(row) && !self.done.contains(&row) {
             self.done.push(row);
         }
@@ -42,7 +42,7 @@ impl DueMoves {
 
 impl Customer {
     /// Runs all due work. Idempotent.
-    pub(super) fn on_wake(&mut self, turn: Turn<'_>) -> Outcome {
+    pub(super) fn on_timer(&mut self, turn: Turn<'_>) -> Outcome {
         let mut outcome = Outcome::unchanged(Reply::Woken { next_at: None });
         self.orders_due(turn, &mut outcome);
         self.journeys_due(turn, &mut outcome);

@@ -106,14 +106,15 @@ impl Backtest {
 
 /// A logged choice under one playbook: as an acceptance, and as a value in that playbook's KPI.
 fn weigh(active: &Active, shown: &Item, taken: &Decision, accepted: bool) -> (WeightedRow, WeightedRow) {
-    let chances = chances(active, taken);
+    let probabilities = probabilities(active, taken);
     let again = taken.items.iter().position(|item| item.offer == shown.offer);
-    let weight = again.map_or(0.0, |place| chances[place]) / shown.shown_probability.max(f64::MIN_POSITIVE);
+    let weight =
+        again.map_or(0.0, |place| probabilities[place]) / shown.shown_probability.max(f64::MIN_POSITIVE);
     let same = again.map_or(shown, |place| &taken.items[place]);
     let row = |value: fn(&Item) -> f64| {
         let expected = |item: &Item| item.propensity * value(item);
         let policy_guess =
-            chances.iter().zip(&taken.items).map(|(chance, item)| chance * expected(item)).sum();
+            probabilities.iter().zip(&taken.items).map(|(chance, item)| chance * expected(item)).sum();
         let reward = if accepted { value(same) } else { 0.0 };
         WeightedRow { weight, reward, guess: expected(same), policy_guess }
     };
@@ -121,7 +122,7 @@ fn weigh(active: &Active, shown: &Item, taken: &Decision, accepted: bool) -> (We
 }
 
 /// Each item's probability of ranking first, including exploration.
-fn chances(active: &Active, taken: &Decision) -> Vec<f64> {
+fn probabilities(active: &Active, taken: &Decision) -> Vec<f64> {
     let pool = taken.items.len();
     let best = (0..pool).max_by(|a, b| {
         let priority = |place: usize| taken.items[place].priority;

@@ -48,7 +48,7 @@ pub(crate) fn steer(case: &Case<'_>, selection: &mut Selection, moment: &Moment)
         let beside = beside_tags(case, &options);
         let known = |tag: TagNumber| match tag.0.checked_sub(BESIDE_TAGS) {
             Some(place) => beside.get(place as usize),
-            None => case.facts.teaching_tag(tag),
+            None => case.facts.training_tag(tag),
         };
         policy
             .choose(&held(&policy.traits, &case.facts.request.channel, known).into_iter().collect(), &options)
@@ -67,11 +67,11 @@ pub(crate) fn steer(case: &Case<'_>, selection: &mut Selection, moment: &Moment)
 
 /// Why the policy or the incremental model left marketing out of a decision; `None`: they did not.
 pub(crate) fn silence_of(decision: &Decision) -> Option<ExclusionReason> {
-    let is_told =
+    let is_reported =
         |reason: &ExclusionReason| decision.withheld.iter().any(|one| *one.code == *reason.code().1);
     [ExclusionReason::BetterLater, ExclusionReason::SilenceTried, ExclusionReason::NegativeEffect]
         .into_iter()
-        .find(is_told)
+        .find(is_reported)
 }
 
 /// Whether the policy applies to the request. Using a customer's history counts as profiling.

@@ -28,7 +28,7 @@ pub(crate) enum Draw {
     Weighted {
         share: f64,
         /// The probability of each list position, given that the decision explores.
-        chances: SmallVec<[f64; ITEMS_MAX]>,
+        probabilities: SmallVec<[f64; ITEMS_MAX]>,
         /// The total probability of the unlisted offers.
         beyond: f64,
         /// The probability of each unlisted offer.
@@ -56,9 +56,9 @@ impl Draw {
         by_gap.iter_mut().for_each(|chance| *chance /= others.max(1.0));
         by_gap[0] = (1.0 - others).max(0.0);
         let each_beyond = ANY_SHARE / may_be_shown.max(list.len()) as f64;
-        let chances = by_gap.iter().map(|chance| (1.0 - ANY_SHARE) * chance + each_beyond).collect();
+        let probabilities = by_gap.iter().map(|chance| (1.0 - ANY_SHARE) * chance + each_beyond).collect();
         let beyond = each_beyond * may_be_shown.saturating_sub(list.len()) as f64;
-        Draw::Weighted { share, chances, beyond, each_beyond }
+        Draw::Weighted { share, probabilities, beyond, each_beyond }
     }
 
     /// The offer of all that may be shown which this decision tries; `None`: it tries one of the best, or none.
@@ -78,7 +78,7 @@ impl Draw {
     pub(crate) fn place(&self, decision_id: &str, any: Option<usize>, list: &[ScoredOffer]) -> Option<usize> {
         match self {
             Draw::Even { share, pool } => arms::explored(decision_id, *share, *pool),
-            Draw::Weighted { share, chances, each_beyond, .. } => {
+            Draw::Weighted { share, probabilities, each_beyond, .. } => {
                 if !arms::explores(decision_id, *share) {
                     return None;
                 }
@@ -90,7 +90,13 @@ impl Draw {
                     left -= chance - each_beyond;
                     left >= 0.0
                 };
-                Some(chances.iter().take_while(|chance| passed(chance)).count().min(chances.len() - 1))
+                Some(
+                    probabilities
+                        .iter()
+                        .take_while(|chance| passed(chance))
+                        .count()
+                        .min(probabilities.len() - 1),
+                )
             }
         }
     }
@@ -99,16 +105,16 @@ impl Draw {
     pub(crate) fn shown_probability(&self, best: usize, shown: usize) -> f64 {
         match self {
             Draw::Even { share, pool } => arms::shown_probability(best, shown, *share, *pool),
-            Draw::Weighted { share, chances, beyond, .. } => {
+            Draw::Weighted { share, probabilities, beyond, .. } => {
                 let stays = 1.0 - share;
                 if shown == 0 {
-                    return share * chances[best] + if best == 0 { stays } else { 0.0 };
+                    return share * probabilities[best] + if best == 0 { stays } else { 0.0 };
                 }
                 // An offer stays where it is when a better one moves to the front, and goes one back when a later one does.
-                let before: f64 = chances[..best].iter().sum();
+                let before: f64 = probabilities[..best].iter().sum();
                 match best == shown {
                     true => stays + share * before,
-                    false => share * (chances[best + 1..].iter().sum::<f64>() + beyond),
+                    false => share * (probabilities[best + 1..].iter().sum::<f64>() + beyond),
                 }
             }
         }
@@ -155,10 +161,10 @@ mod tests {
 
     /// Draws as many decisions as it takes, and counts where each offer was shown.
     #[test]
-    fn told_probabilities_are_those_of_the_draws() {
-        let chances: SmallVec<[f64; ITEMS_MAX]> = [0.56, 0.25, 0.15].into_iter().collect();
+    fn reported_probabilities_match_sampled_frequencies() {
+        let probabilities: SmallVec<[f64; ITEMS_MAX]> = [0.56, 0.25, 0.15].into_iter().collect();
         // Five offers may be shown, three are in the list: 0.1 / 5 of the draws go to each.
-        let draw = Draw::Weighted { share: 0.5, chances, beyond: 0.04, each_beyond: 0.02 };
+        let draw = Draw::Weighted { share: 0.5, probabilities, beyond: 0.04, each_beyond: 0.02 };
         let scored = |ix| ScoredOffer {
             ix,
             propensity: 0.0,

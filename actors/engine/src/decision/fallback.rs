@@ -5,7 +5,7 @@
 
 use crate::customer::Customer;
 use crate::decision::arbitration::Lead;
-use crate::decision::full_scan::{Walk, rank};
+use crate::decision::full_scan::{FullScan, rank};
 use crate::decision::item::ItemWriter;
 use crate::decision::offer_checks::Case;
 use crate::decision::protection::is_service;
@@ -42,9 +42,9 @@ pub fn decide_without_turn(
     let told = leading.as_ref().and_then(|leading| leading.repeated);
     let kept = leading.as_ref().and_then(|leading| leading.told);
     let is_considered = |offer: &Offer| {
-        let is_told = told.is_some_and(|told| told.offer == offer.id);
+        let is_reported = told.is_some_and(|told| told.offer == offer.id);
         let is_help = is_service(&offer.purpose) && offer.price_plan().is_none();
-        is_told || (is_help && (saved.is_some() || holds_for_anybody(offer, playbook)))
+        is_reported || (is_help && (saved.is_some() || holds_for_anybody(offer, playbook)))
     };
     let considered: Vec<usize> =
         (0..playbook.offers.len()).filter(|ix| is_considered(&playbook.offers[*ix])).collect();
@@ -59,7 +59,7 @@ pub fn decide_without_turn(
     });
     let ranking = rank(&case, &shown, request.limit, lead);
     let repeated = told.filter(|_| ranking.lead.is_some());
-    let writer = ItemWriter { case: &case, way: &Walk, voice: Voice::of(&case.facts) };
+    let writer = ItemWriter { case: &case, way: &FullScan, voice: Voice::of(&case.facts) };
     let item = |(place, scored)| {
         let repeated = repeated.filter(|_| place == 0);
         let shown_probability = repeated.map_or(1.0, |told| told.shown_probability);

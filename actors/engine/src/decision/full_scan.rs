@@ -17,9 +17,9 @@ use playbook::base::sort::SharedSort;
 
 /// Ranks by scanning all offers.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Walk;
+pub struct FullScan;
 
-impl Ranker for Walk {
+impl Ranker for FullScan {
     fn select(&mut self, case: &Case<'_>, lead: Option<Lead<'_>>) -> Selection {
         let screened = screen_all(case);
         let ranking = rank(case, &screened.survivors, ITEMS_MAX, lead);
@@ -27,7 +27,7 @@ impl Ranker for Walk {
         for (ix, reason) in screened.dropped.iter().chain(&ranking.worthless) {
             withheld.note(case, &case.facts.playbook.offers[*ix], *reason, 1);
         }
-        for (one, reason) in ranking.beaten.iter().filter(|(_, reason)| reason.is_told()) {
+        for (one, reason) in ranking.beaten.iter().filter(|(_, reason)| reason.is_reported()) {
             withheld.note(case, &case.facts.playbook.offers[one.ix], *reason, 1);
         }
         let Ranking { lead, list, may_be_shown, any, .. } = ranking;

@@ -7,7 +7,7 @@ use crate::decision::log::LoggedDecision;
 use crate::decision::propensity::{LearnedModel, OfferAtMoment, PropensityModel, affinities, probability};
 use crate::decision::{Basis, Item};
 use learning::active::Active;
-use learning::{Lesson, OfferModel};
+use learning::{OfferModel, TrainingExample};
 use playbook::affinity::logit;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::question::Delivery;
@@ -22,8 +22,8 @@ const TEXT_BYTES_MAX: usize = 64;
 
 /// A training example with each model tier's prediction.
 #[derive(Clone, Debug, PartialEq)]
-pub struct ToldLesson {
-    pub lesson: Lesson,
+pub struct ScoredExample {
+    pub lesson: TrainingExample,
     /// The base tier's acceptance probability.
     pub first: f64,
     /// The same by each of the learned models.
@@ -41,7 +41,7 @@ impl LoggedDecision {
         active: &Active,
         models: &[Arc<OfferModel>],
         accepted: bool,
-    ) -> Result<Option<ToldLesson>, Unreadable> {
+    ) -> Result<Option<ScoredExample>, Unreadable> {
         let (decision, playbook) = (&self.decision, &active.playbook);
         let Some((shown, offer_ix)) =
             self.showing().and_then(|item| Some((item, playbook.offer_ix(&item.offer)?)))
@@ -56,13 +56,13 @@ impl LoggedDecision {
         affinities(&playbook.index.affinity, offer_ix, &facts, |_, part| lean += part);
         let channel = &*decision.channel;
         let learned = models.iter().map(|model| {
-            let held = model.held(channel, |tag| facts.teaching_tag(tag));
+            let held = model.held(channel, |tag| facts.training_tag(tag));
             let learned = LearnedModel { model, held: &held, affinity: &playbook.index.affinity };
             let seen = OfferAtMoment { offer, offer_ix, channel, facts: &facts, seed: "" };
             learned.propensity(&seen)
         });
         let learned = learned.collect();
-        let lesson = Lesson {
+        let lesson = TrainingExample {
             offer: Name::clone(&offer.id),
             family: Name::clone(&offer.family),
             group: Name::clone(&offer.group),
@@ -77,7 +77,7 @@ impl LoggedDecision {
             at: now,
         };
         let first = probability(active.priors.prior_logit(offer_ix, channel) + lean);
-        Ok(Some(ToldLesson { lesson, first, learned }))
+        Ok(Some(ScoredExample { lesson, first, learned }))
     }
 
     /// The first item, if it counts as an impression. Repeats and decisions for later display do not.
@@ -100,14 +100,14 @@ impl LoggedDecision {
 
     pub(super) fn tags_seen(&self, customer: &Customer, playbook: &Playbook) -> Vec<(TagNumber, TagValue)> {
         match self.decision.basis {
-            Basis::Full => teaching_tags(customer, playbook, self.decision.at),
+            Basis::Full => training_tags(customer, playbook, self.decision.at),
             Basis::ContextOnly => Vec::new(),
         }
     }
 }
 
 /// The tags that may be learned from, of a customer who has consented to profiling; sorted by number.
-pub fn teaching_tags(customer: &Customer, playbook: &Playbook, now: Timestamp) -> Vec<(TagNumber, TagValue)> {
+pub fn training_tags(customer: &Customer, playbook: &Playbook, now: Timestamp) -> Vec<(TagNumber, TagValue)> {
     let tag = |entry: &TagEntry| {
         let value = customer.fresh_tag(entry.number, playbook, now)?;
         let is_long = matches!(value, TagValue::Text(text) if text.len() > TEXT_BYTES_MAX);
@@ -118,7 +118,7 @@ pub fn teaching_tags(customer: &Customer, playbook: &Playbook, now: Timestamp) -
 
 impl CaseFacts<'_> {
     /// A tag as learned models see it. One used in training may have been excluded from learning since.
-    pub(super) fn teaching_tag(&self, tag: TagNumber) -> Option<&TagValue> {
+    pub(super) fn training_tag(&self, tag: TagNumber) -> Option<&TagValue> {
         self.tag(tag).filter(|_| self.playbook.is_learnable(tag))
     }
 }

@@ -167,10 +167,10 @@ impl<'a> Case<'a> {
             quiet,
             consents: RefCell::default(),
             held_answers: moment.priors.model().map_or_else(HeldAnswers::default, |model| {
-                model.held(&request.channel, |tag| facts.teaching_tag(tag))
+                model.held(&request.channel, |tag| facts.training_tag(tag))
             }),
             matching_rules: moment.priors.effects().map_or(0, |model| {
-                rules_for(model, basis).matching(&request.channel, &|tag| facts.teaching_tag(tag))
+                rules_for(model, basis).matching(&request.channel, &|tag| facts.training_tag(tag))
             }),
             priors: Arc::clone(&moment.priors),
             decision_id: moment.decision_id.clone(),
@@ -383,7 +383,7 @@ impl<'a> Case<'a> {
     }
 
     /// The holds to log, which suffice to replay the decision. A hold on the whole channel makes the others irrelevant.
-    pub fn holds_told(&self) -> Vec<Hold> {
+    pub fn holds_to_log(&self) -> Vec<Hold> {
         let Some(holds) = &self.holds else { return Vec::new() };
         if let Some(hold) = holds.against(&HoldMarks::of_channel(&self.facts.request.channel)) {
             return vec![hold.clone()];

@@ -8,7 +8,7 @@ use crate::decision::calendar::{CalendarMeeting, CalendarMeetings};
 use crate::decision::context::CaseFacts;
 use crate::decision::coverage::{Coverage, CoverageReport};
 use crate::decision::protection::is_service;
-use crate::decision::reach::{Chances, Outlook, moment, request_for, sending_channels};
+use crate::decision::reach::{OfferReach, Outlook, moment, request_for, sending_channels};
 use crate::decision::reason::ExclusionReason;
 use crate::decision::{Basis, Moment, decide, extras, relations};
 use learning::active::Active;
@@ -221,7 +221,7 @@ impl Preflight {
         let outlooks: Vec<Outlook<'_>> =
             questions.iter().map(|question| Outlook::new(customer, playbook, question, &moment)).collect();
         for ix in &self.fitting {
-            let mut chances = Chances::default();
+            let mut chances = OfferReach::default();
             outlooks.iter().for_each(|outlook| chances.add(outlook.of(*ix, &playbook.offers[*ix]).0));
             self.counts[*ix].would_get += u64::from(chances.would_get);
             self.counts[*ix].gets_now += u64::from(chances.gets_now);

@@ -45,7 +45,7 @@ pub struct Reach {
 
 /// What a customer may expect of an offer, or of several.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Chances {
+pub struct OfferReach {
     /// Rules let one through.
     pub could_get: bool,
     /// Nothing speaks against it but that its use case has not come that far.
@@ -70,7 +70,7 @@ impl Reach {
             false => vec![Name::clone(&question.channel)],
         };
         let moment = moment(active, now);
-        let mut chances = Chances::default();
+        let mut chances = OfferReach::default();
         let mut why_not = None;
         for channel in channels.into_iter().filter(|channel| playbook.adapter(channel).is_some()) {
             let asked = DecisionRequest { channel, request_id: None, ..question.clone() };
@@ -120,9 +120,9 @@ impl Reach {
     }
 }
 
-impl Chances {
+impl OfferReach {
     /// Those of several offers together.
-    pub fn add(&mut self, other: Chances) {
+    pub fn add(&mut self, other: OfferReach) {
         self.could_get |= other.could_get;
         self.would_get |= other.would_get;
         self.gets_now |= other.gets_now;
@@ -157,9 +157,9 @@ impl<'a> Outlook<'a> {
     }
 
     /// What the customer may expect of the offer at this place, and what keeps it away now.
-    pub fn of(&self, ix: usize, offer: &'a Offer) -> (Chances, Option<ExclusionReason>) {
+    pub fn of(&self, ix: usize, offer: &'a Offer) -> (OfferReach, Option<ExclusionReason>) {
         if self.told == Some(ix) {
-            return (Chances { could_get: true, would_get: true, gets_now: true }, None);
+            return (OfferReach { could_get: true, would_get: true, gets_now: true }, None);
         }
         let known = CaseFacts { basis: Basis::Full, ..self.case.facts };
         let could_get = rules_let_through(offer, &known.with(offer));
@@ -172,7 +172,7 @@ impl<'a> Outlook<'a> {
                 && stands_against(self.rolled_out.get_or_init(later), offer).is_none()
         };
         let would_get = gets_now || could_get && waits_for_rollout();
-        (Chances { could_get, would_get, gets_now }, against)
+        (OfferReach { could_get, would_get, gets_now }, against)
     }
 }
 

@@ -130,7 +130,7 @@ pub enum ExclusionReason {
 
 impl ExclusionReason {
     /// Whether a scored offer excluded for this reason is reported as withheld, because no better offer displaced it.
-    pub fn is_told(self) -> bool {
+    pub fn is_reported(self) -> bool {
         matches!(self, ExclusionReason::ReservePrice(_) | ExclusionReason::Silence)
     }
 

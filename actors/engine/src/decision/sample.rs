@@ -3,7 +3,7 @@
 use crate::customer::Customer;
 use crate::decision::answer::Item;
 use crate::decision::arbitration::ScoredOffer;
-use crate::decision::full_scan::Walk;
+use crate::decision::full_scan::FullScan;
 use crate::decision::item::ItemWriter;
 use crate::decision::offer_checks::Case;
 use crate::decision::voice::Voice;
@@ -23,7 +23,7 @@ pub fn write_sample(
 ) -> Option<(Item, Vec<String>)> {
     let ix = playbook.offer_ix(offer)?;
     let case = Case::new(customer, playbook, request, moment);
-    let writer = ItemWriter { case: &case, way: &Walk, voice: Voice::of(&case.facts) };
+    let writer = ItemWriter { case: &case, way: &FullScan, voice: Voice::of(&case.facts) };
     let scored =
         ScoredOffer { ix, propensity: 0.0, context_weight: 1.0, value: 0.0, lever: 1.0, priority: 0.0 };
     let item = writer.item(&ListedOffer { scored, shown_probability: 1.0 }, 0, None);

@@ -6,7 +6,7 @@ use crate::decision::context::CaseFacts;
 use crate::decision::offer_checks::Case;
 use crate::decision::targets::target_of;
 use crate::decision::voice::Voice;
-use crate::decision::wording::{GapPolicy, UntoldText, fill, fill_all, tag_words};
+use crate::decision::wording::{GapPolicy, RenderError, fill, fill_all, tag_words};
 use crate::decision::{PlanTerms, Ranker, ReasonText};
 use playbook::base::question::DecisionRequest;
 use playbook::base::value::{Name, Value};
@@ -89,9 +89,9 @@ pub fn content_with_gaps(
             let tag = name.strip_prefix("t.").and_then(|id| case.facts.playbook.tag(id));
             Some(format!("[{}]", tag.map_or(name, |tag| &tag.text)))
         };
-        match fill_all(|mut each| content.filled(&mut each), GapPolicy::TellNothing, &word) {
+        match fill_all(|mut each| content.filled(&mut each), GapPolicy::RenderNothing, &word) {
             Ok(filled) => return Some((filled, gaps)),
-            Err(UntoldText::Unknown(name)) if !gaps.contains(&name) && gaps.len() < GAPS_MAX => {
+            Err(RenderError::Unknown(name)) if !gaps.contains(&name) && gaps.len() < GAPS_MAX => {
                 gaps.push(name);
             }
             Err(_) => return None,
@@ -100,13 +100,13 @@ pub fn content_with_gaps(
 }
 
 /// The offer's title, filled.
-fn title(offer: &Offer, known: &TemplateWords<'_>, voice: &Voice<'_>) -> Result<String, UntoldText> {
+fn title(offer: &Offer, known: &TemplateWords<'_>, voice: &Voice<'_>) -> Result<String, RenderError> {
     fill(voice.title(offer), GapPolicy::LeaveSentenceOut, &|name| known.of(name, voice))
 }
 
 /// Whether the offer can be rendered for the channel. Without content its title is used; a message that we send never falls back
 /// to the id.
-pub fn check_text(case: &Case<'_>, offer: &Offer, voice: &Voice<'_>) -> Result<(), UntoldText> {
+pub fn check_text(case: &Case<'_>, offer: &Offer, voice: &Voice<'_>) -> Result<(), RenderError> {
     let request = case.facts.request;
     let leaves = request.delivery.leaves();
     let known = TemplateWords { facts: &case.facts, offer, plan: None };
@@ -119,7 +119,7 @@ pub fn check_text(case: &Case<'_>, offer: &Offer, voice: &Voice<'_>) -> Result<(
         let title = voice.title(offer);
         let is_id = leaves && *title == offer.id;
         return if is_id {
-            Err(UntoldText::Missing)
+            Err(RenderError::Missing)
         } else {
             fill(title, GapPolicy::LeaveSentenceOut, &word).map(drop)
         };
@@ -128,7 +128,7 @@ pub fn check_text(case: &Case<'_>, offer: &Offer, voice: &Voice<'_>) -> Result<(
         return Ok(());
     }
     let told = fill_content(content, request, &word)?;
-    if leaves && told.is_blank() { Err(UntoldText::Missing) } else { Ok(()) }
+    if leaves && told.is_blank() { Err(RenderError::Missing) } else { Ok(()) }
 }
 
 /// What an agent can say: the offer's script (else its title), then those reasons that have words in its language.
@@ -188,7 +188,7 @@ fn fill_content(
     content: Content<'_>,
     request: &DecisionRequest,
     word: &impl Fn(&str) -> Option<String>,
-) -> Result<Value, UntoldText> {
+) -> Result<Value, RenderError> {
     fill_all(|mut each| content.filled(&mut each), GapPolicy::of(request), word)
 }
 

@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn money_is_told_with_all_decimals_of_its_currency() {
+    fn money_is_formatted_with_all_decimals_of_its_currency() {
         let check = |currency: &str, value: TagValue, expected: &str| {
             let text = format!(
                 "tenant: {{currency: {currency}}}\ntags: [{{id: fee, type: number, money: true}}, {{id: gb, type: number}}]\n\

@@ -17,7 +17,7 @@ pub enum GapPolicy {
     /// Omit its sentence: in a live interaction the rest is still useful.
     LeaveSentenceOut,
     /// Render nothing: half a message is worse than none, and costs as much.
-    TellNothing,
+    RenderNothing,
 }
 
 impl GapPolicy {
@@ -25,25 +25,25 @@ impl GapPolicy {
     pub fn of(request: &DecisionRequest) -> Self {
         match (request.direction, &*request.channel) {
             (Direction::Inbound, _) | (_, "desk" | "ivr") => GapPolicy::LeaveSentenceOut,
-            (Direction::Outbound, _) => GapPolicy::TellNothing,
+            (Direction::Outbound, _) => GapPolicy::RenderNothing,
         }
     }
 }
 
 /// Why a text can't be rendered.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum UntoldText {
+pub enum RenderError {
     /// There is none, or it is empty.
     Missing,
     /// This is not known and has no default.
     Unknown(String),
 }
 
-impl UntoldText {
+impl RenderError {
     pub fn detail(&self) -> String {
         match self {
-            UntoldText::Missing => "there is no text for it".into(),
-            UntoldText::Unknown(name) => format!("{name} is not known, and its text has no default for it"),
+            RenderError::Missing => "there is no text for it".into(),
+            RenderError::Unknown(name) => format!("{name} is not known, and its text has no default for it"),
         }
     }
 }
@@ -56,7 +56,7 @@ pub fn fill(
     template: &str,
     gaps: GapPolicy,
     word: &impl Fn(&str) -> Option<String>,
-) -> Result<String, UntoldText> {
+) -> Result<String, RenderError> {
     fill_field("", template, gaps, word)
 }
 
@@ -66,7 +66,7 @@ fn fill_field(
     template: &str,
     gaps: GapPolicy,
     word: &dyn Fn(&str) -> Option<String>,
-) -> Result<String, UntoldText> {
+) -> Result<String, RenderError> {
     if !template.contains("{{") {
         return Ok(template.to_owned());
     }
@@ -100,13 +100,13 @@ fn fill_field(
             Piece::Unclosed => "{{",
         };
         lacks = true;
-        unknown.get_or_insert_with(|| UntoldText::Unknown(name.to_owned()));
+        unknown.get_or_insert_with(|| RenderError::Unknown(name.to_owned()));
     }
     if lacks {
         told.truncate(begins);
     }
     match unknown {
-        Some(unknown) if gaps == GapPolicy::TellNothing || told.trim().is_empty() => Err(unknown),
+        Some(unknown) if gaps == GapPolicy::RenderNothing || told.trim().is_empty() => Err(unknown),
         _ => {
             told.truncate(told.trim_end().len());
             Ok(told)
@@ -123,7 +123,7 @@ pub fn fill_all(
     each_text: impl FnOnce(&mut dyn FnMut(&str, &str) -> String) -> Value,
     gaps: GapPolicy,
     word: &impl Fn(&str) -> Option<String>,
-) -> Result<Value, UntoldText> {
+) -> Result<Value, RenderError> {
     let mut untold = None;
     let content = each_text(&mut |field, text| {
         fill_field(field, text, gaps, word).unwrap_or_else(|why| {
@@ -133,7 +133,7 @@ pub fn fill_all(
     });
     match untold {
         None => Ok(content),
-        Some(untold) if gaps == GapPolicy::TellNothing || content.is_blank() => Err(untold),
+        Some(untold) if gaps == GapPolicy::RenderNothing || content.is_blank() => Err(untold),
         Some(_) => Ok(content.without_blanks()),
     }
 }
@@ -172,11 +172,11 @@ mod tests {
     }
 
     #[test]
-    fn a_text_is_filled_or_not_told() {
+    fn a_text_never_renders_with_a_gap() {
         let check = |template: &str, shown: Option<&str>, sent: Option<&str>| {
             let told = |gaps| fill(template, gaps, &word).ok();
             assert_eq!(told(GapPolicy::LeaveSentenceOut).as_deref(), shown, "{template}");
-            assert_eq!(told(GapPolicy::TellNothing).as_deref(), sent, "{template}");
+            assert_eq!(told(GapPolicy::RenderNothing).as_deref(), sent, "{template}");
         };
         let both = |template: &str, told: Option<&str>| check(template, told, told);
         both("2.5 GB. ", Some("2.5 GB. "));
@@ -195,13 +195,13 @@ mod tests {
 
     #[test]
     fn what_is_filled_in_stays_text() {
-        let told = fill("{{ t.odd }}| {{ t.gone | '{{ t.name }}' }}", GapPolicy::TellNothing, &word);
+        let told = fill("{{ t.odd }}| {{ t.gone | '{{ t.name }}' }}", GapPolicy::RenderNothing, &word);
         assert_eq!(told.as_deref(), Ok("{{ t.name }}. مريم 🙂 | {{ t.name }}"));
     }
 
     #[test]
     fn what_is_not_known_is_named() {
-        let told = fill("{{ t.name }} {{ event.order }} {{ t.gone }}", GapPolicy::TellNothing, &word);
-        assert_eq!(told, Err(UntoldText::Unknown("event.order".into())));
+        let told = fill("{{ t.name }} {{ event.order }} {{ t.gone }}", GapPolicy::RenderNothing, &word);
+        assert_eq!(told, Err(RenderError::Unknown("event.order".into())));
     }
 }

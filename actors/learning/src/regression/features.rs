@@ -1,7 +1,7 @@
 //! The candidates for feature selection: every tag, and the channel, with its values sorted into bins.
 
 use super::{Linear, Row};
-use crate::traits::{Known, TagTest, Trait, common_values, side_min, steps, survey};
+use crate::traits::{BinaryFeature, Known, TagTest, common_values, side_min, steps, survey};
 use playbook::affinity::{logit, number};
 use playbook::base::sort::SharedSort;
 use playbook::{TagNumber, TagValue};
@@ -21,7 +21,7 @@ pub(super) struct Feature {
     /// `None`: the channel.
     pub tag: Option<TagNumber>,
     /// Ascending thresholds, or values.
-    tests: Vec<Trait>,
+    tests: Vec<BinaryFeature>,
     /// By row: its bin.
     pub bins: Vec<u8>,
     /// By bin: how many rows it has.
@@ -41,7 +41,7 @@ pub(super) fn features_of(rows: &[Row<'_>]) -> Vec<Feature> {
     seen.values.shared_sort_by_key(|(_, values)| Reverse(values.len()));
     seen.values.truncate(CELLS_MAX / rows.len());
     seen.values.shared_sort_by_key(|(tag, _)| *tag);
-    let most_common = |mut counted: Vec<(usize, Trait)>| -> Vec<Trait> {
+    let most_common = |mut counted: Vec<(usize, BinaryFeature)>| -> Vec<BinaryFeature> {
         counted.retain(|(count, _)| *count >= count_min);
         counted.shared_sort_by_key(|(count, _)| Reverse(*count));
         counted.into_iter().take(BINS_MAX - FIRST - 1).map(|(_, test)| test).collect()
@@ -50,15 +50,19 @@ pub(super) fn features_of(rows: &[Row<'_>]) -> Vec<Feature> {
     for (tag, values) in seen.values {
         let numbers: Vec<f64> = values.iter().filter_map(|value| number(value)).collect();
         let tests = if numbers.is_empty() {
-            let is = |(count, value)| (count, Trait::Tag(tag, TagTest::Is(value)));
+            let is = |(count, value)| (count, BinaryFeature::Tag(tag, TagTest::Is(value)));
             most_common(common_values(&values).into_iter().map(is).collect())
         } else {
-            steps(numbers).into_iter().map(|(_, step)| Trait::Tag(tag, TagTest::AtLeast(step))).collect()
+            steps(numbers)
+                .into_iter()
+                .map(|(_, step)| BinaryFeature::Tag(tag, TagTest::AtLeast(step)))
+                .collect()
         };
         features.push(Feature::new(Some(tag), tests, rows.len()));
     }
     for (row, (channel, tags)) in known.into_iter().enumerate() {
-        let is_it = |test: &Trait| matches!(test, Trait::Channel(name) if Some(name) == channel);
+        let is_it =
+            |test: &BinaryFeature| matches!(test, BinaryFeature::Channel(name) if Some(name) == channel);
         let place = features[0].tests.iter().position(is_it);
         features[0].bins[row] = place.map_or(MISSING, |place| FIRST + 1 + place) as u8;
         let mut rest = features[1..].iter_mut().peekable();
@@ -75,7 +79,7 @@ pub(super) fn features_of(rows: &[Row<'_>]) -> Vec<Feature> {
 }
 
 impl Feature {
-    fn new(tag: Option<TagNumber>, tests: Vec<Trait>, rows: usize) -> Feature {
+    fn new(tag: Option<TagNumber>, tests: Vec<BinaryFeature>, rows: usize) -> Feature {
         Feature { tag, tests, bins: vec![0; rows], counts: Vec::new(), trend: Vec::new(), splits: Vec::new() }
     }
 
@@ -90,8 +94,11 @@ impl Feature {
     }
 
     /// How a stored model asks for the bins.
-    pub fn traits(&self) -> impl Iterator<Item = Trait> + '_ {
-        self.tag.map(|tag| Trait::Tag(tag, TagTest::Known)).into_iter().chain(self.tests.iter().cloned())
+    pub fn traits(&self) -> impl Iterator<Item = BinaryFeature> + '_ {
+        self.tag
+            .map(|tag| BinaryFeature::Tag(tag, TagTest::Known))
+            .into_iter()
+            .chain(self.tests.iter().cloned())
     }
 
     /// Appends an effect, given by bin, as weights of [`Feature::traits`]. A bin that no row had gets the average, which is zero.
@@ -112,11 +119,11 @@ impl Feature {
     }
 
     fn is_number(&self) -> bool {
-        matches!(self.tests.first(), Some(Trait::Tag(_, TagTest::AtLeast(_))))
+        matches!(self.tests.first(), Some(BinaryFeature::Tag(_, TagTest::AtLeast(_))))
     }
 
     fn bin_of(&self, value: &TagValue) -> usize {
-        let holds = |test: &Trait| matches!(test, Trait::Tag(_, test) if test.holds(value));
+        let holds = |test: &BinaryFeature| matches!(test, BinaryFeature::Tag(_, test) if test.holds(value));
         match self.is_number() {
             true => FIRST + self.tests.partition_point(holds),
             false => self.tests.iter().position(holds).map_or(FIRST, |place| FIRST + 1 + place),

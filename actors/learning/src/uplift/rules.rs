@@ -1,6 +1,6 @@
 //! A sum of rules as decisions use it: each rule adds its weight where all of its conditions hold.
 
-use crate::traits::{Trait, held};
+use crate::traits::{BinaryFeature, held};
 use playbook::base::value::Name;
 use playbook::{TagNumber, TagValue};
 use serde::{Deserialize, Serialize};
@@ -25,7 +25,7 @@ pub struct Rules {
 /// Each condition comes with whether it has to hold or to fail.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Rule {
-    pub customer: Vec<(Trait, bool)>,
+    pub customer: Vec<(BinaryFeature, bool)>,
     /// The place in [`Pools`], and the name there.
     pub offer: Vec<(usize, Name, bool)>,
     pub weight: f64,
@@ -36,7 +36,7 @@ pub(super) struct Rule {
 impl Rules {
     /// The rules whose conditions on the customer are met, as bits.
     pub fn matching<'a>(&self, channel: &str, tag: &dyn Fn(TagNumber) -> Option<&'a TagValue>) -> u128 {
-        let is_met = |(one, wanted): &(Trait, bool)| {
+        let is_met = |(one, wanted): &(BinaryFeature, bool)| {
             held(std::slice::from_ref(one), channel, tag).is_empty() != *wanted
         };
         let matching = self.rules.iter().enumerate().filter(|(_, rule)| rule.customer.iter().all(is_met));
@@ -61,7 +61,7 @@ impl Rules {
         let mut sums: BTreeMap<u32, f64> = BTreeMap::new();
         for rule in &self.rules {
             for (one, _) in &rule.customer {
-                if let Trait::Tag(tag, _) = one {
+                if let BinaryFeature::Tag(tag, _) = one {
                     *sums.entry(tag.0).or_default() += rule.variance / rule.customer.len() as f64;
                 }
             }

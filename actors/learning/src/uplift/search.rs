@@ -6,7 +6,7 @@
 
 use super::TrialExample;
 use super::rules::{EXPECTED_MAX, RULES_MAX, Rule, Rules};
-use crate::traits::{TagTest, Trait};
+use crate::traits::{BinaryFeature, TagTest};
 use playbook::affinity::number;
 use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;
@@ -49,7 +49,7 @@ struct Column {
 
 #[derive(Clone)]
 enum Condition {
-    Customer(Trait),
+    Customer(BinaryFeature),
     Offer(Name),
 }
 
@@ -92,9 +92,9 @@ impl Table {
                     .map(|one| Some((&one.pools[level], Condition::Offer(one.pools[level].clone())))),
             )
         };
-        let channels = trials
-            .iter()
-            .map(|one| Some((&one.channel, Condition::Customer(Trait::Channel(one.channel.clone())))));
+        let channels = trials.iter().map(|one| {
+            Some((&one.channel, Condition::Customer(BinaryFeature::Channel(one.channel.clone()))))
+        });
         let mut columns = vec![pool(0), pool(1), pool(2), Column::categorical(channels)];
         columns.extend(tags.iter().map(|tag| Column::of_tag(trials, *tag)));
         let expected = || trials.iter().map(|one| one.expected.min(EXPECTED_MAX));
@@ -164,7 +164,7 @@ impl Column {
     fn of_tag(trials: &[TrialExample], tag: TagNumber) -> Column {
         let values =
             trials.iter().map(|one| Some(&one.tags[one.tags.binary_search_by_key(&tag, |it| it.0).ok()?].1));
-        let condition = |test| Condition::Customer(Trait::Tag(tag, test));
+        let condition = |test| Condition::Customer(BinaryFeature::Tag(tag, test));
         let mut numbers: Vec<f64> = values.clone().filter_map(|value| number(value?)).collect();
         if numbers.is_empty() {
             return Column::categorical(values.map(|value| {

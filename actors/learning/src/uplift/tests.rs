@@ -106,6 +106,6 @@ fn few_trials_or_no_outcomes_give_no_model() {
     });
     for trials in [Vec::new(), few, empty.collect()] {
         let model = EffectModel::learn(&trials, None, NOW);
-        assert!(model.is_sound() && model.fault() == Some(RungFault::Missing), "{model:?}");
+        assert!(model.is_sound() && model.fault() == Some(TierFault::Missing), "{model:?}");
     }
 }

@@ -11,7 +11,7 @@ use actix_web::web;
 use engine::decision::propensity::probability;
 use learning::Outcomes;
 use learning::active::Active;
-use learning::rungs::{Fallback, RungFault};
+use learning::rungs::{Fallback, TierFault};
 use node_api::learning::{LearnedModelAnswer, LearnedPriorAnswer, LearningAnswer, LearningQuery, PAIRS_MAX};
 use node_api::time::Time;
 use node_web::Core;
@@ -70,18 +70,18 @@ fn learned_model(active: &Active) -> LearnedModelAnswer {
     let scoring = active.interactions.as_ref().filter(|table| table.body.learned_from > 0);
     let why = match (active.playbook.learning, fallback.map(|one| one.fault), scoring) {
         (Learning::Frozen, ..) => "learning is disabled in the playbook",
-        (_, Some(RungFault::Missing), Some(_)) => "the playbook selects it, but there is no such model yet",
-        (_, Some(RungFault::Broken), _) => "the learned model can't be read",
-        (_, Some(RungFault::Slow), _) => "the learned model is too slow",
+        (_, Some(TierFault::Missing), Some(_)) => "the playbook selects it, but there is no such model yet",
+        (_, Some(TierFault::Broken), _) => "the learned model can't be read",
+        (_, Some(TierFault::Slow), _) => "the learned model is too slow",
         (.., None) => "no outcome has matured yet",
-        (_, Some(RungFault::Drifting), _) if fallback.is_some_and(|one| one.rung == ModelChoice::Central) => {
+        (_, Some(TierFault::Drifting), _) if fallback.is_some_and(|one| one.rung == ModelChoice::Central) => {
             "the central policy has not been shown to perform better"
         }
-        (_, Some(RungFault::Drifting), _) if decides == ModelChoice::Trees => {
+        (_, Some(TierFault::Drifting), _) if decides == ModelChoice::Trees => {
             "it replaces `interactions`, which performed worse than priors and affinities, or than the best \
              single offer, and has not passed its check since"
         }
-        (_, Some(RungFault::Drifting), _) => {
+        (_, Some(TierFault::Drifting), _) => {
             "the learned model performed worse than priors and affinities, or than the best single offer, \
              and has not passed its check since"
         }

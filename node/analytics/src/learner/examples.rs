@@ -5,12 +5,12 @@
 use super::news::{logged, turn_at};
 use super::sample::{Entry, Pointer, Stratum};
 use super::sources::{LOOKUPS_AT_ONCE, Sampled, sources_of};
-use engine::decision::lessons::ToldLesson;
+use engine::decision::lessons::ScoredExample;
 use futures_util::future::try_join_all;
 use learning::active::Active;
-use learning::training::Gates;
+use learning::training::ChallengerChecks;
 pub use learning::training::TAGS_MAX;
-use learning::{Lesson, OfferModel};
+use learning::{OfferModel, TrainingExample};
 use playbook::base::customer_id::CustomerId;
 use playbook::{Name, Playbook, Timestamp};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -45,7 +45,7 @@ pub struct Example {
 pub struct Examples {
     sampled: HashMap<Pointer, Option<(Arc<str>, Sampled)>>,
     /// By decision id.
-    lessons: HashMap<String, Option<Lesson>>,
+    lessons: HashMap<String, Option<TrainingExample>>,
 }
 
 impl Examples {
@@ -100,8 +100,8 @@ impl Examples {
         store: &dyn Store,
         examples: &[Example],
         (active, models): (&Active, &[Arc<OfferModel>]),
-        gates: &mut Gates,
-    ) -> Result<Vec<Lesson>, StoreError> {
+        gates: &mut ChallengerChecks,
+    ) -> Result<Vec<TrainingExample>, StoreError> {
         let learned_at = active.interactions.as_ref().map(|table| table.body.learned_at);
         let shown: Vec<&Example> = examples.iter().filter(|example| example.offer.is_some()).collect();
         let (mut cached, mut lessons, mut judges, mut tags) =
@@ -121,7 +121,7 @@ impl Examples {
             for example in chunk {
                 let lesson = cached.remove(&example.decision_id).flatten();
                 tags += lesson.as_ref().map_or(0, |lesson| lesson.tags.len());
-                lessons.extend(lesson.clone().map(|lesson| Lesson {
+                lessons.extend(lesson.clone().map(|lesson| TrainingExample {
                     accepted: example.accepted,
                     weight: example.weight,
                     ..lesson
@@ -157,7 +157,7 @@ async fn read_lesson(
     example: &Example,
     active: &Active,
     models: &[Arc<OfferModel>],
-) -> Result<Option<ToldLesson>, StoreError> {
+) -> Result<Option<ScoredExample>, StoreError> {
     let Some((customer, row)) = logged(store, &example.customer, &example.decision_id).await? else {
         return Ok(None);
     };

@@ -5,7 +5,7 @@
 use actors::serving::evidence::evidence_before;
 use compiler::compile::compile;
 use engine::customer::fact::{Fact, FactFields, FactKind, append_outcome_changes, encode};
-use learning::audience::Showing;
+use learning::audience::Impression;
 use learning::{OutcomeChange, OutcomeCounts, Outcomes};
 use node_analytics::counting::delta::Submission;
 use node_analytics::counting::merger::{Merged, Merger};
@@ -51,7 +51,8 @@ fn place(n: i64) -> FactPlace {
 }
 
 fn impression(n: i64) -> OutcomeChange {
-    let showing = Showing { silent_at: Some(Showing::silent_at(time(n), DAY_MS)), ..Showing::default() };
+    let showing =
+        Impression { silent_at: Some(Impression::silent_at(time(n), DAY_MS)), ..Impression::default() };
     OutcomeChange {
         offer: OFFERS[n as usize % 2].into(),
         channel: "app".into(),

@@ -11,7 +11,7 @@ use cluster::view::{Standing, View};
 use engine::decision::Decision;
 use learning::active::{Active, ActivePlaybook};
 use learning::pace::SCORING_MAX;
-use learning::rungs::RungFault;
+use learning::rungs::TierFault;
 use learning::{EvidenceTable, InteractionTable};
 use parking_lot::RwLock;
 use playbook::TagNumber;
@@ -105,7 +105,7 @@ impl NodeState {
     }
 
     /// Falls back to the first model tier from the next turn on, because the learned models are unusable.
-    pub fn fail_learned(&self, fault: RungFault) {
+    pub fn fail_learned(&self, fault: TierFault) {
         if let Some(local) = self.region() {
             local.playbook.fail(fault);
         }

@@ -2,20 +2,20 @@
 
 use actors::serving::tables;
 use learning::InteractionTable;
-use learning::rungs::RungFault;
+use learning::rungs::TierFault;
 use storage::{Store, StoreError};
 
 /// A table by its id, or what is wrong with it.
 pub async fn find_table(
     store: &dyn Store,
     id: &str,
-) -> Result<Result<InteractionTable, (RungFault, StoreError)>, StoreError> {
+) -> Result<Result<InteractionTable, (TierFault, StoreError)>, StoreError> {
     let Some(bytes) = tables::read(store, id).await? else {
         let error = StoreError::Corrupt(format!("interaction model {id} is missing"));
-        return Ok(Err((RungFault::Missing, error)));
+        return Ok(Err((TierFault::Missing, error)));
     };
     let read = InteractionTable::read(id, &bytes);
-    Ok(read.map_err(|error| (RungFault::Broken, StoreError::Corrupt(error.to_string()))))
+    Ok(read.map_err(|error| (TierFault::Broken, StoreError::Corrupt(error.to_string()))))
 }
 
 /// A table that a decision names.

@@ -7,7 +7,7 @@ use crate::output::{format_count, say};
 use clap::Args;
 use learning::boosting::{Answers, QUESTIONS_MAX};
 use learning::fitted_q::{ACTIONS_MAX, Experience, Transition, best};
-use learning::traits::{held_of, traits_of};
+use learning::traits::{derive_features, held_of};
 use playbook::{TagNumber, TagValue};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -143,8 +143,10 @@ impl StepLog {
             self.episodes.values().flat_map(BTreeMap::values).map(|step| step.state).collect();
         // Of many, every so-manieth is looked at: that must not be the first step of each episode.
         visits.sort_unstable();
-        let traits =
-            traits_of(&Vec::from_iter(visits.iter().map(|state| (None, &states[*state][..]))), QUESTIONS_MAX);
+        let traits = derive_features(
+            &Vec::from_iter(visits.iter().map(|state| (None, &states[*state][..]))),
+            QUESTIONS_MAX,
+        );
         (states.iter().map(|tags| held_of(&traits, "", tags).into_iter().collect()).collect(), traits.len())
     }
 

@@ -12,7 +12,7 @@ use crate::customer::outbox::UnsentMessage;
 use crate::customer::outbox::drafts::WritingStep;
 use crate::decision::reason::{CONTACTS_FULL, NO_TEXT};
 use crate::decision::voice::Voice;
-use crate::decision::wording::{GapPolicy, UntoldText, event_words, fill_all, tag_words};
+use crate::decision::wording::{GapPolicy, RenderError, event_words, fill_all, tag_words};
 use playbook::Journey;
 use playbook::base::value::{Name, Value};
 use playbook::base::word::Word;
@@ -36,7 +36,7 @@ pub(crate) enum Unwritten {
     /// The step no longer exists.
     Forgotten,
     /// Its text can't be rendered.
-    Untold(UntoldText),
+    Unrenderable(RenderError),
     /// The message is obsolete: this rule no longer holds.
     Pointless(String),
 }
@@ -45,7 +45,7 @@ impl Unwritten {
     /// Its code in the list of unsent messages.
     pub fn code(&self) -> Word {
         match self {
-            Unwritten::Forgotten | Unwritten::Untold(_) => NO_TEXT,
+            Unwritten::Forgotten | Unwritten::Unrenderable(_) => NO_TEXT,
             Unwritten::Pointless(_) => "not_applicable",
         }
     }
@@ -53,7 +53,7 @@ impl Unwritten {
     pub fn detail(&self) -> String {
         match self {
             Unwritten::Forgotten => "its step is no longer in the playbook".into(),
-            Unwritten::Untold(why) => why.detail(),
+            Unwritten::Unrenderable(why) => why.detail(),
             Unwritten::Pointless(rule) => format!("it is sent only while {rule}"),
         }
     }
@@ -121,9 +121,10 @@ impl Customer {
             None if name == ORDER_CODE => event_words(writer.event_field(name)?, &voice),
             None => tag_words(name, playbook, &facts, &voice),
         };
-        let told = fill_all(|mut each| message.content.filled("", &mut each), GapPolicy::TellNothing, &word);
-        match told.map_err(Unwritten::Untold)? {
-            told if told.is_blank() => Err(Unwritten::Untold(UntoldText::Missing)),
+        let told =
+            fill_all(|mut each| message.content.filled("", &mut each), GapPolicy::RenderNothing, &word);
+        match told.map_err(Unwritten::Unrenderable)? {
+            told if told.is_blank() => Err(Unwritten::Unrenderable(RenderError::Missing)),
             told => Ok(told),
         }
     }

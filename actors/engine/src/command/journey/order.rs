@@ -77,7 +77,7 @@ impl Customer {
         if self.journeys.is_idle() {
             return;
         }
-        self.each_under_way(turn, outcome, |customer, instance, _, action| match action {
+        self.advance_each_instance(turn, outcome, |customer, instance, _, action| match action {
             Action::Order(step) => customer.evaluate_order(instance, step, turn),
             _ => NextStep::Stay,
         });

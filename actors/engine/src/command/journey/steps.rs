@@ -115,7 +115,7 @@ impl Customer {
     ) {
         outcome.changed = true;
         instance.step_count = 0;
-        self.walk(instance, journey, NextStep::To(Some(0)), turn, outcome);
+        self.run_steps(instance, journey, NextStep::To(Some(0)), turn, outcome);
     }
 
     /// Advances the journeys that await a response to this offer.
@@ -129,7 +129,7 @@ impl Customer {
         if !self.journeys.under_way.iter().any(|one| one.offer.as_deref() == Some(offer)) {
             return;
         }
-        self.each_under_way(turn, outcome, |_, instance, _, action| match action {
+        self.advance_each_instance(turn, outcome, |_, instance, _, action| match action {
             Action::Offer(step) if *step.offer == *offer => match kind {
                 ResponseKind::Accepted => NextStep::To(step.accept),
                 ResponseKind::Rejected => NextStep::To(step.reject),
@@ -146,7 +146,7 @@ impl Customer {
         if self.journeys.next_at().is_none_or(|at| at > turn.now) {
             return;
         }
-        self.each_under_way(turn, outcome, |customer, instance, journey, action| {
+        self.advance_each_instance(turn, outcome, |customer, instance, journey, action| {
             if instance.due_at.is_none_or(|at| at > turn.now) {
                 return NextStep::Stay;
             }
@@ -179,7 +179,7 @@ impl Customer {
     }
 
     /// Computes and takes the next step of each running journey. Migrations apply first; an instance of an unknown version ends.
-    pub(super) fn each_under_way(
+    pub(super) fn advance_each_instance(
         &mut self,
         turn: Turn<'_>,
         outcome: &mut Outcome,
@@ -195,7 +195,7 @@ impl Customer {
                 self.end_journey(instance, "definition_gone".into(), turn, outcome);
                 continue;
             };
-            if let Some((newer, target)) = way_out(&instance, turn) {
+            if let Some((newer, target)) = migration_target(&instance, turn) {
                 self.switch_journey_version(place, &newer, target, turn, outcome);
                 continue;
             }
@@ -213,7 +213,7 @@ impl Customer {
                 }
                 leads => {
                     self.take_out(place, outcome);
-                    self.walk(instance, &journey, leads, turn, outcome);
+                    self.run_steps(instance, &journey, leads, turn, outcome);
                 }
             }
         }
@@ -240,7 +240,7 @@ impl Customer {
         let (since, asks_at) = (instance.since, instance.asks_at);
         instance.version = Name::clone(&newer.version);
         instance.come_to(&step.id, turn.now);
-        outcome.tell(facts::of_journey(&instance, JourneyEvent::Step, turn.now));
+        outcome.emit(facts::of_journey(&instance, JourneyEvent::Step, turn.now));
         if former.is_some() {
             instance.since = since;
         }
@@ -249,7 +249,7 @@ impl Customer {
         if was_sent && instance.asks_at.is_some() {
             instance.asks_at = asks_at;
         }
-        self.walk(instance, newer, next, turn, outcome);
+        self.run_steps(instance, newer, next, turn, outcome);
     }
 
     fn end_journey(
@@ -259,7 +259,7 @@ impl Customer {
         turn: Turn<'_>,
         outcome: &mut Outcome,
     ) {
-        outcome.tell(facts::of_journey(&instance, JourneyEvent::End(&reason), turn.now));
+        outcome.emit(facts::of_journey(&instance, JourneyEvent::End(&reason), turn.now));
         self.journeys.end(instance, reason, turn.now);
     }
 
@@ -273,7 +273,7 @@ impl Customer {
     }
 
     /// Goes on until a step waits or the journey ends.
-    fn walk(
+    fn run_steps(
         &mut self,
         mut instance: JourneyInstance,
         journey: &Arc<Journey>,
@@ -292,7 +292,7 @@ impl Customer {
             };
             instance.come_to(&step.id, turn.now);
             let counts = self.count_step(&instance, journey, &step.action, turn);
-            outcome.tell(facts::of_journey(&instance, JourneyEvent::Step, turn.now).counting(counts));
+            outcome.emit(facts::of_journey(&instance, JourneyEvent::Step, turn.now).counting(counts));
             next = self.arrive(&mut instance, journey, &step.action, turn, outcome);
         }
         instance.due_at = Some(turn.now.plus_ms(MINUTE_MS));
@@ -337,7 +337,7 @@ impl Customer {
                 if !instance.goals.contains(name) {
                     instance.goals.push(Name::clone(name));
                     let counts = self.count_goal(&instance.journey, name);
-                    outcome.tell(
+                    outcome.emit(
                         facts::of_journey(instance, JourneyEvent::Goal(name), turn.now).counting(counts),
                     );
                 }
@@ -459,7 +459,7 @@ fn is_same_wait(former: &Action, newer: &Action) -> bool {
 }
 
 /// The active playbook's migration target for this step of another version.
-fn way_out(instance: &JourneyInstance, turn: Turn<'_>) -> Option<(Arc<Journey>, StepTarget)> {
+fn migration_target(instance: &JourneyInstance, turn: Turn<'_>) -> Option<(Arc<Journey>, StepTarget)> {
     let newer = turn.active.playbook.journeys.get(&instance.journey)?;
     if newer.version == instance.version {
         return None;

@@ -14,7 +14,7 @@ use playbook::{Derived, Journey, Rule, Tag, TagNumber, TagValue};
 impl Customer {
     /// Resumes the journeys that wait for this event, unless it predates the wait.
     pub(super) fn go_on_with(&mut self, event: &CurrentEvent<'_>, turn: Turn<'_>, outcome: &mut Outcome) {
-        self.each_under_way(turn, outcome, |customer, instance, journey, action| match action {
+        self.advance_each_instance(turn, outcome, |customer, instance, journey, action| match action {
             Action::Wait(wait) if instance.key.is_some() && matches!(wait.awaits, Awaits::MomentIn(_)) => {
                 // The tag holds one date: an event with another key speaks of another one.
                 let key = key_of(journey, &JourneyFacts::of(customer, journey, Some(event), turn));
@@ -45,7 +45,7 @@ impl Customer {
 
     /// Something changed: those whose condition holds now go on, and those that wait for a date follow it.
     pub(super) fn go_on_when_true(&mut self, turn: Turn<'_>, outcome: &mut Outcome) {
-        self.each_under_way(turn, outcome, |customer, instance, journey, action| match action {
+        self.advance_each_instance(turn, outcome, |customer, instance, journey, action| match action {
             Action::Wait(wait) if instance.key.is_none() && matches!(wait.awaits, Awaits::MomentIn(_)) => {
                 customer.evaluate_wait(instance, journey, wait, turn)
             }
@@ -62,7 +62,7 @@ impl Customer {
         if self.stirred.is_still() {
             return;
         }
-        self.each_under_way(turn, outcome, |customer, instance, journey, action| {
+        self.advance_each_instance(turn, outcome, |customer, instance, journey, action| {
             let alike = customer.journeys.under_way().filter(|one| one.journey == instance.journey);
             match action {
                 Action::Wait(wait) if matches!(wait.awaits, Awaits::MomentIn(_)) && alike.count() == 1 => {

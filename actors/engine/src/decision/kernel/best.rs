@@ -124,7 +124,7 @@ pub fn best<'a>(
             }
             remaining.remove(one.ix as u32);
             let one = if place < rescored { *one } else { again(case, index, scratch, one) };
-            if let Some(reason) = arrangement.take(case, one).filter(|reason| reason.is_told()) {
+            if let Some(reason) = arrangement.take(case, one).filter(|reason| reason.is_reported()) {
                 withheld.note(case, &case.facts.playbook.offers[one.ix], reason, 1);
             }
         }

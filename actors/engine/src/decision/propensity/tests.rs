@@ -2,7 +2,7 @@
 
 use super::*;
 use compiler::compile::compile;
-use learning::audience::Showing;
+use learning::audience::Impression;
 use learning::{EvidenceTable, OutcomeChange, OutcomeCounts, Outcomes};
 use playbook::affinity::number;
 use playbook::base::timestamp::Timestamp;
@@ -38,13 +38,13 @@ fn evidence(channel: &str, shown: i64, accepted: i64) -> EvidenceTable {
         offer: "a".into(),
         channel: channel.into(),
         outcomes,
-        showing: Showing::default(),
+        showing: Impression::default(),
     });
     counts.add(&OutcomeChange {
         offer: "gone".into(),
         channel: channel.into(),
         outcomes,
-        showing: Showing::default(),
+        showing: Impression::default(),
     });
     EvidenceTable::freeze(counts)
 }
@@ -86,7 +86,7 @@ fn a_probability_is_never_certain() {
 /// By hand. Usage 12,000 lies one scale above the centre: +0.8. So 0.03 / 0.97 x e^0.8 = 0.0688312, and
 /// 0.0688312 / 1.0688312 = 0.0643985. Prepaid takes 0.6 away: 0.03 / 0.97 x e^0.2 = 0.0377753 -> 0.0364003.
 #[test]
-fn golden_numbers_of_the_first_rung() {
+fn the_base_tier_matches_worked_examples() {
     let playbook = playbook();
     let check = |channel: &str, usage, prepaid, priors: &PriorTable, expected: f64| {
         let facts = facts(&playbook, usage, prepaid);
@@ -110,7 +110,7 @@ fn golden_numbers_of_the_first_rung() {
 }
 
 #[test]
-fn frozen_priors_hear_no_evidence() {
+fn frozen_priors_ignore_evidence() {
     let playbook = playbook_of(&PLAYBOOK.replace("enabled: true", "enabled: false"));
     let learned = PriorTable::learned(&playbook, &evidence("app", 100, 10));
     assert_eq!(learned, PriorTable::written(&playbook));

@@ -4,7 +4,7 @@ use actix_web::web;
 use engine::command::entry::StoredEntry;
 use engine::customer::Customer;
 use engine::customer::snapshot::Snapshot;
-use engine::decision::lessons::teaching_tags;
+use engine::decision::lessons::training_tags;
 use engine::decision::script::outside_value;
 use engine::decision::segment::is_in;
 use learning::alike::{Compared, Likeness, THESE_MIN};
@@ -87,7 +87,7 @@ impl AlikeSearch {
         if !customer.consents.permits_profiling(ANY_CHANNEL, &self.playbook.default_bases, now) {
             return None;
         }
-        let mut tags = teaching_tags(customer, &self.playbook, now);
+        let mut tags = training_tags(customer, &self.playbook, now);
         // Else the answer would be the segment itself.
         tags.retain(|(tag, _)| !self.segment.iter().flat_map(Rule::reads_tags).any(|read| read == *tag));
         let belongs = |rule| is_in(rule, customer, &self.playbook, &ANY_CHANNEL.into(), now);

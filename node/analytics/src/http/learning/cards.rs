@@ -4,7 +4,7 @@ use actix_web::web;
 use learning::InteractionTable;
 use learning::active::Active;
 use learning::calibration::Calibration;
-use learning::traits::Trait;
+use learning::traits::BinaryFeature;
 use learning::upper::Report;
 use node_api::model::{CalibrationAnswer, LeftOutTags, ModelCard, ModelGate, ModelsAnswer, TagImportance};
 use node_api::time::Time;
@@ -35,9 +35,9 @@ pub async fn show(core: web::Data<Core>, ModelPath(id): ModelPath) -> ApiResult<
 }
 
 /// The tags that these questions are about, as far as they are still answered.
-pub(super) fn tags_asked(playbook: &Playbook, traits: &[Trait]) -> Vec<Name> {
-    let tag = |one: &Trait| match one {
-        Trait::Tag(tag, _) if playbook.is_learnable(*tag) => Some(*tag),
+pub(super) fn tags_asked(playbook: &Playbook, traits: &[BinaryFeature]) -> Vec<Name> {
+    let tag = |one: &BinaryFeature| match one {
+        BinaryFeature::Tag(tag, _) if playbook.is_learnable(*tag) => Some(*tag),
         _ => None,
     };
     tag_ids(playbook, traits.iter().filter_map(tag))
@@ -151,13 +151,13 @@ pub(super) fn left_out(playbook: &Playbook, reads: &[Name], examined: &[TagNumbe
 
 fn learned(active: &Active, table: &InteractionTable) -> [Option<ModelCard>; 4] {
     let (playbook, body, upper) = (&*active.playbook, &table.body, &table.upper);
-    let card = |which, does: &str, traits: &[Trait], learned_from| ModelCard {
+    let card = |which, does: &str, traits: &[BinaryFeature], learned_from| ModelCard {
         reads: tags_asked(playbook, traits),
         since: Some(Time(body.learned_at)),
         learned_from: Some(learned_from),
         ..rung(active, which, does)
     };
-    let tier = |which, does: &str, traits: &[Trait], learned_from, shares: &[(TagNumber, f64)]| {
+    let tier = |which, does: &str, traits: &[BinaryFeature], learned_from, shares: &[(TagNumber, f64)]| {
         let (card, (gate, auc)) = (card(which, does, traits, learned_from), tier_gate(table, which));
         // Tables of earlier releases do not say which tags were examined.
         let is_reported = upper.report != Report::default() || traits.is_empty();

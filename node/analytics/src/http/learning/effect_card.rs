@@ -2,7 +2,7 @@
 
 use super::cards::{comparison, importance, left_out};
 use learning::active::Active;
-use learning::rungs::RungFault;
+use learning::rungs::TierFault;
 use learning::uplift::{EffectModel, OUTCOMES_MIN, TRIALS_MIN};
 use node_api::model::{ModelCard, ModelGate};
 use node_api::time::Time;
@@ -58,10 +58,10 @@ fn state(active: &Active, model: Option<&EffectModel>) -> String {
     });
     let why = match (active.priors.effects_fault(), model) {
         (None, _) => return format!("Marketing is ranked by that.{average}"),
-        (Some(fault @ (RungFault::Broken | RungFault::Slow)), _) => {
+        (Some(fault @ (TierFault::Broken | TierFault::Slow)), _) => {
             format!("the table of models is {}", fault.word())
         }
-        (Some(RungFault::Drifting), _) => "withholding contacts loses more than it gains".to_owned(),
+        (Some(TierFault::Drifting), _) => "withholding contacts loses more than it gains".to_owned(),
         (_, None) => "no trial has matured".to_owned(),
         (_, Some(model)) if model.has_enough_trials() => {
             "the trials do not show yet that it would gain anything".to_owned()
