@@ -153,9 +153,9 @@ impl Timers {
         }
         self.now_ms.fetch_add(DAY_MS + 1, Ordering::Relaxed);
         let start = now();
-        let mut woken = 0;
-        while woken < CUSTOMERS as usize {
-            woken += self.region.wake_due().await.woken;
+        let mut fired = 0;
+        while fired < CUSTOMERS as usize {
+            fired += self.region.fire_due_timers().await.fired;
         }
         start.elapsed()
     }

@@ -26,7 +26,7 @@ use follower::FollowerState;
 use leader::LeaderState;
 use node_record::NodeRecord;
 pub use node_record::OpenError;
-use reach::Hearing;
+use reach::FailureDetector;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use tracing::{info, warn};
@@ -47,11 +47,11 @@ pub struct Driver {
     state: Arc<State>,
     standing: Standing,
     /// The latest sender address of each member since its admission.
-    heard_at: BTreeMap<PeerId, String>,
+    peer_addresses: BTreeMap<PeerId, String>,
     following: FollowerState,
     leading: Option<LeaderState>,
     asks: PendingAsks,
-    hearing: Hearing,
+    detector: FailureDetector,
     to_self: VecDeque<Envelope>,
     effects: Effects,
     shown: Option<ShownView>,
@@ -104,11 +104,11 @@ impl Driver {
             ticked_at_ms: now_ms,
             replica: None,
             standing: Standing::Joining,
-            heard_at: BTreeMap::new(),
+            peer_addresses: BTreeMap::new(),
             following: FollowerState::default(),
             leading: None,
             asks: PendingAsks::default(),
-            hearing: Hearing::default(),
+            detector: FailureDetector::default(),
             to_self: VecDeque::new(),
             effects: Effects::default(),
             shown: None,
@@ -144,7 +144,7 @@ impl Driver {
                 .leading
                 .as_ref()
                 .map_or_else(BTreeMap::new, |leading| leading.silences(&self.state, self.now_ms)),
-            reach: self.hearing.reach.clone(),
+            reach: self.detector.reach.clone(),
         }
     }
 
@@ -159,7 +159,7 @@ impl Driver {
         let renew_ms = self.options.timings.renew_ms;
         if let Some(leading) = self.leading.as_mut().filter(|_| since_ms > renew_ms) {
             // Time for each member to have asked once more, even if one message of it was lost.
-            leading.book.on_standstill(now_ms, 2 * renew_ms);
+            leading.leases.on_standstill(now_ms, 2 * renew_ms);
         }
         // One tick however long the pause, so that queued messages are processed before an election.
         self.ticked_at_ms = if since_ms < 2 * tick_ms { self.ticked_at_ms + tick_ms } else { now_ms };
@@ -211,7 +211,7 @@ impl Driver {
             }
             let Some(replica) = &mut self.replica else { break };
             let output = replica.drain(&mut *self.disk)?;
-            self.note_log()?;
+            self.record_log_begun()?;
             let quiet = output.agreed.is_empty() && output.reads.is_empty() && output.restored.is_none();
             self.apply_output(output)?;
             if quiet && self.to_self.is_empty() {
@@ -220,7 +220,7 @@ impl Driver {
         }
         self.compact()?;
         self.answer_asks();
-        self.look_who_is_down();
+        self.update_reachability();
         self.update_standing();
         self.show();
         Ok(std::mem::take(&mut self.effects))
@@ -249,7 +249,7 @@ impl Driver {
     }
 
     /// Remembers that the log has begun, once it has.
-    fn note_log(&mut self) -> Result<(), DiskError> {
+    fn record_log_begun(&mut self) -> Result<(), DiskError> {
         let begun = self.replica.as_ref().is_some_and(|replica| replica.last_index() > 0);
         match &mut self.own.belongs {
             Some(belongs) if begun && !belongs.log_begun => {
@@ -299,10 +299,10 @@ impl Driver {
         match command {
             Command::Admit(new) if outcome.is_ok() => {
                 if let Some(member) = self.state.members.get(&new.node) {
-                    self.heard_at.remove(&member.peer);
+                    self.peer_addresses.remove(&member.peer);
                 }
                 if let Some(leading) = &mut self.leading {
-                    leading.book.on_admission(&new.node, new.incarnation, self.now_ms);
+                    leading.leases.on_admission(&new.node, new.incarnation, self.now_ms);
                 }
             }
             // Not logged while a starting member replays old entries.
@@ -328,11 +328,11 @@ impl Driver {
         if foreign && !matches!(envelope.body, Body::Admit(_) | Body::Refused { .. }) {
             return;
         }
-        if let Some(peer) = envelope.peer.filter(|peer| !foreign && self.may_note(*peer)) {
-            self.heard_at.insert(peer, envelope.address.clone());
+        if let Some(peer) = envelope.peer.filter(|peer| !foreign && self.may_record_address(*peer)) {
+            self.peer_addresses.insert(peer, envelope.address.clone());
         }
         if !foreign {
-            self.note_heard(&envelope.from);
+            self.record_seen(&envelope.from);
         }
         let mine = |incarnation: Incarnation| incarnation == self.own.incarnation;
         match envelope.body {
@@ -384,13 +384,13 @@ impl Driver {
     /// A member's latest sender address, or else its committed one. Members thus find each other even if all addresses change.
     fn address_of(&self, peer: PeerId) -> Option<String> {
         let agreed = || self.state.members.by_peer(peer).map(|(_, member)| &member.address);
-        self.heard_at.get(&peer).or_else(agreed).cloned()
+        self.peer_addresses.get(&peer).or_else(agreed).cloned()
     }
 
     /// Addresses are recorded for all members and a bounded number of unknown peers.
-    fn may_note(&self, peer: PeerId) -> bool {
-        self.heard_at.len() < Membership::MAX
-            || self.heard_at.contains_key(&peer)
+    fn may_record_address(&self, peer: PeerId) -> bool {
+        self.peer_addresses.len() < Membership::MAX
+            || self.peer_addresses.contains_key(&peer)
             || self.state.members.by_peer(peer).is_some()
     }
 
@@ -437,7 +437,7 @@ impl Driver {
             leader: replica.and_then(Replica::leader),
             term: replica.map_or(0, Replica::term),
             leads: self.leading.is_some(),
-            reach: self.hearing.reach.clone(),
+            reach: self.detector.reach.clone(),
             at_ms: self.now_ms,
         };
         let changed = self.shown.as_ref().is_none_or(|shown| {

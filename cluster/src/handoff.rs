@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_is_told_what_to_do_and_only_once() {
+    fn each_ownership_change_is_reported_once() {
         let (a, b) = (node("a"), node("b"));
         let shard = ShardId(0);
         let first = Placement::all_on(&a, Epoch(1), ShardCount::new(1).expect("one"));

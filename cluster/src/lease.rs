@@ -1,6 +1,6 @@
 //! Ownership leases on the monotonic clock.
 //!
-//! A node's [`Lease`] runs from when it sent the request, and the entry in the leader's [`LeaseBook`] from when the request
+//! A node's [`Lease`] runs from when it sent the request, and the entry in the leader's [`LeaseRegistry`] from when the request
 //! arrived, so the leader's always expires later. Both sides allow a margin for clock drift. `now_ms` counts from process start.
 
 use crate::id::{Incarnation, NodeId};
@@ -55,7 +55,7 @@ pub struct LeaseTerms {
 ///
 /// A new leader treats every lease as renewed at its election, so it waits a full lease before declaring a member lost.
 #[derive(Clone, Debug)]
-pub struct LeaseBook {
+pub struct LeaseRegistry {
     terms: LeaseTerms,
     heard: BTreeMap<NodeId, LastRenewal>,
     leads_since_ms: u64,
@@ -69,10 +69,10 @@ struct LastRenewal {
     condemned: bool,
 }
 
-impl LeaseBook {
+impl LeaseRegistry {
     /// The state of a leader elected at `now_ms`.
-    pub fn begin(terms: LeaseTerms, now_ms: u64) -> LeaseBook {
-        LeaseBook { terms, heard: BTreeMap::new(), leads_since_ms: now_ms }
+    pub fn begin(terms: LeaseTerms, now_ms: u64) -> LeaseRegistry {
+        LeaseRegistry { terms, heard: BTreeMap::new(), leads_since_ms: now_ms }
     }
 
     /// Records a renewal request. Returns `false` if it must be denied.
@@ -165,28 +165,28 @@ mod tests {
     #[test]
     fn a_new_leader_waits_a_full_lease_and_a_condemned_node_stays_condemned() {
         let (node, members) = members(Phase::Active);
-        let mut book = LeaseBook::begin(TERMS, 5_000);
-        assert!(book.run_out(&members, 6_099).is_empty());
-        assert_eq!(book.run_out(&members, 6_100).len(), 1);
-        assert!(!book.on_renewal(&node, Incarnation(1), 6_101), "its loss may be agreed any moment");
-        assert_eq!(book.run_out(&members, 6_102).len(), 1, "told until it is agreed");
-        assert!(book.on_renewal(&node, Incarnation(2), 6_103), "another start is another matter");
-        let mut silent = LeaseBook::begin(TERMS, 0);
+        let mut leases = LeaseRegistry::begin(TERMS, 5_000);
+        assert!(leases.run_out(&members, 6_099).is_empty());
+        assert_eq!(leases.run_out(&members, 6_100).len(), 1);
+        assert!(!leases.on_renewal(&node, Incarnation(1), 6_101), "its loss may be agreed any moment");
+        assert_eq!(leases.run_out(&members, 6_102).len(), 1, "told until it is agreed");
+        assert!(leases.on_renewal(&node, Incarnation(2), 6_103), "another start is another matter");
+        let mut silent = LeaseRegistry::begin(TERMS, 0);
         assert!(silent.run_out(&self::members(Phase::Left).1, 9_999).is_empty());
     }
 
     #[test]
-    fn a_leader_that_stood_still_waits_to_hear_and_no_longer() {
+    fn a_paused_leader_waits_only_for_the_grace_period() {
         let (node, members) = members(Phase::Active);
-        let mut book = LeaseBook::begin(TERMS, 0);
-        assert!(book.on_renewal(&node, Incarnation(1), 100));
-        book.on_standstill(9_000, 200);
-        assert!(book.run_out(&members, 9_199).is_empty(), "what it said may lie unread");
-        assert_eq!(book.run_out(&members, 9_200).len(), 1);
-        let mut book = LeaseBook::begin(TERMS, 0);
-        assert!(book.on_renewal(&node, Incarnation(1), 8_999));
-        book.on_standstill(9_000, 200);
-        assert!(book.run_out(&members, 8_999 + 1_099).is_empty(), "a lease is never shortened");
+        let mut leases = LeaseRegistry::begin(TERMS, 0);
+        assert!(leases.on_renewal(&node, Incarnation(1), 100));
+        leases.on_standstill(9_000, 200);
+        assert!(leases.run_out(&members, 9_199).is_empty(), "what it said may lie unread");
+        assert_eq!(leases.run_out(&members, 9_200).len(), 1);
+        let mut leases = LeaseRegistry::begin(TERMS, 0);
+        assert!(leases.on_renewal(&node, Incarnation(1), 8_999));
+        leases.on_standstill(9_000, 200);
+        assert!(leases.run_out(&members, 8_999 + 1_099).is_empty(), "a lease is never shortened");
     }
 
     proptest! {
@@ -200,10 +200,10 @@ mod tests {
             let owner = |true_us: u64| true_us * (1_000 - slow_per_mille) / 1_000_000;
             let leader = |true_us: u64| true_us * (1_000 + fast_per_mille) / 1_000_000;
             let lease = Lease::until(owner(asked * 1_000) + TERMS.lease_ms, TERMS.margin_ms);
-            let mut book = LeaseBook::begin(TERMS, 0);
-            prop_assert!(book.on_renewal(&node, Incarnation(1), leader((asked + travelled) * 1_000)));
+            let mut leases = LeaseRegistry::begin(TERMS, 0);
+            prop_assert!(leases.on_renewal(&node, Incarnation(1), leader((asked + travelled) * 1_000)));
             for true_ms in (asked..asked + travelled + 3_000).step_by(7) {
-                let lost = !book.run_out(&members, leader(true_ms * 1_000)).is_empty() && true_ms >= asked + travelled;
+                let lost = !leases.run_out(&members, leader(true_ms * 1_000)).is_empty() && true_ms >= asked + travelled;
                 prop_assert!(!(lost && lease.held_at(owner(true_ms * 1_000))), "both at {}", true_ms);
             }
         }

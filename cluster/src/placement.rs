@@ -183,14 +183,14 @@ mod tests {
     }
 
     #[test]
-    fn epochs_end_where_a_store_could_not_tell_them_apart() {
+    fn epochs_stop_at_the_highest_that_a_store_can_represent() {
         let mut placement = Placement::all_on(&node(0), Epoch::MAX, ShardCount::new(1).expect("one"));
         assert!(!placement.give(ShardId(0), &node(1)));
         assert_eq!(placement.owned(ShardId(0), &node(0)), Some(Epoch::MAX));
     }
 
     #[test]
-    fn names_that_no_shard_needs_make_room() {
+    fn unused_node_names_are_reclaimed() {
         let mut placement = Placement::all_on(&node(0), Epoch(1), ShardCount::new(2).expect("two"));
         for n in 0..NAMES_MAX + 10 {
             assert!(placement.give(ShardId(1), &node(n)));

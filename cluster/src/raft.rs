@@ -137,14 +137,14 @@ impl Replica {
         let node = RawNode::new(&config, log, &logger)
             .map_err(|error| DiskError::Damaged(format!("the Raft log is inconsistent: {error}")))?;
         let mut replica = Replica { node, options, ticks: 0, snapshots_sent: BTreeMap::new() };
-        replica.draw_timeout();
+        replica.randomize_timeout();
         Ok((replica, restored))
     }
 
     pub fn tick(&mut self) {
         self.ticks += 1;
         self.node.tick();
-        self.draw_timeout();
+        self.randomize_timeout();
         let overdue = |(_, at): &(&u64, &u64)| self.ticks.saturating_sub(**at) > SNAPSHOT_TICKS_MAX;
         let overdue: Vec<u64> = self.snapshots_sent.iter().filter(overdue).map(|(peer, _)| *peer).collect();
         for peer in overdue {
@@ -164,7 +164,7 @@ impl Replica {
         }
         // An error here says that the message came too late or from somebody unknown.
         let _ = self.node.step(message);
-        self.draw_timeout();
+        self.randomize_timeout();
     }
 
     /// Proposes a command.
@@ -225,7 +225,7 @@ impl Replica {
     }
 
     /// Whether this member leads and has applied all entries of earlier terms.
-    pub fn leads_and_knows(&self) -> bool {
+    pub fn is_ready_leader(&self) -> bool {
         self.leads() && self.node.raft.apply_to_current_term()
     }
 
@@ -310,7 +310,7 @@ impl Replica {
             self.agree(agreed, &mut output)?;
             self.node.advance_apply();
         }
-        self.draw_timeout();
+        self.randomize_timeout();
         Ok(output)
     }
 
@@ -370,7 +370,7 @@ impl Replica {
     }
 
     /// Time-outs are spread by term and member, and by nothing else.
-    fn draw_timeout(&mut self) {
+    fn randomize_timeout(&mut self) {
         let mut bytes = [0; 24];
         bytes[..8].copy_from_slice(&self.options.seed.to_le_bytes());
         bytes[8..16].copy_from_slice(&self.options.peer.0.to_le_bytes());

@@ -251,7 +251,7 @@ fn node_state(
     let region = RegionOptions {
         thread_count: options.thread_count,
         resident_bytes_max: options.resident_bytes_max,
-        in_hand_max: options.in_flight_max,
+        in_flight_max: options.in_flight_max,
         wakes_per_second_max: options.wakes_per_second_max,
         uptime: uptime.clone(),
         way_out: states.get::<Gateway>().sink.clone(),

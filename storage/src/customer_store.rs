@@ -124,9 +124,9 @@ pub fn token_range(part: usize, parts: usize) -> TokenRange {
 
 /// A position in a scan of customers: the last token that was read, in decimal.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct WalkPlace(pub(crate) String);
+pub struct ScanCursor(pub(crate) String);
 
-impl WalkPlace {
+impl ScanCursor {
     /// The cursor as text, for resuming later.
     pub fn as_str(&self) -> &str {
         &self.0
@@ -144,19 +144,19 @@ impl WalkPlace {
 }
 
 /// Wraps cursor text from this store. Invalid text is rejected when it is used.
-impl From<String> for WalkPlace {
+impl From<String> for ScanCursor {
     fn from(text: String) -> Self {
-        WalkPlace(text)
+        ScanCursor(text)
     }
 }
 
 /// One page of a scan.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct WalkPage {
+pub struct CustomerPage {
     /// Ids and what is stored under them. May be empty before the end.
     pub customers: Vec<(Arc<str>, StoredCustomer)>,
     /// The cursor of the next page; `None` after the last.
-    pub next: Option<WalkPlace>,
+    pub next: Option<ScanCursor>,
 }
 
 #[async_trait]
@@ -224,28 +224,28 @@ pub trait CustomerStore: Send + Sync {
 
     /// Up to `rows_max` customers of a range, in token order. Following `next` visits each customer exactly once; those added or
     /// erased during the scan may be missed.
-    async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<WalkPage, StoreError> {
+    async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<CustomerPage, StoreError> {
         let _not_by_this_store = (tokens, rows_max);
         Err(StoreError::Unavailable("this store can't be scanned".into()))
     }
 
     /// [`scan`](Self::scan) of all tokens after a place (`None`: from the beginning).
-    async fn walk(&self, after: Option<WalkPlace>, rows_max: usize) -> Result<WalkPage, StoreError> {
-        self.walk_range(i64::MIN..=i64::MAX, after, rows_max).await
+    async fn scan_all(&self, after: Option<ScanCursor>, rows_max: usize) -> Result<CustomerPage, StoreError> {
+        self.scan_range(i64::MIN..=i64::MAX, after, rows_max).await
     }
 
     /// The same within a range.
-    async fn walk_range(
+    async fn scan_range(
         &self,
         tokens: TokenRange,
-        after: Option<WalkPlace>,
+        after: Option<ScanCursor>,
         rows_max: usize,
-    ) -> Result<WalkPage, StoreError> {
+    ) -> Result<CustomerPage, StoreError> {
         let (first, last) = tokens.into_inner();
         match after.map(|place| place.token()) {
             None => self.scan(first..=last, rows_max).await,
             Some(Some(token)) if token < last => self.scan(first.max(token + 1)..=last, rows_max).await,
-            Some(Some(_)) => Ok(WalkPage { customers: Vec::new(), next: None }),
+            Some(Some(_)) => Ok(CustomerPage { customers: Vec::new(), next: None }),
             Some(None) => {
                 Err(StoreError::Unavailable("a scan continues from a place that a page named".into()))
             }

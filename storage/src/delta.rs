@@ -256,7 +256,7 @@ mod tests {
         }
 
         #[test]
-        fn damage_is_never_more_than_refused(before in prop::collection::vec(any::<u8>(), 0..200), change in prop::collection::vec(any::<u8>(), 0..60)) {
+        fn a_corrupt_delta_never_panics(before in prop::collection::vec(any::<u8>(), 0..200), change in prop::collection::vec(any::<u8>(), 0..60)) {
             if let Some(result) = apply(&before, &change) {
                 prop_assert!(result.len() <= RESULT_BYTES_MAX);
             }
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn the_way_on_is_found_after_much_was_cut_out_or_filled_in() {
+    fn matching_resumes_after_a_large_deletion_or_insertion() {
         let noise = |words: std::ops::Range<u64>| -> Vec<u8> {
             words.flat_map(|word| xxhash_rust::xxh3::xxh3_64(&word.to_le_bytes()).to_le_bytes()).collect()
         };

@@ -5,10 +5,10 @@
 
 use crate::key_value::ChangeListener;
 use crate::{
-    Activation, ContactRow, CustomerKey, CustomerStore, DecisionLog, DecisionRow, DueIndex, DueRow, Erasure,
-    EvidenceStore, FactLog, FactPage, FactPlace, Fence, Forgotten, KeyValueStore, Page, PlanRow, PlaybookRow,
-    PlaybookStore, Record, RecordWrite, RowsBefore, Save, Store, StoreError, StoredCustomer,
-    StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore, WalkPage,
+    Activation, ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionLog, DecisionRow, DueIndex,
+    DueRow, Erasure, EvidenceStore, FactLog, FactPage, FactPlace, Fence, Forgotten, KeyValueStore, Page,
+    PlanRow, PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, Store, StoreError,
+    StoredCustomer, StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore,
 };
 use crate::{Row, RowRange, RowStore};
 use async_trait::async_trait;
@@ -25,7 +25,7 @@ pub enum Operation {
     Restore,
     TakeOver,
     MakeCertain,
-    Walk,
+    Scan,
     Erase,
     Contacts,
     Decisions,
@@ -237,8 +237,8 @@ fn of_all(operation: Operation) -> Call<'static> {
 
 #[async_trait]
 impl CustomerStore for Faulty {
-    async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<WalkPage, StoreError> {
-        let call = Call { operation: Operation::Walk, customer: None, fence: None };
+    async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<CustomerPage, StoreError> {
+        let call = Call { operation: Operation::Scan, customer: None, fence: None };
         let counted = async move {
             let page = self.inner.scan(tokens, rows_max).await?;
             self.script().rows_scanned += page.customers.len();
@@ -343,8 +343,8 @@ impl PlaybookStore for Faulty {
         self.suffer(of_all(Operation::Playbooks), self.inner.playbooks()).await
     }
 
-    async fn activate(&self, activation: Activation, noted_count: u64) -> Result<(), StoreError> {
-        self.suffer(of_all(Operation::Activate), self.inner.activate(activation, noted_count)).await
+    async fn activate(&self, activation: Activation, expected_count: u64) -> Result<(), StoreError> {
+        self.suffer(of_all(Operation::Activate), self.inner.activate(activation, expected_count)).await
     }
 
     async fn activations(&self) -> Result<Vec<Activation>, StoreError> {

@@ -33,8 +33,8 @@ pub mod metrics;
 pub mod contract;
 
 pub use customer_store::{
-    ContactRow, CustomerKey, CustomerStore, DecisionRow, Erasure, Fence, PlanRow, Save, StoredCustomer,
-    TokenRange, WalkPage, WalkPlace, token_range,
+    ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionRow, Erasure, Fence, PlanRow, Save,
+    ScanCursor, StoredCustomer, TokenRange, token_range,
 };
 pub use decision_log::{DecisionLog, Page};
 pub use due_index::{DueIndex, DueRow};

@@ -7,10 +7,10 @@ use crate::decision_chain;
 use crate::key_value::{ChangeListener, scan_start};
 use crate::retention::Horizon;
 use crate::{
-    Activation, ContactRow, CustomerKey, CustomerStore, DecisionLog, DecisionRow, DueIndex, DueRow, Erasure,
-    EvidenceStore, FactLog, FactPage, FactPlace, FactRow, Fence, Forgotten, KeyValueStore, LogInfo, Page,
-    PlanRow, PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, StoreError, StoredCustomer,
-    StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore, WalkPage, WalkPlace, grantable,
+    Activation, ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionLog, DecisionRow, DueIndex,
+    DueRow, Erasure, EvidenceStore, FactLog, FactPage, FactPlace, FactRow, Fence, Forgotten, KeyValueStore,
+    LogInfo, Page, PlanRow, PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, ScanCursor,
+    StoreError, StoredCustomer, StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore, grantable,
 };
 use crate::{Row, RowRange, RowStore};
 use async_trait::async_trait;
@@ -229,14 +229,14 @@ fn token_of(customer: &CustomerKey) -> (i64, Arc<str>) {
 
 #[async_trait]
 impl CustomerStore for Memory {
-    async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<WalkPage, StoreError> {
+    async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<CustomerPage, StoreError> {
         let tables = self.tables();
         let rows = tables.tokens.range((*tokens.start(), Arc::from(""))..);
         let rows: Vec<_> = rows.take_while(|(token, _)| tokens.contains(token)).take(rows_max).collect();
         let last = rows.last().filter(|_| rows.len() == rows_max);
-        let next = last.map(|(token, _)| WalkPlace(token.to_string()));
+        let next = last.map(|(token, _)| ScanCursor(token.to_string()));
         let customers = rows.iter().map(|(_, id)| (Arc::clone(id), tables.customers[id].stored.clone()));
-        Ok(WalkPage { customers: customers.collect(), next })
+        Ok(CustomerPage { customers: customers.collect(), next })
     }
 
     async fn load(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
@@ -346,12 +346,12 @@ impl PlaybookStore for Memory {
         Ok(all)
     }
 
-    async fn activate(&self, activation: Activation, noted_count: u64) -> Result<(), StoreError> {
+    async fn activate(&self, activation: Activation, expected_count: u64) -> Result<(), StoreError> {
         let mut tables = self.tables();
         if !tables.playbooks.contains_key(&activation.playbook_id) {
             return Err(StoreError::Unavailable("only a stored playbook can become active".into()));
         }
-        admit_activation(tables.activations.len() as u64, noted_count)?;
+        admit_activation(tables.activations.len() as u64, expected_count)?;
         tables.activations.push(activation);
         Ok(())
     }

@@ -17,7 +17,7 @@ const BUSY: &str = "storage_busy_total";
 const CHECKPOINT: &str = "storage_checkpoint_seconds";
 const WAL: &str = "storage_wal_bytes";
 const FREE: &str = "storage_free_bytes";
-const WITHOUT_ROOM: &str = "storage_writes_without_room_total";
+const DISK_FULL: &str = "storage_writes_without_room_total";
 const CQL_REQUESTS: &str = "storage_cql_requests_total";
 const CQL_ROWS: &str = "storage_cql_rows_read_total";
 const CQL_BYTES: &str = "storage_cql_read_bytes_total";
@@ -46,7 +46,7 @@ pub fn describe() {
         "the part of the write-ahead log in use; it grows while another program reads the store's file"
     );
     describe_gauge!(FREE, Unit::Bytes, "free space on the disk of the embedded store");
-    describe_counter!(WITHOUT_ROOM, "writes refused, with nothing applied, because of low disk space");
+    describe_counter!(DISK_FULL, "writes refused, with nothing applied, because of low disk space");
 }
 
 pub(crate) fn count_cql_request(table: &str, kind: &'static str) {
@@ -92,8 +92,8 @@ pub(crate) fn set_free(bytes: u64) {
     KEPT.set(bytes as f64);
 }
 
-pub(crate) fn count_without_room(writes: usize) {
-    static KEPT: LazyLock<Counter> = LazyLock::new(|| counter!(WITHOUT_ROOM));
+pub(crate) fn count_disk_full(writes: usize) {
+    static KEPT: LazyLock<Counter> = LazyLock::new(|| counter!(DISK_FULL));
     KEPT.increment(writes as u64);
 }
 

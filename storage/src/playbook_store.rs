@@ -45,9 +45,9 @@ pub trait PlaybookStore: Send + Sync {
     /// All playbooks as (id, stored_at_ms), oldest first.
     async fn playbooks(&self) -> Result<Vec<(String, i64)>, StoreError>;
 
-    /// Appends an activation. Fails with [`Conflict`](crate::StoreError::Conflict) unless exactly `noted_count` are stored, so
+    /// Appends an activation. Fails with [`Conflict`](crate::StoreError::Conflict) unless exactly `expected_count` are stored, so
     /// that a stale one is never recorded.
-    async fn activate(&self, activation: Activation, noted_count: u64) -> Result<(), StoreError>;
+    async fn activate(&self, activation: Activation, expected_count: u64) -> Result<(), StoreError>;
 
     /// All activations, in insertion order.
     async fn activations(&self) -> Result<Vec<Activation>, StoreError>;

@@ -60,7 +60,7 @@ pub async fn copy(
     to: &dyn Store,
     customers: &dyn Customers,
     now_ms: i64,
-    mut told: impl FnMut(&Copied),
+    mut on_progress: impl FnMut(&Copied),
 ) -> Result<Copied, StoreError> {
     let mut copied = Copied::default();
     copy_playbooks(from, to, &mut copied).await?;
@@ -71,7 +71,7 @@ pub async fn copy(
     copy_totals(from, to, &mut copied).await?;
     let mut after = None;
     loop {
-        let page = from.walk(after, CUSTOMERS_AT_ONCE).await?;
+        let page = from.scan_all(after, CUSTOMERS_AT_ONCE).await?;
         for (id, stored) in page.customers {
             // Write the timer first, as a turn does: an extra row is harmless, but a missing one never fires.
             if let Some(row) = customers.due(&id, &stored.snapshot)? {
@@ -81,14 +81,14 @@ pub async fn copy(
             let customer = CustomerKey { hash: customers.hash_of(&id), id };
             copy_customer(from, to, customer, stored, &mut copied).await?;
         }
-        told(&copied);
+        on_progress(&copied);
         match page.next {
             Some(next) => after = Some(next),
             None => break,
         }
     }
     copy_facts(from, to, &mut copied).await?;
-    told(&copied);
+    on_progress(&copied);
     Ok(copied)
 }
 
@@ -185,8 +185,8 @@ async fn copy_playbooks(from: &dyn Store, to: &dyn Store, copied: &mut Copied) -
     if theirs.get(..ours.len()) != Some(&ours[..]) {
         return Err(StoreError::Conflict { stored: ours.len() as u64, expected: 0 });
     }
-    for (noted_count, activation) in (0..).zip(theirs).skip(ours.len()) {
-        to.activate(activation, noted_count).await?;
+    for (expected_count, activation) in (0..).zip(theirs).skip(ours.len()) {
+        to.activate(activation, expected_count).await?;
     }
     Ok(())
 }

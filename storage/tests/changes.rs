@@ -68,18 +68,18 @@ async fn busy(changes_bytes_max: usize, revisions: u64) -> (TempDir, Embedded) {
 }
 
 async fn assert_holds(store: &Embedded, expected: &BTreeMap<u64, Save>) {
-    let (mut walked, mut after) = (BTreeMap::new(), None);
+    let (mut scanned, mut after) = (BTreeMap::new(), None);
     loop {
-        let page = store.walk(after, 2).await.unwrap();
+        let page = store.scan_all(after, 2).await.unwrap();
         for (id, stored) in page.customers {
-            assert!(walked.insert(id, stored).is_none(), "met twice");
+            assert!(scanned.insert(id, stored).is_none(), "met twice");
         }
         let Some(next) = page.next else { break };
         after = Some(next);
     }
     for n in 0..CUSTOMERS {
         let loaded = store.load(&customer(n)).await.unwrap();
-        assert!(loaded.as_ref() == walked.get(&customer(n).id), "walk and load differ for {n}");
+        assert!(loaded.as_ref() == scanned.get(&customer(n).id), "walk and load differ for {n}");
         let wanted = expected.get(&n).map(|save| (save.revision, save.snapshot.clone()));
         assert!(loaded.map(|stored| (stored.revision, stored.snapshot)) == wanted, "customer {n}");
     }
@@ -193,7 +193,7 @@ async fn a_change_that_was_rolled_back_is_never_read() {
 }
 
 #[tokio::test]
-async fn a_missing_change_is_told_and_not_passed_over() {
+async fn a_missing_delta_is_reported_and_not_skipped() {
     let (dir, _store) = busy(1 << 20, 5).await;
     let left = crashed(dir.path());
     file(&left).execute_batch("delete from changes where revision = 4").unwrap();
@@ -217,9 +217,9 @@ async fn readers_beside_folding_never_fall_behind_what_was_acknowledged() {
     };
     let read = async {
         while let least @ ..LAST = acknowledged.load(Ordering::Relaxed) {
-            let walked = store.walk(None, 1).await.unwrap().customers.remove(0).1;
+            let scanned = store.scan_all(None, 1).await.unwrap().customers.remove(0).1;
             let loaded = store.load(&customer(0)).await.unwrap().unwrap();
-            assert!(least <= walked.revision && walked.revision <= loaded.revision);
+            assert!(least <= scanned.revision && scanned.revision <= loaded.revision);
             assert!(loaded.snapshot == turn(0, loaded.revision, 0).snapshot);
         }
     };

@@ -165,7 +165,7 @@ fn traces(dir: &Path, erased: &[u64]) -> Vec<u64> {
 }
 
 #[tokio::test]
-async fn an_erased_id_is_in_no_file_after_the_open_store_was_written_anew() {
+async fn an_erased_id_is_in_no_file_after_an_online_rewrite() {
     const CUSTOMERS: std::ops::Range<u64> = 100_000..101_000;
     let erased: Vec<u64> = CUSTOMERS.step_by(3).collect();
     let (dir, store) = scratch(EmbeddedOptions::default()).unwrap();
@@ -249,7 +249,7 @@ async fn a_tombstone_lasts_until_the_store_is_opened_again() {
 }
 
 #[tokio::test]
-async fn a_second_opener_is_refused_and_told_where() {
+async fn a_second_open_fails_and_names_the_directory() {
     let (dir, _store) = scratch(EmbeddedOptions::default()).unwrap();
     let Err(StoreError::Unavailable(text)) = Embedded::open(dir.path(), EmbeddedOptions::default()) else {
         panic!("opened twice")
@@ -395,7 +395,7 @@ async fn an_erasure_beside_a_reader_says_that_copies_may_be_left_until_the_reade
 }
 
 #[tokio::test]
-async fn a_store_without_room_refuses_before_it_begins_and_still_erases() {
+async fn a_full_store_rejects_writes_up_front_and_still_erases() {
     let (dir, store) = scratch(EmbeddedOptions::default()).unwrap();
     store.save(with_rows(1, 1)).await.unwrap();
     store.check_writes().await.unwrap();

@@ -4,16 +4,15 @@ use std::fs;
 use std::path::Path;
 
 /// Store calls that read everything. Only jobs and operator requests scan; a turn reads one customer.
-const FULL_SCANS: &[&str] = &[".walk(", ".walk_range(", "store.scan(", ".totals()", ".evidence_tables()"];
+const FULL_SCANS: &[&str] = &[".scan_all(", ".scan_range(", "store.scan(", ".totals()", ".evidence_tables()"];
 /// Macros that evaluate their arguments only if the log level is enabled.
 const LOG_MACROS: &[&str] = &["trace!(", "debug!(", "info!(", "warn!(", "error!("];
 
 #[test]
 fn serving_a_customer_never_scans_the_store() {
     assert_eq!(violations(&["actors/src"], full_scans), Vec::<String>::new());
-    assert_eq!(full_scans("let page = self.store.walk(None, 10).await?;"), [1]);
+    assert_eq!(full_scans("let page = self.store.scan_all(None, 10).await?;"), [1]);
     assert_eq!(full_scans("// store.totals()\nlet all = store.totals().await?;"), [2]);
-    assert_eq!(full_scans("self.walk(instance, &journey);"), [0; 0]);
 }
 
 #[test]
@@ -44,7 +43,7 @@ fn lines_where(source: &str, matches: impl Fn(&str) -> bool) -> Vec<usize> {
 }
 
 fn full_scans(source: &str) -> Vec<usize> {
-    lines_where(source, |code| FULL_SCANS.iter().any(|call| code.replace("self.walk(", "").contains(call)))
+    lines_where(source, |code| FULL_SCANS.iter().any(|call| code.contains(call)))
 }
 
 /// Lines of log calls whose arguments await or return early: at another log level neither would happen.

@@ -58,7 +58,7 @@ mod tests {
     use futures_util::FutureExt;
 
     #[test]
-    fn a_load_holds_back_while_somebody_waits_for_an_answer() {
+    fn bulk_turns_are_limited_during_interactive_traffic() {
         let turns = Arc::new(BulkTurns::default());
         let enter = |now_ms: u64| turns.enter(move || now_ms).now_or_never();
         let alone: Vec<_> = (0..2 * TURNS_MAX).map_while(|_| enter(0)).collect();

@@ -131,18 +131,18 @@ fn check_joinable(ids: [&CustomerId; 2]) -> Result<(), CommandError> {
 }
 
 /// An internal error. Omits the reply, which may contain a whole customer profile.
-fn out_of_place() -> TurnError {
+fn unexpected_reply() -> TurnError {
     TurnError::Corrupt("an identity entry returned an unexpected reply".to_owned())
 }
 
 /// The answer to a step that a customer may refuse.
-fn noted<E: From<TurnError>>(answer: Answer) -> IdentityChange<(Answer, IdentityReply), E> {
+fn identity_reply<E: From<TurnError>>(answer: Answer) -> IdentityChange<(Answer, IdentityReply), E> {
     match &answer.reply {
         Reply::Identity(reply) => {
             let reply = reply.clone();
             Ok(Ok((answer, reply)))
         }
         Reply::Refused(refusal) => Ok(Err(refusal.clone())),
-        _ => Err(out_of_place().into()),
+        _ => Err(unexpected_reply().into()),
     }
 }

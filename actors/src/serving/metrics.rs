@@ -83,8 +83,8 @@ pub(crate) fn journeys_turned_away(count: usize) {
 }
 
 /// Counts fired and failed timers.
-pub(crate) fn wakes(woken: usize, failed: usize) {
-    for (outcome, count) in [("done", woken), ("failed", failed)].into_iter().filter(|(_, count)| *count > 0)
+pub(crate) fn timers(fired: usize, failed: usize) {
+    for (outcome, count) in [("done", fired), ("failed", failed)].into_iter().filter(|(_, count)| *count > 0)
     {
         metrics::counter!("actors_wakes_total", "outcome" => outcome).increment(count as u64);
     }
@@ -107,7 +107,7 @@ pub fn evidence_published() {
 }
 
 /// Counts outcomes dropped because the table is full of other offer and channel pairs.
-pub fn evidence_without_room(outcomes: u64) {
+pub fn evidence_dropped(outcomes: u64) {
     metrics::counter!("actors_evidence_dropped_total").increment(outcomes);
 }
 

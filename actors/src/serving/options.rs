@@ -23,11 +23,11 @@ pub struct RegionOptions {
     /// Calls that may wait in one shard; 4,096 by default.
     pub waiting_per_shard_max: usize,
     /// Maximum calls in flight on the node; 65,536 by default.
-    pub in_hand_max: usize,
+    pub in_flight_max: usize,
     /// Maximum timers fired per second; 2,000 by default, so that a day's backlog does not starve callers.
     pub wakes_per_second_max: u32,
     /// Maximum timers in flight; 64 by default: enough to share commits without crowding out callers.
-    pub wakes_in_hand_max: usize,
+    pub timers_in_flight_max: usize,
     /// Customers read from the store in a second at most, for a while after shards of a dead node were taken over; 5,000
     /// by default, so that a failover leaves the store to those who are served already.
     pub activations_per_second_max: u64,
@@ -91,9 +91,9 @@ impl Default for RegionOptions {
             resident_bytes_max: 1 << 30,
             waiting_per_customer_max: 64,
             waiting_per_shard_max: 4096,
-            in_hand_max: 65_536,
+            in_flight_max: 65_536,
             wakes_per_second_max: 2_000,
-            wakes_in_hand_max: 64,
+            timers_in_flight_max: 64,
             activations_per_second_max: 5_000,
             uptime: Uptime::since(Instant::now()),
             way_out: MessageSink::new(|_, _| {}),

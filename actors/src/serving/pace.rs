@@ -8,26 +8,26 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// How long the limit lasts: by then frequent callers are in memory.
-const PACED_FOR_MS: u64 = 30_000;
+const LIMITED_FOR_MS: u64 = 30_000;
 /// The loads of this much time may begin at once.
 const BURST: Duration = Duration::from_millis(100);
 
 /// The limit on a node's loads.
-pub(crate) struct Pace {
+pub(crate) struct ActivationLimit {
     limiter: RateLimiter,
     per_second: f64,
     until_ms: AtomicU64,
 }
 
-impl Pace {
-    pub fn new(activations_per_second_max: u64) -> Pace {
+impl ActivationLimit {
+    pub fn new(activations_per_second_max: u64) -> ActivationLimit {
         let per_second = activations_per_second_max.max(1) as f64;
-        Pace { limiter: RateLimiter::new(BURST), per_second, until_ms: AtomicU64::new(0) }
+        ActivationLimit { limiter: RateLimiter::new(BURST), per_second, until_ms: AtomicU64::new(0) }
     }
 
     /// Starts the limit after taking over a dead node's shards.
     pub fn took_over(&self, uptime_ms: u64) {
-        self.until_ms.fetch_max(uptime_ms + PACED_FOR_MS, Ordering::AcqRel);
+        self.until_ms.fetch_max(uptime_ms + LIMITED_FOR_MS, Ordering::AcqRel);
     }
 
     /// Reserves a slot for one load and returns the delay. The slot is spent even if the caller does not wait.
@@ -44,14 +44,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn readings_are_paced_after_a_takeover_and_only_then() {
-        let pace = Pace::new(1_000);
-        let waits = |count: u64, at_ms: u64| (0..count).map(|_| pace.wait_us(at_ms)).max().unwrap_or(0);
+    fn activations_are_rate_limited_only_after_a_failover() {
+        let activation_limit = ActivationLimit::new(1_000);
+        let waits =
+            |count: u64, at_ms: u64| (0..count).map(|_| activation_limit.wait_us(at_ms)).max().unwrap_or(0);
         assert_eq!(waits(5_000, 1_000), 0, "nothing was taken over");
-        pace.took_over(1_000);
+        activation_limit.took_over(1_000);
         assert_eq!(waits(100, 1_000), 0, "a burst");
         assert_eq!(waits(500, 1_000), 499_000, "one each millisecond");
         assert_eq!(waits(1, 3_000), 0, "time went by");
-        assert_eq!(waits(5_000, 1_000 + PACED_FOR_MS), 0);
+        assert_eq!(waits(5_000, 1_000 + LIMITED_FOR_MS), 0);
     }
 }

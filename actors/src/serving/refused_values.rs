@@ -11,7 +11,7 @@ use std::collections::HashMap;
 pub struct RefusedValues(Mutex<HashMap<TagNumber, u64>>);
 
 impl RefusedValues {
-    pub fn note(&self, tag: TagNumber, count: u64) {
+    pub fn record(&self, tag: TagNumber, count: u64) {
         *self.0.lock().entry(tag).or_default() += count;
     }
 

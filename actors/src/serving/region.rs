@@ -12,7 +12,7 @@ use crate::serving::error::TurnError;
 use crate::serving::error::overloaded;
 use crate::serving::leases::Leases;
 use crate::serving::options::{Clock, RegionOptions};
-use crate::serving::pace::Pace;
+use crate::serving::pace::ActivationLimit;
 use crate::serving::refused_values::RefusedValues;
 use crate::serving::shard::{QueuedCall, ReplyTo, Shard, ShardActor};
 use crate::serving::shared::SharedState;
@@ -32,7 +32,7 @@ use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
 /// How long past its deadline a call in flight is awaited, to learn its actual outcome.
-const LAST_WORD_MS: u64 = 1_000;
+const DEADLINE_GRACE_MS: u64 = 1_000;
 /// How often draining checks for calls in flight.
 const DRAIN_POLL_MS: u64 = 5;
 
@@ -84,7 +84,7 @@ impl Region {
         };
         let timers = Timers::new(ownership.shard_count().get());
         let places = (0..ownership.shard_count().get()).map(|_| ShardPlace::default()).collect();
-        let pace = Pace::new(options.activations_per_second_max);
+        let activation_limit = ActivationLimit::new(options.activations_per_second_max);
         let bulk_store = store.for_bulk().unwrap_or_else(|| Arc::clone(&store));
         let leases = Leases::new(Arc::clone(&store), ownership.clone(), options.uptime.clone());
         threads[0].spawn(Leases::upkeep(Arc::downgrade(&leases), Arc::clone(&clock)));
@@ -97,12 +97,12 @@ impl Region {
             ownership,
             resident_customers: AtomicU64::new(0),
             resident_bytes: AtomicU64::new(0),
-            in_hand: AtomicU64::new(0),
+            in_flight: AtomicU64::new(0),
             refused_values: RefusedValues::default(),
             bulk_turns: Arc::default(),
             timers,
             leases,
-            pace,
+            activation_limit,
             placement_changed: Notify::new(),
         });
         let region = Region {
@@ -131,9 +131,9 @@ impl Region {
     /// Serves a call routed here under the epoch `routed`. Waits if this node has not seen that epoch yet, or during a handover.
     pub async fn call_with_epoch(&self, call: CustomerCall, routed: Epoch) -> Result<Answer, TurnError> {
         let options = &self.shared.options;
-        let _in_node = InFlight::within(&self.shared.in_hand, options.in_hand_max, "the node")?;
+        let _in_node = InFlight::within(&self.shared.in_flight, options.in_flight_max, "the node")?;
         let shard = self.shared.ownership.shard_count().shard_of(call.customer.hash64());
-        let patience = call.deadline + Duration::from_millis(LAST_WORD_MS);
+        let patience = call.deadline + Duration::from_millis(DEADLINE_GRACE_MS);
         if call.urgency == Urgency::Awaited {
             self.shared.bulk_turns.record_awaited(self.shared.uptime_ms());
         }
@@ -230,7 +230,7 @@ impl Region {
         Residency {
             customers: self.shared.resident_customers.load(Ordering::Relaxed),
             bytes: self.shared.resident_bytes.load(Ordering::Relaxed),
-            calls: self.shared.in_hand.load(Ordering::Relaxed),
+            calls: self.shared.in_flight.load(Ordering::Relaxed),
         }
     }
 
@@ -247,7 +247,7 @@ impl Region {
         while self.residency().calls > 0 && Instant::now() < until {
             tokio::time::sleep(Duration::from_millis(DRAIN_POLL_MS)).await;
         }
-        let returned_by = until.max(Instant::now() + Duration::from_millis(LAST_WORD_MS));
+        let returned_by = until.max(Instant::now() + Duration::from_millis(DEADLINE_GRACE_MS));
         if tokio::time::timeout_at(returned_by, self.shared.leases.return_all()).await.is_err() {
             tracing::warn!("returning leased units of totals took too long");
         }
@@ -264,8 +264,8 @@ struct InFlight<'a>(&'a AtomicU64);
 impl<'a> InFlight<'a> {
     fn within(count: &'a AtomicU64, max: usize, what: &'static str) -> Result<Self, TurnError> {
         let before = count.fetch_add(1, Ordering::AcqRel);
-        let in_hand = InFlight(count);
-        if before >= max as u64 { Err(overloaded(what)) } else { Ok(in_hand) }
+        let in_flight = InFlight(count);
+        if before >= max as u64 { Err(overloaded(what)) } else { Ok(in_flight) }
     }
 }
 

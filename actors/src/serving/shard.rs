@@ -47,7 +47,7 @@ pub(crate) struct ReplyTo(ReplyChannel);
 enum ReplyChannel {
     One(oneshot::Sender<Result<Answer, TurnError>>),
     /// A call of a batch, with its index.
-    InLot(usize, Arc<BatchReplies>),
+    InBatch(usize, Arc<BatchReplies>),
 }
 
 /// Collects a batch's answers. The caller is notified once, when the last reference is dropped.
@@ -64,14 +64,14 @@ impl ReplyTo {
     }
 
     pub fn in_batch(ix: usize, replies: Arc<BatchReplies>) -> ReplyTo {
-        ReplyTo(ReplyChannel::InLot(ix, replies))
+        ReplyTo(ReplyChannel::InBatch(ix, replies))
     }
 
     /// Sends the result, or discards it if the caller has gone.
     pub fn send(self, result: Result<Answer, TurnError>) {
         match self.0 {
             ReplyChannel::One(reply) => drop(reply.send(result)),
-            ReplyChannel::InLot(ix, replies) => drop(replies.answers.try_send((ix, result))),
+            ReplyChannel::InBatch(ix, replies) => drop(replies.answers.try_send((ix, result))),
         }
     }
 }

@@ -4,7 +4,7 @@ use crate::serving::bulk_turns::BulkTurns;
 use crate::serving::call::Urgency;
 use crate::serving::leases::Leases;
 use crate::serving::options::{Clock, RegionOptions};
-use crate::serving::pace::Pace;
+use crate::serving::pace::ActivationLimit;
 use crate::serving::refused_values::RefusedValues;
 use crate::serving::timers::Timers;
 use learning::active::ActivePlaybook;
@@ -23,12 +23,12 @@ pub(crate) struct SharedState {
     pub ownership: cluster::Handle,
     pub resident_customers: AtomicU64,
     pub resident_bytes: AtomicU64,
-    pub in_hand: AtomicU64,
+    pub in_flight: AtomicU64,
     pub refused_values: RefusedValues,
     pub bulk_turns: Arc<BulkTurns>,
     pub timers: Timers,
     pub leases: Arc<Leases>,
-    pub pace: Pace,
+    pub activation_limit: ActivationLimit,
     /// Notifies parked calls, in arrival order, after a placement change is applied.
     pub placement_changed: Notify,
 }

@@ -11,11 +11,11 @@ use storage::key_value::{Change, all_keys, update};
 use storage::{Store, StoreError};
 
 /// The key prefix of the daily records.
-const NOTE: &str = "tables-";
+const DAY_KEY_PREFIX: &str = "tables-";
 /// The day before which all tables are gone.
 const PURGED: &str = "tables-purged";
 /// Maximum length of a delta chain. An explanation reads all of it.
-const DEEP_MAX: usize = 24;
+const CHAIN_LENGTH_MAX: usize = 24;
 /// Days purged at once: the rest comes with the next round.
 const DAYS_AT_ONCE: i64 = 40;
 
@@ -45,7 +45,8 @@ impl Chain {
         let mut names = with_bases(store, id).await?;
         if names.is_empty() {
             // An older one may be deleted meanwhile.
-            let is_fit = |latest: &&Latest| latest.names.len() < DEEP_MAX && now.since_ms(latest.at) < DAY_MS;
+            let is_fit =
+                |latest: &&Latest| latest.names.len() < CHAIN_LENGTH_MAX && now.since_ms(latest.at) < DAY_MS;
             let latest = self.latest.as_ref().filter(is_fit);
             let shorter = latest.map(|latest| (latest, difference(&latest.names[0], &latest.bytes, bytes)));
             let shorter = shorter.filter(|(_, shorter)| shorter.len() < bytes.len() / 2);
@@ -70,7 +71,7 @@ pub async fn keep(store: &dyn Store, id: &Name, now: Timestamp) -> Result<(), St
 /// The ids of a table and its bases; empty if it is missing.
 async fn with_bases(store: &dyn Store, id: &Name) -> Result<Vec<Name>, StoreError> {
     let (mut names, mut next) = (Vec::new(), Some(Name::clone(id)));
-    while let Some(name) = next.take().filter(|_| names.len() <= DEEP_MAX) {
+    while let Some(name) = next.take().filter(|_| names.len() <= CHAIN_LENGTH_MAX) {
         if let Some(stored) = store.evidence_table(&name).await? {
             next = base_of(&stored).map(Name::from);
             names.push(name);
@@ -98,7 +99,7 @@ pub async fn read_after(
     while let Some(base) = base_of(&stored).map(str::to_owned) {
         differences.push(stored);
         let missing = || StoreError::Corrupt(format!("base table {base} of delta {id} is missing"));
-        if differences.len() > DEEP_MAX {
+        if differences.len() > CHAIN_LENGTH_MAX {
             return Err(StoreError::Corrupt(format!("the delta chain of table {id} is too long")));
         }
         stored = match known.filter(|(known, _)| *known == base) {
@@ -120,7 +121,7 @@ async fn record_used(store: &dyn Store, tables: &[Name], now: Timestamp) -> Resu
         all.extend(tables.iter().map(|table| &**table));
         Ok(if all.is_empty() { Change::Keep } else { Change::Set(Vec::from_iter(all).join("\n")) })
     };
-    update(store, &note_of(day(now)), None, &mut add).await
+    update(store, &day_key(day(now)), None, &mut add).await
 }
 
 /// Deletes the tables that no decision after `before` can reference, and returns their number.
@@ -130,7 +131,7 @@ pub async fn purge(store: &dyn Store, before: Timestamp, now: Timestamp) -> Resu
         None => {
             // Reads all keys, once in the life of a store.
             let keys = all_keys(store, "").await?;
-            let days = keys.iter().filter_map(|key| key.strip_prefix(NOTE)?.parse::<i64>().ok());
+            let days = keys.iter().filter_map(|key| key.strip_prefix(DAY_KEY_PREFIX)?.parse::<i64>().ok());
             let first = days.fold(day(now) - 1, i64::min).to_string();
             store.compare_and_set(PURGED, None, &first).await?;
             first
@@ -145,14 +146,14 @@ pub async fn purge(store: &dyn Store, before: Timestamp, now: Timestamp) -> Resu
     }
     let mut expired = BTreeSet::new();
     for day in first..end {
-        let noted = store.value(&note_of(day)).await?;
+        let noted = store.value(&day_key(day)).await?;
         expired.extend(named(noted.as_deref()).into_iter().map(str::to_owned));
     }
     for day in end..=day(now) + 1 {
         if expired.is_empty() {
             break;
         }
-        let noted = store.value(&note_of(day)).await?;
+        let noted = store.value(&day_key(day)).await?;
         for table in named(noted.as_deref()) {
             expired.remove(table);
         }
@@ -161,8 +162,8 @@ pub async fn purge(store: &dyn Store, before: Timestamp, now: Timestamp) -> Resu
         store.delete_evidence_table(table).await?;
     }
     for day in first..end {
-        if let Some(noted) = store.value(&note_of(day)).await? {
-            store.compare_and_delete(&note_of(day), &noted).await?;
+        if let Some(noted) = store.value(&day_key(day)).await? {
+            store.compare_and_delete(&day_key(day), &noted).await?;
         }
     }
     store.compare_and_set(PURGED, Some(&purged), &end.to_string()).await?;
@@ -173,8 +174,8 @@ fn day(at: Timestamp) -> i64 {
     at.ms().div_euclid(DAY_MS)
 }
 
-fn note_of(day: i64) -> String {
-    format!("{NOTE}{day}")
+fn day_key(day: i64) -> String {
+    format!("{DAY_KEY_PREFIX}{day}")
 }
 
 fn named(note: Option<&str>) -> BTreeSet<&str> {

@@ -19,8 +19,8 @@ impl Timers {
     }
 
     /// Schedules a row that was just stored.
-    pub fn note(&self, shard: ShardId, epoch: Epoch, customer: Arc<str>, at_ms: i64) {
-        self.queue().note(epoch, &Row { shard: shard.0, at_ms, customer });
+    pub fn schedule(&self, shard: ShardId, epoch: Epoch, customer: Arc<str>, at_ms: i64) {
+        self.queue().schedule(epoch, &Row { shard: shard.0, at_ms, customer });
     }
 
     /// Ignores poisoning: a panic can lose only the cached copy of a row.

@@ -207,11 +207,11 @@ impl World {
     /// Rounds until nothing that is due is left.
     async fn settle(&mut self) {
         for _ in 0..40 {
-            let round = self.bench.region.wake_due().await;
+            let round = self.bench.region.fire_due_timers().await;
             if round.failed > 0 {
                 // What failed comes again within ten minutes.
                 self.bench.wait(601_000);
-            } else if round.woken == 0 {
+            } else if round.fired == 0 {
                 return;
             }
         }
@@ -367,8 +367,8 @@ fn run(steps: &[Step]) -> Result<(), TestCaseError> {
                 // All scheduled work has a timer row.
                 if let Some(due) = customer.next_due() {
                     let rows = world.bench.rows().await;
-                    let woken = rows.iter().any(|row| &*row.customer == "ann" && row.at_ms <= due.ms());
-                    prop_assert!(woken, "due at {due} and no row: {rows:?}");
+                    let fired = rows.iter().any(|row| &*row.customer == "ann" && row.at_ms <= due.ms());
+                    prop_assert!(fired, "due at {due} and no row: {rows:?}");
                 }
             }
         }

@@ -117,7 +117,7 @@ async fn a_turn_that_fails_fails_alone() {
 
 #[actix::test]
 async fn of_a_lot_that_is_too_large_what_fits_is_served_and_the_rest_refused() {
-    let bench = bench_with(RegionOptions { in_hand_max: 4, ..RegionOptions::default() });
+    let bench = bench_with(RegionOptions { in_flight_max: 4, ..RegionOptions::default() });
     for round in 0..3 {
         let answers = record_all(&bench, &everyone(10, &format!("e{round}")), 10_000).await;
         let refused =

@@ -126,12 +126,12 @@ async fn a_timer_row_fires_when_due_and_is_deleted() {
     let bench = bench();
     bench.put("ann", noon().plus_ms(-5)).await;
     bench.put("bob", noon().plus_ms(60_000)).await;
-    assert_eq!(bench.region.wake_due().await.woken, 1, "what was missed is woken");
+    assert_eq!(bench.region.fire_due_timers().await.fired, 1, "what was missed is woken");
     bench.leaves(&[bench.row("bob", noon().plus_ms(60_000))]).await;
     bench.wait(59_999);
-    assert_eq!(bench.region.wake_due().await, TimerRound::default());
+    assert_eq!(bench.region.fire_due_timers().await, TimerRound::default());
     bench.wait(1);
-    assert_eq!(bench.region.wake_due().await.woken, 1);
+    assert_eq!(bench.region.fire_due_timers().await.fired, 1);
     bench.leaves(&[]).await;
 }
 
@@ -140,7 +140,7 @@ async fn being_woken_for_nothing_changes_nothing() {
     let bench = bench();
     let before = bench.call("ann", Command::View).await.expect("a view");
     bench.put("ann", noon()).await;
-    assert_eq!(bench.region.wake_due().await.woken, 1);
+    assert_eq!(bench.region.fire_due_timers().await.fired, 1);
     let after = bench.call("ann", Command::View).await.expect("a view");
     assert_eq!((before.reply, before.revision), (after.reply, after.revision));
     assert_eq!(bench.store.calls(Operation::Save), 0);
@@ -156,7 +156,7 @@ async fn a_failed_timer_fires_again() {
     }
     let mut rounds = 0;
     while !bench.rows().await.is_empty() {
-        bench.region.wake_due().await;
+        bench.region.fire_due_timers().await;
         bench.wait(60_000);
         rounds += 1;
         assert!(rounds < 150, "the row is never woken");
@@ -169,7 +169,7 @@ async fn a_failed_timer_fires_again() {
 async fn a_storm_is_worked_off_at_the_pace_of_the_options() {
     let options = RegionOptions {
         wakes_per_second_max: 40,
-        wakes_in_hand_max: 3,
+        timers_in_flight_max: 3,
         thread_count: 1,
         ..RegionOptions::default()
     };
@@ -177,12 +177,12 @@ async fn a_storm_is_worked_off_at_the_pace_of_the_options() {
     for n in 0..25 {
         bench.put(&format!("customer {n}"), noon().plus_ms(n - 25)).await;
     }
-    let mut woken = Vec::new();
+    let mut fired = Vec::new();
     for _ in 0..3 {
-        let round = bench.region.wake_due().await;
-        woken.push((round.woken, round.is_full));
+        let round = bench.region.fire_due_timers().await;
+        fired.push((round.fired, round.is_full));
     }
-    assert_eq!(woken, [(10, true), (10, true), (5, false)]);
+    assert_eq!(fired, [(10, true), (10, true), (5, false)]);
 }
 
 /// A node that is alone.
@@ -212,7 +212,7 @@ async fn a_stuck_timer_blocks_no_other() {
         bench.leaves(&[]).await;
     };
     tokio::select! {
-        () = bench.region.keep_waking(|| Alone(&bench)) => panic!("it goes on until the region stops"),
+        () = bench.region.run_timers(|| Alone(&bench)) => panic!("it goes on until the region stops"),
         () = others_are_woken => {}
     }
 }
@@ -223,8 +223,8 @@ async fn no_timer_fires_without_a_lease_and_the_next_owner_fires_them() {
     let former = Bench::over(Arc::clone(&stored), playbook(), noon(), Epoch(1));
     former.put("ann", noon()).await;
     former.ownership.lease().give_up();
-    assert_eq!(former.region.wake_due().await, TimerRound::default());
+    assert_eq!(former.region.fire_due_timers().await, TimerRound::default());
     let next = Bench::over(stored, playbook(), noon(), Epoch(2));
-    assert_eq!(next.region.wake_due().await.woken, 1);
+    assert_eq!(next.region.fire_due_timers().await.fired, 1);
     next.leaves(&[]).await;
 }

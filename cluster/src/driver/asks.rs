@@ -28,10 +28,15 @@ struct PendingAsk {
 
 enum AskStage {
     /// Not sent yet, or sent to a non-leader.
-    ToSend { after_ms: u64 },
+    ToSend {
+        after_ms: u64,
+    },
     Sent,
     /// Waiting for the local applied index to reach `applied`.
-    Answered { answer: Result<Done, Refusal>, applied: u64 },
+    Answered {
+        answer: Result<Done, Refusal>,
+        applied: u64,
+    },
 }
 
 impl PendingAsks {

@@ -12,7 +12,7 @@ use crate::command::{Admission, Ask, Command, encode};
 use crate::handle::Done;
 use crate::handoff::HandoverTimeouts;
 use crate::id::{Epoch, Incarnation, NodeId, PeerId, ShardId};
-use crate::lease::{LeaseBook, LeaseTerms};
+use crate::lease::{LeaseRegistry, LeaseTerms};
 use crate::membership::Phase;
 use crate::raft::{ConfirmedRead, ProposalRefused, Replica};
 use crate::state::{Refusal, State};
@@ -27,7 +27,7 @@ const PENDING_MAX: usize = 4_096;
 
 pub(super) struct LeaderState {
     term: u64,
-    pub book: LeaseBook,
+    pub leases: LeaseRegistry,
     timeouts: HandoverTimeouts,
     /// Housekeeping resumes once its last proposal, at this index, is applied.
     wait_for: u64,
@@ -55,7 +55,7 @@ impl LeaderState {
     fn begin(term: u64, terms: LeaseTerms, now_ms: u64) -> LeaderState {
         LeaderState {
             term,
-            book: LeaseBook::begin(terms, now_ms),
+            leases: LeaseRegistry::begin(terms, now_ms),
             timeouts: HandoverTimeouts::default(),
             wait_for: 0,
             planned: MoveQueue::default(),
@@ -72,7 +72,7 @@ impl LeaderState {
     /// How long each member has been silent.
     pub fn silences(&self, state: &State, now_ms: u64) -> BTreeMap<NodeId, u64> {
         let up = state.members.iter().filter(|(_, member)| member.phase.is_up());
-        up.map(|(node, _)| (node.clone(), self.book.silent_ms(node, now_ms))).collect()
+        up.map(|(node, _)| (node.clone(), self.leases.silent_ms(node, now_ms))).collect()
     }
 
     /// Transfers leadership to a live voter that has caught up.
@@ -110,7 +110,7 @@ impl Driver {
 
     /// Does what is due.
     pub(super) fn lead(&mut self) {
-        if self.leading.is_none() || !self.replica.as_ref().is_some_and(Replica::leads_and_knows) {
+        if self.leading.is_none() || !self.replica.as_ref().is_some_and(Replica::is_ready_leader) {
             return;
         }
         self.confirm_lead();
@@ -183,7 +183,7 @@ impl Driver {
     }
 
     pub(super) fn on_admit(&mut self, admission: Admission, address: String) {
-        let knows = self.replica.as_ref().is_some_and(Replica::leads_and_knows);
+        let knows = self.replica.as_ref().is_some_and(Replica::is_ready_leader);
         let Some(leading) = self.leading.as_ref().filter(|_| knows) else {
             let leader = self.leader_address();
             return self.send(&address, Body::Elsewhere { leader, ticket: None });
@@ -227,7 +227,7 @@ impl Driver {
         ask: Ask,
         seen: Option<u64>,
     ) {
-        let knows = self.replica.as_ref().is_some_and(Replica::leads_and_knows);
+        let knows = self.replica.as_ref().is_some_and(Replica::is_ready_leader);
         let Some(leading) = self.leading.as_mut().filter(|_| knows) else {
             let leader = self.leader_address();
             return self.send(&address, Body::Elsewhere { leader, ticket: Some(ticket) });

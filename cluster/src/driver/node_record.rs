@@ -14,10 +14,7 @@ use std::sync::Arc;
 pub enum OpenError {
     /// The disk was made by another node.
     #[error("the data directory belongs to node {found}, not to {ours}")]
-    OtherNode {
-        found: NodeId,
-        ours: NodeId,
-    },
+    OtherNode { found: NodeId, ours: NodeId },
     #[error(transparent)]
     Disk(#[from] DiskError),
 }
@@ -63,14 +60,14 @@ impl NodeRecord {
         }
         own.incarnation.0 += 1;
         if own.belongs.is_none() && options.join.is_empty() {
-            own.belongs = Some(own.give_birth(options, disk)?);
+            own.belongs = Some(own.bootstrap(options, disk)?);
         }
         own.save(disk)?;
         Ok(own)
     }
 
     /// The log comes first: a crash in between begins again.
-    fn give_birth(&self, options: &MemberOptions, disk: &mut dyn Disk) -> Result<ClusterRecord, DiskError> {
+    fn bootstrap(&self, options: &MemberOptions, disk: &mut dyn Disk) -> Result<ClusterRecord, DiskError> {
         let cluster = options.cluster;
         let first = Admission { cluster: None, ..self.admission(options) };
         let mut state = State::born(cluster, options.shard_count, &first);

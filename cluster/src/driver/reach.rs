@@ -15,8 +15,8 @@ const ELECTIONS_MISSED: u64 = 3;
 
 /// When each member was last seen, and the resulting reachability.
 #[derive(Default)]
-pub(super) struct Hearing {
-    heard_at_ms: BTreeMap<NodeId, u64>,
+pub(super) struct FailureDetector {
+    last_seen_ms: BTreeMap<NodeId, u64>,
     /// Since when nobody leads, as far as this member knows.
     leaderless_since_ms: Option<u64>,
     has_known_leader: bool,
@@ -25,24 +25,24 @@ pub(super) struct Hearing {
 }
 
 impl Driver {
-    pub(super) fn note_heard(&mut self, node: &NodeId) {
+    pub(super) fn record_seen(&mut self, node: &NodeId) {
         if self.state.members.get(node).is_some() {
-            self.hearing.heard_at_ms.insert(node.clone(), self.now_ms);
+            self.detector.last_seen_ms.insert(node.clone(), self.now_ms);
         }
     }
 
     /// Recomputes reachability, once per tick and whenever a leader is found or lost.
-    pub(super) fn look_who_is_down(&mut self) {
+    pub(super) fn update_reachability(&mut self) {
         let led = self.replica.as_ref().and_then(Replica::leader).is_some();
-        let hearing = &self.hearing;
-        let is_news = led != hearing.reach.is_led;
-        if !is_news && self.now_ms < hearing.looked_at_ms + self.options.timings.tick_ms {
+        let detector = &self.detector;
+        let is_news = led != detector.reach.is_led;
+        if !is_news && self.now_ms < detector.looked_at_ms + self.options.timings.tick_ms {
             return;
         }
-        let leaderless_since_ms = (!led).then(|| hearing.leaderless_since_ms.unwrap_or(self.now_ms));
-        self.hearing.leaderless_since_ms = leaderless_since_ms;
-        self.hearing.has_known_leader |= led;
-        self.hearing.looked_at_ms = self.now_ms;
+        let leaderless_since_ms = (!led).then(|| detector.leaderless_since_ms.unwrap_or(self.now_ms));
+        self.detector.leaderless_since_ms = leaderless_since_ms;
+        self.detector.has_known_leader |= led;
+        self.detector.looked_at_ms = self.now_ms;
         let members = &self.state.members;
         let down: BTreeMap<NodeId, Down> = members
             .iter()
@@ -50,7 +50,7 @@ impl Driver {
             .filter_map(|(node, member)| {
                 let found = self.find_down(node, member.phase)?;
                 // What was noted first is nearest to when it happened.
-                let known = self.hearing.reach.down.get(node).copied();
+                let known = self.detector.reach.down.get(node).copied();
                 Some((node.clone(), known.unwrap_or(found)))
             })
             .collect();
@@ -58,11 +58,11 @@ impl Driver {
         let voters = self.state.voters.iter().filter_map(|peer| members.by_peer(*peer));
         let voters_answering = voters.filter(|(node, _)| answers(node)).count();
         let has_majority = led || 2 * voters_answering > self.state.voters.len();
-        self.hearing.reach = Reach { down, voters_answering, is_led: led, has_majority };
+        self.detector.reach = Reach { down, voters_answering, is_led: led, has_majority };
     }
 
     fn find_down(&self, node: &NodeId, phase: Phase) -> Option<Down> {
-        let (timings, hearing) = (&self.options.timings, &self.hearing);
+        let (timings, detector) = (&self.options.timings, &self.detector);
         match phase {
             Phase::Left => None,
             // Agreed while this member followed: the lease had just run out.
@@ -72,13 +72,13 @@ impl Driver {
             }
             Phase::Lost => Some(Down { since_ms: None }),
             Phase::Joining | Phase::Active | Phase::Draining => {
-                let leaderless_ms = hearing.leaderless_since_ms?;
-                let heard_at_ms = hearing.heard_at_ms.get(node).copied();
-                let silent_since_ms = heard_at_ms.unwrap_or(0).max(leaderless_ms);
+                let leaderless_ms = detector.leaderless_since_ms?;
+                let last_seen_ms = detector.last_seen_ms.get(node).copied();
+                let silent_since_ms = last_seen_ms.unwrap_or(0).max(leaderless_ms);
                 let election_ms = 2 * timings.election_ticks as u64 * timings.tick_ms;
                 let patience_ms =
                     ELECTIONS_MISSED * election_ms + timings.retry_ms * self.state.members.count() as u64;
-                let was_up = hearing.has_known_leader || heard_at_ms.is_some();
+                let was_up = detector.has_known_leader || last_seen_ms.is_some();
                 (self.now_ms >= silent_since_ms + patience_ms)
                     .then_some(Down { since_ms: was_up.then_some(silent_since_ms) })
             }

@@ -292,7 +292,7 @@ fn a_lease_counts_once_its_holder_has_seen_all_that_was_agreed_before() {
 /// A delayed welcome is valid only for the disk that requested it. A wiped disk has lost its votes and must not reuse the Raft
 /// id.
 #[test]
-fn an_emptied_disk_is_not_let_in_by_a_welcome_of_before() {
+fn a_wiped_disk_ignores_a_stale_welcome() {
     let dir = tempfile::tempdir().expect("a directory");
     let asking = || Box::new(Files::open(dir.path()).expect("opened"));
     let mut driver = Driver::open(options("n2", &["n1"]), asking(), 0).expect("opened");

@@ -80,9 +80,7 @@ pub enum Note {
     /// The cluster is frozen.
     Frozen,
     /// Shards of a leaving member or an overloaded one that an operator has paused.
-    Paused {
-        count: usize,
-    },
+    Paused { count: usize },
 }
 
 impl fmt::Display for Note {

@@ -42,7 +42,7 @@ fn lost(n: u64) -> Command {
 }
 
 #[test]
-fn who_does_not_belong_is_not_let_in_and_told_why() {
+fn invalid_join_requests_are_refused_with_a_reason() {
     let mut state = cluster(3);
     state.apply(&lost(3)).expect("declared");
     for shard in 0..3 {
@@ -73,7 +73,7 @@ fn who_does_not_belong_is_not_let_in_and_told_why() {
 }
 
 #[test]
-fn members_that_left_make_room_for_new_ones_and_stay_removed() {
+fn removed_members_free_their_entries_and_stay_removed() {
     let most = Membership::MAX as u64;
     let mut state = cluster(most);
     let refusal = state.clone().apply(&Command::Admit(admission(most + 1))).expect_err("all are members");

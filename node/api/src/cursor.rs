@@ -1,7 +1,7 @@
 //! Opaque pagination cursors. A client receives one as `next_cursor` and sends it back unchanged.
 
 use crate::limits::FieldError;
-use storage::WalkPlace;
+use storage::ScanCursor;
 
 /// The cursor behind a row, by the row's time and id.
 pub fn write_row_cursor(at_ms: i64, id: &str) -> String {
@@ -16,25 +16,25 @@ pub fn read_row_cursor(cursor: &str) -> Result<(i64, String), FieldError> {
 }
 
 /// Encodes a position in a customer scan, with a checksum to detect foreign cursors.
-pub fn write_scan_cursor(place: &WalkPlace) -> String {
+pub fn write_scan_cursor(place: &ScanCursor) -> String {
     let text = place.as_str();
     encode_hex(&format!("{:08x}{text}", checksum(text)))
 }
 
 /// The place that a cursor names.
-pub fn read_scan_cursor(cursor: &str) -> Result<WalkPlace, FieldError> {
+pub fn read_scan_cursor(cursor: &str) -> Result<ScanCursor, FieldError> {
     let text = decode_hex(cursor).ok_or_else(bad_cursor)?;
     let (sum, place) = text.split_at_checked(8).ok_or_else(bad_cursor)?;
     match u32::from_str_radix(sum, 16) {
-        Ok(sum) if sum == checksum(place) => Ok(WalkPlace::from(place.to_owned())),
+        Ok(sum) if sum == checksum(place) => Ok(ScanCursor::from(place.to_owned())),
         _ => Err(bad_cursor()),
     }
 }
 
 /// The place that a cursor names which the store wrote: a whole number.
-pub fn read_place(cursor: &str) -> Result<WalkPlace, FieldError> {
+pub fn read_place(cursor: &str) -> Result<ScanCursor, FieldError> {
     let place = cursor.parse::<i64>().map_err(|_| bad_cursor())?;
-    Ok(WalkPlace::from(place.to_string()))
+    Ok(ScanCursor::from(place.to_string()))
 }
 
 /// FNV-1a, 32 bits: finds a slip, and keeps nobody out.
@@ -70,7 +70,7 @@ mod tests {
 
     #[test]
     fn a_place_of_the_store_is_a_whole_number() {
-        assert_eq!(read_place("-42"), Ok(WalkPlace::from("-42".to_owned())));
+        assert_eq!(read_place("-42"), Ok(ScanCursor::from("-42".to_owned())));
         for wrong in ["", "zz", "1.5", "99999999999999999999", "3030303030303030"] {
             assert_eq!(read_place(wrong).is_err(), wrong.parse::<i64>().is_err(), "{wrong}");
         }
@@ -79,10 +79,10 @@ mod tests {
     #[test]
     fn a_scan_cursor_leads_back_to_its_place_and_nothing_else_is_one() {
         for place in ["", "-42", "customer ü"] {
-            let place = WalkPlace::from(place.to_owned());
+            let place = ScanCursor::from(place.to_owned());
             assert_eq!(read_scan_cursor(&write_scan_cursor(&place)), Ok(place));
         }
-        let mut touched = write_scan_cursor(&WalkPlace::from("77".to_owned()));
+        let mut touched = write_scan_cursor(&ScanCursor::from("77".to_owned()));
         touched.replace_range(touched.len() - 1.., "9");
         for wrong in ["", "zz", "00", "3030303030303030", &touched] {
             assert_eq!(read_scan_cursor(wrong), Err(bad_cursor()), "{wrong}");

@@ -7,7 +7,7 @@ use playbook::Name;
 use playbook::experiments::Experiment;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use storage::WalkPlace;
+use storage::ScanCursor;
 
 /// Where the report goes on, and what to compare with.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -96,8 +96,8 @@ impl ReportProgress {
     }
 
     /// Where the scan goes on.
-    pub fn place(&self) -> Option<WalkPlace> {
-        self.place.clone().map(WalkPlace::from)
+    pub fn place(&self) -> Option<ScanCursor> {
+        self.place.clone().map(ScanCursor::from)
     }
 
     /// The report, and the cursor that goes on at `next`.
@@ -105,7 +105,7 @@ impl ReportProgress {
         mut self,
         experiment: &Experiment,
         control: usize,
-        next: Option<&WalkPlace>,
+        next: Option<&ScanCursor>,
     ) -> ExperimentReport {
         self.place = next.map(|place| place.as_str().to_owned());
         let next_cursor = next.and_then(|_| serde_json::to_string(&self).ok()).map(|text| encode_hex(&text));
@@ -194,7 +194,7 @@ mod tests {
         let mut progress = ReportProgress::begin(2);
         progress.arms[0] = ArmCounts { dealt: 10_000, shown: 9_000, clicked: 2_000, accepted: 1_000 };
         progress.arms[1] = ArmCounts { dealt: 10_000, shown: 9_000, clicked: 2_000, accepted: 1_200 };
-        let part = progress.report(&experiment(), 0, Some(&WalkPlace::from("77".to_owned())));
+        let part = progress.report(&experiment(), 0, Some(&ScanCursor::from("77".to_owned())));
         let cursor = part.next_cursor.expect("it goes on");
         assert!(ReportProgress::read(&cursor, 3).is_none(), "another experiment's");
         assert!(ReportProgress::read("zz", 2).is_none());

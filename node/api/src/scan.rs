@@ -9,7 +9,7 @@ use crate::time::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use storage::{TokenRange, WalkPlace, token_range};
+use storage::{ScanCursor, TokenRange, token_range};
 
 /// Customers in a default sample: a share is then known to 0.3 points, with 95 % confidence.
 pub const SAMPLE_CUSTOMERS: u64 = 100_000;
@@ -61,14 +61,14 @@ pub struct ScanPage {
     /// The range that is scanned.
     pub tokens: TokenRange,
     /// Where the page before ended.
-    pub after: Option<WalkPlace>,
+    pub after: Option<ScanCursor>,
     /// Customers at most.
     pub rows_max: usize,
 }
 
 impl ScanPage {
     /// A page of all customers.
-    pub fn of_all(after: Option<WalkPlace>, rows_max: usize) -> ScanPage {
+    pub fn of_all(after: Option<ScanCursor>, rows_max: usize) -> ScanPage {
         ScanPage { tokens: token_range(0, 1), after, rows_max }
     }
 }
@@ -115,7 +115,7 @@ pub fn read_part_page(
             return Err(FieldError::new("bad_query", detail));
         }
     };
-    match page.after.as_ref().and_then(WalkPlace::token) {
+    match page.after.as_ref().and_then(ScanCursor::token) {
         Some(token) if !tokens.contains(&token) => {
             Err(FieldError::new("bad_cursor", "cursor must be the next_cursor of a page of the same part"))
         }

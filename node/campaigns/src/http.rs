@@ -44,7 +44,7 @@ use playbook::offer::Offer;
 use playbook::{Playbook, Rule, Timestamp};
 use std::cell::Cell;
 use std::sync::Arc;
-use storage::WalkPlace;
+use storage::ScanCursor;
 
 path_parameter!(RunPath, "run", "run");
 path_parameter!(VerbPath, "verb");
@@ -185,7 +185,7 @@ pub async fn reach(
     let CampaignAsk { segment, question, .. } = check_ask(ask, &active)?;
     let segment = segment.map(|text| read_segment(&text, &active)).transpose()?;
     let now = (core.clock)();
-    let (mask, cursor) = (TagMask::of_request(&request, &core), page.after.as_ref().map(WalkPlace::as_str));
+    let (mask, cursor) = (TagMask::of_request(&request, &core), page.after.as_ref().map(ScanCursor::as_str));
     let of_segment = mask.count(&request, segment.as_ref(), cursor)?;
     let is_asked_for = |offer: &&Offer| match &question.about {
         Some(OfferChoice::Offers(ids)) => ids.contains(&offer.id),
@@ -408,7 +408,7 @@ async fn answer(core: &Core, active: &Active, mut run: CampaignRun) -> Result<Ca
             (Some(1.0), if run.round == 1 { run.counts.walked } else { 0 })
         }
         (None, Some(cursor)) if run.progress == 0.0 => {
-            (WalkPlace::from(cursor.clone()).share(), run.round_walked)
+            (ScanCursor::from(cursor.clone()).share(), run.round_walked)
         }
         (None, _) => (Some(run.progress), 0),
     };

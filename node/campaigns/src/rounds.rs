@@ -12,7 +12,7 @@ use node_web::scan::{self, NewScan, Scan};
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::WalkPlace;
+use storage::ScanCursor;
 use tracing::info;
 
 /// How often a waiting run is compared with the clock and the holds. This reads only memory.
@@ -105,7 +105,7 @@ async fn start_rounds(core: &Core, job: &JobContext, name: &str) -> JobResult {
             return Ok(());
         }
         if let Some(id) = run.scan_id() {
-            let (params, after) = (json!({"run": name}), run.cursor.clone().map(WalkPlace::from));
+            let (params, after) = (json!({"run": name}), run.cursor.clone().map(ScanCursor::from));
             let scan = scan::start(core, NewScan { id: &id, kind: KIND.name, params, after }).await?;
             if scan.state != ScanState::Running {
                 finish_pass(core, &scan).await?;

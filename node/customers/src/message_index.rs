@@ -180,7 +180,7 @@ pub(crate) fn start_job(core: &Arc<Core>) {
         if is_filled(core).await? {
             return Ok(());
         }
-        let first = core.store.walk(None, 1).await?;
+        let first = core.store.scan_all(None, 1).await?;
         if first.customers.is_empty() && first.next.is_none() {
             core.store.compare_and_set(FILLED, None, "done").await?;
         } else if !scan::running(core).await?.iter().any(|scan| scan.kind == BACKFILL.name) {

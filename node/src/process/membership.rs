@@ -148,7 +148,7 @@ impl Membership {
     pub async fn wait_until_admitted(&self, store: &NodeStore, wait: &StartWait) -> Result<(), NodeError> {
         self.admission(wait).await?;
         let Some(store) = store.over_cql() else { return Ok(()) };
-        if let Err(error) = store.note_founded().await {
+        if let Err(error) = store.record_founded().await {
             warn!(%error, "could not record the cluster's creation in the store; the next node to start \
                 will record it");
         }
@@ -368,7 +368,7 @@ async fn watch_store(store: &storage::Scylla, state: &NodeState) -> JobResult {
         let epoch = handle.placement().owners().map(|(_, _, epoch)| epoch.0).max().unwrap_or(0);
         let notes = async {
             if epoch > noted {
-                store.note_epoch(epoch).await?;
+                store.record_epoch(epoch).await?;
             }
             store.takes_writes(&node).await
         };

@@ -107,7 +107,7 @@ impl Cluster {
     fn hold_pages(&self, number: usize, gate: &Gate) {
         let gate = gate.clone();
         self.nodes[number].store.decide_by(move |call| match call.operation {
-            Operation::Walk => Fault::HoldBefore(gate.clone()),
+            Operation::Scan => Fault::HoldBefore(gate.clone()),
             _ => Fault::Pass,
         });
     }
@@ -253,7 +253,7 @@ fn a_count_is_joined_listed_and_cancelled_and_leaves_no_checkpoints() {
     assert_eq!(cancel("nothing")["code"], "unknown_job");
     cluster.nodes[0].store.heal();
     // One page fails, and its part is resumed.
-    cluster.nodes[0].store.queue(Operation::Walk, Fault::Busy);
+    cluster.nodes[0].store.queue(Operation::Scan, Fault::Busy);
     gate.open();
     ids[1..].iter().for_each(|id| assert_eq!(totals(&cluster.completed(id)), json!([20, 10, 30, 1.0])));
     assert_eq!(cancel(&ids[1])["state"], "complete");

@@ -8,7 +8,7 @@ use node_api::scan::ScanPage;
 use playbook::{Playbook, Timestamp};
 use std::sync::Arc;
 use std::time::Duration;
-use storage::WalkPlace;
+use storage::ScanCursor;
 use tokio::time::Instant;
 
 /// How long customers are looked at.
@@ -35,7 +35,7 @@ pub async fn look_for<T: Send + 'static>(
     note: fn(&mut T, &Customer, Timestamp),
 ) -> Result<(T, Option<f64>), Problem> {
     let (begun, now) = (Instant::now(), (core.clock)());
-    let mut after: Option<WalkPlace> = None;
+    let mut after: Option<ScanCursor> = None;
     while begun.elapsed() < time {
         let playbook = Arc::clone(playbook);
         let visit = move |found: &mut T, mut customer: Customer| {

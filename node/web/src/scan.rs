@@ -25,7 +25,7 @@ use node_api::scan::ScanPage;
 use playbook::Rule;
 use playbook::base::customer_id::CustomerId;
 use std::sync::Arc;
-use storage::{StoredCustomer, WalkPage, WalkPlace};
+use storage::{CustomerPage, ScanCursor, StoredCustomer};
 
 /// Reads one page of the store and describes each customer in it. Returns the descriptions, the number of customers, and the cursor of
 /// the next page.
@@ -61,12 +61,13 @@ pub async fn fold_rows<S: Send + 'static>(
     scan: ScanPage,
     mut state: S,
     mut visit: impl Fn(&mut S, &str, &StoredCustomer) + Send + 'static,
-) -> Result<(S, Option<WalkPlace>), Problem> {
+) -> Result<(S, Option<ScanCursor>), Problem> {
     let (mut after, mut rows_left) = (scan.after, scan.rows_max);
     loop {
         let rows = rows_left.min(core.scan_pace.rows_at_once(scan.rows_max));
         let slot = core.scan_pace.take_slot().await;
-        let WalkPage { customers, next } = core.store.walk_range(scan.tokens.clone(), after, rows).await?;
+        let CustomerPage { customers, next } =
+            core.store.scan_range(scan.tokens.clone(), after, rows).await?;
         let scanned = web::block(move || {
             for (id, stored) in &customers {
                 visit(&mut state, id, stored);

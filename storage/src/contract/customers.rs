@@ -172,7 +172,7 @@ pub(super) async fn long_lives_are_read_back_at_every_revision(store: SharedStor
     }
 }
 
-pub(super) async fn customers_with_one_hash_are_told_apart(store: SharedStore) {
+pub(super) async fn customers_with_colliding_hashes_stay_separate(store: SharedStore) {
     let alike = |n: u64| CustomerKey { hash: 0xdead_beef_0000_0040 + n % 3, id: format!("alike-{n}").into() };
     for n in 0..4 {
         let mut first = save(&alike(n), 1, 1);

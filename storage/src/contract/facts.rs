@@ -50,7 +50,7 @@ pub(super) async fn facts_of_a_customer_keep_their_order_over_owners(store: Shar
     assert_eq!(told(&all_facts(&*store, None, 4).await), expected);
 }
 
-pub(super) async fn a_refused_turn_tells_nothing(store: SharedStore) {
+pub(super) async fn a_refused_turn_publishes_no_facts(store: SharedStore) {
     let key = customer(1);
     store.save(turn(&key, 2, 1, 10)).await.unwrap_or_else(|e| panic!("{e}"));
     assert!(store.save(turn(&key, 1, 2, 11)).await.is_err());
@@ -116,7 +116,7 @@ pub(super) async fn restored_facts_stand_where_they_stood(store: SharedStore) {
 }
 
 /// Of stores that know the time only from their callers.
-pub(super) async fn who_has_missed_expired_facts_is_told(store: SharedStore) {
+pub(super) async fn a_reader_that_missed_expired_facts_sees_a_gap(store: SharedStore) {
     for revision in 1..=4 {
         let one = turn(&customer(1), 1, revision, 10 * revision as i64);
         store.save(one).await.unwrap_or_else(|e| panic!("{e}"));

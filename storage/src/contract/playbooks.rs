@@ -27,8 +27,8 @@ pub(super) async fn activations_are_kept_in_order(store: SharedStore) {
     }
     assert_eq!(store.activations().await, Ok(vec![]));
     let noted = [activation("p1", 20), activation("p2", 30), activation("p1", 10)];
-    for (noted_count, activation) in (0..).zip(noted.clone()) {
-        assert_eq!(store.activate(activation, noted_count).await, Ok(()));
+    for (expected_count, activation) in (0..).zip(noted.clone()) {
+        assert_eq!(store.activate(activation, expected_count).await, Ok(()));
     }
     assert_eq!(store.activations().await, Ok(noted.to_vec()));
 }

@@ -35,7 +35,7 @@ pub(super) async fn units_given_back_are_granted_again(store: SharedStore) {
     assert_eq!(store.totals().await, Ok(vec![("a quota".to_owned(), 3), ("phones".to_owned(), 0)]));
 }
 
-pub(super) async fn totals_are_told_apart_by_their_names(store: SharedStore) {
+pub(super) async fn totals_with_different_names_are_independent(store: SharedStore) {
     check(&store, lease("phones", 9, 10), 9).await;
     check(&store, lease("phones of may", 9, 10), 9).await;
     check(&store, lease("phones", 9, 10), 1).await;

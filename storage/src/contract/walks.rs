@@ -1,16 +1,16 @@
 //! Paged scans visit every customer once.
 
 use super::samples::{customer, save};
-use crate::{Store, WalkPlace};
+use crate::{ScanCursor, Store};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Scans the store in pages of `rows_max` and returns the ids in order.
-async fn walked(store: &Arc<dyn Store>, rows_max: usize) -> Vec<String> {
+async fn scanned(store: &Arc<dyn Store>, rows_max: usize) -> Vec<String> {
     let mut met = Vec::new();
-    let mut after: Option<WalkPlace> = None;
+    let mut after: Option<ScanCursor> = None;
     loop {
-        let page = store.walk(after, rows_max).await.expect("a page");
+        let page = store.scan_all(after, rows_max).await.expect("a page");
         assert!(page.customers.len() <= rows_max, "{} rows", page.customers.len());
         met.extend(page.customers.iter().map(|(id, _)| id.to_string()));
         let Some(next) = page.next else { return met };
@@ -18,15 +18,15 @@ async fn walked(store: &Arc<dyn Store>, rows_max: usize) -> Vec<String> {
     }
 }
 
-pub async fn a_walk_meets_every_customer_once(store: Arc<dyn Store>) {
-    assert!(walked(&store, 10).await.is_empty());
+pub async fn a_scan_visits_every_customer_once(store: Arc<dyn Store>) {
+    assert!(scanned(&store, 10).await.is_empty());
     let all: Vec<_> = (0..53).map(customer).collect();
     for one in &all {
         store.save(save(one, 1, 1)).await.expect("saved");
     }
     let ids: BTreeSet<String> = all.iter().map(|one| one.id.to_string()).collect();
     for rows_max in [1, 7, 53, 1000] {
-        let met = walked(&store, rows_max).await;
+        let met = scanned(&store, rows_max).await;
         assert_eq!(met.len(), ids.len(), "pages of {rows_max}");
         assert_eq!(met.into_iter().collect::<BTreeSet<_>>(), ids, "pages of {rows_max}");
     }
@@ -38,7 +38,7 @@ pub async fn the_parts_of_a_scan_share_out_all_customers(store: Arc<dyn Store>) 
         let saves = (first..first + 15).map(|number| store.save(save(&customer(number), 1, 1)));
         futures_util::future::try_join_all(saves).await.expect("saved");
     }
-    let whole = walked(&store, 1000).await;
+    let whole = scanned(&store, 1000).await;
     assert_eq!(whole.len(), 450);
     for (parts, rows_max) in [(1, 300), (3, 40), (16, 1000)] {
         let mut met = Vec::new();
@@ -46,7 +46,7 @@ pub async fn the_parts_of_a_scan_share_out_all_customers(store: Arc<dyn Store>) 
             let mut after = None;
             loop {
                 let tokens = crate::token_range(part, parts);
-                let page = store.walk_range(tokens, after, rows_max).await.expect("a page");
+                let page = store.scan_range(tokens, after, rows_max).await.expect("a page");
                 met.extend(page.customers.iter().map(|(id, _)| id.to_string()));
                 let Some(next) = page.next else { break };
                 after = Some(next);
@@ -56,26 +56,26 @@ pub async fn the_parts_of_a_scan_share_out_all_customers(store: Arc<dyn Store>) 
     }
 }
 
-pub async fn a_walk_shows_what_a_load_shows(store: Arc<dyn Store>) {
+pub async fn a_scan_returns_the_same_state_as_a_load(store: Arc<dyn Store>) {
     let (ann, bob) = (customer(1), customer(2));
     store.save(save(&ann, 1, 1)).await.expect("saved");
     store.save(save(&ann, 1, 2)).await.expect("saved");
     store.save(save(&bob, 1, 1)).await.expect("saved");
     store.erase(&bob, crate::Fence(1), 1).await.expect("erased");
-    let page = store.walk(None, 10).await.expect("a page");
+    let page = store.scan_all(None, 10).await.expect("a page");
     let loaded = store.load(&ann).await.expect("read").expect("there");
     assert_eq!(page.customers, [(ann.id, loaded)], "the erased are not met");
 }
 
-pub async fn a_walk_goes_on_while_customers_come_and_go(store: Arc<dyn Store>) {
+pub async fn a_scan_continues_while_customers_are_added_and_erased(store: Arc<dyn Store>) {
     for n in 0..20 {
         store.save(save(&customer(n), 1, 1)).await.expect("saved");
     }
     let mut met = Vec::new();
-    let mut after: Option<WalkPlace> = None;
+    let mut after: Option<ScanCursor> = None;
     let mut n = 0;
     loop {
-        let page = store.walk(after, 3).await.expect("a page");
+        let page = store.scan_all(after, 3).await.expect("a page");
         met.extend(page.customers.iter().map(|(id, _)| id.to_string()));
         store.save(save(&customer(1_000 + n), 1, 1)).await.expect("saved");
         n += 1;

@@ -8,10 +8,10 @@ use super::writer::{QueuedWrite, Write, WriteOutcome};
 use crate::decision_chain;
 use crate::key_value::scan_start;
 use crate::{
-    Activation, ContactRow, CustomerKey, CustomerStore, DecisionLog, DecisionRow, DueIndex, DueRow, Erasure,
-    EvidenceStore, FactLog, FactPage, FactPlace, Fence, Forgotten, KeyValueStore, LogInfo, Page, PlanRow,
-    PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, Store, StoreError, StoredCustomer,
-    StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore, WalkPage, metrics,
+    Activation, ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionLog, DecisionRow, DueIndex,
+    DueRow, Erasure, EvidenceStore, FactLog, FactPage, FactPlace, Fence, Forgotten, KeyValueStore, LogInfo,
+    Page, PlanRow, PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, Store, StoreError,
+    StoredCustomer, StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore, metrics,
 };
 use crate::{Row, RowRange, RowStore};
 use async_trait::async_trait;
@@ -72,7 +72,7 @@ impl CustomerStore for Embedded {
         Some(Arc::new(self.with_urgency(Urgency::Bulk)))
     }
 
-    async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<WalkPage, StoreError> {
+    async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<CustomerPage, StoreError> {
         self.read_as(Urgency::Bulk, move |reader| reader.scan(tokens, rows_max)).await
     }
 
@@ -163,8 +163,8 @@ impl PlaybookStore for Embedded {
         self.read(|reader| reader.playbooks()).await
     }
 
-    async fn activate(&self, activation: Activation, noted_count: u64) -> Result<(), StoreError> {
-        self.write(Write::Activate { activation, noted_count }).await.map(drop)
+    async fn activate(&self, activation: Activation, expected_count: u64) -> Result<(), StoreError> {
+        self.write(Write::Activate { activation, expected_count }).await.map(drop)
     }
 
     async fn activations(&self) -> Result<Vec<Activation>, StoreError> {

@@ -119,7 +119,7 @@ impl<'c> Changes<'c> {
             snapshot: Arc::clone(&save.snapshot),
         };
         let (number, is_behind) = (self.last_number + 1, latest.is_some());
-        let is_busy = self.note_saved(key) || is_behind;
+        let is_busy = self.on_saved(key) || is_behind;
         // Where folding fails or falls behind, nothing grows without bound.
         if is_busy && save.snapshot.len() <= SNAPSHOT_BYTES_MAX && !self.holds_percent(125) {
             let before = latest.map_or_else(|| self.row(key, number), Ok)?;
@@ -179,19 +179,19 @@ impl<'c> Changes<'c> {
         self.remove.execute([0, last]).map(drop)
     }
 
-    pub fn note_committed(&mut self) {
+    pub fn on_committed(&mut self) {
         let dropped = self.kept.drain(..std::mem::take(&mut self.dropped_count));
         self.kept_bytes -= dropped.map(|change| change.bytes).sum::<usize>();
         self.latest.commit();
     }
 
-    pub fn note_rolled_back(&mut self) {
+    pub fn on_rolled_back(&mut self) {
         self.dropped_count = 0;
         self.latest.roll_back();
     }
 
     /// A commit may or may not have reached the file.
-    pub fn note_doubt(&mut self) {
+    pub fn on_unknown_outcome(&mut self) {
         self.is_certain = false;
     }
 
@@ -202,7 +202,7 @@ impl<'c> Changes<'c> {
     }
 
     /// Whether the customer was saved a short while ago, too.
-    fn note_saved(&mut self, key: i64) -> bool {
+    fn on_saved(&mut self, key: i64) -> bool {
         // The low bits of a key are nearly always 0.
         let place = (key as u64 >> 3) as usize % LATELY_COUNT;
         std::mem::replace(&mut self.saved_lately[place], key) == key

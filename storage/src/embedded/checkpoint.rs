@@ -24,9 +24,9 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// How long an erasure waits for a reader before reporting that copies may remain.
 const ERASURE_PATIENCE: Duration = Duration::from_secs(2);
 /// A reader is spoken of when it has held the log for this long: statements of ours end much sooner.
-const TELL_OF_READER_AFTER: Duration = Duration::from_secs(10);
+const WARN_OF_READER_AFTER: Duration = Duration::from_secs(10);
 /// The interval between repeated warnings.
-const TELL_AGAIN_AFTER: Duration = Duration::from_secs(60);
+const WARN_AGAIN_AFTER: Duration = Duration::from_secs(60);
 
 /// After so many commits the log is used from its beginning again: to flush a file that grows takes more than twice as long.
 const CATCH_UP_AFTER_COMMITS: u64 = 256;
@@ -128,7 +128,7 @@ struct SetbackRow {
     lasted: Duration,
     /// Before the next try; none after a checkpoint that came to its end.
     pause: Duration,
-    told_at: Option<Duration>,
+    warned_at: Option<Duration>,
 }
 
 impl SetbackRow {
@@ -136,12 +136,12 @@ impl SetbackRow {
     fn add(&mut self, setback: &Setback) -> bool {
         self.lasted += self.pause;
         self.pause = (self.pause * 2).clamp(PAUSE_MIN, PAUSE_MAX);
-        let is_time = match self.told_at {
-            Some(told_at) => self.lasted >= told_at + TELL_AGAIN_AFTER,
-            None => *setback != Setback::Reader || self.lasted >= TELL_OF_READER_AFTER,
+        let is_time = match self.warned_at {
+            Some(warned_at) => self.lasted >= warned_at + WARN_AGAIN_AFTER,
+            None => *setback != Setback::Reader || self.lasted >= WARN_OF_READER_AFTER,
         };
         if is_time {
-            self.told_at = Some(self.lasted);
+            self.warned_at = Some(self.lasted);
         }
         is_time
     }
@@ -192,7 +192,7 @@ impl Checkpoints {
     }
 
     /// Notes a commit, and asks for a checkpoint when the log has grown enough.
-    pub(super) fn note_commit(&self, conn: &Connection) {
+    pub(super) fn on_commit(&self, conn: &Connection) {
         let log = match read_wal_usage(conn) {
             Ok(log) => log,
             Err(error) => return error!(%error, "the log's size is unknown"),
@@ -449,7 +449,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reader_is_told_of_when_it_stays_and_a_failure_at_once_and_both_now_and_then() {
+    fn failures_warn_at_once_readers_after_a_delay_and_both_repeat() {
         let check = |setback: Setback, expected_s: &[u64]| {
             let mut setbacks = SetbackRow::default();
             let mut told = Vec::new();

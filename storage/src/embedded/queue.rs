@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn a_load_leaves_room_for_others_in_the_queue() {
+    fn bulk_calls_cannot_fill_the_queue() {
         let queue = Queue::new(8);
         let put = |urgency| (0..8).take_while(|item| queue.put(*item, urgency).is_ok()).count();
         assert_eq!((put(Urgency::Bulk), put(Urgency::Awaited)), (6, 2));

@@ -8,8 +8,8 @@ use super::queue::{AbandonAtEnd, Queue};
 use super::schema::slots;
 use super::statements::RECORD;
 use crate::{
-    Activation, ContactRow, CustomerKey, DecisionRow, DueRow, Fence, Page, PlanRow, PlaybookRow, Record,
-    StoredCustomer, StoredDictionary, TokenRange, WalkPage, WalkPlace,
+    Activation, ContactRow, CustomerKey, CustomerPage, DecisionRow, DueRow, Fence, Page, PlanRow,
+    PlaybookRow, Record, ScanCursor, StoredCustomer, StoredDictionary, TokenRange,
 };
 use rusqlite::{Connection, OptionalExtension, Result, Row, Statement, params};
 use std::sync::Arc;
@@ -39,7 +39,7 @@ pub(super) fn run(conn: &Connection, latest: &LatestStates, queue: &Queue<Queued
 pub(super) struct Reader<'c> {
     latest: &'c LatestStates,
     load: Statement<'c>,
-    walk: Statement<'c>,
+    scan: Statement<'c>,
     contacts: Statement<'c>,
     decisions: Statement<'c>,
     decision: Statement<'c>,
@@ -84,7 +84,7 @@ impl<'c> Reader<'c> {
             latest,
             load: conn
                 .prepare("select fence, revision, snapshot from customers where key between ?1 and ?2 and id = ?3")?,
-            walk: conn.prepare(
+            scan: conn.prepare(
                 "select key, id, fence, revision, snapshot from customers where key between ?1 and ?2 order by key limit ?3",
             )?,
             contacts: conn.prepare(&page_sql("contacts"))?,
@@ -131,7 +131,7 @@ impl<'c> Reader<'c> {
     }
 
     /// Customers in the order of their keys, which serve as tokens.
-    pub(super) fn scan(&mut self, tokens: TokenRange, rows_max: usize) -> Result<WalkPage> {
+    pub(super) fn scan(&mut self, tokens: TokenRange, rows_max: usize) -> Result<CustomerPage> {
         let (from, to) = tokens.into_inner();
         let row = |row: &Row<'_>| {
             let stored = StoredCustomer {
@@ -145,7 +145,7 @@ impl<'c> Reader<'c> {
         // Of rows beyond it is not known whether they are behind.
         let known_to = latest.last().filter(|_| latest.len() == rows_max).map(|(key, _)| *key);
         let limit = i64::try_from(rows_max).unwrap_or(i64::MAX);
-        let rows = self.walk.query_map([from, known_to.unwrap_or(to), limit], row)?;
+        let rows = self.scan.query_map([from, known_to.unwrap_or(to), limit], row)?;
         let mut rows: Vec<_> = rows.collect::<Result<_>>()?;
         for (key, state) in latest {
             if let Ok(place) = rows.binary_search_by_key(&key, |(key, ..)| *key) {
@@ -153,8 +153,8 @@ impl<'c> Reader<'c> {
             }
         }
         let last = rows.last().filter(|_| rows.len() == rows_max).map(|(key, ..)| *key);
-        let next = last.or(known_to).map(|key| WalkPlace(key.to_string()));
-        Ok(WalkPage { customers: rows.into_iter().map(|(_, id, stored)| (id, stored)).collect(), next })
+        let next = last.or(known_to).map(|key| ScanCursor(key.to_string()));
+        Ok(CustomerPage { customers: rows.into_iter().map(|(_, id, stored)| (id, stored)).collect(), next })
     }
 
     pub(super) fn contacts(&mut self, customer: &CustomerKey, page: &Page) -> Result<Vec<ContactRow>> {

@@ -156,7 +156,7 @@ impl<'c> WriterStatements<'c> {
             Write::Restore(save) => self.save(save, admit_restore),
             Write::Erase { customer, fence, revision } => self.erase(customer, *fence, *revision),
             Write::PutPlaybook(row) => self.put_playbook(row),
-            Write::Activate { activation, noted_count } => self.activate(activation, *noted_count),
+            Write::Activate { activation, expected_count } => self.activate(activation, *expected_count),
             Write::PutDictionary(dictionary) => self.put_dictionary(dictionary),
             Write::Rows(rows) => {
                 for crate::Row { partition, key, version, value, expires_at_ms } in rows {
@@ -323,10 +323,10 @@ impl<'c> WriterStatements<'c> {
     fn activate(
         &mut self,
         activation: &Activation,
-        noted_count: u64,
+        expected_count: u64,
     ) -> Result<Result<WriteOutcome, StoreError>> {
         let stored = self.count_activations.query_row([], |row| row.get::<_, i64>(0))?;
-        if let Err(refusal) = admit_activation(stored as u64, noted_count) {
+        if let Err(refusal) = admit_activation(stored as u64, expected_count) {
             return Ok(Err(refusal));
         }
         match self.activate.execute(params![activation.playbook_id, activation.at_ms])? {

@@ -48,7 +48,7 @@ pub(super) enum Write {
     PutPlaybook(PlaybookRow),
     Activate {
         activation: Activation,
-        noted_count: u64,
+        expected_count: u64,
     },
     PutDictionary(StoredDictionary),
     LeaseTotal(TotalLease),
@@ -175,7 +175,7 @@ pub(super) fn run(
             // Before the answers: who comes back at once is one caller, not two.
             callers += queue.len();
             answers.into_iter().for_each(|(to, answer)| drop(to.send(answer)));
-            checkpoints.note_commit(conn);
+            checkpoints.on_commit(conn);
             if statements.changes.is_full() {
                 fold(conn, &mut statements, rows_max, checkpoints, disk);
             }
@@ -201,13 +201,13 @@ fn fold(
     checkpoints: &Checkpoints,
     disk: &Disk,
 ) -> bool {
-    if disk.is_in_trouble() {
+    if disk.is_failing() {
         return false;
     }
     let turn = checkpoints.begin_writing();
     let answers = commit_group(conn, statements, &[&Write::Fold { rows_max }], disk);
     drop(turn);
-    checkpoints.note_commit(conn);
+    checkpoints.on_commit(conn);
     answers.iter().all(Result::is_ok)
 }
 
@@ -221,7 +221,7 @@ fn rewrite(
     disk: &Disk,
 ) {
     // The log holds the whole file for a moment.
-    if let Err(error) = disk.check_room(file_bytes(conn)) {
+    if let Err(error) = disk.check_space(file_bytes(conn)) {
         return refuse(asked, &error);
     }
     let turn = checkpoints.begin_writing();
@@ -238,7 +238,7 @@ fn rewrite(
             Err(error) => drop(waiting.answer.send(Err(not_applied(error)))),
         }
     }
-    checkpoints.note_commit(conn);
+    checkpoints.on_commit(conn);
 }
 
 /// Returns the answers that are left to be sent.
@@ -251,9 +251,9 @@ fn commit(
     disk: &Disk,
 ) -> Vec<(oneshot::Sender<WriteResult>, WriteResult)> {
     group.retain(|waiting| !waiting.answer.is_closed());
-    let room = match disk.has_room_for(checkpoints.log_bytes()) {
+    let room = match disk.has_space_for(checkpoints.log_bytes()) {
         true => Ok(()),
-        false => disk.check_room(growth_bytes(conn, statements)),
+        false => disk.check_space(growth_bytes(conn, statements)),
     };
     if let Err(error) = &room {
         let (within_reserve, refused) =
@@ -261,7 +261,7 @@ fn commit(
         refuse(refused, error);
         group = within_reserve;
     }
-    if !disk.is_in_trouble() {
+    if !disk.is_failing() {
         answer_probes(&mut group);
     }
     if group.is_empty() {
@@ -281,7 +281,7 @@ fn commit(
         error!(%error, "the page cache could not be emptied");
     }
     if room.is_ok() && answers.iter().any(Result::is_ok) {
-        disk.note_written();
+        disk.record_success();
     }
     let mut told = Vec::with_capacity(answers.len());
     for (waiting, answer) in group.into_iter().zip(answers) {
@@ -308,7 +308,7 @@ fn answer_probes(group: &mut Vec<QueuedWrite>) {
 
 /// Nothing of these was begun.
 fn refuse(writes: Vec<QueuedWrite>, error: &StoreError) {
-    metrics::count_without_room(writes.len());
+    metrics::count_disk_full(writes.len());
     for waiting in writes {
         let _ = waiting.answer.send(Err(error.clone()));
     }
@@ -336,14 +336,14 @@ fn commit_group(
 ) -> Vec<WriteResult> {
     let committed = try_commit(conn, statements, group);
     match committed {
-        Ok(_) => statements.changes.note_committed(),
-        Err(_) => statements.changes.note_rolled_back(),
+        Ok(_) => statements.changes.on_committed(),
+        Err(_) => statements.changes.on_rolled_back(),
     }
     match committed {
         Ok(answers) => answers,
         Err(CommitError::AtCommit(error)) => {
-            statements.changes.note_doubt();
-            let why = disk.note_trouble(&error.to_string());
+            statements.changes.on_unknown_outcome();
+            let why = disk.record_failure(&error.to_string());
             let unknown = StoreError::MaybeApplied(format!("the commit failed: {why}"));
             group.iter().map(|_| Err(unknown.clone())).collect()
         }
@@ -352,7 +352,7 @@ fn commit_group(
         }
         Err(CommitError::Before(error)) => {
             let refusal = match (not_applied(&error), is_environment(&error)) {
-                (StoreError::Unavailable(why), true) => disk.note_trouble(&why),
+                (StoreError::Unavailable(why), true) => disk.record_failure(&why),
                 (refusal, _) => {
                     error!(%error, "a batch of writes was aborted");
                     refusal

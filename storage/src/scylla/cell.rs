@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_and_damage_are_told_and_never_served() {
+    fn gaps_and_corruption_are_reported_and_never_served() {
         let (state, slots) = saved(3, 9);
         for slot in 1..8 {
             let mut holed = slots.clone();

@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn a_keyspace_with_too_many_copies_comes_with_the_statement_that_mends_it() {
+    fn the_error_for_too_many_replicas_includes_the_fix() {
         let servers = counts(&[("east", 1), ("west", 3)]);
         check_existing("k", &counts(&[("east", 1), ("west", 3)]), &servers).unwrap();
         check_existing("k", &Counts::new(), &servers).unwrap();

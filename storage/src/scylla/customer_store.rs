@@ -11,8 +11,8 @@ use super::{Scylla, outcome};
 use crate::decision_chain::{CHAIN_GRACE_MS, ChainLink};
 use crate::shared_log::{PendingFacts, Segment};
 use crate::{
-    CustomerKey, CustomerStore, DecisionRow, Erasure, FactPlace, Fence, Save, StoreError, StoredCustomer,
-    TokenRange, WalkPage,
+    CustomerKey, CustomerPage, CustomerStore, DecisionRow, Erasure, FactPlace, Fence, Save, StoreError,
+    StoredCustomer, TokenRange,
 };
 use async_trait::async_trait;
 use futures_util::future::join;
@@ -514,7 +514,7 @@ impl CustomerStore for Scylla {
         self.save_turn(&save).await
     }
 
-    async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<WalkPage, StoreError> {
+    async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<CustomerPage, StoreError> {
         self.scan_page(tokens, rows_max).await
     }
 

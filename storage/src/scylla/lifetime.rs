@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_row_is_to_end_later_than_servers_can_note() {
+    fn ttls_are_clamped_to_the_servers_maximum_expiry() {
         const TEN_YEARS_S: i32 = 315_360_000;
         let check = |wanted_s: i32, now_s: i64, expected: i32| {
             assert_eq!(ttl_s(wanted_s, now_s), expected, "{wanted_s} at {now_s}");

@@ -144,7 +144,7 @@ impl Scylla {
     /// Notes that the cluster which claimed the keyspace is there. Repeating it changes nothing.
     ///
     /// Errors: the server did not say; noted again by the next member that starts.
-    pub async fn note_founded(&self) -> Result<(), StoreError> {
+    pub async fn record_founded(&self) -> Result<(), StoreError> {
         match self.holder().await? {
             Some(held) if held.is_a_clusters() && held.beat < FOUNDED => {
                 self.link.compare_and_set(&self.statements.renew, (FOUNDED, held.epoch)).await.map(drop)

@@ -62,17 +62,21 @@ impl Scylla {
         Ok(all)
     }
 
-    async fn note_activation(&self, activation: &Activation, noted_count: u64) -> Result<(), StoreError> {
+    async fn append_activation(
+        &self,
+        activation: &Activation,
+        expected_count: u64,
+    ) -> Result<(), StoreError> {
         if self.playbook_head(&activation.playbook_id).await?.is_none() {
             return Err(StoreError::Unavailable("only a stored playbook can become active".into()));
         }
         // Numbers have no gap: the row of the next number is free as long as nobody has noted another.
         let stored_count = async || Ok(self.all_activations().await?.len() as u64);
-        admit_activation(stored_count().await?, noted_count)?;
-        let values = (noted_count as i64 + 1, &*activation.playbook_id, activation.at_ms);
+        admit_activation(stored_count().await?, expected_count)?;
+        let values = (expected_count as i64 + 1, &*activation.playbook_id, activation.at_ms);
         match self.link.compare_and_set(&self.statements.put_activation, values).await? {
             true => Ok(()),
-            false => Err(StoreError::Conflict { stored: stored_count().await?, expected: noted_count }),
+            false => Err(StoreError::Conflict { stored: stored_count().await?, expected: expected_count }),
         }
     }
 
@@ -131,8 +135,8 @@ impl PlaybookStore for Scylla {
         self.all_playbooks().await
     }
 
-    async fn activate(&self, activation: Activation, noted_count: u64) -> Result<(), StoreError> {
-        self.note_activation(&activation, noted_count).await
+    async fn activate(&self, activation: Activation, expected_count: u64) -> Result<(), StoreError> {
+        self.append_activation(&activation, expected_count).await
     }
 
     async fn activations(&self) -> Result<Vec<Activation>, StoreError> {

@@ -16,7 +16,7 @@ use tokio::time::sleep;
 const EPOCHS: &str = "epochs";
 /// The note of epochs is behind by the seconds in which a store took no writes; nobody agrees on so many owners of one shard in
 /// that time.
-const EPOCHS_UNNOTED_MAX: u64 = 10_000;
+const EPOCHS_UNRECORDED_MAX: u64 = 10_000;
 /// Who gives no sign of life for so many seconds is not there. Members give one every two seconds; one that waits for a slow store may miss several.
 pub(super) const SILENCE_S: u32 = 12;
 
@@ -67,7 +67,7 @@ impl Scylla {
     /// Records the highest epoch of any shard. The maximum wins, whatever the order of writes.
     ///
     /// Errors: as [`Scylla::takes_writes`].
-    pub async fn note_epoch(&self, epoch: u64) -> Result<(), StoreError> {
+    pub async fn record_epoch(&self, epoch: u64) -> Result<(), StoreError> {
         let (text, timestamp) = (epoch.to_string(), epoch as i64);
         self.link.write(&self.statements.put_marked_piece, (EPOCHS, 0, text.as_bytes(), timestamp)).await
     }
@@ -94,15 +94,15 @@ impl Scylla {
         let held = self.holder().await?.filter(OwnershipRow::is_a_clusters);
         let held =
             held.ok_or_else(|| refused("the keyspace belongs to no cluster: any node may be started on it"))?;
-        let noted = self.read_note(EPOCHS).await?.and_then(|text| text.parse().ok());
+        let noted = self.read_value(EPOCHS).await?.and_then(|text| text.parse().ok());
         let epoch: u64 = noted.ok_or_else(|| {
             refused(
                 "no member of the cluster has recorded its epochs: start its founder again, or use \
                 another keyspace",
             )
         })?;
-        let next_epoch = epoch.max(held.epoch as u64) + EPOCHS_UNNOTED_MAX;
-        if next_epoch + EPOCHS_UNNOTED_MAX >= EPOCH_END {
+        let next_epoch = epoch.max(held.epoch as u64) + EPOCHS_UNRECORDED_MAX;
+        if next_epoch + EPOCHS_UNRECORDED_MAX >= EPOCH_END {
             return Err(refused("the epochs of this keyspace are used up"));
         }
         let founder = held.node.clone().unwrap_or_default();
@@ -130,7 +130,7 @@ impl Scylla {
         self.link.write(&self.statements.put_history, (epoch, "nobody", "", at_ms)).await
     }
 
-    async fn read_note(&self, name: &str) -> Result<Option<String>, StoreError> {
+    async fn read_value(&self, name: &str) -> Result<Option<String>, StoreError> {
         let answer = self.link.read(&self.statements.piece, (name, 0)).await?;
         let row = answer.maybe_first_row::<(Vec<u8>,)>().map_err(|error| outcome::of_shape(&error))?;
         Ok(row.map(|(body,)| String::from_utf8_lossy(&body).into_owned()))

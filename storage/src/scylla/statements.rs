@@ -45,7 +45,7 @@ pub(super) struct Statements {
     pub delete_piece: PreparedStatement,
     pub evidence_table: PreparedStatement,
     pub evidence_tables: PreparedStatement,
-    pub walk: PreparedStatement,
+    pub scan: PreparedStatement,
     pub put_due_bucket: PreparedStatement,
     pub remove_due_bucket: PreparedStatement,
     pub due_buckets: PreparedStatement,
@@ -138,14 +138,14 @@ impl Statements {
         }
         let load = format!("SELECT DISTINCT id, state, {} FROM ks.customers WHERE id = ?", slots.join(", "));
         let load_with_dead = load.replace(" state,", " dead, state,");
-        let walk = format!(
+        let scan = format!(
             "SELECT DISTINCT id, state, {} FROM ks.customers WHERE token(id) >= ? AND token(id) <= ? LIMIT ?",
             slots.join(", ")
         );
         // A scan must not evict the rows that turns read. Only ScyllaDB has the clause; untested.
         let bypass = if Product::of(link).await? == Product::ScyllaDb { " BYPASS CACHE" } else { "" };
-        let mut walk = link.prepare_read(&format!("{walk}{bypass}")).await?;
-        walk.set_page_size(super::walk::ROWS_PER_RESPONSE);
+        let mut scan = link.prepare_read(&format!("{scan}{bypass}")).await?;
+        scan.set_page_size(super::walk::ROWS_PER_RESPONSE);
         let write = async |text: &str| link.prepare(text).await;
         let read = async |text: &str| link.prepare_read(text).await;
         // These two agree with the replicas of all data centres, not of ours alone.
@@ -223,7 +223,7 @@ impl Statements {
             delete_piece: write("DELETE FROM ks.bodies WHERE id = ? AND piece = ?").await?,
             evidence_table: read("SELECT pieces FROM ks.evidence_tables WHERE id = ?").await?,
             evidence_tables: read("SELECT id FROM ks.evidence_tables").await?,
-            walk,
+            scan,
             put_due_bucket: write(
                 "INSERT INTO ks.due_hours (shard, hour, noted) VALUES (?, ?, ?) USING TIMESTAMP ?",
             )
@@ -373,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn no_statement_but_those_of_walks_and_transfers_reads_more_than_one_partition() {
+    fn only_scans_and_transfers_read_more_than_one_partition() {
         let (statements, keys) = (statements(), partition_keys());
         assert!(statements.len() > 40, "{} statements are seen", statements.len());
         let wrong: Vec<_> = statements.iter().filter_map(|text| against_one_partition(text, &keys)).collect();

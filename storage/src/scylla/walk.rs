@@ -4,7 +4,7 @@
 
 use super::customer_store::customer_of;
 use super::{Scylla, outcome};
-use crate::{StoreError, TokenRange, WalkPage, WalkPlace};
+use crate::{CustomerPage, ScanCursor, StoreError, TokenRange};
 use scylla::response::{PagingState, PagingStateResponse};
 use scylla::value::{CqlValue, Row};
 use std::sync::Arc;
@@ -20,14 +20,14 @@ impl Scylla {
         &self,
         tokens: TokenRange,
         rows_max: usize,
-    ) -> Result<WalkPage, StoreError> {
+    ) -> Result<CustomerPage, StoreError> {
         let limit = i32::try_from(rows_max.max(1)).unwrap_or(i32::MAX);
         // No row has the smallest token, and servers read it as the wrap-around of the ring.
         let values = ((*tokens.start()).max(i64::MIN + 1), *tokens.end(), limit);
         let (mut customers, mut count, mut bytes, mut last) = (Vec::new(), 0, 0, String::new());
         let mut paging = PagingState::start();
         let has_more = loop {
-            let (answer, more) = self.link.read_page(&self.statements.walk, values, paging).await?;
+            let (answer, more) = self.link.read_page(&self.statements.scan, values, paging).await?;
             bytes += answer.rows_bytes_size();
             for row in answer.rows::<Row>().map_err(|error| outcome::of_shape(&error))? {
                 let row = row.map_err(|error| outcome::of_shape(&error))?;
@@ -46,7 +46,7 @@ impl Scylla {
             }
         };
         let next = has_more.then(|| self.token(&last)).transpose()?;
-        Ok(WalkPage { customers, next: next.map(|token| WalkPlace(token.to_string())) })
+        Ok(CustomerPage { customers, next: next.map(|token| ScanCursor(token.to_string())) })
     }
 
     fn token(&self, id: &str) -> Result<i64, StoreError> {

@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn a_known_newer_owner_is_heard_of_before_anything_is_sent() {
+    fn a_known_newer_owner_fences_a_write_before_it_is_sent() {
         let clock = WriteClock::new();
         clock.read(KEY, WriteTimestamp((5 << 30) | 3));
         let fenced = StoreError::Fenced { stored: Fence(5), ours: Fence(4) };
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn an_attempt_that_nobody_heard_of_leaves_doubt_until_a_later_one_is_applied() {
+    fn an_unacknowledged_write_is_in_doubt_until_a_later_one_is_applied() {
         let clock = WriteClock::new();
         attempt(&clock, 1).applied();
         let lost = attempt(&clock, 1).timestamp;

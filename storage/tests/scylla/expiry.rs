@@ -64,7 +64,7 @@ async fn every_row_carries_the_time_to_live_of_its_kind_and_the_customer_has_non
 /// Cassandra refuses a write whose row would end in 2038 or later, and the customer with it.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql"]
-async fn a_row_that_is_to_outlive_what_servers_can_note_is_taken_and_ends_before() {
+async fn a_row_with_an_excessive_ttl_is_stored_with_a_shorter_one() {
     let server = server();
     let twenty_years_s = 630_720_000;
     let options = ScyllaOptions { plan_row_ttl_s: twenty_years_s, ..keyspace(&server).await };

@@ -65,7 +65,7 @@ fn log(store: &Scylla) -> SharedLog<'_> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql"]
-async fn a_turn_that_was_cut_short_is_told_if_it_happened() {
+async fn an_interrupted_turn_is_published_if_it_committed() {
     let server = server();
     let options = keyspace(&server).await;
     let first = connect(&options).await;
@@ -115,7 +115,7 @@ async fn a_turn_that_was_cut_short_is_told_if_it_happened() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql"]
-async fn a_turn_that_arrives_after_the_next_owner_read_the_customer_is_not_told() {
+async fn a_turn_that_arrives_after_the_next_owners_read_is_not_published() {
     let server = server();
     let options = keyspace(&server).await;
     let (first, second) = (connect(&options).await, connect(&options).await);

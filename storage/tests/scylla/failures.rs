@@ -200,7 +200,7 @@ async fn an_oversized_turn_is_refused_before_it_is_sent_and_says_what_to_do() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql"]
-async fn more_callers_than_bounds_allow_are_told_busy_and_the_others_are_served() {
+async fn excess_callers_get_busy_and_the_others_are_served() {
     let server = server();
     let options = ScyllaOptions { in_flight_max: 2, waiting_max: 4, ..keyspace(&server).await };
     let store = Arc::new(connect(&options).await);

@@ -151,8 +151,8 @@ async fn a_keyspace_that_a_cluster_was_founded_on_is_no_single_nodes_any_more() 
         let Err(StoreError::Unavailable(text)) = refused else { panic!("{refused:?}") };
         assert!(text.contains("--join"), "{text}");
     }
-    store.note_founded().await.unwrap();
-    store.note_founded().await.unwrap();
+    store.record_founded().await.unwrap();
+    store.record_founded().await.unwrap();
     let refused = store.claim(&founder).await;
     let Err(StoreError::Unavailable(text)) = refused else { panic!("{refused:?}") };
     assert!(

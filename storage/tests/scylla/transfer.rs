@@ -86,11 +86,11 @@ async fn fill(store: &dyn Store) {
     }
     store.save(save(&customer(99), 2, 1)).await.unwrap();
     store.erase(&customer(99), Fence(2), 1).await.unwrap();
-    for (noted_count, (id, bytes)) in (0..).zip([("plain", 300), ("large", 600 << 10)]) {
+    for (expected_count, (id, bytes)) in (0..).zip([("plain", 300), ("large", 600 << 10)]) {
         let body = (0..bytes).map(|at| (at % 251) as u8).collect();
         store.put_playbook(PlaybookRow { id: id.into(), stored_at_ms: 5, body }).await.unwrap();
         let activation = Activation { playbook_id: id.into(), at_ms: bytes as i64 };
-        store.activate(activation, noted_count).await.unwrap();
+        store.activate(activation, expected_count).await.unwrap();
     }
     for version in 1..=3 {
         store.put_dictionary(StoredDictionary { version, body: Arc::from([version as u8]) }).await.unwrap();
@@ -106,7 +106,7 @@ async fn everything(store: &dyn Store) -> Vec<String> {
     let mut all = Vec::new();
     let mut after = None;
     loop {
-        let page = store.walk(after, 7).await.unwrap();
+        let page = store.scan_all(after, 7).await.unwrap();
         for (id, stored) in page.customers {
             let key = CustomerKey { hash: Hours.hash_of(&id), id };
             all.push(format!("{} at {}: {:?}", key.id, stored.revision, stored.snapshot));

@@ -3,7 +3,9 @@
 //! To add: list the alias on the customer, point its entry at the customer, confirm it. To remove: mark it on the customer, clear
 //! its entry, unlist it. Invariant: the list includes every entry that points to the customer.
 
-use super::{Entries, IdentityChange, check_joinable, noted, out_of_place, step, step_of_customer};
+use super::{
+    Entries, IdentityChange, check_joinable, identity_reply, step, step_of_customer, unexpected_reply,
+};
 use crate::serving::call::Answer;
 use engine::command::Reply;
 use playbook::base::command_error::CommandError;
@@ -45,11 +47,11 @@ pub(super) async fn link<E: Entries>(
     if let Err(refusal) = check_joinable([customer, alias]) {
         return Ok(Err(refusal));
     }
-    let (answer, reply) = match noted(step_of_customer(entries, customer, listed).await?)? {
-        Ok(noted) => noted,
+    let (answer, reply) = match identity_reply(step_of_customer(entries, customer, listed).await?)? {
+        Ok(identity_reply) => identity_reply,
         Err(refusal) => return Ok(Err(refusal)),
     };
-    let IdentityReply::Noted(pointer) = reply else { return Err(out_of_place().into()) };
+    let IdentityReply::Noted(pointer) = reply else { return Err(unexpected_reply().into()) };
     let customer = answer.customer;
     let via = Via { alias: alias.clone(), proof: pointer.proof };
     let became = step(entries, alias, IdentityStep::BecomeAlias(pointer)).await?;
@@ -59,7 +61,7 @@ pub(super) async fn link<E: Entries>(
             step_of_customer(entries, &customer, IdentityStep::ForgetAlias(via)).await?;
             return Ok(Err(refusal));
         }
-        _ => return Err(out_of_place().into()),
+        _ => return Err(unexpected_reply().into()),
     }
     let confirmed = step_of_customer(entries, &customer, IdentityStep::ConfirmAlias(via)).await?;
     match confirmed.reply {
@@ -70,7 +72,7 @@ pub(super) async fn link<E: Entries>(
             detail: "the alias was removed while it was being added; add it again if it is still wanted"
                 .to_owned(),
         })),
-        _ => Err(out_of_place().into()),
+        _ => Err(unexpected_reply().into()),
     }
 }
 
@@ -107,8 +109,8 @@ async fn end_alias<E: Entries>(
     given_on_at: Option<Timestamp>,
 ) -> IdentityChange<Aliased, E::Error> {
     let retire = IdentityStep::RetireAlias { alias: alias.clone(), given_on_at };
-    let (answer, reply) = match noted(step_of_customer(entries, customer, retire).await?)? {
-        Ok(noted) => noted,
+    let (answer, reply) = match identity_reply(step_of_customer(entries, customer, retire).await?)? {
+        Ok(identity_reply) => identity_reply,
         Err(refusal) => return Ok(Err(refusal)),
     };
     let IdentityReply::Noted(pointer) = reply else { return Ok(Ok(Aliased { answer, applied: false })) };
@@ -126,7 +128,7 @@ pub(super) async fn unlink<E: Entries>(
     let via = Via { alias: alias.clone(), proof: pointer.proof };
     let ended = step(entries, alias, IdentityStep::EndAlias(pointer)).await?;
     if !matches!(ended.reply, Reply::Erased(_) | Reply::Identity(IdentityReply::Done)) {
-        return Err(out_of_place().into());
+        return Err(unexpected_reply().into());
     }
     step_of_customer(entries, customer, IdentityStep::ForgetAlias(via)).await
 }

@@ -3,7 +3,7 @@
 //! Once erasing has begun, nobody can add an id to the customer. The id that the caller named goes last, so that a repeated
 //! call still finds the customer.
 
-use super::{Entries, IdentityChange, call, out_of_place, step, step_of_customer};
+use super::{Entries, IdentityChange, call, step, step_of_customer, unexpected_reply};
 use crate::serving::call::Answer;
 use crate::serving::error::TurnError;
 use engine::command::{Command, Reply};
@@ -30,7 +30,7 @@ pub async fn erase<E: Entries>(entries: &E, customer: &CustomerId) -> IdentityCh
             }
             Reply::Refused(refusal) => return Ok(Err(refusal.clone())),
             Reply::Identity(IdentityReply::Linked(links)) => std::mem::take(links),
-            _ => return Err(out_of_place().into()),
+            _ => return Err(unexpected_reply().into()),
         };
         for link in links {
             gone.push(link.pointer.proof);
@@ -59,7 +59,7 @@ async fn end<E: Entries>(entries: &E, alias: &CustomerId, pointer: Pointer) -> R
     match step(entries, alias, IdentityStep::EndAlias(pointer)).await?.reply {
         Reply::Erased(receipt) => Ok(receipt.removed),
         Reply::Identity(IdentityReply::Done) => Ok([0; 4]),
-        _ => Err(out_of_place().into()),
+        _ => Err(unexpected_reply().into()),
     }
 }
 

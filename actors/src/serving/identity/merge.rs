@@ -4,7 +4,9 @@
 //! releases, restores and closes. A frozen customer serves no calls: the first caller completes the merge, or aborts it if that
 //! is still possible ([`settle`]). So two states are never served at once, and a crashed coordinator blocks nothing.
 
-use super::{Entries, IdentityChange, check_joinable, noted, out_of_place, step, step_of_customer};
+use super::{
+    Entries, IdentityChange, check_joinable, identity_reply, step, step_of_customer, unexpected_reply,
+};
 use crate::serving::call::Answer;
 use crate::serving::error::TurnError;
 use engine::command::Reply;
@@ -58,11 +60,11 @@ pub(super) async fn take_in<E: Entries>(
     customer: &CustomerId,
     open: IdentityStep,
 ) -> IdentityChange<MergeOutcome, E::Error> {
-    let (answer, reply) = match noted(step_of_customer(entries, customer, open).await?)? {
-        Ok(noted) => noted,
+    let (answer, reply) = match identity_reply(step_of_customer(entries, customer, open).await?)? {
+        Ok(identity_reply) => identity_reply,
         Err(refusal) => return Ok(Err(refusal)),
     };
-    let IdentityReply::Merge(merge, stage) = reply else { return Err(out_of_place().into()) };
+    let IdentityReply::Merge(merge, stage) = reply else { return Err(unexpected_reply().into()) };
     let outcome = |answer, applied| Ok(Ok(MergeOutcome { answer, from: merge.from.clone(), applied }));
     match stage {
         None => outcome(answer, false),
@@ -119,7 +121,7 @@ pub async fn unmerge<E: Entries>(
                 "this customer has no such merge; one that lies within a later merge is undone after that one"
                     .to_owned(),
         })),
-        _ => Err(out_of_place().into()),
+        _ => Err(unexpected_reply().into()),
     }
 }
 
@@ -167,7 +169,7 @@ async fn join<E: Entries>(
         Reply::Refused(refusal) => refusal,
         // Called off, and perhaps the survivor was merged or erased since: it can't be while this merge is on its record.
         Reply::Identity(IdentityReply::NotListed) | Reply::Elsewhere(_) => interrupted(),
-        _ => return Err(out_of_place().into()),
+        _ => return Err(unexpected_reply().into()),
     };
     call_off(entries, merge).await?;
     Ok(Err(refusal))

@@ -8,7 +8,7 @@
 
 use super::alias::{link, unlink};
 use super::merge::take_in;
-use super::{Entries, IdentityChange, add_alias, check_joinable, merge, out_of_place, step_of_customer};
+use super::{Entries, IdentityChange, add_alias, check_joinable, merge, step_of_customer, unexpected_reply};
 use engine::command::Reply;
 use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
@@ -99,7 +99,7 @@ async fn name<E: Entries>(
     let answer = step_of_customer(entries, id, IdentityStep::Named(kind)).await?;
     match answer.reply {
         Reply::Identity(IdentityReply::Kind(kind)) => Ok((answer.customer, kind)),
-        _ => Err(out_of_place().into()),
+        _ => Err(unexpected_reply().into()),
     }
 }
 
@@ -107,7 +107,7 @@ async fn name<E: Entries>(
 async fn drop_surplus_ids<E: Entries>(entries: &E, customer: &CustomerId) -> Result<(), E::Error> {
     let answer = step_of_customer(entries, customer, IdentityStep::RetireSurplusIds).await?;
     let Reply::Identity(IdentityReply::Linked(surplus)) = answer.reply else {
-        return Err(out_of_place().into());
+        return Err(unexpected_reply().into());
     };
     for link in surplus {
         unlink(entries, &answer.customer, &link.alias, link.pointer).await?;

@@ -4,7 +4,7 @@
 //! single calls.
 
 use super::place::{RunningShard, ShardAccess};
-use super::{InFlight, LAST_WORD_MS, Region};
+use super::{DEADLINE_GRACE_MS, InFlight, Region};
 use crate::serving::call::{Answer, CustomerCall};
 use crate::serving::error::TurnError;
 use crate::serving::shard::{BatchReplies, QueuedCall, ReplyTo};
@@ -23,13 +23,13 @@ pub type CallBatch = Vec<(CustomerCall, Epoch)>;
 type BatchAnswers = Vec<Option<Result<Answer, TurnError>>>;
 
 /// Calls for the shards of one thread.
-type Lane = Vec<(Arc<RunningShard>, QueuedCall)>;
+type ThreadBatch = Vec<(Arc<RunningShard>, QueuedCall)>;
 
 /// Enqueues calls as bulk permits become free. After half of its remaining time a call proceeds without one, so loads cannot
 /// starve.
-async fn send_lane(shared: Arc<SharedState>, lane: Lane) {
+async fn send_thread_batch(shared: Arc<SharedState>, thread_batch: ThreadBatch) {
     let began = Instant::now();
-    for (hosted, waiting) in lane {
+    for (hosted, waiting) in thread_batch {
         let patience = waiting.call.deadline.saturating_duration_since(began) / 2;
         let turn = shared.bulk_turns.enter(|| shared.uptime_ms());
         let turn = tokio::time::timeout_at(began + patience, turn).await.ok();
@@ -39,24 +39,24 @@ async fn send_lane(shared: Arc<SharedState>, lane: Lane) {
 
 impl Region {
     /// Serves many calls, as [`Region::call_with_epoch`] serves each. Calls of one customer keep no order among themselves.
-    pub async fn call_batch(&self, lot: CallBatch) -> Vec<Result<Answer, TurnError>> {
-        let count = lot.len();
-        let Some(patience) = lot.iter().map(|(call, _)| call.deadline).max() else { return Vec::new() };
-        let patience = patience + Duration::from_millis(LAST_WORD_MS);
+    pub async fn call_batch(&self, batch: CallBatch) -> Vec<Result<Answer, TurnError>> {
+        let count = batch.len();
+        let Some(patience) = batch.iter().map(|(call, _)| call.deadline).max() else { return Vec::new() };
+        let patience = patience + Duration::from_millis(DEADLINE_GRACE_MS);
         let ((answers, answered), (open, closed)) = (mpsc::sync_channel(count), oneshot::channel());
         let replies = Arc::new(BatchReplies { answers, _open: open });
         let mut answers: BatchAnswers = (0..count).map(|_| None).collect();
-        let mut in_hand = Vec::with_capacity(count);
-        let mut lanes: Vec<Lane> = self.threads.iter().map(|_| Vec::new()).collect();
+        let mut in_flight = Vec::with_capacity(count);
+        let mut thread_batches: Vec<ThreadBatch> = self.threads.iter().map(|_| Vec::new()).collect();
         let mut apart = Vec::new();
-        for (ix, (call, routed)) in lot.into_iter().enumerate() {
-            match self.enter_batch(&call, routed, &mut in_hand) {
+        for (ix, (call, routed)) in batch.into_iter().enumerate() {
+            match self.enter_batch(&call, routed, &mut in_flight) {
                 Ok(ShardAccess::Served(hosted, ticket)) => {
                     let shard = self.shared.ownership.shard_count().shard_of(call.customer.hash64());
                     let reply = ReplyTo::in_batch(ix, Arc::clone(&replies));
                     let waiting = QueuedCall { call, reply, _ticket: ticket, _bulk_turn: None };
-                    let lane = shard.0 as usize % lanes.len();
-                    lanes[lane].push((hosted, waiting));
+                    let thread_batch = shard.0 as usize % thread_batches.len();
+                    thread_batches[thread_batch].push((hosted, waiting));
                 }
                 // Its shard is moving. Wait separately, so as not to block the batch.
                 Ok(ShardAccess::Wait) => {
@@ -66,17 +66,17 @@ impl Region {
             }
         }
         drop(replies);
-        for (thread, lane) in self.threads.iter().zip(lanes) {
-            if !lane.is_empty() {
+        for (thread, thread_batch) in self.threads.iter().zip(thread_batches) {
+            if !thread_batch.is_empty() {
                 // A thread that has ended drops the calls, and with them their replies.
-                thread.spawn(send_lane(Arc::clone(&self.shared), lane));
+                thread.spawn(send_thread_batch(Arc::clone(&self.shared), thread_batch));
             }
         }
-        let (told, apart) = join(tokio::time::timeout_at(patience, closed), join_all(apart)).await;
+        let (waited, apart) = join(tokio::time::timeout_at(patience, closed), join_all(apart)).await;
         for (ix, result) in answered.try_iter().chain(apart) {
             answers[ix] = Some(result);
         }
-        let unheard = match told {
+        let unheard = match waited {
             Ok(_) => "the shard stopped",
             Err(_) => "the deadline passed before the response",
         };
@@ -91,13 +91,14 @@ impl Region {
         &'a self,
         call: &CustomerCall,
         routed: Epoch,
-        in_hand: &mut Vec<InFlight<'a>>,
+        in_flight: &mut Vec<InFlight<'a>>,
     ) -> Result<ShardAccess, TurnError> {
-        let counted = InFlight::within(&self.shared.in_hand, self.shared.options.in_hand_max, "the node")?;
+        let counted =
+            InFlight::within(&self.shared.in_flight, self.shared.options.in_flight_max, "the node")?;
         let met =
             self.find_shard(self.shared.ownership.shard_count().shard_of(call.customer.hash64()), routed)?;
         if let ShardAccess::Served(..) = &met {
-            in_hand.push(counted);
+            in_flight.push(counted);
         }
         Ok(met)
     }

@@ -147,7 +147,7 @@ mod tests {
     use storage::memory::Memory;
 
     #[actix::test]
-    async fn who_comes_with_an_older_epoch_replaces_nothing() {
+    async fn a_stale_epoch_replaces_no_shard_state() {
         let (node, shards) =
             (NodeId::new("n1").expect("a name"), ShardCount::new(1).expect("a power of two"));
         let ownership =

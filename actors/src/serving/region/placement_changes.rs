@@ -30,7 +30,7 @@ pub(super) async fn follow_placement(shared: Arc<SharedState>, places: Arc<[Shar
             follower.on(change);
         }
         follower.shared.placement_changed.notify_waiters();
-        arrivals.note(&changes);
+        arrivals.record(&changes);
         if arrivals.count > 0 && (arrivals.are_over() || follower.are_whole(&changes)) {
             tracing::info!(shards = arrivals.count, "acquired shards");
             arrivals = Arrivals::default();
@@ -51,7 +51,7 @@ struct Arrivals {
 }
 
 impl Arrivals {
-    fn note(&mut self, changes: &[OwnershipChange]) {
+    fn record(&mut self, changes: &[OwnershipChange]) {
         let taken =
             changes.iter().filter(|change| matches!(change, OwnershipChange::TakeOver { .. })).count();
         if taken > 0 {
@@ -82,7 +82,7 @@ impl Follower {
     /// Nothing is started yet: the first call does that. What an earlier epoch has in memory is forgotten.
     fn take_over(&self, shard: ShardId, epoch: Epoch, from: Option<&NodeId>) {
         if from.is_some_and(|from| self.has_gone(from)) {
-            self.shared.pace.took_over(self.shared.uptime_ms());
+            self.shared.activation_limit.took_over(self.shared.uptime_ms());
         }
         let Some(before) = self.places[shard.0 as usize].begin(epoch) else { return };
         if let ShardState::Leaving { since } = &before {

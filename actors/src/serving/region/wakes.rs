@@ -29,16 +29,16 @@ pub(crate) const READS_PER_ROUND: usize = 1_024;
 pub(crate) const READS_IN_FLIGHT: usize = 16;
 
 /// How long a fired timer waits for its turn.
-pub const WAKE_PATIENCE: Duration = Duration::from_secs(10);
+pub const TIMER_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(crate) const READ_PATIENCE: Duration = Duration::from_secs(5);
+pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What one round did.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TimerRound {
     pub shards_read: usize,
     /// Timers fired successfully.
-    pub woken: usize,
+    pub fired: usize,
     /// Failed reads and timers, which will be retried.
     pub failed: usize,
     /// Whether more timers were due than one round may fire.
@@ -47,7 +47,7 @@ pub struct TimerRound {
 
 impl TimerRound {
     fn count(&mut self, is_done: bool) {
-        self.woken += usize::from(is_done);
+        self.fired += usize::from(is_done);
         self.failed += usize::from(!is_done);
     }
 }
@@ -55,8 +55,8 @@ impl TimerRound {
 impl Region {
     /// Reads and fires timers concurrently until the region stops. Each timer gets its own `entries`, since its row may name an
     /// alias of another node's customer.
-    pub async fn keep_waking<E: Entries>(&self, entries: impl Fn() -> E) {
-        tokio::join!(self.keep_reading(), self.keep_waking_rows(entries));
+    pub async fn run_timers<E: Entries>(&self, entries: impl Fn() -> E) {
+        tokio::join!(self.keep_reading(), self.keep_firing(entries));
     }
 
     async fn keep_reading(&self) {
@@ -67,71 +67,74 @@ impl Region {
         }
     }
 
-    async fn keep_waking_rows<E: Entries>(&self, entries: impl Fn() -> E) {
+    async fn keep_firing<E: Entries>(&self, entries: impl Fn() -> E) {
         let (mut rounds, mut round) = (rounds(), TimerRound::default());
         let mut rows = Vec::new().into_iter();
-        let mut waking = FuturesUnordered::new();
+        let mut firing = FuturesUnordered::new();
         while !self.is_stopping() {
             tokio::select! {
                 _ = rounds.tick(), if rows.len() == 0 => {
-                    metrics::wakes(round.woken, round.failed);
+                    metrics::timers(round.fired, round.failed);
                     round = TimerRound::default();
                     rows = self.take_due().into_iter();
                 }
-                Some(is_done) = waking.next() => round.count(is_done),
+                Some(is_done) = firing.next() => round.count(is_done),
             }
-            let free = self.in_hand_max().saturating_sub(waking.len());
-            waking.extend(rows.by_ref().take(free).map(|row| self.wake(row, entries())));
+            let free = self.in_flight_max().saturating_sub(firing.len());
+            firing.extend(rows.by_ref().take(free).map(|row| self.fire(row, entries())));
         }
     }
 
     /// Runs one complete round within the configured limits and returns its counts. Reaches only this node's customers.
-    pub async fn wake_due(&self) -> TimerRound {
-        self.wake_due_through(|| LocalEntries { region: self, deadline: Instant::now() + WAKE_PATIENCE })
-            .await
+    pub async fn fire_due_timers(&self) -> TimerRound {
+        self.fire_due_timers_through(|| LocalEntries {
+            region: self,
+            deadline: Instant::now() + TIMER_TIMEOUT,
+        })
+        .await
     }
 
     /// Runs one round, reaching other nodes' customers through `entries`.
-    pub async fn wake_due_through<E: Entries>(&self, entries: impl Fn() -> E) -> TimerRound {
+    pub async fn fire_due_timers_through<E: Entries>(&self, entries: impl Fn() -> E) -> TimerRound {
         let mut round = TimerRound::default();
         self.read_due(&mut round).await;
         let due = self.take_due();
-        round.is_full = due.len() == self.wakes_per_round();
+        round.is_full = due.len() == self.timers_per_round();
         let mut rows = due.into_iter();
-        let mut waking: FuturesUnordered<_> =
-            rows.by_ref().take(self.in_hand_max()).map(|row| self.wake(row, entries())).collect();
-        while let Some(is_done) = waking.next().await {
+        let mut firing: FuturesUnordered<_> =
+            rows.by_ref().take(self.in_flight_max()).map(|row| self.fire(row, entries())).collect();
+        while let Some(is_done) = firing.next().await {
             round.count(is_done);
-            waking.extend(rows.next().map(|row| self.wake(row, entries())));
+            firing.extend(rows.next().map(|row| self.fire(row, entries())));
         }
-        metrics::wakes(round.woken, round.failed);
+        metrics::timers(round.fired, round.failed);
         round
     }
 
-    fn wakes_per_round(&self) -> usize {
+    fn timers_per_round(&self) -> usize {
         let per_second = self.shared.options.wakes_per_second_max as usize;
         (per_second * ROUND.as_millis() as usize / 1_000).max(1)
     }
 
-    fn in_hand_max(&self) -> usize {
-        self.shared.options.wakes_in_hand_max.max(1)
+    fn in_flight_max(&self) -> usize {
+        self.shared.options.timers_in_flight_max.max(1)
     }
 
     /// Whether this node may act for its customers.
-    fn may_wake(&self) -> bool {
+    fn may_fire(&self) -> bool {
         !self.is_stopping() && self.shared.ownership.lease().held_at(self.shared.uptime_ms())
     }
 
     /// The rows of one round.
     fn take_due(&self) -> Vec<Row> {
-        match self.may_wake() {
-            true => self.timers().take_due((self.shared.clock)().ms(), self.wakes_per_round()),
+        match self.may_fire() {
+            true => self.timers().take_due((self.shared.clock)().ms(), self.timers_per_round()),
             false => Vec::new(),
         }
     }
 
     async fn read_due(&self, round: &mut TimerRound) {
-        if !self.may_wake() {
+        if !self.may_fire() {
             return;
         }
         let (placement, us) = (self.shared.ownership.placement(), self.shared.ownership.node());
@@ -151,7 +154,7 @@ impl Region {
 
     async fn read_shard(&self, read: ShardRead) -> Result<(), StoreError> {
         let reading = self.shared.store.due(read.shard, read.until_ms, read.rows_max);
-        let rows = match timeout(READ_PATIENCE, reading).await {
+        let rows = match timeout(READ_TIMEOUT, reading).await {
             Ok(rows) => rows,
             Err(_) => Err(StoreError::Unavailable("reading due timers timed out".to_owned())),
         };
@@ -171,8 +174,8 @@ impl Region {
     }
 
     /// Fires a timer and returns whether its row is finished. The next round drops the rows of shards that have moved.
-    async fn wake<E: Entries>(&self, row: Row, entries: E) -> bool {
-        let woken = match CustomerId::new(&row.customer) {
+    async fn fire<E: Entries>(&self, row: Row, entries: E) -> bool {
+        let fired = match CustomerId::new(&row.customer) {
             Some(customer) => {
                 let command = Arc::new(Command::Wake(Timestamp::from_ms(row.at_ms)));
                 crate::serving::identity::call(&entries, &customer, command).await
@@ -182,13 +185,13 @@ impl Region {
             }
         };
         let is_due = |next_at: Option<Timestamp>| next_at.is_some_and(|at| at.ms() == row.at_ms);
-        let is_done = match woken {
+        let is_done = match fired {
             Ok(Answer { reply: Reply::Woken { next_at }, .. }) => !is_due(next_at),
             Ok(_) => false,
             Err(_) => false,
         };
         let now_ms = (self.shared.clock)().ms();
-        self.timers().was_woken(row, is_done, now_ms);
+        self.timers().was_fired(row, is_done, now_ms);
         is_done
     }
 

@@ -4,14 +4,14 @@ use crate::serving::address_book::AddressRecord;
 use crate::serving::call::CustomerCall;
 use crate::serving::error::TurnError;
 use crate::serving::shard::Shard;
-use crate::serving::shard::turn::{not_applied, nothing_asked};
+use crate::serving::shard::turn::{as_not_applied, not_applied};
 use engine::command::addresses::{AddressLookups, RecipientChange};
 use std::slice;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
 /// A lookup gets half the time that its call has left, so that a deferral can still be saved, and at least this long.
-const LOOKUP_PATIENCE: Duration = Duration::from_millis(250);
+const LOOKUP_TIMEOUT_MIN: Duration = Duration::from_millis(250);
 
 /// The addresses that one turn has looked up.
 #[derive(Default)]
@@ -59,7 +59,7 @@ impl Shard {
             let written = timeout_at(halfway(call.deadline), write).await;
             let written = written
                 .map_err(|_| TurnError::Unavailable("writing the address index took too long".to_owned()))?;
-            written.map_err(|error| nothing_asked(not_applied(error, self.id.0)))?;
+            written.map_err(|error| as_not_applied(not_applied(error, self.id.0)))?;
         }
         Ok(())
     }
@@ -67,5 +67,5 @@ impl Shard {
 
 fn halfway(deadline: Instant) -> Instant {
     let now = Instant::now();
-    now + (deadline.saturating_duration_since(now) / 2).max(LOOKUP_PATIENCE)
+    now + (deadline.saturating_duration_since(now) / 2).max(LOOKUP_TIMEOUT_MIN)
 }

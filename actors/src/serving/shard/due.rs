@@ -6,7 +6,7 @@ use crate::serving::call::{CustomerCall, Urgency};
 use crate::serving::error::TurnError;
 use crate::serving::metrics;
 use crate::serving::shard::Shard;
-use crate::serving::shard::turn::{not_applied, nothing_asked, patiently};
+use crate::serving::shard::turn::{as_not_applied, not_applied, with_store_timeout};
 use crate::serving::timers::queue::Row;
 use engine::customer::Customer;
 use engine::customer::alias::ALIAS_VERSION;
@@ -44,14 +44,18 @@ impl Shard {
     ) -> Result<(), TurnError> {
         let Some(at) = noted else { return Ok(()) };
         let rows = self.due_rows(&call.customer, vec![at]);
-        match patiently(call.deadline, self.shared.store_for(call.urgency).put_due(self.fence(), rows)).await
+        match with_store_timeout(
+            call.deadline,
+            self.shared.store_for(call.urgency).put_due(self.fence(), rows),
+        )
+        .await
         {
             Some(Ok(())) => {}
             // Of the turn itself nothing was saved yet.
-            Some(Err(error)) => return Err(nothing_asked(not_applied(error, self.id.0))),
+            Some(Err(error)) => return Err(as_not_applied(not_applied(error, self.id.0))),
             None => return Err(TurnError::Unavailable("writing the timer index timed out".to_owned())),
         }
-        self.shared.timers.note(self.id, self.epoch, call.customer.to_arc(), at.ms());
+        self.shared.timers.schedule(self.id, self.epoch, call.customer.to_arc(), at.ms());
         Ok(())
     }
 
@@ -61,7 +65,8 @@ impl Shard {
             return;
         }
         let removed =
-            patiently(Instant::now(), self.shared.store_for(urgency).remove_due(self.fence(), rows)).await;
+            with_store_timeout(Instant::now(), self.shared.store_for(urgency).remove_due(self.fence(), rows))
+                .await;
         metrics::due_rows_removed(matches!(removed, Some(Ok(()))));
     }
 

@@ -23,10 +23,10 @@ const OVERHEAD_BYTES: usize = 116;
 /// The use counter saturates here.
 const USES_MAX: u8 = 3;
 /// The probationary queue is evicted first while it holds at least 1/N of a shard's bytes.
-const NEWCOMERS_SHARE: u64 = 10;
+const PROBATION_SHARE: u64 = 10;
 /// Maximum length of the ghost queue: recently evicted probationary entries, which count as reused if they return. Also limited
 /// to half the shard's customers. At 4 KiB, a linear search is fast.
-const GONE_MAX: usize = 1_024;
+const GHOSTS_MAX: usize = 1_024;
 
 /// A shard's idle customers.
 #[derive(Default)]
@@ -37,8 +37,8 @@ pub struct Resident {
     /// Free slots. One that is still queued passes its position to its next customer.
     empty: Vec<u32>,
     /// The ghost queue, as 32-bit hashes.
-    gone: VecDeque<u32>,
-    newcomer_bytes: u64,
+    ghosts: VecDeque<u32>,
+    probation_bytes: u64,
     bytes: u64,
 }
 
@@ -67,8 +67,8 @@ impl Resident {
                 let ix = self.empty.pop().unwrap_or_else(|| self.slots.add());
                 self.slots[ix].uses = 0;
                 if self.slots[ix].queue.is_none() {
-                    let came_back = self.came_back(customer.hash64());
-                    self.enqueue(ix, if came_back { IdleQueue::Proven } else { IdleQueue::Newcomers });
+                    let take_ghost = self.take_ghost(customer.hash64());
+                    self.enqueue(ix, if take_ghost { IdleQueue::Main } else { IdleQueue::Probation });
                 }
                 self.fill(ix, customer, idle);
                 let slots = &self.slots;
@@ -90,7 +90,7 @@ impl Resident {
     }
 
     /// Frees `bytes`, skipping customers that are being served.
-    fn make_room(&mut self, bytes: u64, is_served: impl Fn(&str) -> bool) {
+    fn free_bytes(&mut self, bytes: u64, is_served: impl Fn(&str) -> bool) {
         let target = self.bytes.saturating_sub(bytes);
         let looks_max = self.slots.len() * (usize::from(USES_MAX) + 2);
         for _ in 0..looks_max {
@@ -107,7 +107,7 @@ impl Resident {
             if is_served(customer.as_str()) {
                 self.slots.push_back(from, ix);
             } else if slot.uses == 0 {
-                self.let_go(ix, from);
+                self.evict(ix, from);
             } else {
                 self.stay(ix, from);
             }
@@ -116,13 +116,13 @@ impl Resident {
 
     /// The queue to evict from: the probationary one, unless it is below its share.
     fn next_queue(&self) -> IdleQueue {
-        let many = self.newcomer_bytes.saturating_mul(NEWCOMERS_SHARE) >= self.bytes;
-        if self.slots.is_nobody_in(IdleQueue::Proven)
-            || (many && !self.slots.is_nobody_in(IdleQueue::Newcomers))
+        let many = self.probation_bytes.saturating_mul(PROBATION_SHARE) >= self.bytes;
+        if self.slots.is_queue_empty(IdleQueue::Main)
+            || (many && !self.slots.is_queue_empty(IdleQueue::Probation))
         {
-            IdleQueue::Newcomers
+            IdleQueue::Probation
         } else {
-            IdleQueue::Proven
+            IdleQueue::Main
         }
     }
 
@@ -130,28 +130,28 @@ impl Resident {
     fn stay(&mut self, ix: u32, from: IdleQueue) {
         let slot = &mut self.slots[ix];
         slot.uses -= 1;
-        if from == IdleQueue::Newcomers {
-            self.newcomer_bytes -= self.weight(ix);
+        if from == IdleQueue::Probation {
+            self.probation_bytes -= self.weight(ix);
         }
-        self.enqueue(ix, IdleQueue::Proven);
+        self.enqueue(ix, IdleQueue::Main);
     }
 
-    fn let_go(&mut self, ix: u32, from: IdleQueue) {
+    fn evict(&mut self, ix: u32, from: IdleQueue) {
         if let Some((customer, _)) = &self.slots[ix].idle
-            && from == IdleQueue::Newcomers
+            && from == IdleQueue::Probation
         {
-            self.gone.push_back(customer.hash64() as u32);
-            while self.gone.len() > GONE_MAX.min(self.slots.len() / 2 + 1) {
-                self.gone.pop_front();
+            self.ghosts.push_back(customer.hash64() as u32);
+            while self.ghosts.len() > GHOSTS_MAX.min(self.slots.len() / 2 + 1) {
+                self.ghosts.pop_front();
             }
         }
         self.clear(ix);
         self.slots[ix].queue = None;
     }
 
-    fn came_back(&mut self, hash: u64) -> bool {
-        let place = self.gone.iter().position(|gone| *gone == hash as u32);
-        place.and_then(|ix| self.gone.remove(ix)).is_some()
+    fn take_ghost(&mut self, hash: u64) -> bool {
+        let place = self.ghosts.iter().position(|ghosts| *ghosts == hash as u32);
+        place.and_then(|ix| self.ghosts.remove(ix)).is_some()
     }
 
     fn find(&self, customer: &CustomerId) -> Option<u32> {
@@ -187,16 +187,16 @@ impl Resident {
     fn count(&mut self, ix: u32) {
         let weight = self.weight(ix);
         self.bytes += weight;
-        if self.slots[ix].queue == Some(IdleQueue::Newcomers) {
-            self.newcomer_bytes += weight;
+        if self.slots[ix].queue == Some(IdleQueue::Probation) {
+            self.probation_bytes += weight;
         }
     }
 
     fn uncount(&mut self, ix: u32) {
         let weight = self.weight(ix);
         self.bytes -= weight;
-        if self.slots[ix].queue == Some(IdleQueue::Newcomers) {
-            self.newcomer_bytes -= weight;
+        if self.slots[ix].queue == Some(IdleQueue::Probation) {
+            self.probation_bytes -= weight;
         }
     }
 
@@ -204,7 +204,7 @@ impl Resident {
     fn weight(&self, ix: u32) -> u64 {
         let idle = self.slots[ix].idle.as_ref();
         idle.map_or(0, |(customer, idle)| {
-            (OVERHEAD_BYTES + customer.bytes_elsewhere() + idle.snapshot.len()) as u64
+            (OVERHEAD_BYTES + customer.heap_bytes() + idle.snapshot.len()) as u64
         })
     }
 }
@@ -224,7 +224,7 @@ impl Shard {
             .saturating_sub(self.shared.options.resident_bytes_max);
         if over > 0 {
             let activations = self.activations();
-            self.counted(|resident| resident.make_room(over, |customer| activations.is_served(customer)));
+            self.counted(|resident| resident.free_bytes(over, |customer| activations.is_served(customer)));
         }
     }
 

@@ -8,7 +8,7 @@ use crate::serving::error::TurnError;
 use crate::serving::leases::Shortage;
 use crate::serving::shard::Shard;
 use crate::serving::shard::addresses::TurnAddresses;
-use crate::serving::shard::turn::{ActiveCustomer, patiently};
+use crate::serving::shard::turn::{ActiveCustomer, with_store_timeout};
 use engine::command::entry::EntryAfter;
 use engine::command::outcome::Outcome;
 use engine::decision::totals::{UnitMoves, UnitsLeft};
@@ -61,7 +61,7 @@ impl Shard {
     ) -> Result<(), TurnError> {
         let name = short.name.clone();
         let Some(units) = short.last_units else {
-            return match patiently(deadline, self.shared.leases.refill(short)).await {
+            return match with_store_timeout(deadline, self.shared.leases.refill(short)).await {
                 Some(leased) => leased.map_err(|error| not_leased(&name, &error.to_string())),
                 None => Err(not_leased(&name, "the store took too long")),
             };
@@ -78,7 +78,7 @@ impl Shard {
     pub(super) async fn settle(&self, moves: &UnitMoves, deadline: Instant) {
         self.settle_doubtful(moves);
         if !moves.given_back.is_empty() {
-            Box::pin(patiently(deadline, self.shared.leases.give_back(&moves.given_back))).await;
+            Box::pin(with_store_timeout(deadline, self.shared.leases.give_back(&moves.given_back))).await;
         }
     }
 

@@ -33,7 +33,7 @@ use storage::{
 use tokio::time::{Instant, timeout_at};
 
 /// The minimum store timeout, however short the deadline. Waiting is better than an unknown outcome.
-const STORE_PATIENCE_MS: u64 = 500;
+const STORE_TIMEOUT_MIN_MS: u64 = 500;
 
 /// A customer between activation and save.
 pub(super) struct ActiveCustomer {
@@ -102,7 +102,7 @@ impl Shard {
         metrics::plans_entered(&outcome.plans);
         metrics::orders_moved(&outcome.orders);
         metrics::journeys_turned_away(outcome.turned_away);
-        outcome.refused_by.into_iter().for_each(|tag| self.shared.refused_values.note(tag, 1));
+        outcome.refused_by.into_iter().for_each(|tag| self.shared.refused_values.record(tag, 1));
         Ok(self.answer(call, outcome.reply, revision))
     }
 
@@ -122,7 +122,7 @@ impl Shard {
         }
         self.wait_for_rate_limit(call.deadline).await?;
         let key = key_of(&call.customer);
-        let loaded = patiently(call.deadline, self.shared.store_for(call.urgency).load(&key)).await;
+        let loaded = with_store_timeout(call.deadline, self.shared.store_for(call.urgency).load(&key)).await;
         let stored = match loaded {
             None => return Err(TurnError::Unavailable("reading the customer took too long".to_owned())),
             Some(loaded) => loaded.map_err(|error| not_applied(error, self.id.0))?,
@@ -143,7 +143,7 @@ impl Shard {
 
     /// Rate-limits loads after a failover. Fails at once if the wait would exceed the deadline.
     async fn wait_for_rate_limit(&self, deadline: Instant) -> Result<(), TurnError> {
-        let wait_us = self.shared.pace.wait_us(self.shared.uptime_ms());
+        let wait_us = self.shared.activation_limit.wait_us(self.shared.uptime_ms());
         if wait_us == 0 {
             return Ok(());
         }
@@ -253,7 +253,7 @@ impl Shard {
             plans: plan_rows(outcome),
             facts: self.fact_row(outcome, revision),
         };
-        let saved = patiently(call.deadline, self.shared.store_for(call.urgency).save(save)).await;
+        let saved = with_store_timeout(call.deadline, self.shared.store_for(call.urgency).save(save)).await;
         let error = match saved {
             Some(Ok(())) => {
                 self.counted(|resident| resident.keep(&call.customer, snapshot, revision));
@@ -272,9 +272,9 @@ impl Shard {
         if stored.fence < self.fence() {
             let key = key_of(&call.customer);
             let taken = self.shared.store_for(call.urgency).take_over(&key, self.fence(), stored);
-            match patiently(call.deadline, taken).await {
+            match with_store_timeout(call.deadline, taken).await {
                 Some(Ok(())) => self.keep(call, active),
-                Some(Err(error)) => return Err(nothing_asked(not_applied(error, self.id.0))),
+                Some(Err(error)) => return Err(as_not_applied(not_applied(error, self.id.0))),
                 None => {
                     return Err(TurnError::Unavailable("taking the customer over took too long".to_owned()));
                 }
@@ -288,8 +288,8 @@ impl Shard {
         let key = key_of(&call.customer);
         let store = self.shared.store_for(call.urgency);
         let certain = store.make_certain(&key, self.fence(), active.stored.as_ref());
-        match patiently(call.deadline, certain).await {
-            Some(certain) => certain.map_err(|error| nothing_asked(not_applied(error, self.id.0))),
+        match with_store_timeout(call.deadline, certain).await {
+            Some(certain) => certain.map_err(|error| as_not_applied(not_applied(error, self.id.0))),
             None => {
                 Err(TurnError::Unavailable("confirming the customer's stored state timed out".to_owned()))
             }
@@ -298,7 +298,7 @@ impl Shard {
 
     async fn erase(&self, call: &CustomerCall, active: &ActiveCustomer) -> Result<Answer, TurnError> {
         let key = key_of(&call.customer);
-        let erased = patiently(
+        let erased = with_store_timeout(
             call.deadline,
             self.shared.store_for(call.urgency).erase(&key, self.fence(), active.revision()),
         )
@@ -354,8 +354,8 @@ pub(crate) fn check_stored(bytes: &Arc<[u8]>) -> Result<Snapshot, String> {
 }
 
 /// Awaits a store request until the deadline, but at least for the minimum store timeout. `None` on timeout.
-pub(super) async fn patiently<T>(deadline: Instant, answer: impl Future<Output = T>) -> Option<T> {
-    let until = deadline.max(Instant::now() + Duration::from_millis(STORE_PATIENCE_MS));
+pub(super) async fn with_store_timeout<T>(deadline: Instant, answer: impl Future<Output = T>) -> Option<T> {
+    let until = deadline.max(Instant::now() + Duration::from_millis(STORE_TIMEOUT_MIN_MS));
     timeout_at(until, answer).await.ok()
 }
 
@@ -376,7 +376,7 @@ pub(super) fn not_applied(error: StoreError, shard: u32) -> TurnError {
 }
 
 /// Maps an unknown outcome to "not applied", for writes that hold none of the caller's changes.
-pub(super) fn nothing_asked(error: TurnError) -> TurnError {
+pub(super) fn as_not_applied(error: TurnError) -> TurnError {
     match error {
         TurnError::MaybeApplied(detail) => TurnError::Unavailable(detail),
         error => error,

@@ -5,7 +5,7 @@
 use crate::serving::call::CustomerCall;
 use crate::serving::error::TurnError;
 use crate::serving::shard::Shard;
-use crate::serving::shard::turn::{not_applied, nothing_asked, patiently};
+use crate::serving::shard::turn::{as_not_applied, not_applied, with_store_timeout};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::limits::UNSENT_KEPT_MS;
 use storage::Row;
@@ -34,8 +34,8 @@ impl Shard {
     pub(super) async fn index_unsent(&self, call: &CustomerCall) -> Result<(), TurnError> {
         let now_ms = (self.shared.clock)().ms();
         let write = self.shared.store_for(call.urgency).write_rows(vec![row(&call.customer, now_ms)], now_ms);
-        match patiently(call.deadline, write).await {
-            Some(written) => written.map_err(|error| nothing_asked(not_applied(error, self.id.0))),
+        match with_store_timeout(call.deadline, write).await {
+            Some(written) => written.map_err(|error| as_not_applied(not_applied(error, self.id.0))),
             None => Err(TurnError::Unavailable("indexing an unsent message took too long".to_owned())),
         }
     }

@@ -109,7 +109,7 @@ impl TimerQueue {
     }
 
     /// A row that was just stored.
-    pub fn note(&mut self, epoch: Epoch, row: &Row) {
+    pub fn schedule(&mut self, epoch: Epoch, row: &Row) {
         let shard = &self.shards[row.shard as usize];
         let is_ours = shard.epoch == Some(epoch);
         if is_ours && (row.at_ms < shard.read_at_ms || shard.read_at_ms == AT_ONCE) {
@@ -167,7 +167,7 @@ impl TimerQueue {
         }
     }
 
-    /// Takes the due rows, oldest first. They are in flight until [`TimerQueue::was_woken`].
+    /// Takes the due rows, oldest first. They are in flight until [`TimerQueue::was_fired`].
     pub fn take_due(&mut self, now_ms: i64, rows_max: usize) -> Vec<Row> {
         let mut due = Vec::new();
         while due.len() < rows_max {
@@ -185,7 +185,7 @@ impl TimerQueue {
     }
 
     /// Finishes a row in flight, or schedules its retry.
-    pub fn was_woken(&mut self, row: Row, is_done: bool, now_ms: i64) {
+    pub fn was_fired(&mut self, row: Row, is_done: bool, now_ms: i64) {
         if is_done {
             return self.forget(&row);
         }
@@ -262,22 +262,22 @@ mod tests {
     }
 
     /// Runs one round and returns the timers fired.
-    fn round(queue: &mut TimerQueue, stored: &mut Stored, now_ms: i64, wakes_max: usize) -> Vec<Row> {
+    fn round(queue: &mut TimerQueue, stored: &mut Stored, now_ms: i64, timers_max: usize) -> Vec<Row> {
         for read in queue.take_reads(now_ms, 9) {
             let rows = stored.read(&read);
             queue.was_read(&read, &rows);
         }
-        let due = queue.take_due(now_ms, wakes_max);
+        let due = queue.take_due(now_ms, timers_max);
         for row in &due {
             stored.0.remove(row);
-            queue.was_woken(row.clone(), true, now_ms);
+            queue.was_fired(row.clone(), true, now_ms);
         }
         due
     }
 
     #[derive(Clone, Debug)]
     enum Step {
-        Note(Row),
+        Schedule(Row),
         /// A row that another process stored, or that was stored while nobody listened.
         Found(Row),
         Wait(i64),
@@ -288,7 +288,7 @@ mod tests {
         let rows =
             || (0..2_u32, -9..9_i64, 0..5_u32).prop_map(|(s, hours, c)| row(s, hours * AHEAD_MS / 2, c));
         let step = prop_oneof![
-            4 => rows().prop_map(Step::Note),
+            4 => rows().prop_map(Step::Schedule),
             1 => rows().prop_map(Step::Found),
             2 => (-2..5_i64).prop_map(|hours| Step::Wait(hours * AHEAD_MS / 3)),
             1 => Just(Step::TakenOver),
@@ -298,14 +298,14 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_due_is_woken_and_nothing_before_its_time(steps in steps(), wakes_max in 1..4_usize) {
+        fn timers_fire_when_due_and_never_early(steps in steps(), timers_max in 1..4_usize) {
             let (mut queue, mut stored) = (ours(), Stored::default());
             let (mut now_ms, mut epoch) = (0, OURS);
             for step in steps {
                 match step {
-                    Step::Note(row) => {
+                    Step::Schedule(row) => {
                         stored.0.insert(row.clone());
-                        queue.note(epoch, &row);
+                        queue.schedule(epoch, &row);
                     }
                     Step::Found(row) => {
                         stored.0.insert(row);
@@ -318,12 +318,12 @@ mod tests {
                         queue.own(|_| Some(epoch));
                     }
                 }
-                for woken in round(&mut queue, &mut stored, now_ms, wakes_max) {
+                for woken in round(&mut queue, &mut stored, now_ms, timers_max) {
                     prop_assert!(woken.at_ms <= now_ms, "{woken:?} before {now_ms}");
                 }
             }
             for _ in 0..99 {
-                round(&mut queue, &mut stored, now_ms, wakes_max);
+                round(&mut queue, &mut stored, now_ms, timers_max);
             }
             let overdue: Vec<_> = stored.0.iter().filter(|row| row.at_ms <= now_ms).collect();
             prop_assert!(overdue.is_empty(), "never woken: {overdue:?}");
@@ -344,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn what_fails_comes_again_ever_later_and_keeps_nobody_from_their_turn() {
+    fn failed_timers_back_off_without_blocking_others() {
         let mut queue = ours();
         let mut stored = Stored::default();
         let failing: Vec<Row> = (0..2 * ROWS_PER_READ as u32).map(|n| row(0, 1, n)).collect();
@@ -364,7 +364,7 @@ mod tests {
                     woken.push(row.clone());
                     stored.0.remove(&row);
                 }
-                queue.was_woken(row, is_done, now_ms);
+                queue.was_fired(row, is_done, now_ms);
             }
         }
         assert_eq!(woken, [row(0, 2, 99_999)]);
@@ -374,8 +374,8 @@ mod tests {
     #[test]
     fn another_owners_rows_are_forgotten() {
         let mut queue = ours();
-        queue.note(OURS, &row(1, 5, 1));
-        queue.note(Epoch(7), &row(1, 5, 2));
+        queue.schedule(OURS, &row(1, 5, 1));
+        queue.schedule(Epoch(7), &row(1, 5, 2));
         queue.own(|shard| (shard.0 == 0).then_some(OURS));
         assert_eq!(queue.take_due(9, 9), []);
         assert_eq!(queue.take_reads(9, 9).iter().map(|read| read.shard).collect::<Vec<_>>(), [0]);
@@ -383,7 +383,7 @@ mod tests {
 
     /// After long downtime, the backlog is spread over all shards and exceeds the queue's capacity.
     #[test]
-    fn what_a_standstill_left_is_woken_oldest_first_whatever_its_shard() {
+    fn overdue_timers_fire_oldest_first_across_shards() {
         const SHARDS: u32 = 512;
         const ROWS: usize = ROWS_MAX + ROWS_MAX / 4;
         let check = |at_ms: fn(u32) -> i64| {
@@ -405,7 +405,7 @@ mod tests {
                 for row in due {
                     stored[row.shard as usize].remove(&row);
                     woken.push(row.at_ms);
-                    queue.was_woken(row, true, 0);
+                    queue.was_fired(row, true, 0);
                 }
             }
             assert!(woken.is_sorted(), "the oldest first");
@@ -421,7 +421,7 @@ mod tests {
         let mut queue = ours();
         queue.take_reads(0, 9);
         for n in 0..(ROWS_MAX + 100) as u32 {
-            queue.note(OURS, &row(0, 1_000_000 - i64::from(n), n));
+            queue.schedule(OURS, &row(0, 1_000_000 - i64::from(n), n));
         }
         assert_eq!(queue.rows.len(), ROWS_MAX);
         let first = 1_000_000 - (ROWS_MAX + 100) as i64 + 1;

@@ -34,7 +34,7 @@ impl Driver {
         let Some(phase) = member.map(|member| member.phase).filter(|phase| phase.is_up()) else {
             return;
         };
-        if !leading.book.on_renewal(&node, incarnation, self.now_ms) {
+        if !leading.leases.on_renewal(&node, incarnation, self.now_ms) {
             return;
         }
         let other = |waiting: &ConfirmationRequest| !matches!(waiting, ConfirmationRequest::Renewal { node: known, .. } if *known == node);
@@ -93,7 +93,7 @@ impl Driver {
                     let condemned = self
                         .leading
                         .as_ref()
-                        .is_some_and(|leading| leading.book.condemned(&node, incarnation));
+                        .is_some_and(|leading| leading.leases.condemned(&node, incarnation));
                     if up && !condemned {
                         self.send(&address, Body::Granted { incarnation, sent_at_ms, applied });
                     }

@@ -45,9 +45,9 @@ impl Driver {
 
     pub(super) fn declare_lost(&mut self) {
         let Some(leading) = &mut self.leading else { return };
-        let run_out = leading.book.run_out(&self.state.members, self.now_ms);
+        let run_out = leading.leases.run_out(&self.state.members, self.now_ms);
         let silent: Vec<u64> =
-            run_out.iter().map(|(node, _)| leading.book.silent_ms(node, self.now_ms)).collect();
+            run_out.iter().map(|(node, _)| leading.leases.silent_ms(node, self.now_ms)).collect();
         for ((node, incarnation), silent_ms) in run_out.into_iter().zip(silent) {
             info!(%node, silent_ms, "its lease has expired");
             // If the proposal is refused, the expired lease is reported again.

@@ -111,7 +111,7 @@ proptest! {
     }
 
     #[test]
-    fn whatever_the_phases_nothing_moves_to_who_takes_nothing_and_nothing_twice(
+    fn shards_move_at_most_once_and_only_to_eligible_nodes(
         phases in prop::collection::vec(0u8..6, 2..12), owners in prop::collection::vec(0usize..12, 256),
         paused in prop::collection::vec(0u32..256, 0..40), frozen: bool,
     ) {
@@ -145,7 +145,7 @@ proptest! {
 }
 
 #[test]
-fn what_is_on_its_way_is_not_planned_again() {
+fn a_shard_in_handover_is_not_planned_again() {
     let mut world = World::new(64, &[Phase::Active; 2]);
     let first = world.plan();
     assert_eq!(first.moves.len(), 31, "the low end of the band is enough");

@@ -17,7 +17,7 @@ use node_web::scan::fold_page;
 use node_web::{Core, path_parameter};
 use playbook::experiments::Experiment;
 use std::sync::Arc;
-use storage::WalkPlace;
+use storage::ScanCursor;
 
 path_parameter!(ExperimentPath, "id", "the experiment's id");
 
@@ -45,7 +45,7 @@ pub async fn report(
     let (page, playbook) = (ScanPage::of_all(progress.place(), PAGE_ROWS), Arc::clone(&playbook));
     let visit = move |progress: &mut _, customer| count(&customer, &playbook.experiments[place], progress);
     let (progress, _, next) = fold_page(&core, page, progress, visit).await?;
-    Ok(reply::json(&progress.report(experiment, control, next.map(WalkPlace::from).as_ref())))
+    Ok(reply::json(&progress.report(experiment, control, next.map(ScanCursor::from).as_ref())))
 }
 
 fn control(experiment: &Experiment, wanted: Option<&str>) -> Result<usize, Problem> {

@@ -211,7 +211,7 @@ impl NodeState {
         if let Some(local) = self.region()
             && let Some(tag) = local.playbook.current().playbook.tag(tag)
         {
-            local.region.refused_values().note(tag.number, count);
+            local.region.refused_values().record(tag.number, count);
         }
     }
 

@@ -16,7 +16,7 @@ use crate::peer::{PeerError, Peers};
 use actors::serving::call::{Answer, CustomerCall, Urgency};
 use actors::serving::error::TurnError;
 use actors::serving::identity::{Ask, Entries};
-use actors::serving::region::wakes::WAKE_PATIENCE;
+use actors::serving::region::wakes::TIMER_TIMEOUT;
 use cluster::{Epoch, Route};
 use engine::command::Command;
 use futures_util::future::LocalBoxFuture;
@@ -169,11 +169,11 @@ impl Router {
             let entries = || AdmittedCall {
                 router: self,
                 region: Arc::clone(&region),
-                deadline: Instant::now() + WAKE_PATIENCE,
+                deadline: Instant::now() + TIMER_TIMEOUT,
                 urgency: Urgency::Bulk,
                 _ticket: None,
             };
-            region.region.keep_waking(entries).await;
+            region.region.run_timers(entries).await;
         })
     }
 

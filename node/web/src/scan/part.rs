@@ -15,7 +15,7 @@ use node_runtime::store::kv::unreadable;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
-use storage::{Row, RowRange, StoreError, WalkPlace, token_range};
+use storage::{Row, RowRange, ScanCursor, StoreError, token_range};
 use tokio::time::Instant;
 
 /// Checkpoints in one partition, so that no partition takes the writes of all nodes.
@@ -113,7 +113,7 @@ impl Part {
         let after = self.checkpoint.cursor.as_ref().or(self.scan.after.as_ref());
         let page = ScanPage {
             tokens: token_range(self.number(), self.scan.part_count()),
-            after: after.cloned().map(WalkPlace::from),
+            after: after.cloned().map(ScanCursor::from),
             rows_max: rows_max.max(1),
         };
         let (found, walked, next) = scan_page(&self.core, page, describe).await?;
@@ -201,7 +201,7 @@ impl Checkpoint {
 
     /// The share of its range that has been read.
     pub fn progress(&self, part_count: usize) -> f64 {
-        match self.cursor.clone().and_then(|cursor| WalkPlace::from(cursor).share()) {
+        match self.cursor.clone().and_then(|cursor| ScanCursor::from(cursor).share()) {
             _ if self.is_at_end => 1.0,
             Some(share) => (share * part_count as f64 - self.number as f64).clamp(0.0, 1.0),
             None => 0.0,

@@ -14,7 +14,7 @@ use playbook::base::timestamp::DAY_MS;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
-use storage::{StoreError, Ttl, WalkPlace};
+use storage::{ScanCursor, StoreError, Ttl};
 
 /// The key of the list.
 pub(super) const LIST: &str = "scans";
@@ -47,7 +47,7 @@ pub struct NewScan<'a> {
     /// For the kind's functions.
     pub params: Json,
     /// Customers up to this place are skipped.
-    pub after: Option<WalkPlace>,
+    pub after: Option<ScanCursor>,
 }
 
 /// A partitioned scan. Its sums and progress are stored at its end; until then [`get`] adds them up from the checkpoints.

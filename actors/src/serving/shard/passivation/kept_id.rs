@@ -42,7 +42,7 @@ impl KeptId {
     }
 
     /// Heap bytes used.
-    pub fn bytes_elsewhere(&self) -> usize {
+    pub fn heap_bytes(&self) -> usize {
         match &self.0 {
             Kept::Short { .. } => 0,
             Kept::Long(id) => id.len() + ALLOCATION_BYTES,
@@ -62,7 +62,7 @@ mod tests {
             let customer = CustomerId::new(id).expect("an id");
             let kept = KeptId::new(&customer);
             assert_eq!((kept.as_str(), kept.hash64()), (id, customer.hash64()));
-            assert_eq!(kept.bytes_elsewhere() > 0, id.len() > SHORT_MAX);
+            assert_eq!(kept.heap_bytes() > 0, id.len() > SHORT_MAX);
         }
         assert_eq!(size_of::<KeptId>(), 24);
     }

@@ -11,7 +11,7 @@ use std::ops::{Index, IndexMut};
 const PIECE: usize = 8;
 
 /// The null index.
-const NOBODY: u32 = u32::MAX;
+const NO_SLOT: u32 = u32::MAX;
 
 pub(super) struct IdleSlot {
     pub idle: Option<(KeptId, IdleCustomer)>,
@@ -24,8 +24,8 @@ pub(super) struct IdleSlot {
 /// The eviction queues.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum IdleQueue {
-    Newcomers,
-    Proven,
+    Probation,
+    Main,
 }
 
 /// The ends of a queue. Those in it are linked by their slots.
@@ -57,26 +57,26 @@ impl IdleSlots {
         (self.count - 1) as u32
     }
 
-    pub fn is_nobody_in(&self, queue: IdleQueue) -> bool {
-        self.queues[queue as usize].first == NOBODY
+    pub fn is_queue_empty(&self, queue: IdleQueue) -> bool {
+        self.queues[queue as usize].first == NO_SLOT
     }
 
     /// Puts a slot that stands in no queue at the end of one.
     pub fn push_back(&mut self, queue: IdleQueue, ix: u32) {
         let last = std::mem::replace(&mut self.queues[queue as usize].last, ix);
         match last {
-            NOBODY => self.queues[queue as usize].first = ix,
+            NO_SLOT => self.queues[queue as usize].first = ix,
             last => self[last].next = ix,
         }
     }
 
     /// Takes the first slot out of a queue.
     pub fn pop_front(&mut self, queue: IdleQueue) -> Option<u32> {
-        let first = Some(self.queues[queue as usize].first).filter(|first| *first != NOBODY)?;
-        let next = std::mem::replace(&mut self[first].next, NOBODY);
+        let first = Some(self.queues[queue as usize].first).filter(|first| *first != NO_SLOT)?;
+        let next = std::mem::replace(&mut self[first].next, NO_SLOT);
         self.queues[queue as usize].first = next;
-        if next == NOBODY {
-            self.queues[queue as usize].last = NOBODY;
+        if next == NO_SLOT {
+            self.queues[queue as usize].last = NO_SLOT;
         }
         Some(first)
     }
@@ -84,13 +84,13 @@ impl IdleSlots {
 
 impl Default for IdleSlot {
     fn default() -> Self {
-        IdleSlot { idle: None, next: NOBODY, uses: 0, queue: None }
+        IdleSlot { idle: None, next: NO_SLOT, uses: 0, queue: None }
     }
 }
 
 impl Default for QueueEnds {
     fn default() -> Self {
-        QueueEnds { first: NOBODY, last: NOBODY }
+        QueueEnds { first: NO_SLOT, last: NO_SLOT }
     }
 }
 
@@ -117,11 +117,11 @@ mod tests {
     proptest! {
         /// Linked slots are served as a plain queue would serve them.
         #[test]
-        fn who_came_first_goes_first(steps in proptest::collection::vec(any::<(bool, bool)>(), 0..200)) {
+        fn slot_queues_are_fifo(steps in proptest::collection::vec(any::<(bool, bool)>(), 0..200)) {
             let mut slots = IdleSlots::default();
             let mut plain = [VecDeque::new(), VecDeque::new()];
             for (proven, comes) in steps {
-                let queue = if proven { IdleQueue::Proven } else { IdleQueue::Newcomers };
+                let queue = if proven { IdleQueue::Main } else { IdleQueue::Probation };
                 if comes {
                     let ix = slots.add();
                     slots.push_back(queue, ix);
@@ -129,7 +129,7 @@ mod tests {
                 } else {
                     prop_assert_eq!(slots.pop_front(queue), plain[queue as usize].pop_front());
                 }
-                prop_assert_eq!(slots.is_nobody_in(queue), plain[queue as usize].is_empty());
+                prop_assert_eq!(slots.is_queue_empty(queue), plain[queue as usize].is_empty());
             }
         }
     }

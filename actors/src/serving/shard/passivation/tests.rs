@@ -13,7 +13,7 @@ fn keep(resident: &mut Resident, n: usize) {
 fn scan(resident: &mut Resident, budget: u64, customers: std::ops::Range<usize>) {
     for n in customers {
         keep(resident, n);
-        resident.make_room(resident.bytes.saturating_sub(budget), |_| false);
+        resident.free_bytes(resident.bytes.saturating_sub(budget), |_| false);
         assert!(resident.bytes <= budget);
     }
 }
@@ -37,7 +37,7 @@ fn a_scan_does_not_push_out_those_in_use() {
 }
 
 #[test]
-fn what_was_in_use_once_goes_when_others_are_in_use() {
+fn a_new_working_set_evicts_the_old_one() {
     let mut resident = Resident::default();
     for n in 0..100 {
         keep(&mut resident, n);
@@ -55,7 +55,7 @@ fn what_was_in_use_once_goes_when_others_are_in_use() {
 
 /// A hit in the ghost queue protects an entry from immediate eviction.
 #[test]
-fn who_comes_back_soon_has_proven_itself() {
+fn a_ghost_hit_enters_the_main_queue() {
     let mut resident = Resident::default();
     for n in 0..100 {
         keep(&mut resident, n);
@@ -79,7 +79,7 @@ fn bytes_are_counted_and_given_back() {
     for n in 0..5 {
         resident.forget(&id(n));
     }
-    assert_eq!((resident.size(), resident.newcomer_bytes), ((0, 0), 0));
+    assert_eq!((resident.size(), resident.probation_bytes), ((0, 0), 0));
     for n in 0..1_000 {
         keep(&mut resident, n % 7);
         resident.forget(&id(n % 7));
@@ -99,6 +99,6 @@ fn a_customer_in_service_stays() {
     for n in 0..3 {
         keep(&mut resident, n);
     }
-    resident.make_room(u64::MAX, |customer| customer == id(1).as_str());
+    resident.free_bytes(u64::MAX, |customer| customer == id(1).as_str());
     assert_eq!((left(&resident, 0..3), left(&resident, 1..2)), (1, 1));
 }
